@@ -1,20 +1,25 @@
 //! The released paths and signatures. CONTRIBUTING.md states what they promise. The program uses nothing from here.
 //!
-//! - `edge` and `webhook` list the released items of private modules. `http`, `kept_votes` and `wrappers` have their
-//!   functions that today's code no longer needs.
-//! - `ops` and `report` complete the public modules of these names, which import each part with one line.
+//! - `edge`, `page`, `report` and `webhook` list the released items of internal crates and private modules.
+//! - `kept_votes` and `wrappers` have the functions that today's code no longer needs.
+//! - `ops` completes the public module of this name, which imports each part with one line.
+
+#![allow(missing_docs, reason = "these paths are hidden, and the items have their comments")]
 
 #[cfg(feature = "cli")]
 pub mod edge;
 #[cfg(feature = "cli")]
-mod http;
-#[cfg(feature = "cli")]
 mod kept_votes;
 #[cfg(feature = "cli")]
 pub(crate) mod ops;
+#[cfg(feature = "cli")]
 pub(crate) mod renamed;
-pub(crate) mod report;
+pub mod report;
 #[cfg(feature = "cli")]
 pub mod webhook;
 #[cfg(feature = "cli")]
 mod wrappers;
+
+pub mod page {
+    pub use quorate_report::page::render_view_json;
+}

@@ -46,55 +46,17 @@
 
 // With `anchor-evm`, the proof that the refresh of the webhook is `Send` exceeds the default of 128.
 #![recursion_limit = "256"]
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 #[cfg(feature = "cli")]
 mod admission;
 #[cfg(feature = "cli")]
-mod ci;
-#[cfg(feature = "cli")]
 pub mod cli;
-#[cfg(feature = "cli")]
-mod clock;
 mod compat;
-#[cfg(feature = "cli")]
-mod credentials;
-#[cfg(feature = "anchor-evm")]
-mod ethereum;
-#[cfg(feature = "cli")]
-mod files;
 #[cfg(all(test, feature = "cli"))]
 mod generated;
 #[cfg(feature = "cli")]
-mod http;
-#[cfg(feature = "cli")]
-mod image;
-#[cfg(feature = "cli")]
-mod interrupt;
-#[cfg(feature = "cli")]
-mod kubernetes;
-#[cfg(feature = "cli")]
-mod notify;
-#[cfg(feature = "cli")]
 pub mod ops;
-#[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the program fills a page"))]
-#[doc(hidden)]
-pub mod page;
-#[cfg(feature = "cli")]
-mod process;
-#[cfg(feature = "cli")]
-mod progress;
-#[cfg(feature = "cli")]
-mod rebuild;
-#[cfg(feature = "cli")]
-mod recently_used;
-#[cfg(feature = "cli")]
-mod registry;
-#[cfg_attr(not(feature = "cli"), allow(dead_code, reason = "only the program uses it"))]
-pub mod report;
-#[cfg(feature = "cli")]
-mod sigstore;
-#[cfg(feature = "cli")]
-mod sync;
 #[cfg(feature = "cli")]
 mod terminal;
 #[cfg(feature = "cli")]
@@ -102,6 +64,8 @@ mod verifier;
 
 #[cfg(feature = "cli")]
 pub use compat::{edge, webhook};
+#[doc(hidden)]
+pub use compat::{page, report};
 pub use quorate_core::{
     anchor, attestation, cluster, error, monitor, nix, oci, policy, project, reason, tlog,
 };
@@ -120,19 +84,8 @@ pub use verifier::Verifier;
 /// # Errors
 /// If the process has installed another provider for the `sigstore-*` crates.
 pub fn init() -> Result<(), error::Error> {
-    use std::sync::OnceLock;
-    static INSTALLED: OnceLock<bool> = OnceLock::new();
-
-    let installed = INSTALLED.get_or_init(|| {
-        // An error only means that the caller has chosen a provider, which then serves our connections too.
-        #[cfg(feature = "cli")]
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        sigstore_crypto::install_default_provider(&attestation::provider::RING).is_ok()
-    });
-
-    if *installed {
-        Ok(())
-    } else {
-        Err(error::Error::undecided("another cryptographic provider is installed in this process"))
-    }
+    #[cfg(feature = "cli")]
+    return quorate_clients::install_crypto_providers();
+    #[cfg(not(feature = "cli"))]
+    return quorate_verify::attestation::provider::install_ring_provider();
 }

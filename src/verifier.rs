@@ -3,21 +3,22 @@
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_clients::credentials::Credentials;
+use quorate_clients::registry::{Registry, RegistryClientOptions};
+use quorate_clients::sigstore::policy_trusts::{load_policy_trusts, locate_trusted_roots};
+use quorate_clients::sigstore::trust::{TrustedRootLoader, TrustedRootLocation};
 use quorate_image::place::normalize_image_name;
+use quorate_report::verdict::{VerifiedImage, to_refusal_error};
+use quorate_system::files;
+use quorate_system::files::BundleFiles;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Reference, Repository};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 
-use crate::credentials::Credentials;
-use crate::files::{self, BundleFiles};
 use crate::ops::log_check::RunLogCache;
 use crate::ops::verify::{ImageCheck, VerifyRequest, VerifySource, check_images, verify_image};
-use crate::registry::{Registry, RegistryClientOptions};
-use crate::report::verdict::{VerifiedImage, to_refusal_error};
-use crate::sigstore::policy_trusts::{load_policy_trusts, locate_trusted_roots};
-use crate::sigstore::trust::{TrustedRootLoader, TrustedRootLocation};
 
 /// The time limit for one image.
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(60);

@@ -9,7 +9,7 @@ const source = (path) => readFileSync(new URL(path, import.meta.url), "utf8");
 const hash = (text) => `sha256-${createHash("sha256").update(text).digest("base64")}`;
 
 const [program, version] = process.argv.slice(2);
-const style = source("../../src/report/style.css");
+const style = source("../report/src/style.css");
 const script = source("program.js") + source("compare.js") + source("page.js").replace(/^import .*\n/gm, "");
 
 /** @type {Record<string, string>} */

@@ -1,7 +1,7 @@
 // Runs the WebAssembly program. It gets stdin, stdout, one fixed time and random bytes, and nothing else.
 
 /**
- * The output of the program: `View` in `src/page.rs`.
+ * The output of the program: `View` in `crates/report/src/page/mod.rs`.
  * @typedef {object} View
  * @property {string} title
  * @property {string} html The content of the page. The program escapes all text in it.

@@ -10,8 +10,10 @@ use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_clients::registry::Registry;
 use quorate_cluster::review::DecidedImage;
 use quorate_cluster::{AdmissionDecision, ImagePull, ImageUse, Workload};
+use quorate_system::sync::{lock_for_reading, lock_for_writing};
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::Reference;
 use quorate_types::oci::image_name::ImageName;
@@ -27,8 +29,6 @@ use super::vote_cache::{
 use super::vote_store::VoteFolder;
 use crate::ops::answer::{answer_from_error, describe_verdict};
 use crate::ops::log_check::{ReleaseLogCheck, check_release_logs};
-use crate::registry::Registry;
-use crate::sync::{lock_for_reading, lock_for_writing};
 
 /// The answer for one image.
 pub(crate) struct ImageDecision {

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use rcgen::string::Ia5String;
 use rcgen::{
@@ -19,7 +20,6 @@ use x509_cert::der::Decode as _;
 use super::read_option_file;
 use super::reload::ServerCertificateFiles;
 use super::server::ServerIdentity;
-use crate::{clock, files};
 
 /// Ten years.
 const AUTHORITY_VALIDITY: SignedDuration = SignedDuration::from_hours(24 * 3_652);

@@ -7,12 +7,12 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
 use futures_util::future::join_all;
+use quorate_clients::registry;
+use quorate_clients::registry::Registry;
 use quorate_cluster::containerd::{ContainerdConfig, ImageVerifierFile, describe_unreachable_host};
 use quorate_types::error::Error;
 use quorate_types::oci::Reference;
 use quorate_verify::policy::{Policy, WeakSpot};
-
-use crate::registry::{self, Registry};
 
 /// The entries of the folder; none if the folder does not exist.
 ///

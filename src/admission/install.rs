@@ -3,8 +3,11 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
+use quorate_clients::kubernetes::check_namespace_name;
+use quorate_clients::registry::{Registry, RegistryClientOptions};
 use quorate_cluster::install::{WebhookInstallation, list_unchecked_namespaces};
 use quorate_cluster::{ClusterSettings, EnforcementMode, ImageCoverage, find_image_coverage};
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_verify::policy::Policy;
@@ -13,10 +16,7 @@ use url::Url;
 
 use super::certificate::certificate_expiry;
 use super::read_option_file;
-use crate::kubernetes::check_namespace_name;
 use crate::ops::monitor::require_searchable_rules;
-use crate::registry::{Registry, RegistryClientOptions};
-use crate::{clock, files};
 
 /// The default port of the webhook's Pods.
 pub(crate) const DEFAULT_WEBHOOK_PORT: u16 = 8443;

@@ -1,5 +1,6 @@
 //! The proofs from release logs that a cluster keeps together with the votes on an image.
 
+use quorate_clients::registry::Registry;
 use quorate_types::oci::media_type::LOG_PROOF;
 use quorate_types::oci::pack::{ImagePart, ImageParts};
 use quorate_verify::anchor::log::verify_release_proof;
@@ -9,7 +10,6 @@ use quorate_verify::tlog::InclusionProof;
 use crate::ops::log_check::{
     collect_log_proofs, collect_repository_names, fetch_release_log, parse_log_proofs,
 };
-use crate::registry::Registry;
 
 /// The log proofs among the parts of an image.
 pub(super) fn log_proof_parts(parts: &ImageParts) -> impl Iterator<Item = &ImagePart> {

@@ -6,6 +6,8 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use quorate_clients::registry::Registry;
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Tag};
 use quorate_verify::anchor::ReleaseLog;
@@ -21,8 +23,6 @@ use super::vote_cache::{READ_TIMEOUT, RulesGeneration, VoteCache, is_access_fail
 #[cfg(feature = "anchor-evm")]
 use crate::ops::contract_votes::ContractAnswer;
 use crate::ops::log_check::{ReleaseLogProblem, ReleaseLogSource, fetch_release_log};
-use crate::registry::Registry;
-use crate::sync::lock;
 
 /// After this, a request waits until the log is read again.
 const LOG_MAX_AGE: Duration = Duration::from_secs(60);
@@ -216,11 +216,11 @@ mod tests {
     use base64::Engine as _;
     use base64::engine::general_purpose::STANDARD;
     use quorate_bed::{Fault, FaultAction, RegistryOptions};
+    use quorate_clients::registry::RegistryClientOptions;
     use quorate_types::oci::Digest;
     use quorate_verify::policy::Policy;
 
     use super::*;
-    use crate::registry::RegistryClientOptions;
 
     /// A verifier key (C2SP signed-note) of this name.
     fn verifier_key(name: &str, kind: u8) -> String {
@@ -241,7 +241,7 @@ mod tests {
             verifier_key("one.test", 4)
         );
         let builder = "[[builder]]\nname = \"a\"\noperator = \"a\"\nkey = \"a.pub\"\n";
-        let public = crate::sigstore::signer::KeyPair::generate().unwrap().0.public().to_pem();
+        let public = quorate_clients::sigstore::signer::KeyPair::generate().unwrap().0.public().to_pem();
         let policy = format!(
             "version = 1\n[[image]]\nrepository = \"{name}\"\nplatforms = [\"linux/amd64\"]\nquorum = 1\n{builder}\
              [[anchor]]\nlog = \"log\"\nmax_age = \"7d\"\n"

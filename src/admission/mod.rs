@@ -34,17 +34,16 @@ use std::time::{Duration, Instant};
 use admit::AdmissionGuard;
 use hyper::{Method, StatusCode};
 use metrics::WebhookMetrics;
+use quorate_clients::kubernetes::KubernetesClient;
 use quorate_cluster::provider;
 use quorate_cluster::review::DecidedImage;
+use quorate_system::files;
+use quorate_system::sync::lock_for_writing;
 use quorate_types::error::Error;
 use reviews::{AdmissionPhase, TimedOutTags};
 use serde_json::Value;
 use server::{ServerRequest, ServerResponse};
 use twins::responses::{answer_replica, is_replica_request};
-
-use crate::files;
-use crate::kubernetes::KubernetesClient;
-use crate::sync::lock_for_writing;
 
 /// The path for requests of Gatekeeper.
 const GATEKEEPER_PATH: &str = "/gatekeeper/validate";

@@ -5,15 +5,15 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
+use quorate_report::webhook as report;
+use quorate_system::files;
 use quorate_types::error::Error;
 
 use super::certificate::{self, certificate_expiry};
 use super::rules_loader::AdmissionRulesLoader;
 use super::server::ServerIdentity;
 use super::{AdmissionWebhook, read_option_file};
-use crate::files;
 use crate::ops::answer_from_error;
-use crate::report::webhook as report;
 use crate::terminal::Printer;
 
 /// How often the policy, the cluster's file and the certificate are read.

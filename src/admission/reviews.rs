@@ -6,20 +6,20 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use hyper::StatusCode;
+use quorate_clients::kubernetes::ResourceCollection;
 use quorate_cluster::review::{
     AdmissionEffect, AdmissionRequest, AdmissionResponse, AdmissionSubject, DecidedImage,
 };
 use quorate_cluster::{
     AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, Workload, find_image_coverage,
 };
+use quorate_system::clock;
+use quorate_system::sync::{lock, lock_for_reading};
 use serde_json::json;
 
 use super::AdmissionWebhook;
 use super::rules::AdmissionRules;
 use super::server::ServerResponse;
-use crate::clock;
-use crate::kubernetes::ResourceCollection;
-use crate::sync::{lock, lock_for_reading};
 
 /// For this long after `/mutate` ran out of time for a tag, `/validate` does not wait for that tag again.
 const TIMEOUT_REMEMBERED_FOR: Duration = Duration::from_secs(5);

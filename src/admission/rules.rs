@@ -5,11 +5,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use quorate_cluster::file::DEFAULT_STALE_PERIOD;
 use quorate_cluster::{ClusterSettings, RepositoryAdmission};
+use quorate_system::clock;
 use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
-
-use crate::clock;
 
 /// The settings by which a cluster judges images.
 #[derive(Debug)]

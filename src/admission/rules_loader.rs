@@ -6,6 +6,8 @@
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
+use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::trust::{TrustedRootLoader, TrustedRootLocation};
 use quorate_cluster::ClusterSettings;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository};
@@ -14,8 +16,6 @@ use tokio::sync::watch;
 
 use super::rules::AdmissionRules;
 use super::tuf_archive::TufCacheArchive;
-use crate::registry::Registry;
-use crate::sigstore::trust::{TrustedRootLoader, TrustedRootLocation};
 use crate::terminal::Printer;
 
 /// A running webhook fetches a trusted root again when its cache is older than this.

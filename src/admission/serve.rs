@@ -7,6 +7,9 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::join;
+use quorate_clients::registry::Registry;
+use quorate_system::files;
+use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use tokio::sync::oneshot;
 
@@ -20,9 +23,6 @@ use super::tuf_archive::TufCacheArchive;
 use super::twins::ReplicaSync;
 use super::vote_store::VoteFolder;
 use super::{AdmissionWebhook, ReviewLogger};
-use crate::files;
-use crate::interrupt::Interrupt;
-use crate::registry::Registry;
 use crate::terminal::Printer;
 
 /// Accept requests while Kubernetes removes the endpoint.

@@ -10,10 +10,9 @@ use std::path::{Component, Path};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
+use quorate_clients::sigstore::trust::LAST_FETCH_FILE;
+use quorate_system::files;
 use serde::{Deserialize, Serialize};
-
-use crate::files;
-use crate::sigstore::trust::LAST_FETCH_FILE;
 
 /// An archive has at most this many repositories. Those with the oldest fetch are dropped.
 const MAX_REPOSITORIES: usize = 16;

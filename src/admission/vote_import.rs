@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
 use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::oci::pack::ImageParts;
@@ -12,7 +13,6 @@ use quorate_verify::policy::{VerdictPurpose, decide};
 use super::rules::AdmissionRules;
 use super::vote_store::{NewVotes, VoteFolder, VoteOrigin};
 use super::votes_to_keep::{has_dissent_or_conflict, select_votes_to_keep};
-use crate::clock;
 use crate::ops::image_parts::{GatheredImage, VerifiedBundle, verify_image_parts};
 use crate::ops::requirements::build_requirements;
 

@@ -8,13 +8,13 @@ use std::sync::{Mutex, MutexGuard};
 
 use jiff::Timestamp;
 use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES, MAX_HEADER_BYTES};
+use quorate_system::files;
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
 use tokio::sync::Notify;
 
 use super::retention::{RetentionFacts, RetentionLimits, select_retained_entries};
-use crate::files;
-use crate::sync::lock;
 
 /// The suffix of a file name. Before it is the digest of the image's reference.
 const VOTES_SUFFIX: &str = ".kept";

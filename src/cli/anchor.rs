@@ -3,6 +3,16 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+#[cfg(feature = "anchor-evm")]
+use quorate_clients::ethereum;
+use quorate_clients::registry::{Access, Registry};
+use quorate_clients::sigstore::signer::{KeyPair, KeySource};
+use quorate_report::anchor as report;
+use quorate_report::key::KeyReport;
+#[cfg(feature = "anchor-evm")]
+use quorate_report::transaction::{CallJson, TransactionReport};
+use quorate_report::verdict::to_refusal_error;
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::Reference;
 use quorate_verify::attestation::LogKey;
@@ -17,20 +27,10 @@ use super::session::CommandSession;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, require_secure_url};
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists, parse_image_name, parse_key_sources};
-#[cfg(feature = "anchor-evm")]
-use crate::ethereum;
-use crate::files;
 use crate::ops::anchor::{
     ReleaseLogKeys, fetch_inclusion_proofs, fetch_release_log_status, renew_release_logs,
     submit_to_release_logs,
 };
-use crate::registry::{Access, Registry};
-use crate::report::anchor as report;
-use crate::report::key::KeyReport;
-#[cfg(feature = "anchor-evm")]
-use crate::report::transaction::{CallJson, TransactionReport};
-use crate::report::verdict::to_refusal_error;
-use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// Manage release logs, which independent witnesses sign
 ///

@@ -4,6 +4,12 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::{Access, Registry};
+use quorate_clients::sigstore::signer::KeySource;
+use quorate_report::attest::{self as report, AttestOutcome};
+use quorate_storage::store_origin::describe_downloaded_paths;
+use quorate_system::ci;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Reference, Repository, Slot, TagOrDigest};
@@ -22,18 +28,12 @@ use super::timeouts;
 use super::trust::TrustArgs;
 use super::value_parsers::parse_image_name;
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
-use crate::ci;
-use crate::http::service::ServiceClient;
-use crate::image::store_origin::describe_downloaded_paths;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::{
     AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_under_policy, needs_contract_signature,
 };
 use crate::ops::context::JudgingContext;
 use crate::ops::sign::{SigningSetup, slot_for_builder};
-use crate::registry::{Access, Registry};
-use crate::report::attest::{self as report, AttestOutcome};
-use crate::sigstore::signer::KeySource;
 
 /// Vote for an image: sign the result of your own build
 ///

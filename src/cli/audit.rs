@@ -5,12 +5,19 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_clients::kubernetes::pods::NamespaceFilter;
+use quorate_clients::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
+use quorate_clients::registry::Access;
 use quorate_cluster::object::{may_have_kind, parse_objects_and_list_skipped, require_no_skipped_documents};
 use quorate_cluster::pin::ImagePins;
 use quorate_cluster::{
     AdmissionDecision, ClusterSettings, ImageCoverage, KubernetesObjectError, KubernetesObjects, Workload,
     find_image_coverage,
 };
+use quorate_report::audit::{self as report, AuditReport, AuditResult, ExemptionsReport};
+use quorate_system::files::manifests;
+use quorate_system::files::manifests::KubernetesManifestFile;
+use quorate_system::{clock, files};
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Reference, Repository};
 use quorate_types::text::decode_byte_order_mark;
@@ -24,17 +31,10 @@ use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
 use crate::admission::api_store::audit_dissents::store_audit_dissents;
-use crate::files::manifests;
-use crate::files::manifests::KubernetesManifestFile;
-use crate::kubernetes::pods::NamespaceFilter;
-use crate::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
 use crate::ops::audit::cluster_pods::ClusterPods;
 use crate::ops::audit::{AuditRules, audit_workloads};
 use crate::ops::context::JudgingContext;
 use crate::ops::verify::{VerifyRequest, VerifySource};
-use crate::registry::Access;
-use crate::report::audit::{self as report, AuditReport, AuditResult, ExemptionsReport};
-use crate::{clock, files};
 
 /// Check the images of a cluster or of manifests
 ///

@@ -7,6 +7,11 @@ use std::str::FromStr;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use jiff::Timestamp;
+use quorate_clients::registry::Registry;
+use quorate_storage::build_output::BuildOutput;
+use quorate_storage::{pushed_config, tree};
+use quorate_system::ci::origin::{self, BuildOrigin, GivenBuildOrigin};
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
 use quorate_types::oci::{Digest, ImageConfig, NixSystem, Repository, Tag};
@@ -15,11 +20,6 @@ use quorate_verify::policy::model::version::GitTagTemplate;
 
 use super::option_files::format_path;
 use super::vote_ref::VoteRefFinder;
-use crate::ci::origin::{self, BuildOrigin, GivenBuildOrigin};
-use crate::files;
-use crate::image::build_output::BuildOutput;
-use crate::image::{pushed_config, tree};
-use crate::registry::Registry;
 use crate::terminal::Printer;
 
 const MISSING_RESULT: &str = "one of `--result`, `--nar-hash` and `--build-metadata` is required";

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorate_report::{ERROR_MEDIA_TYPE, RenderReport};
 use quorate_types::error::Error;
 
 use super::help::HelpPage;
 use super::session::CommandSession;
-use crate::report::{self, RenderReport};
 
 /// A command of `quorate`, with its parsed arguments.
 pub(super) trait CliCommand {
@@ -37,12 +37,7 @@ pub(super) struct RunSettings {
 
 impl RunSettings {
     pub(super) fn new(timeout: Option<Duration>) -> Self {
-        Self {
-            media_type: report::ERROR_MEDIA_TYPE,
-            report_file: None,
-            time_limit: timeout,
-            shows_progress: true,
-        }
+        Self { media_type: ERROR_MEDIA_TYPE, report_file: None, time_limit: timeout, shows_progress: true }
     }
 
     /// These settings with a time limit that applies without `--timeout`.

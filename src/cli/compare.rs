@@ -3,7 +3,10 @@
 use std::path::Path;
 
 use clap::Args;
+use quorate_clients::registry::{Access, Registry};
 use quorate_image::ImageLocation;
+use quorate_report::compare as report;
+use quorate_storage::build_output::BuildOutput;
 use quorate_types::error::Error;
 
 use super::command::{CliCommand, CommandOutput};
@@ -11,10 +14,7 @@ use super::help::HelpPage;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::parse_image_name;
-use crate::image::build_output::BuildOutput;
 use crate::ops::compare::{CompareSource, compare_images};
-use crate::registry::{Access, Registry};
-use crate::report::compare as report;
 
 /// Show why two images differ
 ///

@@ -2,13 +2,13 @@
 
 use clap::{Args, CommandFactory as _};
 use clap_complete::Shell;
+use quorate_report::completions::CompletionScript;
 use quorate_types::error::Error;
 
 use super::Cli;
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
 use super::session::CommandSession;
-use crate::report::completions::CompletionScript;
 
 /// Print completions for a shell
 #[derive(Args)]

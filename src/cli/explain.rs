@@ -1,12 +1,12 @@
 //! `quorate explain`.
 
 use clap::Args;
+use quorate_report::explain::ExplainReport;
 use quorate_types::error::Error;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
 use super::session::CommandSession;
-use crate::report::explain::ExplainReport;
 
 /// Explain a reason code: its meaning, cause and fix
 #[derive(Args)]

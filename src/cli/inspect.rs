@@ -3,6 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_clients::registry::Access;
+use quorate_report::inspect as report;
 use quorate_types::error::Error;
 use quorate_types::oci::Reference;
 
@@ -13,8 +15,6 @@ use super::timeouts;
 use super::trust::TrustArgs;
 use super::value_parsers::parse_image_name;
 use crate::ops::inspect::{InspectRequest, inspect_image};
-use crate::registry::Access;
-use crate::report::inspect as report;
 
 /// Show an image with its platforms, votes and other attachments
 ///

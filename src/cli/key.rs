@@ -3,6 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use quorate_clients::sigstore::program::SigningProgram;
+use quorate_clients::sigstore::signer::{KeyPair, KeySource};
+use quorate_report::key::KeyReport;
+use quorate_system::files;
 use quorate_types::error::Error;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -10,10 +14,6 @@ use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
 use super::option_files::format_path;
 use super::session::CommandSession;
 use super::signing::DEFAULT_PASSPHRASE_VARIABLE;
-use crate::files;
-use crate::report::key::KeyReport;
-use crate::sigstore::program::SigningProgram;
-use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// Create a builder's key, or print its public key
 #[derive(Args)]

@@ -4,6 +4,8 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap_mangen::Man;
+use quorate_report::man::{ManPage, ManReport};
+use quorate_system::files;
 use quorate_types::error::Error;
 
 use super::Cli;
@@ -11,8 +13,6 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{CI_JOB_OPTIONS, HelpPage, NETWORK_OPTIONS};
 use super::option_files::format_path;
 use super::session::CommandSession;
-use crate::files;
-use crate::report::man::{ManPage, ManReport};
 
 /// Print or write manual pages
 #[derive(Args)]

@@ -7,6 +7,9 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use jiff::SignedDuration;
+use quorate_clients::http::service::ServiceClient;
+use quorate_report::monitor::{self as report, MonitorReport};
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::text::decode_byte_order_mark;
@@ -26,10 +29,7 @@ use super::value_parsers::{
     NAME_SEPARATORS, PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration,
     parse_image_name, parse_path,
 };
-use crate::files;
-use crate::http::service::ServiceClient;
 use crate::ops::monitor::{MonitorRequest, monitor_logs, require_searchable_rules};
-use crate::report::monitor::{self as report, MonitorReport};
 
 /// Watch the logs for votes that no release explains
 ///

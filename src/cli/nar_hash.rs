@@ -3,14 +3,14 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_report::nar_hash::NarHashReport;
+use quorate_storage::tree;
 use quorate_types::error::Error;
 
 use super::command::{CliCommand, CommandOutput};
 use super::help::{HelpPage, NETWORK_OPTIONS};
 use super::option_files::format_path;
 use super::session::CommandSession;
-use crate::image::tree;
-use crate::report::nar_hash::NarHashReport;
 
 /// Print the narHash of a path
 ///

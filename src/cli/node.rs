@@ -7,8 +7,12 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use jiff::SignedDuration;
+use quorate_clients::credentials::Credentials;
+use quorate_clients::registry::Registry;
 use quorate_cluster::containerd::ContainerdConfig;
 use quorate_cluster::{AdmissionDecision, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage};
+use quorate_report::node::{NodeCheckReport, NodeVerifyReport, is_pull_allowed};
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_verify::policy::Policy;
@@ -24,10 +28,6 @@ use crate::admission::admit::{AdmissionGuard, ImageDecision};
 use crate::admission::containerd::{self, ContainerdHostProbe};
 use crate::admission::vote_store::VoteFolder;
 use crate::admission::{rules, syslog};
-use crate::credentials::Credentials;
-use crate::registry::Registry;
-use crate::report::node::{NodeCheckReport, NodeVerifyReport, is_pull_allowed};
-use crate::{clock, files};
 
 /// The answer comes this much before the time limit.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(250);

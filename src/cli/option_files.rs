@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_verify::attestation::{PublicKey, pem};
-
-use crate::files;
 
 /// The content of a file that an option names.
 pub(super) fn read_option_file(path: &Path) -> Result<Vec<u8>, Error> {

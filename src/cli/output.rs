@@ -3,14 +3,14 @@
 
 use std::path::Path;
 
+use quorate_report::{RenderReport, html, markdown};
+use quorate_system::ci::CiOutput;
+use quorate_system::files;
 use quorate_types::error::Error;
 
 use super::command::CommandOutput;
 use super::option_files::format_path;
 use super::session::{CommandSession, OutputFormat};
-use crate::ci::CiOutput;
-use crate::files;
-use crate::report::{RenderReport, html, markdown};
 
 /// The places that get the report of this run.
 pub(super) struct ReportOutputs<'a> {

@@ -5,6 +5,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_clients::registry::Access;
+use quorate_report::pack as report;
+use quorate_report::page::data::{Base64Bytes, PageData, ReleasePageTemplate};
+use quorate_report::verdict::{VerdictNoteCode, to_refusal_error};
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::oci::image_name::ImageName;
@@ -19,11 +24,6 @@ use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{parse_image_name, parse_page_url};
 use crate::ops::pack::{PackRequest, pack_image};
-use crate::page::data::{Base64Bytes, PageData, ReleasePageTemplate};
-use crate::registry::Access;
-use crate::report::pack as report;
-use crate::report::verdict::{VerdictNoteCode, to_refusal_error};
-use crate::{clock, files};
 
 /// Save an approved image's manifests and votes in one file
 ///

@@ -4,7 +4,12 @@ use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
+use quorate_clients::registry::Access;
 use quorate_init::first_policy::FirstPolicy;
+use quorate_report::policy::{
+    self as report, AddBuilderReport, NewPolicyReport, PolicyCheckReport, WithdrawReport,
+};
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_types::reason::Reason;
@@ -23,11 +28,6 @@ use super::value_parsers::{
     transparency_parser,
 };
 use crate::ops::withdraw;
-use crate::registry::Access;
-use crate::report::policy::{
-    self as report, AddBuilderReport, NewPolicyReport, PolicyCheckReport, WithdrawReport,
-};
-use crate::{clock, files};
 
 /// Create, check or extend a policy
 #[derive(Args)]

@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
 use clap::Args;
+use quorate_clients::registry::{Access, Registry};
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_EVIDENCE_REPOSITORIES;
 use quorate_types::oci::{Digest, Repository};
@@ -16,8 +18,6 @@ use super::option_files::format_path;
 use super::session::CommandSession;
 use super::trust::TrustArgs;
 use super::value_parsers::{NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_image_name};
-use crate::files;
-use crate::registry::{Access, Registry};
 
 pub(super) const NEW_POLICY_COMMAND: &str =
     "quorate policy new REPOSITORY --public-key ci.key.pub,home.key.pub > quorate.toml";

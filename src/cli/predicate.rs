@@ -1,6 +1,7 @@
 //! `quorate predicate`.
 
 use clap::Args;
+use quorate_report::predicate::PredicateReport;
 use quorate_types::error::Error;
 
 use super::build_args::BuildArgs;
@@ -8,7 +9,6 @@ use super::command::{CliCommand, CommandOutput};
 use super::help::HelpPage;
 use super::session::CommandSession;
 use super::timeouts;
-use crate::report::predicate::PredicateReport;
 
 /// Print the predicate of a vote, for another signing tool
 ///

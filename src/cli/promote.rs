@@ -9,6 +9,17 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::Access;
+use quorate_clients::registry::tag_writer::CandidateTag;
+use quorate_clients::sigstore::signer::KeySource;
+use quorate_clients::sigstore::signing_config::SigningServices;
+use quorate_report::promote::{
+    self as report, PromoteReport, PromotionOutcome, RELEASE_LINE_RULES_HINT, TagReport,
+};
+use quorate_report::verdict::to_refusal_error;
+use quorate_system::ci::git;
+use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::reference::ReferenceError;
@@ -29,20 +40,9 @@ use super::timeouts;
 use super::value_parsers::{
     SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_key_sources, parse_page_url,
 };
-use crate::ci::git;
-use crate::http::service::ServiceClient;
-use crate::interrupt::Interrupt;
 use crate::ops::promote::{PromoteRequest, promote_release};
 use crate::ops::record::{PromotionRecordSigner, check_signer_is_not_builder};
 use crate::ops::sign::SigningSetup;
-use crate::registry::Access;
-use crate::registry::tag_writer::CandidateTag;
-use crate::report::promote::{
-    self as report, PromoteReport, PromotionOutcome, RELEASE_LINE_RULES_HINT, TagReport,
-};
-use crate::report::verdict::to_refusal_error;
-use crate::sigstore::signer::KeySource;
-use crate::sigstore::signing_config::SigningServices;
 use crate::terminal::Printer;
 
 /// The most steps of a promotion that have the time limit [`timeouts::CHECK_SECONDS`].

@@ -5,6 +5,12 @@ use std::str::FromStr as _;
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
+use quorate_clients::registry::Access;
+use quorate_report::push::{self as report, PushOutcome, PushReport, PushedImage};
+use quorate_report::to_pretty_json;
+use quorate_storage::build_output::BuildOutput;
+use quorate_storage::outgoing_image::PrepareOptions;
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Reference, Repository, Tag, TagOrDigest};
@@ -15,13 +21,7 @@ use super::help::HelpPage;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists, normalize_image_name};
-use crate::files;
-use crate::image::build_output::BuildOutput;
-use crate::image::outgoing_image::PrepareOptions;
 use crate::ops::push::{PlatformTagSuffix, PushRequest, push_image};
-use crate::registry::Access;
-use crate::report::push::{self as report, PushOutcome, PushReport, PushedImage};
-use crate::report::to_pretty_json;
 
 /// Push the image of a build, without a daemon
 ///

@@ -1,6 +1,8 @@
 //! `quorate resolve`.
 
 use clap::Args;
+use quorate_clients::registry::Access;
+use quorate_report::resolve::ResolveReport;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Reference};
 
@@ -10,8 +12,6 @@ use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::parse_image_name;
 use crate::ops::fetch_required_manifest;
-use crate::registry::Access;
-use crate::report::resolve::ResolveReport;
 
 /// Print the digest of an image
 ///

@@ -7,6 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::FromArgMatches as _;
+use quorate_report::UndecidedReport;
+use quorate_system::ci;
+use quorate_system::ci::CiOutput;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::text::to_printable_line;
 
@@ -14,8 +17,6 @@ use super::command::{CommandOutput, RunSettings};
 use super::output::ReportOutputs;
 use super::session::CommandSession;
 use super::{AnyCommand, Cli, node};
-use crate::ci::{self, CiOutput};
-use crate::report::UndecidedReport;
 use crate::terminal::progress::clear_progress;
 use crate::terminal::{ColorChoice, Printer, fit_reports_to_stdout};
 
@@ -144,9 +145,11 @@ fn run_command(
         .build()
         .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
 
-    let CommandSession { printer, interrupt, .. } = session;
+    let CommandSession { printer, ref interrupt, .. } = *session;
     interrupt
-        .listen_with_time_limit(*printer, settings.time_limit.map(|limit| limit + TIME_LIMIT_MARGIN))
+        .listen_for_signals(settings.time_limit.map(|limit| limit + TIME_LIMIT_MARGIN), move |error| {
+            printer.print_error(error);
+        })
         .map_err(|error| Error::undecided("quorate cannot start").caused_by(error))?;
 
     let shows_progress = settings.shows_progress && !session.options.verbose;

@@ -8,6 +8,12 @@ use std::time::Duration;
 use clap::Args;
 use futures_util::FutureExt as _;
 use hyper::{Method, StatusCode};
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::notify;
+use quorate_report::ServiceEndedReport;
+use quorate_report::monitor::METRICS_MEDIA_TYPE;
+use quorate_report::style::TextStyle;
+use quorate_system::sync::lock;
 use quorate_types::error::{Error, ErrorKind};
 use serde_json::Value;
 use url::Url;
@@ -17,12 +23,6 @@ use super::session::{CommandSession, OutputFormat};
 use super::signing::require_secure_url;
 use super::value_parsers::parse_duration;
 use crate::admission::server::{HttpServer, RequestHandler, ServerResponse};
-use crate::http::service::ServiceClient;
-use crate::notify;
-use crate::report::ServiceEndedReport;
-use crate::report::monitor::METRICS_MEDIA_TYPE;
-use crate::report::style::TextStyle;
-use crate::sync::lock;
 
 #[derive(Args)]
 pub(super) struct ServiceArgs {

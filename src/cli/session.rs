@@ -6,19 +6,19 @@ use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum, value_parser};
+use quorate_clients::credentials::{CredentialSource, Credentials};
+use quorate_clients::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
+use quorate_clients::registry::{Access, Registry};
+use quorate_report::style::TextStyle;
+use quorate_system::interrupt::Interrupt;
+use quorate_system::{ci, files};
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::Policy;
 use quorate_verify::policy::advice::list_load_warnings;
 
 use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser};
-use crate::credentials::{CredentialSource, Credentials};
-use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
-use crate::interrupt::Interrupt;
-use crate::registry::{Access, Registry};
-use crate::report::style::TextStyle;
 use crate::terminal::{ColorChoice, Printer};
-use crate::{ci, files};
 
 /// The highest value of `--timeout`, in seconds.
 pub(super) const MAX_TIMEOUT_SECONDS: u64 = 24 * 60 * 60;

@@ -3,6 +3,16 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use quorate_clients::http::plain_http::COMPLETE_URL_HINT;
+pub(super) use quorate_clients::http::plain_http::require_secure_url;
+use quorate_clients::sigstore::fulcio::KeylessSigner;
+use quorate_clients::sigstore::log::{RekorLog, RekorVersion};
+use quorate_clients::sigstore::oidc::{DEFAULT_AUDIENCE, IdentityTokenSource};
+use quorate_clients::sigstore::program::SigningProgram;
+use quorate_clients::sigstore::signer::{KeyPair, KeySource};
+use quorate_clients::sigstore::signing_config::SigningServices;
+use quorate_clients::sigstore::trust::BuiltInInstance;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_verify::policy::TransparencyLevel;
 use sigstore_crypto::KeyAlgorithm;
@@ -10,17 +20,7 @@ use url::Url;
 
 use super::option_files::read_option_file;
 use super::value_parsers::transparency_parser;
-use crate::clock;
-use crate::http::plain_http::COMPLETE_URL_HINT;
-pub(super) use crate::http::plain_http::require_secure_url;
 use crate::ops::sign::SigningMethod;
-use crate::sigstore::fulcio::KeylessSigner;
-use crate::sigstore::log::{RekorLog, RekorVersion};
-use crate::sigstore::oidc::{DEFAULT_AUDIENCE, IdentityTokenSource};
-use crate::sigstore::program::SigningProgram;
-use crate::sigstore::signer::{KeyPair, KeySource};
-use crate::sigstore::signing_config::SigningServices;
-use crate::sigstore::trust::BuiltInInstance;
 use crate::terminal::Printer;
 
 /// The default environment variable for the passphrase of an encrypted key.

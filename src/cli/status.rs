@@ -5,6 +5,12 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_clients::registry::Access;
+use quorate_report::status::{
+    ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, RowTag, StatusReport,
+};
+use quorate_report::style::{format_count, quote_for_shell};
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::oci::pattern::RepositoryPattern;
@@ -20,12 +26,6 @@ use super::value_parsers::{flatten_lists, parse_image_name};
 use crate::ops::SharedChecks;
 use crate::ops::context::JudgingContext;
 use crate::ops::status::{StatusRun, ends_soon};
-use crate::registry::Access;
-use crate::report::status::{
-    ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, RowTag, StatusReport,
-};
-use crate::report::style::{format_count, quote_for_shell};
-use crate::{clock, files};
 
 /// Show the releases and candidates of repositories
 ///

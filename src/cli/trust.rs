@@ -5,6 +5,11 @@ use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
+use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::policy_trusts::{TrustedRootFiles, load_policy_trusts, locate_trusted_roots};
+use quorate_clients::sigstore::signing_config::SigningServices;
+use quorate_clients::sigstore::trust::{BuiltInInstance, TrustedRootLoader, TrustedRootLocation};
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::{LogOperators, NamedTrusts, SigstoreTrust, TransparencyRequirement};
@@ -14,11 +19,7 @@ use url::Url;
 use super::option_files::format_path;
 use super::session::CommandSession;
 use super::signing::{SigningArgs, require_secure_url};
-use crate::registry::Registry;
-use crate::sigstore::policy_trusts::{TrustedRootFiles, load_policy_trusts, locate_trusted_roots};
-use crate::sigstore::signing_config::SigningServices;
-use crate::sigstore::trust::{BuiltInInstance, TrustedRootLoader, TrustedRootLocation};
-use crate::{Verifier, files};
+use crate::Verifier;
 
 /// Options for the trusted logs and timestamp authorities.
 #[derive(Args, Clone)]

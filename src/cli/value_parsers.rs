@@ -8,12 +8,11 @@ use std::time::Duration;
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use jiff::SignedDuration;
+use quorate_clients::sigstore::signer::KeySource;
 pub(super) use quorate_image::place::normalize_image_name;
 use quorate_types::oci::Platform;
 use quorate_types::oci::platform::PlatformError;
 use quorate_verify::policy::TransparencyLevel;
-
-use crate::sigstore::signer::KeySource;
 
 /// The separators of a list of names, such as hosts, tags and platforms.
 pub(super) const NAME_SEPARATORS: &str = ", \t\r\n";

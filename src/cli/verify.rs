@@ -5,6 +5,11 @@ use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
+use quorate_clients::registry::{Access, Registry};
+use quorate_report::verdict::{self as report, to_refusal_error};
+use quorate_report::verify::VerifyReport;
+use quorate_system::files;
+use quorate_system::files::BundleFiles;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::oci::image_name::ImageName;
@@ -18,12 +23,8 @@ use super::timeouts;
 use super::value_parsers::{
     PATH_SEPARATORS, PlatformArg, SeparatedList, flatten_lists, list_parser, parse_image_name, parse_path,
 };
-use crate::files::{self, BundleFiles};
 use crate::ops::parent_index::{find_parent_indexes, is_refused_as_platform_image};
 use crate::ops::verify::{ImageCheck, VerifyRequest, VerifySource};
-use crate::registry::{Access, Registry};
-use crate::report::verdict::{self as report, to_refusal_error};
-use crate::report::verify::VerifyReport;
 
 /// Time limit for the search for the index that contains an image of one platform.
 const PARENT_SEARCH_TIMEOUT: Duration = Duration::from_secs(10);

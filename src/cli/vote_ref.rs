@@ -1,12 +1,12 @@
 //! The git ref that a vote names: from `--ref`, the CI job or the checkout.
 
+use quorate_system::ci::git;
 use quorate_types::oci::Tag;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
 use quorate_verify::policy::model::version::{GitTagTemplate, list_versions_in_candidate_tag};
 
-use crate::ci::git;
 use crate::terminal::Printer;
 
 /// Finds and checks the git ref of a vote for one commit.

@@ -1,5 +1,10 @@
 //! The key or identity with which `attest` and `rebuild` vote, and the services that confirm its signatures.
 
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::signer::KeySource;
+use quorate_clients::sigstore::signing_config::SigningServices;
+use quorate_clients::sigstore::trust::BuiltInInstance;
 use quorate_types::error::Error;
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{NamedTrusts, PublicKey, SigstoreTrust};
@@ -8,12 +13,7 @@ use quorate_verify::policy::{Policy, TransparencyLevel};
 use super::session::CommandSession;
 use super::signing::SigningArgs;
 use super::trust::TrustArgs;
-use crate::http::service::ServiceClient;
 use crate::ops::sign::SigningMethod;
-use crate::registry::Registry;
-use crate::sigstore::signer::KeySource;
-use crate::sigstore::signing_config::SigningServices;
-use crate::sigstore::trust::BuiltInInstance;
 
 /// The options that select a signer.
 pub(super) struct VoteSignerOptions<'a> {

@@ -21,16 +21,16 @@ pub use super::webhook::{
 #[cfg(feature = "anchor-evm")]
 /// A contract on an Ethereum chain.
 pub mod chain {
-    pub use crate::ethereum::{AgreedBlock, fetch_key_operators, to_prefixed_hex};
+    pub use quorate_clients::ethereum::{AgreedBlock, fetch_key_operators, to_prefixed_hex};
 }
 
 /// The CI job and the git checkout in which a command runs.
 pub mod ci {
-    pub use crate::ci::{CiOutput as Ci, CiOutputMode as Setting, is_ci_job as is_job};
+    pub use quorate_system::ci::{CiOutput as Ci, CiOutputMode as Setting, is_ci_job as is_job};
 
     /// The git checkout.
     pub mod git {
-        pub use crate::ci::git::{
+        pub use quorate_system::ci::git::{
             GitCheckout as Checkout, find_checkout_root as top, find_committer_time as committed,
             find_current_checkout as checkout, find_origin_url as origin,
         };
@@ -38,7 +38,7 @@ pub mod ci {
 
     /// The source, commit and ref of a build.
     pub mod origin {
-        pub use crate::ci::origin::{
+        pub use quorate_system::ci::origin::{
             BuildOrigin as Origin, GivenBuildOrigin as Given, complete_build_origin as complete,
         };
     }
@@ -46,17 +46,17 @@ pub mod ci {
 
 /// The current time.
 pub mod clock {
-    pub use crate::clock::now;
+    pub use quorate_system::clock::now;
 }
 
 /// Logins for registries.
 pub mod credentials {
-    pub use crate::credentials::{CredentialSource as Source, Credentials, Secret};
+    pub use quorate_clients::credentials::{CredentialSource as Source, Credentials, Secret};
 }
 
 /// The files that commands read and write.
 pub mod files {
-    pub use crate::files::{
+    pub use quorate_system::files::{
         BundleFiles as Bundles, cache_folder as cache, find_default_policy as policy_here,
         read_bundle_files as bundles, read_cluster_config as cluster, read_file as read,
         read_node_mode as node_mode, read_pack as pack, read_policy as policy,
@@ -66,7 +66,7 @@ pub mod files {
 
     /// The files in which builds name their images.
     pub mod build_outputs {
-        pub use crate::files::build_outputs::{
+        pub use quorate_system::files::build_outputs::{
             read_descriptor_files as descriptors, read_digest_folder as digests,
             read_docker_metadata as docker_metadata, read_index_plan as plan,
         };
@@ -74,21 +74,21 @@ pub mod files {
 
     /// The journal of `promote`.
     pub mod journal {
-        pub use crate::files::journal::{
+        pub use quorate_system::files::journal::{
             Journal, JournalSubject as About, TagsBeforeInterruption as Earlier,
         };
     }
 
     /// Files with Kubernetes objects.
     pub mod manifests {
-        pub use crate::files::manifests::{
+        pub use quorate_system::files::manifests::{
             KubernetesManifestFile as Manifest, read_kubernetes_manifests as read,
         };
     }
 
     /// Writes files that must not exist yet.
     pub mod new_files {
-        pub use crate::files::new_files::{check_can_create as free, create_all_or_none as write};
+        pub use quorate_system::files::new_files::{check_can_create as free, create_all_or_none as write};
     }
 }
 
@@ -98,18 +98,19 @@ pub mod image {
 
     /// The result of a build.
     pub mod built {
-        pub use crate::image::build_output::BuildOutput as Built;
+        pub use quorate_storage::build_output::BuildOutput as Built;
     }
 
     /// The configuration and the files of an image.
     pub mod contents {
+        pub use quorate_storage::contents::fetch_config_bytes as config;
+
         pub use crate::compat::wrappers::{files, files_left};
-        pub use crate::image::contents::fetch_config_bytes as config;
     }
 
     /// Reads and copies images.
     pub mod images {
-        pub use crate::image::images::{
+        pub use quorate_storage::images::{
             copy_images as bring, fetch_blob_by_digest as content, fetch_stored_blob as blob,
             fetch_stored_manifest as manifest, find_manifest_at as look, missing_image_error as absent,
             require_manifest_at as find,
@@ -118,36 +119,37 @@ pub mod image {
 
     /// Checks layers against a configuration.
     pub mod layers {
-        pub use crate::compat::wrappers::bind;
-        pub use crate::image::layers::{
+        pub use quorate_storage::layers::{
             LayerCheckDepth as Depth, LayerMismatch as Unbound, ProgramsByMachine as Machines,
         };
+
+        pub use crate::compat::wrappers::bind;
     }
 
     /// OCI image layouts.
     pub mod layout {
-        pub use crate::image::layout::ImageLayout as Layout;
+        pub use quorate_storage::layout::ImageLayout as Layout;
     }
 
     /// An image that is to be pushed.
     pub mod outgoing {
-        pub use crate::image::outgoing_image::{OutgoingImage as Outgoing, PrepareOptions as How};
+        pub use quorate_storage::outgoing_image::{OutgoingImage as Outgoing, PrepareOptions as How};
     }
 
     /// The configuration of an image that a build has pushed.
     pub mod pushed_config {
-        pub use crate::image::pushed_config::fetch_pushed_config_digest as config_digest;
+        pub use quorate_storage::pushed_config::fetch_pushed_config_digest as config_digest;
     }
 
     /// The narHash of a file tree.
     pub mod tree {
-        pub use crate::image::tree::{compute_nar_hash as nar_hash, resolve_store_path as store_path};
+        pub use quorate_storage::tree::{compute_nar_hash as nar_hash, resolve_store_path as store_path};
     }
 }
 
 /// Notifications of `monitor`.
 pub mod notify {
-    pub use crate::notify::{post_notification as post, run_notification_program as run};
+    pub use quorate_clients::notify::{post_notification as post, run_notification_program as run};
 }
 
 /// Output to the terminal.
@@ -156,14 +158,14 @@ pub mod output {
 
     /// Signals that stop a command.
     pub mod interrupt {
-        pub use crate::interrupt::Interrupt;
+        pub use quorate_system::interrupt::Interrupt;
     }
 }
 
 /// The registry client.
 pub mod registry {
-    pub use crate::credentials::{CredentialSource as Source, Credentials, Secret};
-    pub use crate::registry::{
+    pub use quorate_clients::credentials::{CredentialSource as Source, Credentials, Secret};
+    pub use quorate_clients::registry::{
         Access, BundleAttachment as Attached, BundleLocation as Place, CollectedBundles as Collected,
         ErrorResponse as Reply, HeldManifests as Held, RawManifest, Referrers, Registry,
         RegistryClientOptions as Options, RegistryError as Error, RequestLine as Asked,
@@ -172,12 +174,13 @@ pub mod registry {
 
     /// Writes tags.
     pub mod tag_writer {
-        pub use crate::compat::wrappers::write_candidates;
-        pub use crate::registry::tag_writer::{
+        pub use quorate_clients::registry::tag_writer::{
             CandidateTag, RollbackResult as Restored, TagRollback as Restore,
             is_attachment_tag as is_of_evidence, remove_candidate_tag as remove_candidate,
             write_approved_tag as write_approved,
         };
+
+        pub use crate::compat::wrappers::write_candidates;
     }
 }
 
@@ -193,37 +196,40 @@ pub mod server {
 pub mod sigstore {
     /// Certificates from Fulcio.
     pub mod fulcio {
-        pub use crate::sigstore::fulcio::{CertifiedKey as Certified, KeylessSigner as Keyless};
+        pub use quorate_clients::sigstore::fulcio::{CertifiedKey as Certified, KeylessSigner as Keyless};
     }
 
     /// Writes to Rekor.
     pub mod log {
+        pub use quorate_clients::sigstore::log::{
+            EntryVerifier as By, RekorLog as Log, RekorVersion as Version,
+        };
+
         pub use crate::compat::wrappers::{hashedrekord, submit};
-        pub use crate::sigstore::log::{EntryVerifier as By, RekorLog as Log, RekorVersion as Version};
     }
 
     /// OIDC tokens.
     pub mod oidc {
-        pub use crate::sigstore::oidc::{
+        pub use quorate_clients::sigstore::oidc::{
             DEFAULT_AUDIENCE as AUDIENCE, IdentityToken as Token, IdentityTokenSource as Tokens,
         };
     }
 
     /// A program that signs.
     pub mod program {
-        pub use crate::sigstore::program::SigningProgram as Program;
+        pub use quorate_clients::sigstore::program::SigningProgram as Program;
     }
 
     /// Reads a transparency log.
     pub mod reader {
-        pub use crate::sigstore::reader::{
+        pub use quorate_clients::sigstore::reader::{
             EntryBatch as Part, RekorReader as Reader, UnverifiedTreeHead as Shown,
         };
     }
 
     /// HTTP requests to a service.
     pub mod service {
-        pub use crate::http::service::{
+        pub use quorate_clients::http::service::{
             RequestBody as Body, ServiceClient as Service, ServiceFailureKind as Trouble,
             ServiceResponse as Answer, join_url as below, unexpected_response_error as refused,
         };
@@ -231,28 +237,30 @@ pub mod sigstore {
 
     /// Private keys.
     pub mod signer {
-        pub use crate::sigstore::signer::{KeyPair, KeySource};
+        pub use quorate_clients::sigstore::signer::{KeyPair, KeySource};
     }
 
     /// The addresses of the services.
     pub mod signing_config {
-        pub use crate::sigstore::signing_config::SigningServices as Services;
+        pub use quorate_clients::sigstore::signing_config::SigningServices as Services;
     }
 
     /// Trusted roots.
     pub mod trust {
-        pub use crate::sigstore::trust::{
+        pub use quorate_clients::sigstore::trust::{
             BuiltInInstance as Instance, TrustedRootLoader as Roots, TrustedRootLocation as TrustSource,
         };
     }
 
     /// Timestamps.
     pub mod tsa {
-        pub use crate::sigstore::tsa::fetch_timestamp as stamp;
+        pub use quorate_clients::sigstore::tsa::fetch_timestamp as stamp;
     }
 
     /// Witnesses of a log.
     pub mod witness {
-        pub use crate::sigstore::witness::{WitnessResponse as Answered, request_cosignature as ask};
+        pub use quorate_clients::sigstore::witness::{
+            WitnessResponse as Answered, request_cosignature as ask,
+        };
     }
 }

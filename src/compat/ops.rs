@@ -9,13 +9,13 @@ pub(crate) mod root {
 }
 
 pub(crate) mod pack {
+    use quorate_clients::registry::Registry;
+    use quorate_report::pack::PackReport;
     use quorate_types::error::Error;
     use quorate_verify::attestation::NamedTrusts;
     use quorate_verify::policy::Policy;
 
     use crate::ops::pack::{PackRequest, pack_image};
-    use crate::registry::Registry;
-    use crate::report::pack::PackReport;
 
     /// Makes an offline bundle, if the votes in it meet the quorum. `keep` gets its content before
     /// anything is written to the registry.
@@ -34,14 +34,14 @@ pub(crate) mod pack {
 }
 
 pub(crate) mod verify {
+    use quorate_clients::registry::Registry;
+    use quorate_report::verdict::VerifiedImage;
     use quorate_types::error::Error;
     use quorate_verify::attestation::NamedTrusts;
     use quorate_verify::policy::Policy;
 
     use crate::ops::log_check::RunLogCache;
     use crate::ops::verify::{ImageCheck, VerifyRequest, check_images, verify_image};
-    use crate::registry::Registry;
-    use crate::report::verdict::VerifiedImage;
 
     /// Judges an image.
     ///

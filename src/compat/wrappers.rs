@@ -1,28 +1,27 @@
 //! Released functions that call today's function with fewer arguments, or return a part of its result.
 
-use std::io;
 use std::sync::Arc;
 
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::Registry;
+use quorate_clients::registry::tag_writer::{CandidateTag, write_candidate_tags};
+use quorate_clients::sigstore::log::{
+    EntryVerifier, LogSubmission, RekorLog, submit_envelope, submit_hashedrekord,
+};
 use quorate_core::oci::difference::Files;
 use quorate_diagnosis::PathSelection;
 use quorate_image::ImageStore;
+use quorate_storage::contents::{list_built_layer, list_stored_layer};
+use quorate_storage::layers::{LayerCheck, LayerCheckDepth, LayerMismatch, ProgramsByMachine, check_layers};
+use quorate_storage::outgoing_image::OutgoingImage;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, ImageConfig, Manifest, Repository};
 use sigstore_types::{DsseEnvelope, TransparencyLogEntry};
 use url::Url;
 
+use crate::admission;
+use crate::admission::AdmissionWebhook;
 use crate::admission::admit::AdmissionGuard;
-use crate::admission::{self, AdmissionWebhook};
-use crate::http::service::ServiceClient;
-use crate::image::contents::{list_built_layer, list_stored_layer};
-use crate::image::layers::{LayerCheck, LayerCheckDepth, LayerMismatch, ProgramsByMachine, check_layers};
-use crate::image::outgoing_image::OutgoingImage;
-use crate::interrupt::Interrupt;
-use crate::registry::Registry;
-use crate::registry::tag_writer::{CandidateTag, write_candidate_tags};
-use crate::sigstore::log::{EntryVerifier, LogSubmission, RekorLog, submit_envelope, submit_hashedrekord};
-use crate::sigstore::oidc::{DEFAULT_AUDIENCE, IdentityToken, IdentityTokenSource};
-use crate::terminal::Printer;
 
 /// Compares all layers of `manifest` with the `diff_ids` of `config`. The inner error is the first mismatch.
 ///
@@ -89,26 +88,6 @@ pub async fn write_candidates(
     bytes: &[u8],
 ) -> Vec<Result<(), Error>> {
     write_candidate_tags(registry, repository, tags, media_type, bytes).await.results
-}
-
-impl IdentityTokenSource {
-    /// Gets a token for the audience `sigstore` that is valid for at least five more seconds.
-    ///
-    /// # Errors
-    /// When there is no token, or it has expired or has another audience.
-    pub async fn get(&self, service: &ServiceClient) -> Result<IdentityToken, Error> {
-        self.obtain_token(service, DEFAULT_AUDIENCE).await
-    }
-}
-
-impl Interrupt {
-    /// Handles signals on a thread of its own, so that a busy or blocked process can still be ended.
-    ///
-    /// # Errors
-    /// When the thread cannot be started.
-    pub fn listen(self: &Arc<Self>, printer: Printer) -> io::Result<()> {
-        self.listen_with_time_limit(printer, None)
-    }
 }
 
 impl AdmissionWebhook {

@@ -2,9 +2,8 @@
 
 use std::fmt::Write as _;
 
+use quorate_report::explain::all_topics;
 use quorate_types::reason::CodeExplanation;
-
-use crate::report::explain::all_topics;
 
 pub(super) const REASONS_PAGE_PATH: &str = "docs/reasons.md";
 

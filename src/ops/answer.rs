@@ -1,10 +1,9 @@
 //! The answer about a running image, in one word and one line.
 
 use quorate_cluster::AdmissionDecision;
+use quorate_report::verdict::{VerdictNoteCode, describe_refusal, format_version_suffix};
 use quorate_types::error::Error;
 use quorate_verify::policy::Verdict;
-
-use crate::report::verdict::{VerdictNoteCode, describe_refusal, format_version_suffix};
 
 /// The reason for a verdict, in one line. It is empty for a plain approval.
 pub(crate) fn describe_verdict(verdict: &Verdict, is_origin_unread: bool) -> String {

@@ -6,19 +6,19 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use futures_util::future::{try_join, try_join_all};
+use quorate_clients::registry::Registry;
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
 use quorate_image::{ImageLocation, ImageStore};
+use quorate_report::split::PlatformDifferences;
+use quorate_storage::build_output::BuildOutput;
+use quorate_storage::images;
+use quorate_storage::outgoing_image::{OutgoingImage, PrepareOptions};
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Platform, media_type};
 
 use super::difference::{ComparedImage, ImageComparison, LayerLocation};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::compare::*;
-use crate::image::build_output::BuildOutput;
-use crate::image::images;
-use crate::image::outgoing_image::{OutgoingImage, PrepareOptions};
-use crate::registry::Registry;
-use crate::report::split::PlatformDifferences;
 
 /// Where to read an image or an index.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -5,7 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join, try_join_all};
+use quorate_clients::registry::{
+    CollectedBundles, RawManifest, Referrers, Registry, SkippedManifest, is_denied,
+};
 use quorate_image::ImageStore;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Repository, Slot};
@@ -23,8 +27,6 @@ use super::image_parts::{
 };
 use super::log_check::RunLogCache;
 use super::shared_checks::SharedChecks;
-use crate::clock;
-use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry, SkippedManifest, is_denied};
 
 /// The time limit for the repositories in `names`, if the verdict does not depend on an answer of them.
 pub(super) const ORIGIN_TIMEOUT: Duration = Duration::from_secs(5);

@@ -2,6 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_clients::ethereum::{AgreedBlock, fetch_key_operators, to_prefixed_hex};
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::Registry;
 use quorate_types::error::Error;
 use quorate_types::oci::media_type::{LOG_PROOF, LOG_RECORD};
 use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository};
@@ -18,9 +21,6 @@ use quorate_verify::tlog;
 use super::context::{JudgedImage, JudgingContext};
 use super::image_parts::{AnyAttestation, GatheredImage, fetch_required_manifest};
 use super::requirements::build_requirements;
-use crate::ethereum::{AgreedBlock, fetch_key_operators, to_prefixed_hex};
-use crate::http::service::ServiceClient;
-use crate::registry::Registry;
 
 const MAX_RELEASE_RECORDS: usize = 16;
 

@@ -4,22 +4,21 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use futures_util::future::{join, try_join};
+use quorate_clients::registry::Registry;
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode, diff_json_fields};
 use quorate_diagnosis::{
     BuiltImage, CauseGroup, DifferenceDiagnosis, DifferingEntry, LayerListing, LayerPair, PathSelection,
 };
 use quorate_image::ImageStore;
+use quorate_storage::contents::{list_built_layer, list_stored_layer};
+use quorate_storage::layers::{self, LayerCheckDepth};
+use quorate_storage::outgoing_image::OutgoingImage;
+use quorate_system::progress;
 use quorate_types::error::Error;
 use quorate_types::oci::json::{JsonShape, parse_strict};
 use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest};
 use quorate_types::reason::BuildMismatchCode;
 use serde_json::Value;
-
-use crate::image::contents::{list_built_layer, list_stored_layer};
-use crate::image::layers::{self, LayerCheckDepth};
-use crate::image::outgoing_image::OutgoingImage;
-use crate::progress;
-use crate::registry::Registry;
 
 /// The most pairs of layers that are read. Runtimes mount at most 128 layers.
 const MAX_COMPARED_LAYERS: usize = 256;

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
+use quorate_clients::registry::{RawManifest, Registry};
 use quorate_image::ImageStore;
+use quorate_storage::images::{self, missing_image_error};
 use quorate_types::error::Error;
 use quorate_types::oci::pack::{ImagePart, ImageParts};
 use quorate_types::oci::{Descriptor, ImageConfig, Manifest, Reference, Repository};
@@ -15,9 +17,6 @@ pub(crate) use quorate_verify::gathered_image::{
     verify_bundle_signer, verify_image_parts, verify_image_parts_with,
 };
 use quorate_verify::policy::Policy;
-
-use crate::image::images::{self, missing_image_error};
-use crate::registry::{RawManifest, Registry};
 
 /// The predicate types that can be votes.
 pub(crate) const VOTE_PREDICATE_TYPES: [&str; 2] = [BUILD_V1, DISSENT_V1];

@@ -3,7 +3,11 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::{try_join, try_join_all, try_join3};
+use quorate_clients::registry::{CollectedBundles, RawManifest, Referrers, Registry};
 use quorate_image::attachment::list_cosign_tags;
+use quorate_report::inspect::{
+    BundleVerification, COSIGN_TAG_ANNOTATION, ImageSummary, InspectReport, InspectedBundle, ManifestNode,
+};
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_INDEX_MANIFESTS;
 use quorate_types::oci::{
@@ -19,10 +23,6 @@ use super::image_parts::{
 };
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::inspect::*;
-use crate::registry::{CollectedBundles, RawManifest, Referrers, Registry};
-use crate::report::inspect::{
-    BundleVerification, COSIGN_TAG_ANNOTATION, ImageSummary, InspectReport, InspectedBundle, ManifestNode,
-};
 
 /// The annotation in which image tools write the commit.
 const REVISION_ANNOTATION: &str = "org.opencontainers.image.revision";

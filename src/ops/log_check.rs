@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex};
 
 use futures_util::future::{join_all, try_join_all};
+use quorate_clients::registry::Registry;
+use quorate_system::clock;
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::media_type::LOG_PROOF;
 use quorate_types::oci::{Digest, Manifest, Reference, Repository, Tag};
@@ -26,9 +29,6 @@ use tokio::sync::OnceCell;
 use super::context::JudgingContext;
 #[cfg(feature = "anchor-evm")]
 use super::contract_votes::ContractAnswer;
-use crate::clock;
-use crate::registry::Registry;
-use crate::sync::lock;
 
 const MAX_LOG_LAYER_BYTES: u64 = 4 << 20;
 

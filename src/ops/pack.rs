@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use quorate_clients::registry::Registry;
+use quorate_report::pack::{OfflineBundleSummary, PackReport};
+use quorate_report::verdict::VerdictNoteCode;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::media_type::LOG_PROOF;
@@ -19,9 +22,6 @@ use super::requirements::{build_requirements, refuse_quorum_below_policy};
 pub use crate::compat::ops::pack::*;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::pack::*;
-use crate::registry::Registry;
-use crate::report::pack::{OfflineBundleSummary, PackReport};
-use crate::report::verdict::VerdictNoteCode;
 
 /// An offline bundle to make.
 #[derive(Debug)]

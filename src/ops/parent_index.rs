@@ -4,14 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::registry::Registry;
+use quorate_clients::registry::tag_writer::is_attachment_tag;
+use quorate_report::verdict::VerifiedImage;
 use quorate_types::oci::{Digest, ImageIndex, Repository};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::VerdictOutcome;
 use quorate_verify::policy::model::version::ReleaseVersion;
-
-use crate::registry::Registry;
-use crate::registry::tag_writer::is_attachment_tag;
-use crate::report::verdict::VerifiedImage;
 
 /// The most tags of a repository that are read.
 const MAX_TAGS_SEARCHED: usize = 200;

@@ -3,6 +3,10 @@
 //! No decision ever depends on such a record.
 
 use jiff::Timestamp;
+use quorate_clients::registry::CollectedBundles;
+use quorate_clients::sigstore::pending_bundle::PendingBundleFile;
+use quorate_report::promote::PromotionRecordOutcome;
+use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Descriptor, Digest};
 use quorate_types::reason::Reason;
@@ -15,12 +19,8 @@ use quorate_verify::policy::{Approval, Builder, Candidate, Policy};
 
 use super::context::JudgingContext;
 use super::sign::{BundleTarget, SigningSetup, attach_bundle, find_legacy_signatures, slot_for_builder};
-use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::record::*;
-use crate::registry::CollectedBundles;
-use crate::report::promote::PromotionRecordOutcome;
-use crate::sigstore::pending_bundle::PendingBundleFile;
 
 /// The slot of the record in registries without the referrers API.
 const RECORD_SLOT: &str = "record";

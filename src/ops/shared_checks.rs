@@ -2,13 +2,13 @@
 
 use std::sync::Mutex;
 
+use quorate_system::recently_used::RecentlyUsed;
+use quorate_system::sync::lock;
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::BundleRejection;
 
 use super::image_parts::AnyAttestation;
 use super::log_check::RunLogCache;
-use crate::recently_used::RecentlyUsed;
-use crate::sync::lock;
 
 /// After this many bytes of other bundles were used, a bundle may be verified again.
 const GENERATION_BYTES: usize = 4 << 20;

@@ -6,6 +6,17 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use jiff::{SignedDuration, Timestamp};
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::{BundleLocation, Registry, RegistryError, build_bundle_manifest};
+use quorate_clients::sigstore::fulcio::{CertifiedKey, KeylessSigner};
+use quorate_clients::sigstore::log::{LogSubmission, RekorLog};
+use quorate_clients::sigstore::pending_bundle::PendingBundleFile;
+use quorate_clients::sigstore::program::SigningProgram;
+use quorate_clients::sigstore::signer::KeyPair;
+use quorate_clients::sigstore::signing_config::SigningServices;
+use quorate_clients::sigstore::{log, tsa};
+use quorate_report::attest::AttachedBundleReport;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Repository, Slot, Tag};
 use quorate_types::reason::Reason;
@@ -15,19 +26,8 @@ use quorate_verify::attestation::verify::check_before_logging;
 use quorate_verify::attestation::{AcceptedSigner, PublicKey, Signer, SigstoreTrust};
 use sigstore_types::{DsseEnvelope, SignatureContent, TransparencyLogEntry};
 
-use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::sign::*;
-use crate::http::service::ServiceClient;
-use crate::registry::{BundleLocation, Registry, RegistryError, build_bundle_manifest};
-use crate::report::attest::AttachedBundleReport;
-use crate::sigstore::fulcio::{CertifiedKey, KeylessSigner};
-use crate::sigstore::log::{LogSubmission, RekorLog};
-use crate::sigstore::pending_bundle::PendingBundleFile;
-use crate::sigstore::program::SigningProgram;
-use crate::sigstore::signer::KeyPair;
-use crate::sigstore::signing_config::SigningServices;
-use crate::sigstore::{log, tsa};
 
 /// How often to sign a statement, if log responses are lost or certificates expire.
 const MAX_SIGNING_ATTEMPTS: usize = 3;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
 use jiff::Timestamp;
+use quorate_report::attest::AttachedBundleReport;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Slot};
 use quorate_verify::attestation::Signer;
@@ -12,7 +13,6 @@ use quorate_verify::gathered_image::VerifiedBundle;
 use super::context::JudgingContext;
 use super::image_parts::{AnyAttestation, accepted_predicate_types, verify_bundle_signer};
 use super::sign::{BundleTarget, attach_uploaded_bundle, slot_for_builder};
-use crate::report::attest::AttachedBundleReport;
 
 /// The image of one platform, and the repository that gets its votes.
 #[derive(Clone, Copy)]

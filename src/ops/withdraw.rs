@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
+use quorate_clients::registry::Registry;
 use quorate_image::ImageStore;
+use quorate_storage::images;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_INDEX_MANIFESTS;
 use quorate_types::oci::{
@@ -15,8 +17,6 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 use super::image_parts::fetch_required_manifest;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::withdraw::*;
-use crate::image::images;
-use crate::registry::Registry;
 
 /// The most version tags that are read to find the tags of an image.
 const MAX_VERSION_TAGS: usize = 16;

@@ -1,25 +1,22 @@
 //! The terminal: results on stdout, messages on stderr. No other module prints.
 
 pub(crate) mod progress;
-mod signals;
 mod width;
 
 use std::fmt::Write as _;
 use std::io::{IsTerminal as _, Write as _};
 
 use anstyle::AnsiColor;
+use quorate_report::style::{STDOUT_COLUMNS, TextStyle};
+use quorate_system::ci;
 use quorate_types::error::Error;
 use quorate_types::text::strip_hidden_chars;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
 
-use crate::ci;
-use crate::report::style::{STDOUT_COLUMNS, TextStyle};
-
 /// When to colour.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[cfg_attr(feature = "cli", derive(clap::ValueEnum))]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, clap::ValueEnum)]
 pub enum ColorChoice {
     /// On a terminal, unless `NO_COLOR` is set
     #[default]
@@ -69,6 +66,7 @@ impl Printer {
             .with_level(false)
             .with_target(false);
 
+        // The target is a prefix, so it also matches the internal crates, such as `quorate_clients`.
         let own_events = Targets::new().with_target(env!("CARGO_CRATE_NAME"), LevelFilter::DEBUG);
         let _ = tracing_subscriber::registry().with(lines).with(own_events).try_init();
     }

@@ -5,9 +5,8 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
-
-use crate::progress::{BYTES_COMPARED, BYTES_RECEIVED, BYTES_SENT, find_current_step};
-use crate::sync::lock;
+use quorate_system::progress::{BYTES_COMPARED, BYTES_RECEIVED, BYTES_SENT, find_current_step};
+use quorate_system::sync::lock;
 
 /// Shorter runs show no progress.
 const SHOW_AFTER: Duration = Duration::from_secs(1);

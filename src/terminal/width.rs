@@ -2,7 +2,7 @@
 
 use std::os::fd::AsFd;
 
-use crate::report::style::shorten_digests;
+use quorate_report::style::shorten_digests;
 
 /// The columns of a terminal. `None` for a file or a pipe, which gets all text unchanged.
 pub(super) fn terminal_columns(stream: impl AsFd) -> Option<usize> {

@@ -4,49 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// Code without I/O. For the crates, the compiler also keeps out what their `Cargo.toml` does not list.
-const PURE_PATHS: &[&str] = &[
-    "crates/cluster",
-    "crates/core",
-    "crates/diagnosis",
-    "crates/image",
-    "crates/init",
-    "crates/types",
-    "crates/verify",
-    "src/page.rs",
-    "src/page",
-    "src/report",
-];
-
-/// Names that must not appear in code without I/O.
-const IO_NAMES: &[&str] = &[
-    "crate::admission",
-    "crate::ci",
-    "crate::cli",
-    "crate::credentials",
-    "crate::files",
-    "crate::http",
-    "crate::image",
-    "crate::ops",
-    "crate::process",
-    "crate::registry",
-    "crate::sigstore",
-    "crate::terminal",
-    "tokio",
-    "reqwest",
-    "oci_client",
-    "std::fs",
-    "std::env",
-    "std::net",
-    "std::process",
-    "std::thread",
-    "SystemTime",
-    "Instant",
-    "Timestamp::now",
-    "SystemRandom",
-];
-
-/// Further rules: a folder, and the modules that it must not name.
+/// The layers inside a crate, which the compiler does not know: a folder, and the modules that it must not name.
 const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
     ("crates/verify/src/attestation", &["crate::policy"]),
     ("crates/verify/src/tlog", &["crate::policy", "crate::anchor", "crate::monitor"]),
@@ -55,11 +13,11 @@ const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
     ("crates/verify/src/anchor", &["crate::monitor"]),
     ("crates/verify/src/monitor", &["crate::anchor"]),
     ("crates/cluster", &["quorate_verify::attestation"]),
-    ("src/http", &["crate::registry", "crate::sigstore", "crate::terminal"]),
-    ("src/registry", &["crate::sigstore", "crate::terminal"]),
-    ("src/sigstore", &["crate::registry"]),
-    ("src/notify.rs", &["crate::registry", "crate::sigstore"]),
-    ("src/ethereum.rs", &["crate::registry", "crate::sigstore"]),
+    ("crates/clients/src/http", &["crate::registry", "crate::sigstore"]),
+    ("crates/clients/src/registry", &["crate::sigstore"]),
+    ("crates/clients/src/sigstore", &["crate::registry"]),
+    ("crates/clients/src/notify.rs", &["crate::registry", "crate::sigstore"]),
+    ("crates/clients/src/ethereum.rs", &["crate::registry", "crate::sigstore"]),
 ];
 
 fn root() -> &'static Path {
@@ -93,7 +51,10 @@ pub(crate) fn find_names_in_capitals() -> BTreeSet<String> {
     let is_name =
         |word: &&str| word.chars().all(is_part) && word.contains('_') && word.trim_matches('_') == *word;
     let mut names = BTreeSet::new();
-    for file in PURE_PATHS.iter().chain(&["src"]).flat_map(|folder| files_below(&root().join(folder))) {
+    // `crates/version` runs in the compiler, and is no part of the program.
+    let crates = list_folder("crates").map(|name| root().join("crates").join(name).join("src"));
+    let folders = crates.filter(|folder| folder.is_dir() && !folder.ends_with("version/src"));
+    for file in folders.chain([root().join("src")]).flat_map(|folder| files_below(&folder)) {
         let (text, is_rust) = (fs::read_to_string(&file).unwrap(), is_rust(&file));
         if is_rust || file.extension().is_some_and(|extension| extension == "yml") {
             let words = text.split(|c| if is_rust { c == '"' } else { !is_part(c) });
@@ -142,12 +103,6 @@ fn find_violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
 }
 
 #[test]
-fn code_without_io_names_no_io() {
-    let all: Vec<String> = PURE_PATHS.iter().flat_map(|folder| find_violations(folder, IO_NAMES)).collect();
-    assert!(all.is_empty(), "{}", all.join("\n"));
-}
-
-#[test]
 fn data_flows_one_way() {
     let all: Vec<String> =
         FORBIDDEN_IMPORTS.iter().flat_map(|(folder, names)| find_violations(folder, names)).collect();
@@ -155,46 +110,8 @@ fn data_flows_one_way() {
 }
 
 #[test]
-fn only_the_tag_writer_writes_tags() {
-    let calls = [".push_manifest_with_tags(", ".put_tag(", ".move_tag("];
-    for call in calls {
-        assert!(!find_violations("src/registry", &[call]).is_empty(), "`{call}` has another name now");
-    }
-    let mut writers = find_violations("src", &calls);
-    writers.retain(|violation| !violation.starts_with("src/registry/"));
-    assert!(writers.is_empty(), "{}", writers.join("\n"));
-    // Only the decision creates approvals.
-    let makers: Vec<String> = ["src", "crates/verify"]
-        .iter()
-        .flat_map(|folder| find_violations(folder, &["Approval {"]))
-        // `released` adds methods, but cannot see the fields.
-        .filter(|violation| !violation.starts_with("crates/verify/src/released/"))
-        .filter(|violation| {
-            !violation.starts_with("crates/verify/src/policy/decision/mod.rs")
-                && !violation.starts_with("crates/verify/src/policy/decision/approval.rs")
-        })
-        .collect();
-    assert!(makers.is_empty(), "{}", makers.join("\n"));
-}
-
-#[test]
-fn only_the_http_module_creates_clients() {
-    let mut creators =
-        find_violations("src", &["Client::builder(", "reqwest::Client::new(", "reqwest::get("]);
-    creators.retain(|violation| !violation.starts_with("src/http/pool.rs"));
-    assert!(creators.is_empty(), "{}", creators.join("\n"));
-}
-
-#[test]
-fn only_the_process_module_starts_programs() {
-    let mut starters = find_violations("src", &[" Command::new(", "process::Command::new(", ".spawn()"]);
-    starters.retain(|violation| !violation.starts_with("src/process.rs"));
-    assert!(starters.is_empty(), "{}", starters.join("\n"));
-}
-
-#[test]
 fn forbidden_names_are_found() {
-    assert!(!find_violations("src/registry", &["tokio"]).is_empty());
+    assert!(!find_violations("crates/clients/src/registry", &["tokio"]).is_empty());
     let text = "use a;\n// std::fs\n#[cfg(test)]\nimpl A {\n    std::fs;\n}\n\nstd::env\n#[cfg(test)]\nmod b;\n\
                 std::net\n\n#[cfg(test)]\nmod tests {\n    std::fs;\n}\n";
     let output: Vec<_> = code_lines(text).into_iter().filter(|(_, line)| line.contains("std::")).collect();

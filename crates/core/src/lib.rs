@@ -3,6 +3,9 @@
 //!
 //! This crate only lists items, and the list does not grow. The code is in internal crates such as `quorate-verify`.
 
+// No I/O and no clock: see `crates/clippy.toml`.
+#![cfg_attr(not(test), deny(clippy::disallowed_methods, clippy::disallowed_types))]
+
 pub mod anchor;
 pub mod attestation;
 pub mod cluster;

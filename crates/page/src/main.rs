@@ -9,6 +9,6 @@ fn main() -> io::Result<()> {
     // `program.js` stops the clock, so the Sigstore verifier reads the same time.
     let now = jiff::Timestamp::try_from(SystemTime::now()).map_err(io::Error::other)?;
     let mut stdout = io::stdout();
-    stdout.write_all(quorate::page::render_view_json(&data, now).as_bytes())?;
+    stdout.write_all(quorate_report::page::render_view_json(&data, now).as_bytes())?;
     stdout.flush()
 }

@@ -5,6 +5,8 @@
 //! This crate is internal to `quorate`, and can change in any release. Use the library `quorate` instead.
 
 #![allow(missing_docs, reason = "the crate is internal, and a comment must not only repeat a name")]
+// No I/O and no clock: see `crates/clippy.toml`.
+#![cfg_attr(not(test), deny(clippy::disallowed_methods, clippy::disallowed_types))]
 
 pub mod anchor;
 pub mod attestation;

@@ -5,7 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
+use quorate_clients::kubernetes::{KubernetesClient, ResourceCollection};
 use quorate_cluster::kept::{KeptVotes, KeptVotesHeader};
+use quorate_report::audit::AuditResult;
 use quorate_types::error::Error;
 use quorate_types::oci::Reference;
 use quorate_verify::policy::ReleaseExpectations;
@@ -15,10 +17,8 @@ use super::entry::{MAX_DATA_BYTES, VoteStoreObject, image_entry_name};
 use crate::admission::vote_cache::READ_TIMEOUT;
 use crate::admission::vote_store::hash_reference;
 use crate::admission::votes_to_keep::{has_dissent_or_conflict, select_votes_to_keep};
-use crate::kubernetes::{KubernetesClient, ResourceCollection};
 use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::fetch_required_manifest;
-use crate::report::audit::AuditResult;
 
 /// How often a write is tried while replicas change the same entry.
 const WRITE_ATTEMPTS: usize = 4;

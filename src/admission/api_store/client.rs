@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_clients::kubernetes::{KubernetesClient, KubernetesError, KubernetesLogin, ResourceCollection};
 use quorate_cluster::kept::KeptVotes;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
@@ -17,7 +18,6 @@ use crate::admission::rules::AdmissionRules;
 use crate::admission::server::ServerIdentity;
 use crate::admission::tuf_archive::TufCacheArchive;
 use crate::admission::vote_store::{VoteFolder, hash_reference};
-use crate::kubernetes::{KubernetesClient, KubernetesError, KubernetesLogin, ResourceCollection};
 
 /// The time limit of a request. A watch only has to begin within it.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

@@ -7,6 +7,7 @@ use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
+use quorate_clients::kubernetes::ObjectMetadata;
 use quorate_cluster::kept::MAX_ENTRY_BYTES;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference};
@@ -14,7 +15,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::admission::server::ReplicaKey;
 use crate::admission::vote_store::hash_reference;
-use crate::kubernetes::ObjectMetadata;
 
 /// The size limit of `data`. An object in etcd has at most 1.5 MiB.
 pub(super) const MAX_DATA_BYTES: usize = 1 << 20;

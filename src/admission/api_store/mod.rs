@@ -21,7 +21,6 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::retention::{RetentionFacts, RetentionLimits, select_retained_entries};
 pub(super) use client::KubernetesVoteStore;
 pub(crate) use client::fetch_kept_parts;
 use client::{ApiStoreError, with_request_timeout};
@@ -29,7 +28,9 @@ use entry::{
     MAX_DATA_BYTES, TRUSTED_ROOTS_ENTRY, VoteStoreObject, image_entry_name, parse_image_key, tag_label,
 };
 use jiff::{SignedDuration, Timestamp};
+use quorate_clients::kubernetes::{KubernetesError, WatchEvent, WatchStream};
 use quorate_cluster::ClusterSettings;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference};
 use tokio::sync::watch;
@@ -38,12 +39,11 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use self::import::{EntryImport, import_entry_into};
 use super::AdmissionWebhook;
+use super::retention::{RetentionFacts, RetentionLimits, select_retained_entries};
 use super::server::ReplicaKey;
 use super::tuf_archive::TufCacheArchive;
 use super::vote_import::{SharedVotes, reduce_votes_to_size};
 use super::vote_store::{self, VoteFolder, has_newer_content};
-use crate::clock;
-use crate::kubernetes::{KubernetesError, WatchEvent, WatchStream};
 
 /// The most images in the store. Their size has the same limit as the folder of a replica.
 const MAX_IMAGES: usize = 10_000;

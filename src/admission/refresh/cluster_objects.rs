@@ -4,10 +4,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
 use jiff::Timestamp;
+use quorate_clients::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
+use quorate_clients::kubernetes::{KubernetesClient, ResourceCollection};
 use quorate_cluster::listed_pod::{ListedPod, PodEvent};
 use quorate_cluster::name::expand_image_name;
 use quorate_cluster::object::parse_objects;
 use quorate_cluster::{AdmissionDecision, ImageUse, RunningImageId};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::oci::image_name::ImageName;
@@ -16,9 +19,6 @@ use serde_json::{Value, json};
 
 use super::used_images::{ImageUsage, ListedUse, MAX_USED_NAMES, StartedPod, UsedImages};
 use crate::admission::rules::{AdmissionRules, digest_in};
-use crate::clock;
-use crate::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
-use crate::kubernetes::{KubernetesClient, ResourceCollection};
 
 /// The workloads with a Pod template, as API group and resource.
 const WORKLOAD_RESOURCES: [(&str, &str); 8] = [

@@ -13,7 +13,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join4;
+use quorate_clients::kubernetes::KubernetesClient;
 use quorate_cluster::AdmissionDecision;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Tag};
@@ -26,8 +28,6 @@ use self::used_images::{Judgement, StartedPod, UsedImage};
 use super::admit::{AdmissionGuard, ImageDecision};
 use super::rules::AdmissionRules;
 use super::vote_cache::{CachedImage, READ_TIMEOUT, RulesGeneration, is_access_failure};
-use crate::clock;
-use crate::kubernetes::KubernetesClient;
 use crate::terminal::Printer;
 
 /// If the cluster cannot be listed, an image counts as used for this long after its last request.

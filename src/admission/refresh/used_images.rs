@@ -5,13 +5,13 @@ use std::sync::{Mutex, MutexGuard, Weak};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
+use quorate_system::clock;
+use quorate_system::sync::lock;
 use quorate_types::oci::Digest;
 use quorate_types::oci::image_name::ImageName;
 
 use crate::admission::vote_cache::RulesGeneration;
 use crate::admission::vote_store::VoteFolder;
-use crate::clock;
-use crate::sync::lock;
 
 /// The most names that are refreshed: a tag and a digest for each image of a full store.
 pub(super) const MAX_USED_NAMES: usize = 20_000;

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use quorate_system::sync::lock;
 use tokio::sync::Notify;
-
-use crate::sync::lock;
 
 /// Clients without a complete request, oldest first.
 pub(super) struct WaitingClients {

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_clients::verify_handshakes_with_provider;
 use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier as _;
 use rustls::crypto::CryptoProvider;
@@ -11,8 +12,6 @@ use rustls::{DistinguishedName, Error as TlsError, RootCertStore};
 use webpki::EndEntityCert;
 use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
-
-use crate::http::tls::verify_handshakes_with_provider;
 
 /// Recognises the other replicas of a server by their certificates.
 #[derive(Debug)]

@@ -2,6 +2,7 @@
 
 use std::sync::{Arc, RwLock};
 
+use quorate_system::sync::{lock_for_reading, lock_for_writing};
 use quorate_types::error::Error;
 use rustls::SignatureScheme;
 use rustls::pki_types::pem::PemObject as _;
@@ -11,7 +12,6 @@ use rustls::sign::CertifiedKey;
 use webpki::EndEntityCert;
 
 use super::clients::ReplicaRecognizer;
-use crate::sync::{lock_for_reading, lock_for_writing};
 
 /// One signature scheme for each type of key that a server can have.
 const SIGNATURE_SCHEMES: [SignatureScheme; 4] = [

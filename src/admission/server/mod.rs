@@ -22,6 +22,7 @@ use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
 pub(crate) use identity::ReplicaKey;
 pub use identity::ServerIdentity;
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use rustls::ServerConfig;
 use serde_json::Value;
@@ -29,8 +30,6 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Notify, Semaphore};
 use tokio_rustls::TlsAcceptor;
-
-use crate::sync::lock;
 
 /// The most bytes of a request body. The API server sends an object and its previous version, each at most 3
 /// MiB in etcd.

@@ -5,6 +5,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_clients::{http, verify_handshakes_with_provider};
 use quorate_types::error::Error;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, ring};
@@ -14,8 +15,6 @@ use rustls::{CertificateError, ClientConfig, Error as TlsError};
 use tokio::time::{Instant, timeout_at};
 
 use crate::admission::server::ReplicaKey;
-use crate::http;
-use crate::http::tls::verify_handshakes_with_provider;
 
 /// Only this many replicas receive a request.
 const MAX_REPLICAS: usize = 8;

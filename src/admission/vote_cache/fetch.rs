@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use quorate_clients::registry::{KnownManifests, RawManifest, Registry, build_bundle_manifest};
 use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
+use quorate_storage::images::missing_image_error;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::pack::{ImagePart, ImageParts};
@@ -18,13 +21,10 @@ use crate::admission::rules::AdmissionRules;
 use crate::admission::vote_import::import_foreign_dissent;
 use crate::admission::vote_store::{NewVotes, VoteFileRevision, VoteOrigin};
 use crate::admission::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
-use crate::clock;
-use crate::image::images::missing_image_error;
 use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::verify_image_parts;
 use crate::ops::requirements::build_requirements;
 use crate::ops::sign::annotate_bundle;
-use crate::registry::{KnownManifests, RawManifest, Registry, build_bundle_manifest};
 
 impl VoteCache {
     /// Reads an image for a request.

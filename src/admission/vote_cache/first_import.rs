@@ -6,6 +6,7 @@
 use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
 
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::Reference;
 use quorate_types::oci::image_name::ImageName;
@@ -13,7 +14,6 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{ImageVotes, RulesGeneration, VoteCache, is_access_failure};
 use crate::admission::api_store::KubernetesVoteStore;
-use crate::sync::lock;
 
 /// The state of a replica until it has all kept votes.
 pub(super) struct FirstImport {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use quorate_cluster::kept::KeptVotes;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Reference, Tag, TagOrDigest};
@@ -14,7 +15,6 @@ use quorate_types::oci::{Reference, Tag, TagOrDigest};
 use super::VoteCache;
 use super::memory::{CachedImage, ReadCompleteness, RulesGeneration, VoteSource};
 use crate::admission::rules::AdmissionRules;
-use crate::clock;
 use crate::ops::image_parts::verify_image_parts;
 
 impl VoteCache {

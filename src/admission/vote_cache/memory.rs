@@ -5,6 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
+use quorate_system::clock;
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::pack::ImageParts;
@@ -16,11 +18,9 @@ use quorate_verify::tlog::InclusionProof;
 
 use crate::admission::rules::AdmissionRules;
 use crate::admission::shared_read::SharedRead;
-use crate::clock;
 use crate::ops::image_parts::GatheredImage;
 use crate::ops::log_check::collect_log_proofs;
 use crate::ops::requirements::build_requirements;
-use crate::sync::lock;
 
 /// Refresh a cached approval in the background after this.
 const APPROVAL_REFRESH_AFTER: Duration = Duration::from_secs(300);

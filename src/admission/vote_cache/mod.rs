@@ -21,6 +21,8 @@ use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_clients::registry::{KnownManifests, Registry};
+use quorate_system::sync::{lock, lock_for_reading, lock_for_writing};
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository};
@@ -34,8 +36,6 @@ use self::registry_state::{MAX_CONCURRENT_READS, RegistryState};
 use super::rules::{AdmissionRules, digest_in};
 use super::shared_read::SharedRead;
 use super::vote_store::VoteFolder;
-use crate::registry::{KnownManifests, Registry};
-use crate::sync::{lock, lock_for_reading, lock_for_writing};
 
 /// The time limit for reading one image, or one release log.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(60);

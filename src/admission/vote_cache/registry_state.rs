@@ -5,14 +5,13 @@ use std::error::Error as _;
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 use std::time::{Duration, Instant};
 
+use quorate_clients::registry::RegistryError;
+use quorate_system::clock;
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::oci::image_name::ImageName;
 use tokio::sync::Semaphore;
-
-use crate::clock;
-use crate::registry::RegistryError;
-use crate::sync::lock;
 
 /// Images that are read from one registry at the same time.
 pub(super) const MAX_CONCURRENT_READS: usize = 8;

@@ -1,5 +1,6 @@
 //! The command that works, if jobs have pushed tags such as `1.4.2-amd64`.
 
+use quorate_report::style::quote_for_shell;
 use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Repository, Tag};
 use quorate_verify::policy::ImageRule;
@@ -9,7 +10,6 @@ use super::{ArchSuffix, AssembleArgs};
 use crate::cli::option_files::format_path;
 use crate::cli::session::CommandSession;
 use crate::cli::value_parsers::flatten_lists;
-use crate::report::style::quote_for_shell;
 
 /// Seconds to wait for the list of tags. Without it, the error keeps its general hint.
 const LIST_TIMEOUT_SECONDS: u64 = 5;

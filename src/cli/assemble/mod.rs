@@ -9,10 +9,16 @@ use std::str::FromStr;
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use jiff::Timestamp;
+use quorate_clients::registry::tag_writer::CandidateTag;
+use quorate_clients::registry::{Access, Registry};
 use quorate_image::handover::ImageSource;
 use quorate_image::place::{ImageSelector, LAYOUT_SCHEME, LayoutReference};
 use quorate_image::release::{ReleaseRequirements, RequiredPlatforms};
 use quorate_image::{Annotations, ImageLocation, ImageStore};
+use quorate_report::assemble::{self as report, AssembleOutcome, AssembleReport, AssembledIndex};
+use quorate_report::to_pretty_json;
+use quorate_system::files;
+use quorate_system::files::build_outputs;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::index::CREATED_ANNOTATION;
 use quorate_types::oci::reference::ReferenceError;
@@ -28,13 +34,7 @@ use super::timeouts;
 use super::value_parsers::{
     PlatformArg, SeparatedList, flatten_lists, normalize_image_name, parse_image_name,
 };
-use crate::files;
-use crate::files::build_outputs;
 use crate::ops::assemble::{AssembleRequest, IndexType, assemble_index};
-use crate::registry::tag_writer::CandidateTag;
-use crate::registry::{Access, Registry};
-use crate::report::assemble::{self as report, AssembleOutcome, AssembleReport, AssembledIndex};
-use crate::report::to_pretty_json;
 
 const METADATA_ACTION_LATEST_HINT: &str = "docker/metadata-action adds this tag by default: set its \
      `flavor: latest=false`; `quorate promote` moves `latest`";

@@ -6,10 +6,14 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_clients::credentials::Secret;
+use quorate_clients::http::service::ServiceClient;
 use quorate_init::{
     BUILD_SCRIPT, FlakeOutputs, Forge, ForgeRepository, ImageVariant, POLICY_PATH, ProjectSettings,
     ReleaseBranch, WorkflowSource,
 };
+use quorate_report::init as report;
+use quorate_report::init::{ForgeChanges, InitCommand};
 use quorate_types::error::Error;
 use quorate_types::nix::Installables;
 use quorate_types::oci::{Reference, Repository};
@@ -23,14 +27,10 @@ use super::session::CommandSession;
 use super::value_parsers::{
     PlatformArg, SeparatedList, flatten_lists, parse_image_name, transparency_parser,
 };
-use crate::credentials::Secret;
-use crate::http::service::ServiceClient;
 use crate::ops::init::{
     DetectedProject, ForgeApi, InitPlan, InitRequest, PrivateSigstore, detect_project_home, find_checkout,
     require_files_absent,
 };
-use crate::report::init as report;
-use crate::report::init::{ForgeChanges, InitCommand};
 
 /// Seconds to wait for the registry.
 const REGISTRY_TIMEOUT_SECONDS: u64 = 10;

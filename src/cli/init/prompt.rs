@@ -6,13 +6,13 @@ use std::path::Path;
 use quorate_init::{
     BUILDKIT_VERSION, BuildChoice, BuildMethod, FlakeOutputs, Forge, ImageVariant, UnclearBuild,
 };
+use quorate_report::style::quote_for_shell;
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 
 use crate::cli::option_files::read_public_key;
 use crate::cli::value_parsers::parse_image_name;
 use crate::ops::init::{DetectedProject, InitRequest, MissingValue, is_named_like_dockerfile};
-use crate::report::style::quote_for_shell;
 use crate::terminal::{Printer, is_interactive};
 
 /// The most questions of a run. If more values are missing, it lists the options instead.

@@ -3,6 +3,10 @@
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_rebuild::committed_files::{has_uncommitted_changes, read_committed_file};
+use quorate_rebuild::mirror::GitMirror;
+use quorate_rebuild::state::StateFolder;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository};
 use quorate_types::text::to_printable_line;
@@ -12,11 +16,7 @@ use super::logins::LoginCheck;
 use crate::cli::command::CommandOutput;
 use crate::cli::session::CommandSession;
 use crate::cli::timeouts;
-use crate::clock;
 use crate::ops::rebuild::check::{BUILD_SCRIPT, CheckoutCheck};
-use crate::rebuild::committed_files::{has_uncommitted_changes, read_committed_file};
-use crate::rebuild::mirror::GitMirror;
-use crate::rebuild::state::StateFolder;
 
 impl RebuildArgs {
     /// Builds the checkout in the current folder twice, below the folder `state`.
@@ -88,7 +88,7 @@ impl RebuildArgs {
     /// The repositories in the project's policy, if it has a readable one.
     fn list_images_of_checkout(&self) -> Vec<Repository> {
         let path = self.rules.policy.as_deref().unwrap_or(Path::new("quorate.toml"));
-        let Ok(policy) = crate::files::read_policy(path) else { return Vec::new() };
+        let Ok(policy) = quorate_system::files::read_policy(path) else { return Vec::new() };
         policy.image_rules().iter().filter_map(|rule| rule.repository().parse().ok()).collect()
     }
 }

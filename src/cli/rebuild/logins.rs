@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use quorate_clients::credentials::pull_login::contains_secret;
+use quorate_clients::credentials::{Credentials, Login};
+use quorate_clients::registry::{Registry, RegistryError};
+use quorate_rebuild::machine::BuildMachine;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 
 use crate::cli::session::CommandSession;
 use crate::cli::value_parsers::flatten_lists;
-use crate::credentials::pull_login::contains_secret;
-use crate::credentials::{Credentials, Login};
-use crate::rebuild::machine::BuildMachine;
-use crate::registry::{Registry, RegistryError};
 
 const READ_ONLY_HINT: &str = "give the build a token of its own that can only read";
 

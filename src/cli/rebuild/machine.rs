@@ -5,6 +5,12 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_clients::credentials::Credentials;
+use quorate_clients::credentials::pull_login::PullLogin;
+use quorate_rebuild::id_mapping::IdMapping;
+use quorate_rebuild::machine::{BuildMachine, BuildRecipe};
+use quorate_rebuild::nix::{AllowedCaches, FlakeRecipe, NIXOS_CACHE};
+use quorate_rebuild::sandbox::Sandbox;
 use quorate_types::error::Error;
 use quorate_types::git_address::GitHost;
 use quorate_types::nix::Installables;
@@ -14,12 +20,6 @@ use super::secrets::{SecretLocations, find_signing_secret};
 use crate::cli::value_parsers::{
     PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration, parse_path,
 };
-use crate::credentials::Credentials;
-use crate::credentials::pull_login::PullLogin;
-use crate::rebuild::id_mapping::IdMapping;
-use crate::rebuild::machine::{BuildMachine, BuildRecipe};
-use crate::rebuild::nix::{AllowedCaches, FlakeRecipe, NIXOS_CACHE};
-use crate::rebuild::sandbox::Sandbox;
 
 /// Folders with the open files of this process.
 const FILE_DESCRIPTOR_FOLDERS: [&str; 2] = ["/dev/fd", "/proc/self/fd"];

@@ -14,6 +14,19 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use futures_util::FutureExt as _;
 use machine::BuildMachineArgs;
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::{Access, KnownManifests, Registry};
+use quorate_clients::sigstore::signer::KeySource;
+use quorate_rebuild::job::RebuildJob;
+use quorate_rebuild::machine::BuildMachine;
+use quorate_rebuild::state::StateFolder;
+use quorate_rebuild::unwritable_path_error;
+use quorate_rebuild::work_list::RebuildWorkList;
+use quorate_report::attest::AttestOutcome;
+use quorate_report::rebuild::RebuildReport;
+use quorate_report::{RenderReport as _, rebuild, rebuild_check};
+use quorate_system::process::hide_open_files_from_children;
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::{Repository, Slot};
 use quorate_verify::attestation::{BuildRemarks, PublicKey};
@@ -32,24 +45,12 @@ use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::value_parsers::{flatten_lists, parse_image_name};
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
-use crate::http::service::ServiceClient;
 use crate::ops::attest;
 use crate::ops::context::JudgingContext;
 use crate::ops::rebuild::{
     RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, uncounted_vote_error,
 };
 use crate::ops::sign::{SigningSetup, slot_for_builder};
-use crate::process::hide_open_files_from_children;
-use crate::rebuild::job::RebuildJob;
-use crate::rebuild::machine::BuildMachine;
-use crate::rebuild::state::StateFolder;
-use crate::rebuild::unwritable_path_error;
-use crate::rebuild::work_list::RebuildWorkList;
-use crate::registry::{Access, KnownManifests, Registry};
-use crate::report::RenderReport as _;
-use crate::report::rebuild::RebuildReport;
-use crate::sigstore::signer::KeySource;
-use crate::{clock, files, report};
 
 /// Be a second builder: build each release again, and vote
 ///
@@ -146,11 +147,7 @@ impl CliCommand for RebuildArgs {
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
-            media_type: if self.check {
-                report::rebuild_check::MEDIA_TYPE
-            } else {
-                report::rebuild::MEDIA_TYPE
-            },
+            media_type: if self.check { rebuild_check::MEDIA_TYPE } else { rebuild::MEDIA_TYPE },
             time_limit: None,
             shows_progress: self.check,
             ..defaults
@@ -455,7 +452,7 @@ impl RebuildArgs {
         request: attest::AttestRequest,
         policy: Option<&Policy>,
         session: &CommandSession,
-    ) -> Result<Vec<report::attest::AttestOutcome>, Error> {
+    ) -> Result<Vec<AttestOutcome>, Error> {
         let registry = session.patient_registry_client(timeouts::TRANSFER_SECONDS)?;
         registry.announce_access(&request.image.repository, Access::Pull)?;
         registry.announce_access(&request.store, Access::Push)?;

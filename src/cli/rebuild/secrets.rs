@@ -3,9 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_clients::sigstore::signer::{KeyPair, KeySource};
 use quorate_verify::attestation::pem;
-
-use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// Variables with which a build could sign as the CI job.
 const IDENTITY_VARIABLES: [&str; 4] = [

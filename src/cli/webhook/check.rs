@@ -4,8 +4,13 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_clients::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
+use quorate_clients::sigstore::trust::TrustedRootLoader;
 use quorate_cluster::install::WEBHOOK_NAME;
 use quorate_cluster::upgrade::adds_withdrawal_or_revocation;
+use quorate_report::style::format_count;
+use quorate_report::webhook::{UpgradeCheckReport, UpgradeFindings};
+use quorate_system::files;
 use quorate_types::error::Error;
 
 use crate::admission::certificate::check_server_certificate;
@@ -14,12 +19,7 @@ use crate::cli::command::CommandOutput;
 use crate::cli::policy_args::PolicySourceArgs;
 use crate::cli::session::CommandSession;
 use crate::cli::timeouts::UPGRADE_CHECK_SECONDS;
-use crate::files;
-use crate::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
 use crate::ops::audit::upgrade::{ComparedSettings, SettingsJudge, compare_answers, list_running_images};
-use crate::report::style::format_count;
-use crate::report::webhook::{UpgradeCheckReport, UpgradeFindings};
-use crate::sigstore::trust::TrustedRootLoader;
 
 /// Check new settings before the webhook gets them
 ///

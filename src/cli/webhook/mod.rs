@@ -9,6 +9,9 @@ use check::WebhookCheckArgs;
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand, value_parser};
 use quorate_cluster::install::WEBHOOK_NAME;
+use quorate_report::ServiceEndedReport;
+use quorate_report::webhook::{self as report, CertificateReport, ManifestsReport};
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository};
 use url::Url;
@@ -27,9 +30,6 @@ use crate::admission::install::{
 use crate::admission::reload::ServerCertificateFiles;
 use crate::admission::rules_loader::{AdmissionRulesSource, WebhookSettings};
 use crate::admission::serve::{WebhookServeRequest, serve_webhook};
-use crate::report::ServiceEndedReport;
-use crate::report::webhook::{self as report, CertificateReport, ManifestsReport};
-use crate::{clock, files};
 
 /// Check images when Kubernetes creates objects
 #[derive(Args)]

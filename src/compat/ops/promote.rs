@@ -4,19 +4,19 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorate_clients::registry::Registry;
+use quorate_clients::registry::tag_writer::CandidateTag;
+use quorate_report::promote::PromoteReport;
+use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_verify::attestation::{CommitHash, NamedTrusts};
 use quorate_verify::policy::plan::moves::{ExpectedTagTarget, MoveAllowances};
 use quorate_verify::policy::{Policy, RequiredQuorum};
 
-use crate::interrupt::Interrupt;
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::promote::{PromoteRequest, promote_release};
 use crate::ops::record::PromotionRecordSigner;
-use crate::registry::Registry;
-use crate::registry::tag_writer::CandidateTag;
-use crate::report::promote::PromoteReport;
 
 /// The inputs of `promote`.
 pub struct Request<'a> {

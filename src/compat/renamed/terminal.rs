@@ -1,12 +1,8 @@
 //! The released names of renamed items of `terminal`.
 
-use std::io;
-use std::sync::Arc;
-use std::time::Duration;
-
+use quorate_system::released::ErrorPrinter;
 use quorate_types::error::Error;
 
-use crate::interrupt::Interrupt;
 use crate::terminal::Printer;
 
 #[doc(hidden)]
@@ -52,10 +48,8 @@ impl Printer {
     }
 }
 
-#[doc(hidden)]
-impl Interrupt {
-    /// The released name of [`Self::listen_with_time_limit`].
-    pub fn listen_until(self: &Arc<Self>, printer: Printer, limit: Option<Duration>) -> io::Result<()> {
-        self.listen_with_time_limit(printer, limit)
+impl ErrorPrinter for Printer {
+    fn print_last_error(self, error: &Error) {
+        self.print_error(error);
     }
 }

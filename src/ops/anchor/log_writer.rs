@@ -11,6 +11,11 @@ use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::signer::KeyPair;
+use quorate_clients::sigstore::witness::{WitnessResponse, request_cosignature};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, TagOrDigest};
 use quorate_types::reason::Reason;
@@ -20,12 +25,7 @@ use quorate_verify::policy::{AgreementLevel, ReleaseLogRule};
 use quorate_verify::tlog::SignedCheckpoint;
 use quorate_verify::tlog::policy::PolicyWitness;
 
-use crate::clock;
-use crate::http::service::ServiceClient;
 use crate::ops::log_check::{ReleaseLogProblem, fetch_release_log, fetch_release_log_at};
-use crate::registry::Registry;
-use crate::sigstore::signer::KeyPair;
-use crate::sigstore::witness::{WitnessResponse, request_cosignature};
 
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Once enough witnesses have signed, the others have this much time.

@@ -7,6 +7,10 @@ use std::time::{Duration, Instant};
 
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use jiff::Timestamp;
+use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::signer::KeyPair;
+use quorate_report::anchor::{AnchorReport, LoggedReleaseReport, ReleaseLogAction, ReleaseLogStatus};
+use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::media_type::LOG_PROOF;
 use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository};
@@ -31,12 +35,8 @@ use super::log_check::{
     parse_log_proof,
 };
 use super::requirements::build_requirements;
-use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::anchor::*;
-use crate::registry::Registry;
-use crate::report::anchor::{AnchorReport, LoggedReleaseReport, ReleaseLogAction, ReleaseLogStatus};
-use crate::sigstore::signer::KeyPair;
 
 /// After a witness conflict, the run gives up if the log has not grown for this long.
 const GIVE_UP_WITHOUT_PROGRESS: Duration = Duration::from_secs(20);

@@ -3,9 +3,15 @@
 mod sources;
 
 use futures_util::future::join_all;
+use quorate_clients::registry;
+use quorate_clients::registry::Registry;
+use quorate_clients::registry::tag_writer::{self, CandidateTag};
 use quorate_image::handover::ImageSource;
 use quorate_image::release::{AssemblyRefusal, ImageFaultCode, ReleaseRequirements, SourceImage};
 use quorate_image::{Annotations, ImageStore, release};
+use quorate_report::assemble::{AssembleOutcome, AssembledIndex};
+use quorate_storage::layout::ImageLayout;
+use quorate_storage::{images, layers};
 use quorate_types::error::Error;
 use quorate_types::oci::index::CREATED_ANNOTATION;
 use quorate_types::oci::{ImageIndex, Tag, media_type};
@@ -15,11 +21,6 @@ use super::attachments::attach_index_artifacts;
 use super::early_stop::{RefusalOrError, join_in_order};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::assemble::*;
-use crate::image::layout::ImageLayout;
-use crate::image::{images, layers};
-use crate::registry::tag_writer::{self, CandidateTag};
-use crate::registry::{self, Registry};
-use crate::report::assemble::{AssembleOutcome, AssembledIndex};
 
 /// The maximum number of candidate tags.
 const MAX_CANDIDATE_TAGS: usize = 100;

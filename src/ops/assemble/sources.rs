@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 
+use quorate_clients::registry::{RawManifest, Registry};
 use quorate_image::handover::{ImageSource, StatedImageProperties};
 use quorate_image::release::{AssemblyRefusal, IndexEntries, SourceImage};
 use quorate_image::{ImageLocation, ImageStore, release};
+use quorate_storage::images;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest, media_type};
 
-use crate::image::images;
 use crate::ops::early_stop::{RefusalOrError, join_in_order};
-use crate::registry::{RawManifest, Registry};
 
 /// The maximum number of sources, and of images in a source index.
 pub(super) const MAX_SOURCE_IMAGES: usize = 64;

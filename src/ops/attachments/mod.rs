@@ -9,8 +9,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join, try_join_all};
 use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::registry::{Referrers, Registry};
 use quorate_image::ImageStore;
 use quorate_image::attachment::{Attachment, AttachmentError, ReferrerBudget, to_referrer_descriptor};
+use quorate_report::attachments::{AttachmentAction, AttachmentResult};
+use quorate_storage::images;
+use quorate_storage::layout::ImageLayout;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Tag};
 use quorate_verify::attestation::summary::SUMMARY_V1;
@@ -18,10 +22,6 @@ use quorate_verify::attestation::summary::SUMMARY_V1;
 use self::search::{AttachmentSearch, FoundAttachment, is_quorate_artifact, to_obstacle};
 use super::context::JudgingContext;
 use super::image_parts::{GatheredImage, accepted_predicate_types};
-use crate::image::images;
-use crate::image::layout::ImageLayout;
-use crate::registry::{Referrers, Registry};
-use crate::report::attachments::{AttachmentAction, AttachmentResult};
 
 /// The most subjects, and the most attachments of one subject, that are written at a time.
 const MAX_CONCURRENT_WRITES: usize = 4;

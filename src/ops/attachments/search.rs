@@ -1,18 +1,18 @@
 //! Finds the attachments of a release, or of the sources of an index, and reads their manifests.
 
 use futures_util::future::{join, join_all};
+use quorate_clients::registry::Registry;
 use quorate_image::ImageStore;
 use quorate_image::attachment::{
     Attachment, AttachmentError, MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS, PREDICATE_TYPE_ANNOTATION,
     find_attested_image, list_cosign_tags,
 };
+use quorate_report::attachments::{AttachmentAction, AttachmentIdentity, AttachmentResult};
+use quorate_storage::images;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Repository, media_type};
 
-use crate::image::images;
 use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
-use crate::registry::Registry;
-use crate::report::attachments::{AttachmentAction, AttachmentIdentity, AttachmentResult};
 
 /// An attachment that can be copied, or the reason why it cannot.
 pub(super) type FoundAttachment = Result<Attachment, Box<AttachmentResult>>;

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
+use quorate_clients::registry::{CollectedBundles, Registry, RegistryError};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{Bundle, NamedTrusts, Signer, Statement, StatementClaim};
@@ -11,10 +13,8 @@ use quorate_verify::policy::decision::vote::VoteGroup;
 use quorate_verify::policy::{ImageEvidence, ImageRule, Policy};
 
 use super::{AttestRequest, PreparedVote};
-use crate::clock;
 use crate::ops::context::ORIGIN_TIMEOUT;
 use crate::ops::image_parts::{accepted_predicate_types, verify_any_bundle};
-use crate::registry::{CollectedBundles, Registry, RegistryError};
 
 /// Gives all `votes` the address under which they count together with the existing votes. If there is none, it warns.
 ///

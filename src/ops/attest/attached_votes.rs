@@ -1,12 +1,12 @@
 //! Reads what is attached to an image before a builder adds its vote.
 
 use futures_util::future::try_join3;
+use quorate_clients::registry::{CollectedBundles, Referrers, Registry};
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Repository, Slot, media_type};
 
 use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
 use crate::ops::sign::find_legacy_signatures;
-use crate::registry::{CollectedBundles, Referrers, Registry};
 
 /// The votes on an image, including the unlisted votes in `slot`, and the warnings for the builder of its first bundle.
 pub(super) async fn fetch_attached_votes(

@@ -1,6 +1,10 @@
 //! Checks that a pushed image is the result of a build.
 
+use quorate_clients::registry::{RawManifest, Registry};
 use quorate_image::ImageStore;
+use quorate_report::attest::BuildMismatch;
+use quorate_storage::layer_cache::LayerCache;
+use quorate_storage::layers;
 use quorate_types::error::Error;
 use quorate_types::oci::{
     Descriptor, ImageConfig, ImageIndex, Manifest, NixSystem, Platform, Reference, Repository, media_type,
@@ -8,11 +12,7 @@ use quorate_types::oci::{
 use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::{BuildContent, BuildPredicate};
 
-use crate::image::layer_cache::LayerCache;
-use crate::image::layers;
 use crate::ops::image_parts::fetch_required_manifest;
-use crate::registry::{RawManifest, Registry};
-use crate::report::attest::BuildMismatch;
 
 /// The manifest for a system: a child of the index, or the image itself.
 pub(in crate::ops) async fn fetch_platform_manifest(

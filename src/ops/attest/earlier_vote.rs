@@ -1,5 +1,8 @@
 //! Finds what a signer has stated before, so that it neither repeats nor contradicts a vote.
 
+use quorate_clients::registry::CollectedBundles;
+use quorate_report::attest::{BuildMismatch, SignedVoteReport};
+use quorate_system::clock;
 use quorate_types::oci::Digest;
 use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::bundle::Bundle;
@@ -8,9 +11,6 @@ use quorate_verify::attestation::{AcceptedSigner, BuildContent, BuildRemarks, Si
 use quorate_verify::policy::{AgreementLevel, Policy};
 
 use super::to_signed_vote_report;
-use crate::clock;
-use crate::registry::CollectedBundles;
-use crate::report::attest::{BuildMismatch, SignedVoteReport};
 
 /// The earlier statement of this signer about a manifest.
 pub(super) enum EarlierVote {

@@ -12,6 +12,11 @@ mod signed_bundle;
 use std::path::PathBuf;
 
 use futures_util::future::{join, join_all, try_join_all};
+use quorate_clients::registry::{CollectedBundles, RawManifest, Registry, is_unknown_content};
+use quorate_report::attest::{AttachedBundleReport, AttestOutcome, BuildMismatch, SignedVoteReport};
+use quorate_storage::images::copy_images;
+use quorate_storage::layer_cache::LayerCache;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Reference, Repository, Slot, Tag};
 use quorate_types::reason::Reason;
@@ -32,13 +37,8 @@ use self::new_bundle::{sign_and_store_vote, write_bundle_file};
 pub use self::signed_bundle::{AttachBundleRequest, attach_signed_bundle};
 use super::image_parts::fetch_required_manifest;
 use super::sign::{BundleTarget, SigningSetup, attach_bundle};
-use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::attest::*;
-use crate::image::images::copy_images;
-use crate::image::layer_cache::LayerCache;
-use crate::registry::{CollectedBundles, RawManifest, Registry, is_unknown_content};
-use crate::report::attest::{AttachedBundleReport, AttestOutcome, BuildMismatch, SignedVoteReport};
 
 /// The builds to attest, and where their votes go.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]

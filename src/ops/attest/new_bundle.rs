@@ -1,5 +1,9 @@
 //! Signs a vote, and keeps its bundle until it is attached, so that a later run can complete it.
 
+use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::pending_bundle::PendingBundleFile;
+use quorate_report::attest::{AttestOutcome, UnfinishedVote};
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
@@ -12,11 +16,7 @@ use quorate_verify::attestation::{AcceptedSigner, Attestation, RawBundle, Sigsto
 
 use super::earlier_vote::strip_run_details;
 use super::{AttestRequest, PreparedVote, to_signed_vote_report};
-use crate::files;
 use crate::ops::sign::SigningSetup;
-use crate::registry::Registry;
-use crate::report::attest::{AttestOutcome, UnfinishedVote};
-use crate::sigstore::pending_bundle::PendingBundleFile;
 
 /// Signs a vote, or completes the signature of an earlier run. Then writes the bundle to its file and attaches it, if
 /// the request has these options.

@@ -1,5 +1,6 @@
 //! Restores lost votes from an offline bundle.
 
+use quorate_report::attest::{AttachedBundleReport, AttestOutcome};
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Reference, Repository};
@@ -12,7 +13,6 @@ use super::to_signed_vote_report;
 use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::{AnyAttestation, fetch_required_manifest, verify_image_parts};
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
-use crate::report::attest::{AttachedBundleReport, AttestOutcome};
 
 /// Attaches the votes of an offline bundle that builders of the policy signed, unless `vote_repository` has them.
 pub(crate) async fn restore_votes(

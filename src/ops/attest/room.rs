@@ -1,5 +1,6 @@
 //! Keeps the votes of an image within the limits of their readers, so that a new vote never ends an earlier release.
 
+use quorate_clients::registry::{CollectedBundles, RawManifest, Registry};
 use quorate_types::error::Error;
 use quorate_types::limits::{MAX_ATTESTATIONS, MAX_BYTES_IN_MEMORY};
 use quorate_types::oci::{ImageIndex, Repository};
@@ -8,7 +9,6 @@ use quorate_verify::attestation::StatementClaim;
 use quorate_verify::policy::Policy;
 
 use super::PreparedVote;
-use crate::registry::{CollectedBundles, RawManifest, Registry};
 
 /// The part of a reader's memory that is left for the index, its manifests, and the new votes.
 const RESERVED_BYTES: u64 = 1 << 20;

@@ -1,5 +1,8 @@
 //! Attaches a bundle that was signed elsewhere.
 
+use quorate_clients::registry::Registry;
+use quorate_report::attest::AttestOutcome;
+use quorate_storage::layer_cache::LayerCache;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Repository, Slot};
 use quorate_types::reason::Reason;
@@ -14,11 +17,8 @@ use super::build_check::{compare_build_with_image, fetch_platform_manifest};
 use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use super::room::count_platforms;
 use super::{PreparedVote, to_signed_vote_report};
-use crate::image::layer_cache::LayerCache;
 use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::sign::slot_for_builder;
-use crate::registry::Registry;
-use crate::report::attest::AttestOutcome;
 
 /// A bundle that was signed elsewhere and is to be attached.
 pub struct AttachBundleRequest<'a> {

@@ -3,15 +3,14 @@
 use std::collections::BTreeMap;
 
 use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
+use quorate_clients::kubernetes::{KubernetesClient, KubernetesError, ResourceCollection};
 use quorate_cluster::Workload;
 use quorate_cluster::listed_pod::{ListedPod, PodEvent};
+use quorate_report::audit::AuditResult;
+use quorate_report::style::format_count;
+use quorate_system::clock;
 use quorate_types::error::Error;
-
-use crate::clock;
-use crate::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
-use crate::kubernetes::{KubernetesClient, KubernetesError, ResourceCollection};
-use crate::report::audit::AuditResult;
-use crate::report::style::format_count;
 
 /// The most Events that one run writes.
 const MAX_EVENTS: usize = 1_000;

@@ -7,9 +7,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::registry::Registry;
 use quorate_cluster::{
     AdmissionDecision, ClusterSettings, ImageUse, RepositoryAdmission, RunningImageId, Workload,
 };
+use quorate_report::audit::{AuditResult, AuditedImage};
+use quorate_report::verdict::{VerdictNoteCode, VerifiedImage};
+use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
@@ -19,12 +23,8 @@ use quorate_verify::policy::Policy;
 use super::answer::{answer_from_error, describe_verdict};
 use super::parent_index::{find_parent_indexes, is_refused_as_platform_image};
 use super::verify::{self, ImageCheck, check_images};
-use crate::clock;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::audit::*;
-use crate::registry::Registry;
-use crate::report::audit::{AuditResult, AuditedImage};
-use crate::report::verdict::{VerdictNoteCode, VerifiedImage};
 
 /// The time limit for one image.
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(60);

@@ -6,12 +6,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use quorate_clients::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
+use quorate_clients::kubernetes::{KubernetesClient, KubernetesError, ObjectMetadata, ResourceCollection};
+use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::policy_trusts::{load_policy_trusts, locate_trusted_roots};
+use quorate_clients::sigstore::trust::{BuiltInInstance, TrustedRootLoader, TrustedRootLocation};
 use quorate_cluster::install::{WEBHOOK_NAME, list_unchecked_namespaces};
 use quorate_cluster::listed_pod::ListedPod;
 use quorate_cluster::upgrade::InstalledWebhook;
 use quorate_cluster::{
     AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, RunningImageId, Workload,
 };
+use quorate_report::webhook::{AffectedImage, UpgradeFindings};
+use quorate_system::files::BundleFiles;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_verify::attestation::NamedTrusts;
@@ -21,14 +28,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{AuditRules, audit_workloads};
 use crate::admission::api_store::fetch_kept_parts;
-use crate::files::BundleFiles;
-use crate::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
-use crate::kubernetes::{KubernetesClient, KubernetesError, ObjectMetadata, ResourceCollection};
 use crate::ops::verify::{VerifyRequest, VerifySource};
-use crate::registry::Registry;
-use crate::report::webhook::{AffectedImage, UpgradeFindings};
-use crate::sigstore::policy_trusts::{load_policy_trusts, locate_trusted_roots};
-use crate::sigstore::trust::{BuiltInInstance, TrustedRootLoader, TrustedRootLocation};
 
 /// The number of namespaces in one response.
 const NAMESPACES_PER_PAGE: usize = 500;

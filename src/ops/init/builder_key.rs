@@ -2,13 +2,12 @@
 
 use std::path::PathBuf;
 
+use quorate_clients::credentials::Secret;
+use quorate_clients::sigstore::signer::{KeyPair, KeySource};
 use quorate_init::ForgeRepository;
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_verify::attestation::PublicKey;
-
-use crate::credentials::Secret;
-use crate::files;
-use crate::sigstore::signer::{KeyPair, KeySource};
 
 /// A private key, and its file. The file is outside the checkout, so that no commit and no image can contain it.
 pub(crate) struct CiBuilderKey {

@@ -6,12 +6,12 @@ use quorate_init::{
     BuildChoice, ExistingCiJobs, FlakeImage, FlakePackage, Forge, ForgeRepository, ForgeRepositoryError,
     GitTagFormat, SubmodulesAndLfsFiles, find_image_package,
 };
+use quorate_system::ci::git;
+use quorate_system::files;
 use quorate_types::error::Error;
 
 use super::private_sigstore::PrivateSigstore;
 use super::search;
-use crate::ci::git;
-use crate::files;
 
 /// A git checkout that the files are written for.
 #[derive(Debug, Clone)]

@@ -6,15 +6,15 @@ use quorate_init::{
     BUILD_SCRIPT, BuildMethod, FlakePackage, Forge, GeneratedFile, ImageVariant, POLICY_PATH,
     ProjectSettings, WorkflowSource,
 };
+use quorate_report::init::format_variant_options;
+use quorate_report::style::quote_for_shell;
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::{ImageRule, Policy, TransparencyLevel, VerdictPurpose};
 
 use super::search::{list_files, read_checkout_file};
-use crate::files;
-use crate::report::init::format_variant_options;
-use crate::report::style::quote_for_shell;
 
 /// The policy that a checkout has already.
 pub(super) struct EarlierPolicy(Policy);

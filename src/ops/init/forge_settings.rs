@@ -4,16 +4,15 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_clients::credentials::Secret;
+use quorate_clients::http::service::{ServiceClient, ServiceFailureKind, unexpected_response_error};
 use quorate_init::{CiSecret, ForgeRepository, ProjectSettings};
+use quorate_report::init::ForgeChanges;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use reqwest::Method;
 use serde_json::{Value, json};
 use url::Url;
-
-use crate::clock;
-use crate::credentials::Secret;
-use crate::http::service::{ServiceClient, ServiceFailureKind, unexpected_response_error};
-use crate::report::init::ForgeChanges;
 
 /// A repository with more pages of secrets is not changed.
 const MAX_SECRET_PAGES: usize = 20;

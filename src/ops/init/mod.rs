@@ -4,6 +4,7 @@ mod builder_key;
 mod detect;
 pub(crate) mod earlier_setup;
 mod forge_settings;
+mod pieces;
 mod plan;
 mod private_sigstore;
 mod request;

@@ -2,11 +2,18 @@
 
 use std::path::Path;
 
+use quorate_clients::registry::Registry;
 use quorate_init::{
     BuildChoice, BuildMethod, FlakePackage, Forge, GeneratedFile, LatestTagState, OptionalProjectSettings,
     POLICY_PATH, ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, WorkflowSource,
     have_same_name, list_flake_builds,
 };
+use quorate_rebuild::committed_files::list_tracked_links;
+use quorate_report::init::{ForgeChanges, InitAdvice, InitCommand, InitReport, InitRun};
+use quorate_system::ci::git;
+use quorate_system::files;
+use quorate_system::files::new_files;
+use quorate_system::files::new_files::create_all_or_none;
 use quorate_types::error::Error;
 use quorate_verify::policy::Policy;
 
@@ -14,16 +21,9 @@ use super::builder_key::CiBuilderKey;
 use super::detect::DetectedProject;
 use super::earlier_setup::EarlierSetup;
 use super::forge_settings::ForgeApi;
+use super::pieces::{ci_file_copies, fetch_released_archives, find_installation_origin};
 use super::request::InitRequest;
 use super::settings::InitSettings;
-use crate::ci::git;
-use crate::ci::pieces::{ci_file_copies, fetch_released_archives, find_installation_origin};
-use crate::files;
-use crate::files::new_files;
-use crate::files::new_files::create_all_or_none;
-use crate::rebuild::committed_files::list_tracked_links;
-use crate::registry::Registry;
-use crate::report::init::{ForgeChanges, InitAdvice, InitCommand, InitReport, InitRun};
 
 /// A new project, before anything is written.
 pub(crate) struct InitPlan {

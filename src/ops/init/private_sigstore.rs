@@ -2,13 +2,12 @@
 
 use std::path::Path;
 
+use quorate_clients::sigstore::signing_config::SigningServices;
 use quorate_init::{GeneratedFile, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH};
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_verify::policy::TransparencyLevel;
 use serde_json::{Value, json};
-
-use crate::sigstore::signing_config::SigningServices;
-use crate::{clock, files};
 
 /// The private Sigstore that the variables of `quorate` name.
 #[derive(Debug, Clone, Default)]

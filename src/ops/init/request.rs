@@ -5,6 +5,7 @@ use quorate_init::{
     FlakeImage, FlakeOutputs, Forge, ImageVariant, ReleaseBranch, UnclearBuild, WorkflowSource,
     have_same_name, is_named_like_project,
 };
+use quorate_report::init::InitCommand;
 use quorate_types::error::Error;
 use quorate_types::oci::{Platform, Reference, Repository};
 use quorate_verify::attestation::PublicKey;
@@ -14,7 +15,6 @@ use super::builder_key::CiBuilderKey;
 use super::detect::DetectedProject;
 use super::earlier_setup::{EarlierPolicy, EarlierSetup};
 use super::search;
-use crate::report::init::InitCommand;
 
 /// The values from options and from the answers of the user. `init` derives the others.
 pub(crate) struct InitRequest {

@@ -7,10 +7,9 @@ use quorate_diagnosis::dockerfile::parse_instructions;
 use quorate_init::{
     DockerfileBuild, ExistingCiJobs, FlakeImage, Forge, ForgeRepository, GitTagFormat, find_flake_images,
 };
+use quorate_system::files;
 use quorate_types::limits::MAX_SEARCHED_BYTES;
 use quorate_types::text::decode_byte_order_mark;
-
-use crate::files;
 
 /// Larger files, and further files and folders, are not searched.
 const MAX_FILE_BYTES: usize = 256 << 10;

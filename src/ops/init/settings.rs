@@ -1,9 +1,11 @@
 //! The settings of a new project, each with its source.
 
+use quorate_clients::registry::{Access, Registry};
 use quorate_init::{
     BuildMethod, DerivedSetting, DockerfileBuild, FlakeOutputs, Forge, LatestTagState, ProjectError,
     ProjectSettings, ReleaseBranch,
 };
+use quorate_report::init::DerivedSettingRow;
 use quorate_types::error::Error;
 use quorate_types::oci::{ImageIndex, NixSystem, Platform, Repository};
 use quorate_types::text::to_printable_line;
@@ -11,8 +13,6 @@ use quorate_types::text::to_printable_line;
 use super::detect::DetectedProject;
 use super::request::InitRequest;
 use super::search::read_checkout_file;
-use crate::registry::{Access, Registry};
-use crate::report::init::DerivedSettingRow;
 
 /// The settings that `init` derives, unless the user gives them.
 pub(super) struct InitSettings {

@@ -1,6 +1,7 @@
 //! Searches the index of a Rekor v1 for the keys and names of builders, if the log has too many new entries to read. The
 //! index may be incomplete.
 
+use quorate_clients::sigstore::reader::{RekorReader, UnverifiedTreeHead};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::signer::SanPattern;
@@ -10,8 +11,6 @@ use quorate_verify::monitor::state::LogEntryId;
 use quorate_verify::monitor::watch::BuilderSignature;
 use quorate_verify::monitor::{BuilderWatchList, MonitorState, entry};
 use quorate_verify::policy::Policy;
-
-use crate::sigstore::reader::{RekorReader, UnverifiedTreeHead};
 
 /// The number of entries in one request.
 const ENTRIES_PER_REQUEST: usize = 10;

@@ -11,6 +11,11 @@ use std::time::{Duration, Instant};
 
 use futures_util::stream::{self, StreamExt as _};
 use jiff::{SignedDuration, Timestamp};
+use quorate_clients::http::service::{ServiceClient, ServiceFailureKind};
+use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::reader::{RekorReader, UnverifiedTreeHead};
+use quorate_report::monitor::{LogInconsistency, LogScanOutcome, LogScanReport, MonitorReport};
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository};
 use quorate_verify::attestation::observed::is_frozen_checkpoint;
@@ -32,11 +37,6 @@ use self::signatures as audit_signatures;
 use super::context::JudgingContext;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::monitor::*;
-use crate::http::service::{ServiceClient, ServiceFailureKind};
-use crate::registry::Registry;
-use crate::report::monitor::{LogInconsistency, LogScanOutcome, LogScanReport, MonitorReport};
-use crate::sigstore::reader::{RekorReader, UnverifiedTreeHead};
-use crate::{clock, files};
 
 /// How many batches of entries are read concurrently.
 const MAX_CONCURRENT_READS: usize = 8;

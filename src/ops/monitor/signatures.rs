@@ -4,6 +4,9 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use futures_util::future::{join_all, try_join_all};
+use quorate_clients::registry;
+use quorate_clients::registry::{Access, Registry, tag_writer};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_INDEX_MANIFESTS;
 use quorate_types::oci::{Digest, ImageIndex, Repository, Tag, TagOrDigest, media_type};
@@ -13,10 +16,8 @@ use quorate_verify::monitor::{OpenSignature, SignedDigest};
 use quorate_verify::policy::consent::{AnyStatement, is_confirmed_by_other_operator};
 use quorate_verify::policy::{ImageEvidence, Policy};
 
-use crate::clock;
 use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::{AnyAttestation, verify_any_bundle};
-use crate::registry::{self, Access, Registry, tag_writer};
 
 const MAX_CONCURRENT_TAGS: usize = 16;
 /// After this many errors, the search stops: the registry is at fault.

@@ -4,6 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_clients::registry::RegistryError;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_types::reason::Reason;
@@ -14,7 +15,6 @@ use super::PromotionRun;
 use super::current_tags::CurrentTags;
 use super::newer_release::RepositoryTagList;
 use crate::ops::withdraw::find_version_tags_of_images;
-use crate::registry::RegistryError;
 
 /// The statuses with which registries block an image: Harbor has 412, and scanning proxies have 403.
 const BLOCKING_STATUSES: [u16; 3] = [403, 412, 451];

@@ -5,18 +5,18 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::{try_join, try_join_all, try_join3};
+use quorate_clients::registry::{RawManifest, Registry, RegistryError};
+use quorate_report::promote::CopySummary;
+use quorate_storage::images;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_INDEX_MANIFESTS;
 #[cfg(feature = "anchor-evm")]
 use quorate_types::oci::Descriptor;
 use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository};
 
-use crate::image::images;
 use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::{GatheredImage, VerifiedBundle};
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
-use crate::registry::{RawManifest, Registry, RegistryError};
-use crate::report::promote::CopySummary;
 
 /// The index and those of its manifests that the destination has.
 pub(super) async fn find_present_manifests(

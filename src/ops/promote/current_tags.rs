@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::{join, try_join_all};
+use quorate_clients::registry::{HeldManifests, RawManifest, RegistryError};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
@@ -17,10 +19,8 @@ use super::blocked_image::RegistryBlock;
 use super::newer_release::{MAX_RIVAL_TAGS, NewerRelease, NewerReleaseSearch, RepositoryTagList};
 use super::version_tags::fetch_tag_digests;
 use super::{ApprovedImage, PromotionRun};
-use crate::clock;
 use crate::ops::image_parts::GatheredImage;
 use crate::ops::log_check::{RegistryLogSource, check_release_logs};
-use crate::registry::{HeldManifests, RawManifest, RegistryError};
 
 /// A tag, and the image that it names before the promotion.
 pub(super) struct ImageUnderTag {

@@ -6,6 +6,12 @@ use std::pin::pin;
 use std::sync::Arc;
 
 use futures_util::future::{Either, join, ready, select, try_join};
+use quorate_clients::registry::{RawManifest, RegistryError};
+use quorate_report::attachments::AttachmentResult;
+use quorate_report::promote::{CopySummary, PromoteReport};
+use quorate_report::verdict::VerdictNoteCode;
+use quorate_system::clock;
+use quorate_system::files::journal::Journal;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::attestation::CommitHash;
@@ -16,17 +22,11 @@ use serde_json::json;
 use super::current_tags::EarlyTags;
 use super::version_tags::VersionTags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
-use crate::clock;
-use crate::files::journal::Journal;
 use crate::ops::attachments::{copy_attachments, find_release_attachments};
 use crate::ops::context::{ImageRepositories, JudgedImage, JudgingContext};
 use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::promote::copy;
 use crate::ops::requirements::refuse_quorum_below_policy;
-use crate::registry::{RawManifest, RegistryError};
-use crate::report::attachments::AttachmentResult;
-use crate::report::promote::{CopySummary, PromoteReport};
-use crate::report::verdict::VerdictNoteCode;
 
 /// An approved release, with the report so far.
 pub(super) struct JudgedRelease {

@@ -32,6 +32,9 @@ mod version_tags;
 mod wait;
 
 pub(crate) use preview::{PromoteArguments, preview_promotion};
+use quorate_clients::registry::{RawManifest, Registry};
+use quorate_report::promote::PromoteReport;
+use quorate_system::files::journal::{Journal, JournalSubject, TagsBeforeInterruption};
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_verify::attestation::NamedTrusts;
@@ -45,9 +48,6 @@ use self::wait::PromotionWait;
 use super::context::JudgingContext;
 use super::requirements::build_requirements;
 pub use crate::compat::ops::promote::*;
-use crate::files::journal::{Journal, JournalSubject, TagsBeforeInterruption};
-use crate::registry::{RawManifest, Registry};
-use crate::report::promote::PromoteReport;
 
 /// A request, and the settings that all its steps share.
 struct PromotionRun<'a> {

@@ -6,6 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use quorate_clients::registry::is_registry_limit_error;
+use quorate_clients::registry::tag_writer::is_attachment_tag;
+use quorate_report::verdict::describe_refusal;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::checked_release::CheckedRelease;
@@ -15,13 +19,9 @@ use quorate_verify::policy::{
 };
 
 use super::{ApprovedImage, PromotionRun};
-use crate::clock;
 use crate::ops::context::{JudgedImage, JudgingContext};
 use crate::ops::image_parts::GatheredImage;
 use crate::ops::log_check::{RegistryLogSource, check_release_logs};
-use crate::registry::is_registry_limit_error;
-use crate::registry::tag_writer::is_attachment_tag;
-use crate::report::verdict::describe_refusal;
 
 /// The search is given up after this many tags. Tags of withdrawn releases do not count.
 pub(super) const MAX_RIVAL_TAGS: usize = 32;

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
+use quorate_report::promote::PromoteReport;
+use quorate_system::files::journal::Journal;
+use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Tag};
 use quorate_verify::attestation::CommitHash;
 
 use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun};
-use crate::files::journal::Journal;
-use crate::interrupt::Interrupt;
 use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::fetch_required_manifest;
-use crate::report::promote::PromoteReport;
 
 /// The arguments of `promote` that `status` can suggest.
 #[derive(Clone)]

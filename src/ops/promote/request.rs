@@ -4,6 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
+use quorate_clients::registry::tag_writer::{self, CandidateTag};
+use quorate_storage::images::missing_image_error;
+use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
@@ -14,11 +17,8 @@ use quorate_verify::policy::plan::TagMoveOptions;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use quorate_verify::policy::{Approval, Policy, RequiredQuorum, TagKind};
 
-use crate::image::images::missing_image_error;
-use crate::interrupt::Interrupt;
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::record::PromotionRecordSigner;
-use crate::registry::tag_writer::{self, CandidateTag};
 
 /// A receiver of progress messages and notes.
 pub(super) type ProgressCallback<'a> = &'a (dyn Fn(&str) + Sync);

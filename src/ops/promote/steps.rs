@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use quorate_report::promote::{PromoteReport, PromotionRecordOutcome};
+use quorate_system::files::journal::Journal;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Tag};
 use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
@@ -17,11 +19,9 @@ use super::tag_write::TagWrite;
 use super::tag_writes::{TagWriteOutcome, TagWriter};
 use super::untag::remove_candidate_tags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
-use crate::files::journal::Journal;
 use crate::ops::anchor::ensure_release_logged;
 use crate::ops::record::sign_and_attach_record;
 use crate::ops::withdraw::find_version_tags_of_images;
-use crate::report::promote::{PromoteReport, PromotionRecordOutcome};
 
 /// A release whose tags have a plan that no rule forbids.
 pub(super) struct PlannedPromotion(PromotionState);

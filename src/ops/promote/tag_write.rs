@@ -3,6 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use quorate_clients::registry::tag_writer::{self, ReleaseTagWrite, RollbackResult, TagRollback};
+use quorate_clients::registry::{RawManifest, Registry};
+use quorate_report::promote::{TagAction, TagReport, UnapprovedImage};
+use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Tag};
 use quorate_types::reason::Reason;
@@ -13,10 +17,6 @@ use quorate_verify::policy::{Refusal, TagKind};
 
 use super::ApprovedImage;
 use super::current_tags::ImageUnderTag;
-use crate::interrupt::Interrupt;
-use crate::registry::tag_writer::{self, ReleaseTagWrite, RollbackResult, TagRollback};
-use crate::registry::{RawManifest, Registry};
-use crate::report::promote::{TagAction, TagReport, UnapprovedImage};
 
 /// Pauses between reads of a written tag that still names the old image: 6 s in all.
 const READ_BACK_PAUSES: [Duration; 4] =

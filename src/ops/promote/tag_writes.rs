@@ -5,14 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all, try_join_all};
+use quorate_clients::registry::Registry;
+use quorate_system::files::journal::Journal;
+use quorate_system::interrupt::Interrupt;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_verify::checked_release::CheckedRelease;
 
 use super::ApprovedImage;
 use super::tag_write::{ReadBackAfter, TagWrite, tag_write_interrupted_error};
-use crate::files::journal::Journal;
-use crate::interrupt::Interrupt;
-use crate::registry::Registry;
 
 /// Time to read tags back, and again to restore them. It does not depend on the time that the run has left.
 const READ_BACK_TIMEOUT: Duration = Duration::from_secs(15);

@@ -3,14 +3,14 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
+use quorate_clients::registry::tag_writer::{CandidateTag, TagRemover};
+use quorate_clients::registry::{Registry, UntagResult};
+use quorate_report::promote::{PromoteReport, TagRemoval, UntagReport};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::{Candidate, TagKind};
 
 use super::request::PromoteRequest;
-use crate::registry::tag_writer::{CandidateTag, TagRemover};
-use crate::registry::{Registry, UntagResult};
-use crate::report::promote::{PromoteReport, TagRemoval, UntagReport};
 
 /// Removes the requested tags if they name an image of the release, and adds the results to the report.
 pub(super) async fn remove_candidate_tags(

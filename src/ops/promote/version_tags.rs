@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{try_join, try_join_all};
+use quorate_clients::registry::Registry;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::decision::ownership::list_version_tags_to_read;
@@ -11,7 +12,6 @@ use quorate_verify::policy::{Candidate, OtherVersion};
 use super::PromotionRun;
 use crate::ops::context::JudgedImage;
 use crate::ops::image_parts::GatheredImage;
-use crate::registry::Registry;
 
 /// The version tags of one image that exist.
 pub(super) struct VersionTags {

@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use backon::{BackoffBuilder as _, ConstantBuilder};
 use jiff::SignedDuration;
+use quorate_clients::registry::find_retry_after;
+use quorate_report::promote::PromoteReport;
+use quorate_report::verdict::describe_missing_votes;
+use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use tokio::time::Instant;
 
 use super::request::{ProgressCallback, PromoteRequest};
-use crate::interrupt::Interrupt;
-use crate::registry::find_retry_after;
-use crate::report::promote::PromoteReport;
-use crate::report::verdict::describe_missing_votes;
 
 /// The pause between attempts is this fraction of `--wait`, within [`MIN_PAUSE`] and [`MAX_PAUSE`].
 const PAUSES_PER_WAIT: u32 = 40;

@@ -4,15 +4,14 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use futures_util::future::{join, try_join, try_join_all};
+use quorate_clients::registry::tag_writer::{self, CandidateTag};
+use quorate_clients::registry::{RawManifest, Registry, RegistryError};
 use quorate_image::ImageStore;
+use quorate_storage::images;
+use quorate_storage::outgoing_image::OutgoingImage;
 use quorate_types::error::Error;
 use quorate_types::oci::{Manifest, Repository, Tag};
 use tokio::sync::OnceCell;
-
-use crate::image::images;
-use crate::image::outgoing_image::OutgoingImage;
-use crate::registry::tag_writer::{self, CandidateTag};
-use crate::registry::{RawManifest, Registry, RegistryError};
 
 /// The form in which the image is pushed.
 pub(super) enum ImageToPush {

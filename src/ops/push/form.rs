@@ -6,21 +6,21 @@
 use std::cmp::Reverse;
 
 use futures_util::future::{join, join_all};
+use quorate_clients::registry::Registry;
 use quorate_image::ImageStore;
+use quorate_storage::compression::CompressionPlan;
+use quorate_storage::compressor::Compressor;
+use quorate_storage::layer_cache::LayerCache;
+use quorate_storage::layers::{self, LayerCheck, LayerCheckDepth};
+use quorate_storage::outgoing_image::OutgoingImage;
+use quorate_storage::sending::EarlyUpload;
 use quorate_types::error::Error;
 use quorate_types::oci::{Manifest, Tag, media_type};
 use tokio::sync::SetOnce;
 
 use super::destination::{ImageToPush, PushDestination, may_hide_an_image};
 use super::request::PushRequest;
-use crate::image::compression::CompressionPlan;
-use crate::image::compressor::Compressor;
-use crate::image::layer_cache::LayerCache;
-use crate::image::layers::{self, LayerCheck, LayerCheckDepth};
-use crate::image::outgoing_image::OutgoingImage;
-use crate::image::sending::EarlyUpload;
 use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
-use crate::registry::Registry;
 
 /// The shortest abbreviation of a commit in a tag.
 const MIN_COMMIT_DIGITS: usize = 7;

@@ -6,7 +6,11 @@ mod request;
 
 use destination::{ImageToPush, PushDestination};
 use form::choose_compressed_form;
+use quorate_clients::registry::Registry;
+use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_image::release::{AssemblyRefusal, ImageFaultCode};
+use quorate_report::push::{PushOutcome, PushTargetReport, PushedImage};
+use quorate_storage::outgoing_image::{OutgoingImage, PrepareOptions, not_compressible_error};
 use quorate_types::error::Error;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{ImageConfig, NixSystem, Repository, Tag};
@@ -15,10 +19,6 @@ pub use request::{PlatformTagSuffix, PushRequest};
 use super::early_stop::RefusalOrError;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::push::*;
-use crate::image::outgoing_image::{OutgoingImage, PrepareOptions, not_compressible_error};
-use crate::registry::Registry;
-use crate::registry::tag_writer::CandidateTag;
-use crate::report::push::{PushOutcome, PushTargetReport, PushedImage};
 
 /// Sends the image to every target, also after one has failed.
 ///

@@ -1,10 +1,9 @@
 //! The inputs of `push`.
 
+use quorate_storage::build_output::BuildOutput;
+use quorate_storage::outgoing_image::PrepareOptions;
 use quorate_types::oci::{NixSystem, Repository, Tag};
 use quorate_verify::policy::Policy;
-
-use crate::image::build_output::BuildOutput;
-use crate::image::outgoing_image::PrepareOptions;
 
 /// An image to push, and its targets.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]

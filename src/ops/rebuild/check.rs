@@ -6,24 +6,24 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use jiff::{SignedDuration, Timestamp};
+use quorate_clients::registry::{Access, Registry};
 use quorate_diagnosis::shell::split_commands;
 use quorate_diagnosis::{
     DriftContext, PathSelection, adapt_fixes_to_nix, check_shadow_day, find_drifting_inputs, find_own_layers,
 };
+use quorate_rebuild::committed_files::{list_tracked_files, read_committed_file};
+use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder, BuildRecipe};
+use quorate_rebuild::mirror::{GitMirror, GitRef};
+use quorate_rebuild::output::BuildFolder;
+use quorate_rebuild::sandbox::BuildConditions;
+use quorate_report::rebuild_check::{CheckReport, FileWarning};
+use quorate_storage::build_output::BuildOutput;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Reference};
 
-use crate::image::build_output::BuildOutput;
 use crate::ops::compare::open_built_image;
 use crate::ops::difference::ComparedImage;
 use crate::ops::image_parts::fetch_required_manifest;
-use crate::rebuild::committed_files::{list_tracked_files, read_committed_file};
-use crate::rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder, BuildRecipe};
-use crate::rebuild::mirror::{GitMirror, GitRef};
-use crate::rebuild::output::BuildFolder;
-use crate::rebuild::sandbox::BuildConditions;
-use crate::registry::{Access, Registry};
-use crate::report::rebuild_check::{CheckReport, FileWarning};
 
 /// The script that `init` writes.
 pub(crate) const BUILD_SCRIPT: &str = "build-image";

@@ -5,20 +5,20 @@ use std::path::Path;
 
 use quorate_diagnosis::{CauseGroup, adapt_fixes_to_nix};
 use quorate_image::ImageStore;
+use quorate_rebuild::job::RebuildJob;
+use quorate_rebuild::output::BuildFolder;
+use quorate_rebuild::state::BuildRecord;
+use quorate_report::rebuild::{RebuildRow, RebuildStatus};
+use quorate_storage::build_output::BuildOutput;
+use quorate_storage::images;
+use quorate_storage::layout::ImageLayout;
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::Manifest;
 
 use super::RebuildRun;
-use crate::files;
-use crate::image::build_output::BuildOutput;
-use crate::image::images;
-use crate::image::layout::ImageLayout;
 use crate::ops::compare::{CompareSource, compare_images};
 use crate::ops::image_parts::fetch_required_manifest;
-use crate::rebuild::job::RebuildJob;
-use crate::rebuild::output::BuildFolder;
-use crate::rebuild::state::BuildRecord;
-use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
 /// How two images on this machine differ.
 struct ImageDifference {

@@ -5,6 +5,12 @@ use std::collections::BTreeMap;
 
 use futures_util::stream::{self, StreamExt as _};
 use jiff::Timestamp;
+use quorate_clients::registry::RawManifest;
+use quorate_rebuild::job::RebuildJob;
+use quorate_rebuild::mirror::{GitMirror, GitRef};
+use quorate_rebuild::source_check::SourceCheck;
+use quorate_report::rebuild::{RebuildRow, RebuildStatus};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
@@ -16,14 +22,8 @@ use quorate_verify::policy::rejected_votes::find_rejected_votes;
 use quorate_verify::policy::{AgreementLevel, Glob};
 
 use super::{RebuildProject, RebuildRun, RebuildTask};
-use crate::clock;
 use crate::ops::attest::fetch_platform_manifest;
 use crate::ops::image_parts::{GatheredImage, fetch_required_manifest};
-use crate::rebuild::job::RebuildJob;
-use crate::rebuild::mirror::{GitMirror, GitRef};
-use crate::rebuild::source_check::SourceCheck;
-use crate::registry::RawManifest;
-use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
 /// The workflows shorten the name of a ref to the same length.

@@ -15,21 +15,21 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use jiff::SignedDuration;
+use quorate_clients::registry::Registry;
+use quorate_rebuild::job::RebuildJob;
+use quorate_rebuild::machine::BuildMachine;
+use quorate_rebuild::mirror::GitMirror;
+use quorate_rebuild::output::force_remove_folder;
+use quorate_rebuild::source_check::{SourceCheck, SourceProof, SourceRequirements};
+use quorate_rebuild::state::StateFolder;
+use quorate_report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, RebuildSubject};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_verify::policy::{AgreementLevel, Glob};
 pub(crate) use vote::{SignVoteCallback, VoterSettings, uncounted_vote_error};
 
 use super::context::JudgingContext;
-use crate::clock;
-use crate::rebuild::job::RebuildJob;
-use crate::rebuild::machine::BuildMachine;
-use crate::rebuild::mirror::GitMirror;
-use crate::rebuild::output::force_remove_folder;
-use crate::rebuild::source_check::{SourceCheck, SourceProof, SourceRequirements};
-use crate::rebuild::state::StateFolder;
-use crate::registry::Registry;
-use crate::report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, RebuildSubject};
 
 /// A build that no run has needed for this long is removed, with its images.
 const REMOVE_UNUSED_BUILD_AFTER: SignedDuration = SignedDuration::from_hours(30 * 24);

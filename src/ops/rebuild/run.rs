@@ -1,17 +1,17 @@
 //! Builds one job, and builds it again if the result differs.
 
+use quorate_rebuild::job::{RebuildJob, ResultRefScope};
+use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
+use quorate_rebuild::mirror::GitMirror;
+use quorate_rebuild::output::BuildFolder;
+use quorate_rebuild::sandbox::BuildConditions;
+use quorate_rebuild::state::{BuildRecord, StateFolder};
+use quorate_report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
+use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_verify::attestation::BuildContent;
 
 use super::RebuildRun;
-use crate::clock;
-use crate::rebuild::job::{RebuildJob, ResultRefScope};
-use crate::rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
-use crate::rebuild::mirror::GitMirror;
-use crate::rebuild::output::BuildFolder;
-use crate::rebuild::sandbox::BuildConditions;
-use crate::rebuild::state::{BuildRecord, StateFolder};
-use crate::report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
 
 /// The numbers of the two builds of a job.
 const FIRST_BUILD: usize = 1;

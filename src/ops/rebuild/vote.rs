@@ -1,6 +1,12 @@
 //! Signs the result of a build, with the code of `attest`.
 
 use futures_util::future::LocalBoxFuture;
+use quorate_clients::registry::is_denied;
+use quorate_rebuild::job::RebuildJob;
+use quorate_rebuild::mirror::GitMirror;
+use quorate_report::attest::AttestOutcome;
+use quorate_report::rebuild::{RebuildRow, RebuildStatus};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
 use quorate_types::oci::{Digest, Repository, Slot};
@@ -9,14 +15,8 @@ use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, Pu
 use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
 
 use super::RebuildRun;
-use crate::clock;
 use crate::ops::attest::{AttestRequest, needs_contract_signature};
 use crate::ops::context::JudgingContext;
-use crate::rebuild::job::RebuildJob;
-use crate::rebuild::mirror::GitMirror;
-use crate::registry::is_denied;
-use crate::report::attest::AttestOutcome;
-use crate::report::rebuild::{RebuildRow, RebuildStatus};
 
 /// Runs `attest` with a fresh login and identity token.
 pub(crate) type SignVoteCallback<'a> =

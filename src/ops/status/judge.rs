@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_report::status::{ApprovalChange, Promotion, RefusalSummary, RowTag};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, ImageIndex, Repository, Tag};
 use quorate_verify::policy::decision::promotion::CommitHints;
@@ -13,7 +14,6 @@ use crate::ops::context::{JudgedImage, JudgingContext};
 use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::log_check::{RegistryLogSource, check_release_logs};
 use crate::ops::promote::{PromoteArguments, preview_promotion};
-use crate::report::status::{ApprovalChange, Promotion, RefusalSummary, RowTag};
 
 /// The releases that the tags of an image name.
 #[derive(Default)]

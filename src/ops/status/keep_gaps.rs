@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use quorate_report::status::{ReleaseRow, ReleaseState, RepositoryStatus, RowTag};
 use quorate_types::error::Error;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::{ImageRule, TagKind};
 
 use super::{ReadRepository, StatusRun, read_concurrently};
-use crate::report::status::{ReleaseRow, ReleaseState, RepositoryStatus, RowTag};
 
 impl StatusRun<'_> {
     pub(super) async fn find_keep_gaps(&self, repositories: &mut [ReadRepository<'_>]) {

@@ -27,6 +27,9 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join;
 use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::registry::{are_pulls_reserved, is_registry_limit_error};
+use quorate_report::status::RepositoryStatus;
+use quorate_system::progress;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_verify::policy::ImageRule;
@@ -35,9 +38,6 @@ use self::selection::ImageSelection;
 pub(crate) use self::state::ends_soon;
 use self::tags::{RepositoryTags, TaggedImage};
 use super::context::JudgingContext;
-use crate::progress;
-use crate::registry::{are_pulls_reserved, is_registry_limit_error};
-use crate::report::status::RepositoryStatus;
 
 /// Enough to read the releases that are shown by default, and some candidates, in one round.
 const MAX_CONCURRENT_IMAGES: usize = 32;

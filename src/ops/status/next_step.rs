@@ -1,13 +1,13 @@
 //! The command that a release engineer runs next, and the remedies that only a person can choose.
 
+use quorate_report::promote::TagAction;
+use quorate_report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
+use quorate_report::style::quote_for_shell;
 use quorate_types::oci::Tag;
 use quorate_verify::policy::TagKind;
 
 use super::StatusRun;
 use super::overview::{find_first_voted_version, is_from_before};
-use crate::report::promote::TagAction;
-use crate::report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
-use crate::report::style::quote_for_shell;
 
 impl StatusRun<'_> {
     /// The most urgent command for these repositories.

@@ -3,12 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use quorate_report::status::{ReleaseRow, ReleaseState, RepositoryStatus};
 use quorate_types::limits::MAX_STATUS_CANDIDATES;
 use quorate_types::oci::Tag;
 use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::tags::{find_version_in_tag, is_candidate_tag, is_usual_version};
-use crate::report::status::{ReleaseRow, ReleaseState, RepositoryStatus};
 
 pub(super) fn arrange_rows(status: &mut RepositoryStatus, reads_all: bool) {
     remove_platform_images(&mut status.rows);

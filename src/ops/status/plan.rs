@@ -1,6 +1,8 @@
 //! The plan of `promote` for a release, and the command that advances it. A command is only suggested if its own dry run
 //! writes a tag.
 
+use quorate_report::promote::{PromoteReport, PromotionOutcome, TagAction, TagReport};
+use quorate_report::status::{PlannedTag, Promotion};
 use quorate_types::error::Error;
 use quorate_types::reason::Reason;
 use quorate_verify::anchor::release::ReleaseRecord;
@@ -11,8 +13,6 @@ use crate::ops::log_check::{
     RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _, collect_repository_names,
 };
 use crate::ops::promote::{PromoteArguments, preview_promotion};
-use crate::report::promote::{PromoteReport, PromotionOutcome, TagAction, TagReport};
-use crate::report::status::{PlannedTag, Promotion};
 
 /// What the release logs of the policy mean for a promotion.
 enum LogState {

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
+use quorate_report::status::LeftOut;
 use quorate_types::error::Error;
 use quorate_types::limits::{MAX_STATUS_CANDIDATES, MAX_STATUS_OTHER_IMAGES, MAX_STATUS_RELEASES};
 use quorate_types::oci::pack::ImageParts;
@@ -15,7 +16,6 @@ use super::tags::{
 };
 use super::{StatusRun, read_concurrently};
 use crate::ops::image_parts::{fetch_required_manifest, list_child_manifests};
-use crate::report::status::LeftOut;
 
 pub(super) struct ImageSelection {
     /// The images to judge. The most important ones come first, because pulls can run out.

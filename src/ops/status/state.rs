@@ -1,6 +1,9 @@
 //! The row of one release: a word for its verdict and its plan.
 
 use jiff::{SignedDuration, Timestamp};
+use quorate_report::promote::TagAction;
+use quorate_report::status::{EndingWaiver, Promotion, RefusalSummary, ReleaseRow, ReleaseState, RowTag};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
@@ -8,9 +11,6 @@ use quorate_verify::policy::{Policy, TagKind, Verdict, VerdictOutcome};
 
 use super::judge::{FoundRelease, ImageReleases};
 use super::tags::ListedTag;
-use crate::clock;
-use crate::report::promote::TagAction;
-use crate::report::status::{EndingWaiver, Promotion, RefusalSummary, ReleaseRow, ReleaseState, RowTag};
 
 /// The end of a waiver is named this long before.
 const WAIVER_NOTICE: SignedDuration = SignedDuration::from_hours(14 * 24);

@@ -5,6 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::registry::tag_writer::is_attachment_tag;
+use quorate_system::progress;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_STATUS_TAGS;
 use quorate_types::oci::{Digest, Repository, Tag};
@@ -13,8 +15,6 @@ use quorate_verify::policy::{ImageRule, TagKind};
 
 use super::StatusRun;
 use crate::ops::context::ORIGIN_TIMEOUT;
-use crate::progress;
-use crate::registry::tag_writer::is_attachment_tag;
 
 const MAX_CONCURRENT_TAGS: usize = 128;
 

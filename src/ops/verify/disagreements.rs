@@ -4,18 +4,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_clients::registry::Registry;
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
 use quorate_image::ImageStore;
+use quorate_report::split::PlatformDifferences;
+use quorate_storage::contents;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Manifest, Repository};
 use quorate_verify::attestation::StatementClaim;
 use quorate_verify::policy::{ImageEvidence, PlatformRow, Policy, Verdict};
 
-use crate::image::contents;
 use crate::ops::difference::{ComparedImage, ImageComparison, LayerLocation, unknown_difference};
-use crate::registry::Registry;
-use crate::report::split::PlatformDifferences;
 
 const MAX_COMPARED_PER_PLATFORM: usize = 8;
 

@@ -8,8 +8,13 @@ use std::time::Duration;
 
 use futures_util::future::join;
 use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::registry::{RawManifest, Registry};
 use quorate_image::place::{ImageSelector, LayoutReference};
 use quorate_image::{ImageLocation, ImageStore};
+use quorate_report::verdict::{VerdictNoteCode, VerifiedImage};
+use quorate_storage::images::{self, missing_image_error};
+use quorate_system::clock;
+use quorate_system::files::BundleFiles;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::pack::{ImageParts, PackError};
@@ -24,14 +29,9 @@ use super::context::JudgingContext;
 use super::image_parts::{fetch_required_manifest, read_parts_without_votes, verify_image_parts};
 use super::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
 use super::requirements::{build_requirements, refuse_quorum_below_policy};
-use crate::clock;
 pub use crate::compat::ops::verify::*;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::verify::*;
-use crate::files::BundleFiles;
-use crate::image::images::{self, missing_image_error};
-use crate::registry::{RawManifest, Registry};
-use crate::report::verdict::{VerdictNoteCode, VerifiedImage};
 
 /// An image to verify.
 #[derive(Debug)]

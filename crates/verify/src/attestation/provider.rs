@@ -1,5 +1,7 @@
 //! Cryptography of the `sigstore-*` crates, provided by `ring`.
 
+use std::sync::OnceLock;
+
 use ring::digest::{self, Context};
 use ring::signature::{self, UnparsedPublicKey, VerificationAlgorithm};
 use sigstore_crypto::{CryptoProvider, Error, HashContext, Result, SigningScheme};
@@ -9,6 +11,22 @@ use super::key::begins_with_weak_ed25519_point;
 
 /// The provider that `quorate::init` installs.
 pub static RING: RingProvider = RingProvider;
+
+/// Makes [`RING`] the provider of this process. Further calls do nothing.
+///
+/// # Errors
+/// If the process has installed another provider.
+pub fn install_ring_provider() -> std::result::Result<(), quorate_types::error::Error> {
+    static IS_INSTALLED: OnceLock<bool> = OnceLock::new();
+
+    if *IS_INSTALLED.get_or_init(|| sigstore_crypto::install_default_provider(&RING).is_ok()) {
+        Ok(())
+    } else {
+        Err(quorate_types::error::Error::undecided(
+            "another cryptographic provider is installed in this process",
+        ))
+    }
+}
 
 /// Hashes and verifies signatures with `ring`. It cannot sign: `quorate` calls `ring` directly for that.
 #[derive(Debug)]

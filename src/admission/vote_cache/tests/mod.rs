@@ -7,7 +7,11 @@ use std::fmt::Write as _;
 use jiff::{SignedDuration, Timestamp};
 use quorate_bed::image::Image;
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
+use quorate_clients::registry::RegistryClientOptions;
+use quorate_clients::sigstore::signer::KeyPair;
 use quorate_cluster::kept::MAX_ENTRY_BYTES;
+use quorate_system::clock;
+use quorate_system::clock::simulation::skip_time;
 use quorate_types::nix::NarHash;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Descriptor, ImageIndex, Manifest, Tag, media_type};
@@ -26,13 +30,9 @@ use crate::admission::vote_import::{
     SharedVotes, import_foreign_dissent, import_replica_votes, reduce_votes_to_size,
 };
 use crate::admission::votes_to_keep::{VoteSelection, select_votes_to_keep};
-use crate::clock;
-use crate::clock::simulation::skip_time;
 use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::{fetch_required_manifest, verify_image_parts};
 use crate::ops::sign::annotate_bundle;
-use crate::registry::RegistryClientOptions;
-use crate::sigstore::signer::KeyPair;
 
 const BUILDERS: [&str; 3] = ["a", "b", "c"];
 const EMPTY_JSON: &[u8] = b"{}";

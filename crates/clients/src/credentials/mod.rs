@@ -1,0 +1,204 @@
+//! User names, passwords and tokens for registries.
+//!
+//! Files of docker and podman are read when a registry first requires a login. A run that only uses public
+//! registries starts no credential helper.
+
+mod config_location;
+mod file;
+pub mod program;
+pub mod pull_login;
+mod secret;
+mod source;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use config_location::AuthConfigLocation;
+use quorate_types::oci::Repository;
+pub use secret::{Login, Secret};
+pub use source::CredentialSource;
+
+/// The result of a search for credentials.
+#[derive(Debug, Clone)]
+pub struct FoundLogin {
+    /// The source of the login as text. Repositories with the same key share a login.
+    pub key: String,
+    pub login: Login,
+    /// Why an expected login cannot be used. It contains no secret.
+    pub(crate) problem: Option<String>,
+}
+
+/// The credentials of a run.
+///
+/// They are searched in this order:
+///
+/// 1. sources that the user named
+/// 2. files of docker and podman
+/// 3. `DOCKER_AUTH_CONFIG`
+/// 4. the fallback for a host
+///
+/// In each of them, the longest key that is a prefix of the repository wins, such as `host/team` before
+/// `host` (containers-auth.json(5)).
+#[derive(Debug, Clone, Default)]
+pub struct Credentials {
+    named_sources: Vec<CredentialSource>,
+    config_locations: Vec<AuthConfigLocation>,
+    fallback_logins: BTreeMap<String, Login>,
+}
+
+impl Credentials {
+    /// No credentials: all requests are anonymous.
+    pub fn none() -> Self {
+        Self::default()
+    }
+
+    /// The credentials of docker, podman and GitHub Actions in the environment.
+    ///
+    /// `REGISTRY_AUTH_FILE` replaces docker's `config.json` and podman's `auth.json`. `DOCKER_AUTH_CONFIG`
+    /// comes next. `GITHUB_TOKEN` is used for ghcr.io if there is no other login.
+    pub fn from_environment() -> Self {
+        let mut credentials =
+            Self { config_locations: AuthConfigLocation::for_this_process(), ..Self::default() };
+
+        if let Ok(token) = std::env::var("GITHUB_TOKEN")
+            && !token.is_empty()
+        {
+            // GitHub only checks the token, but requires a user name.
+            let actor = std::env::var("GITHUB_ACTOR").unwrap_or_default();
+            let actor = if actor.is_empty() { "token" } else { &actor };
+            credentials = credentials.with_fallback("ghcr.io", actor, Secret::new(token));
+        }
+        credentials
+    }
+
+    /// Adds a docker or podman configuration file after the existing ones.
+    #[must_use]
+    pub fn with_file(mut self, path: impl Into<PathBuf>) -> Self {
+        self.config_locations.push(AuthConfigLocation::DefaultFile(path.into()));
+        self
+    }
+
+    /// Adds a source that has precedence over every file.
+    #[must_use]
+    pub fn with_source(mut self, source: CredentialSource) -> Self {
+        self.named_sources.push(source);
+        self
+    }
+
+    /// Sets a login for `host` that is used if no other source has one.
+    #[must_use]
+    pub fn with_fallback(mut self, host: &str, user: &str, password: Secret) -> Self {
+        self.fallback_logins.insert(host.to_owned(), Login::password(user, password));
+        self
+    }
+
+    /// The files that may contain logins.
+    pub fn config_files(&self) -> Vec<PathBuf> {
+        let file = |location: &AuthConfigLocation| match location {
+            AuthConfigLocation::DefaultFile(path) | AuthConfigLocation::NamedFile(path) => Some(path.clone()),
+            AuthConfigLocation::Variable(_) => None,
+        };
+        self.config_locations.iter().filter_map(file).collect()
+    }
+
+    /// Finds the login for a repository, and may run a credential helper. `is_only_registry`: the run uses no
+    /// other registry.
+    pub async fn find_login(&self, repository: &Repository, is_only_registry: bool) -> FoundLogin {
+        let host = repository.host();
+        // A source that names the host wins over one that implies it. Of equal sources, the last wins.
+        let best_source = self.named_sources.iter().max_by_key(|source| source.match_host(host));
+        if let Some(source) = best_source
+            && source.match_host(host).is_some()
+        {
+            let key = format!("the login that was named for {host}");
+            return match source.obtain_login(is_only_registry).await {
+                Ok(login) => FoundLogin { key, login, problem: None },
+                Err(why) => FoundLogin { key, login: Login::Anonymous, problem: Some(why) },
+            };
+        }
+
+        let mut problems = Vec::new();
+        for location in &self.config_locations {
+            let found = match location.read().await {
+                Ok(Some(bytes)) => file::find_login_in_config(&bytes, repository).await,
+                Ok(None) => Ok(None),
+                Err(why) => Err(why),
+            };
+            match found {
+                Ok(Some((key, login))) => {
+                    return FoundLogin {
+                        key: format!("the login for `{key}` of {location}"),
+                        login,
+                        problem: None,
+                    };
+                }
+                Ok(None) => {}
+                Err(why) => problems.push(format!("{location}: {why}")),
+            }
+        }
+
+        FoundLogin {
+            key: format!("the token of the environment for {host}"),
+            login: self.fallback_logins.get(host).cloned().unwrap_or(Login::Anonymous),
+            problem: (!problems.is_empty()).then(|| problems.join("; ")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DOCKER_CONFIG_JSON: &str = r#"{"auths":{
+        "r.example":{"auth":"aG9zdDpwMA=="},
+        "r.example/team":{"auth":"dGVhbTpwMQ=="},
+        "r.example/team/app":{"auth":"YXBwOnAy"},
+        "id.example":{"identitytoken":"p3"},
+        "broken.example":{"auth":"!!!"},
+        "https://index.docker.io/v1/":{"auth":"aHViOnA0"}
+      },"credHelpers":{"helped.example":"quorate-no-such-helper"}}"#;
+
+    async fn find_user(repository: &str) -> String {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("config.json");
+        std::fs::write(&path, DOCKER_CONFIG_JSON).unwrap();
+        let found = Credentials::none()
+            .with_file(dir.path().join("absent.json"))
+            .with_file(path)
+            .with_fallback("fall.example", "fallback", Secret::new("p9"))
+            .with_source(CredentialSource::from_login("given.example", "given", Secret::new("p8")))
+            .find_login(&repository.parse().unwrap(), true)
+            .await;
+        let shown = format!("{found:?}");
+        for secret in ["p0", "p1", "p2", "p3", "p4", "p8", "p9"] {
+            assert!(!shown.contains(&format!("\"{secret}\"")), "{shown}");
+        }
+        match (found.login, found.problem) {
+            (_, Some(problem)) => problem.rsplit_once(": ").unwrap().1.to_owned(),
+            (Login::Anonymous, None) => "-".to_owned(),
+            (Login::Identity(_), None) => "<identity>".to_owned(),
+            (Login::Password { user, .. }, None) => user,
+        }
+    }
+
+    #[tokio::test]
+    async fn the_longest_key_wins() {
+        for (repository, expected) in [
+            ("r.example/team/app", "app"),
+            ("r.example/team/other", "team"),
+            ("r.example/team/app/deeper", "app"),
+            ("r.example/teammate/app", "host"),
+            ("r.example/other", "host"),
+            ("r.example:5000/team/app", "-"),
+            ("docker.io/library/nginx", "hub"),
+            ("id.example/app", "<identity>"),
+            ("fall.example/app", "fallback"),
+            ("given.example/app", "given"),
+            ("unknown.example/app", "-"),
+            ("broken.example/app", "the entry `broken.example` cannot be read"),
+            ("helped.example/app", "`docker-credential-quorate-no-such-helper` could not be started"),
+        ] {
+            assert_eq!(find_user(repository).await, expected, "{repository}");
+        }
+    }
+}

@@ -1,0 +1,333 @@
+//! Verifies server certificates, and selects the client certificate.
+//!
+//! A server certificate is accepted if an authority of the system or of the CA file signed it, or if the CA
+//! file contains the certificate itself. The second case is for certificates made with `openssl req -x509`,
+//! as many guides for private registries recommend. rustls refuses them, because they claim to be their own
+//! authority.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
+use rustls::{CertificateError, ClientConfig, Error, OtherError, RootCertStore};
+use x509_cert::Certificate;
+use x509_cert::der::Decode as _;
+use x509_cert::ext::pkix::name::GeneralName;
+use x509_cert::ext::pkix::{KeyUsage, SubjectAltName};
+
+use crate::verify_handshakes_with_provider;
+
+/// Certificates from the CA file, and from the `certs.d` folder of a host.
+#[derive(Default, Clone)]
+pub(super) struct TlsCertificates {
+    all: Vec<CertificateDer<'static>>,
+    /// The certificates among them that may sign others.
+    authorities: Vec<CertificateDer<'static>>,
+    /// The client certificate, for servers that request one.
+    client: Option<ClientCertificate>,
+}
+
+type ClientCertificate = Arc<(Vec<CertificateDer<'static>>, PrivateKeyDer<'static>)>;
+
+impl TlsCertificates {
+    /// Reads a CA file: certificates in PEM, or one in DER.
+    pub(super) fn read_ca_file(path: &Path) -> Result<Self, String> {
+        let bytes = std::fs::read(path).map_err(|error| error.to_string())?;
+        let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(&bytes);
+        let certificates = if Certificate::from_der(&bytes).is_ok() {
+            vec![CertificateDer::from(bytes)]
+        } else {
+            CertificateDer::pem_slice_iter(text)
+                .collect::<Result<Vec<_>, _>>()
+                .map_err(|error| error.to_string())?
+        };
+        if certificates.is_empty() {
+            return Err("it contains no certificate".to_owned());
+        }
+
+        let authorities: Vec<_> =
+            certificates.iter().filter(|one| !is_server_certificate(one)).cloned().collect();
+        for authority in &authorities {
+            RootCertStore::empty().add(authority.clone()).map_err(|error| error.to_string())?;
+        }
+        Ok(Self { all: certificates, authorities, client: None })
+    }
+
+    /// Adds the certificates that docker and podman use for a host. `*.crt` are authorities; `*.cert` with
+    /// `*.key` is the client certificate. Files without read permission are skipped.
+    pub(super) fn with_certs_folder(mut self, folder: &Path) -> Result<Self, String> {
+        let describe_failure =
+            |path: &Path, why: &dyn std::fmt::Display| format!("{}: {why}", path.display());
+
+        let entries = std::fs::read_dir(folder).map_err(|error| describe_failure(folder, &error))?;
+        let mut files: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+        files.sort();
+
+        for file in files {
+            match file.extension().and_then(|end| end.to_str()) {
+                Some("crt" | "cert") if !is_readable_or_missing(&file) => {}
+                Some("cert") if !is_readable_or_missing(&file.with_extension("key")) => {}
+                Some("crt") => {
+                    let more = Self::read_ca_file(&file).map_err(|why| describe_failure(&file, &why))?;
+                    self.all.extend(more.all);
+                    self.authorities.extend(more.authorities);
+                }
+                Some("cert") => {
+                    let chain = Self::read_ca_file(&file).map_err(|why| describe_failure(&file, &why))?.all;
+                    let key_file = file.with_extension("key");
+                    let private_key = PrivateKeyDer::from_pem_file(&key_file)
+                        .map_err(|error| describe_failure(&key_file, &error))?;
+                    self.client = Some(Arc::new((chain, private_key)));
+                }
+                _ => {}
+            }
+        }
+        Ok(self)
+    }
+
+    /// The TLS configuration of a client.
+    pub(super) fn to_client_config(&self) -> Result<ClientConfig, String> {
+        let provider = crypto_provider();
+        let verifier = CaFileVerifier {
+            ca_file_certificates: self.all.clone(),
+            system: self.system_verifier(&provider)?,
+            provider: provider.clone(),
+        };
+
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .map_err(|error| error.to_string())?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier));
+        let mut config = match self.client.as_deref() {
+            Some((chain, key)) => config
+                .with_client_auth_cert(chain.clone(), key.clone_key())
+                .map_err(|error| format!("the certificate of this client: {error}"))?,
+            None => config.with_no_client_auth(),
+        };
+        config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
+        Ok(config)
+    }
+
+    /// The verifier for certificates that the CA file does not contain.
+    ///
+    /// A system without CA files, such as a scratch or Nix image, gets the bundled roots. If the user set
+    /// `SSL_CERT_FILE` or `SSL_CERT_DIR`, the bundled roots are never used. If these name no certificates,
+    /// only the CA file counts, and this returns `None`.
+    fn system_verifier(
+        &self,
+        provider: &Arc<CryptoProvider>,
+    ) -> Result<Option<Arc<dyn ServerCertVerifier>>, String> {
+        let authorities = self.authorities.iter().cloned();
+        let why =
+            match rustls_platform_verifier::Verifier::new_with_extra_roots(authorities, provider.clone()) {
+                Ok(verifier) => return Ok(Some(Arc::new(verifier))),
+                Err(error) => error,
+            };
+
+        if ["SSL_CERT_FILE", "SSL_CERT_DIR"].iter().any(|name| std::env::var_os(name).is_some()) {
+            if !self.all.is_empty() {
+                return Ok(None);
+            }
+            return Err(format!("{why}; SSL_CERT_FILE or SSL_CERT_DIR is set, but contains no certificates"));
+        }
+
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned());
+        roots.add_parsable_certificates(self.authorities.iter().cloned());
+        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build();
+        Ok(Some(verifier.map_err(|error| error.to_string())?))
+    }
+}
+
+fn crypto_provider() -> Arc<CryptoProvider> {
+    CryptoProvider::get_default()
+        .cloned()
+        .unwrap_or_else(|| Arc::new(rustls::crypto::ring::default_provider()))
+}
+
+/// The TLS configuration of a client that never uses TLS. It accepts no certificate, and reads no file.
+pub(super) fn config_without_roots() -> Result<ClientConfig, String> {
+    let config = ClientConfig::builder_with_provider(crypto_provider()).with_safe_default_protocol_versions();
+    Ok(config
+        .map_err(|error| error.to_string())?
+        .with_root_certificates(RootCertStore::empty())
+        .with_no_client_auth())
+}
+
+/// Whether a file is readable or missing.
+fn is_readable_or_missing(file: &Path) -> bool {
+    !std::fs::File::open(file).is_err_and(|error| error.kind() == std::io::ErrorKind::PermissionDenied)
+}
+
+/// Whether a certificate belongs to a server and not to an authority: it names a host, and its key usage does
+/// not include signing certificates. `CA:TRUE` means nothing, because `openssl req -x509` always adds it.
+fn is_server_certificate(certificate: &CertificateDer<'_>) -> bool {
+    let Ok(certificate) = Certificate::from_der(certificate) else {
+        return false;
+    };
+    let usage = certificate.tbs_certificate.get::<KeyUsage>().ok().flatten();
+    has_host_name(&certificate) && !usage.is_some_and(|(_, usage)| usage.key_cert_sign())
+}
+
+fn has_host_name(certificate: &Certificate) -> bool {
+    let names = certificate.tbs_certificate.get::<SubjectAltName>().ok().flatten();
+    let is_host = |name: &GeneralName| matches!(name, GeneralName::DnsName(_) | GeneralName::IpAddress(_));
+    names.is_some_and(|(_, names)| names.0.iter().any(is_host))
+}
+
+/// Accepts the certificates of the CA file directly, and passes all others to the normal verifier.
+#[derive(Debug)]
+struct CaFileVerifier {
+    ca_file_certificates: Vec<CertificateDer<'static>>,
+    system: Option<Arc<dyn ServerCertVerifier>>,
+    provider: Arc<CryptoProvider>,
+}
+
+/// Problems for which rustls has no message, or a misleading one.
+#[derive(Debug, thiserror::Error)]
+enum CertificateProblem {
+    #[error(
+        "the CA file contains a certificate that signed it, but that may not sign others: \
+         it names a host, and has no key usage keyCertSign; add the certificate of this server to the file"
+    )]
+    SignedByServer,
+    #[error(
+        "the server's certificate has no host in its subjectAltName; create it again with `openssl req \
+         -x509 … -addext subjectAltName={0}`"
+    )]
+    NoHost(String),
+}
+
+impl From<CertificateProblem> for Error {
+    fn from(problem: CertificateProblem) -> Self {
+        Self::Other(OtherError(Arc::new(problem)))
+    }
+}
+
+impl CaFileVerifier {
+    /// Replaces an error of rustls if another cause is the one to correct.
+    fn with_real_cause(&self, error: Error, refused: &CertificateDer<'_>) -> Error {
+        let Ok(refused) = Certificate::from_der(refused).map(|parsed| parsed.tbs_certificate) else {
+            return error;
+        };
+
+        let is_issuer = |given: &CertificateDer<'_>| {
+            Certificate::from_der(given).is_ok_and(|given| given.tbs_certificate.subject == refused.issuer)
+        };
+        match error {
+            // rustls reports an authority that is used as a server. The real problem is that the CA file does
+            // not contain it.
+            Error::InvalidCertificate(CertificateError::Other(_)) if refused.issuer == refused.subject => {
+                CertificateError::UnknownIssuer.into()
+            }
+            Error::InvalidCertificate(CertificateError::UnknownIssuer)
+                if refused.issuer != refused.subject
+                    && self
+                        .ca_file_certificates
+                        .iter()
+                        .any(|given| is_server_certificate(given) && is_issuer(given)) =>
+            {
+                CertificateProblem::SignedByServer.into()
+            }
+            error => error,
+        }
+    }
+}
+
+impl ServerCertVerifier for CaFileVerifier {
+    fn verify_server_cert(
+        &self,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        server_name: &ServerName<'_>,
+        ocsp_response: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, Error> {
+        if self.ca_file_certificates.iter().any(|given| given == end_entity) {
+            let parsed = Certificate::from_der(end_entity).map_err(|_| CertificateError::BadEncoding)?;
+            if !has_host_name(&parsed) {
+                let kind = if matches!(server_name, ServerName::IpAddress(_)) { "IP" } else { "DNS" };
+                return Err(CertificateProblem::NoHost(format!("{kind}:{}", server_name.to_str())).into());
+            }
+
+            verify_server_name(&ParsedCertificate::try_from(end_entity)?, server_name)?;
+            return check_validity_period(&parsed, now);
+        }
+
+        let Some(system) = &self.system else {
+            return Err(CertificateError::UnknownIssuer.into());
+        };
+        system
+            .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
+            .map_err(|error| self.with_real_cause(error, end_entity))
+    }
+
+    verify_handshakes_with_provider!();
+}
+
+fn check_validity_period(certificate: &Certificate, now: UnixTime) -> Result<ServerCertVerified, Error> {
+    let validity = certificate.tbs_certificate.validity;
+    let not_before = UnixTime::since_unix_epoch(validity.not_before.to_unix_duration());
+    let not_after = UnixTime::since_unix_epoch(validity.not_after.to_unix_duration());
+
+    if now < not_before {
+        return Err(CertificateError::NotValidYetContext { time: now, not_before }.into());
+    }
+    if now > not_after {
+        return Err(CertificateError::ExpiredContext { time: now, not_after }.into());
+    }
+    Ok(ServerCertVerified::assertion())
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_bed::TlsAuthority;
+
+    use super::*;
+
+    /// `openssl req -x509 -subj "/CN=Acme CA"`: an authority without key usage.
+    const OPENSSL_CA_PEM: &str = "-----BEGIN CERTIFICATE-----
+MIIBezCCASGgAwIBAgIUd3fQ/lo2SSJyGGf5vn+2H5kzXfIwCgYIKoZIzj0EAwIw
+EjEQMA4GA1UEAwwHQWNtZSBDQTAgFw0yNjEyMTcyMTExMzNaGA8yMTI2MTEyMzIx
+MTEzM1owEjEQMA4GA1UEAwwHQWNtZSBDQTBZMBMGByqGSM49AgEGCCqGSM49AwEH
+A0IABG2hhao6cY+cLAeEFSjjoWaZvEkxvETUPiqp707RT0xXYqgosmoxWqHEetMH
+cF1CulhCh7YzSosotdTbm4PGLY+jUzBRMB0GA1UdDgQWBBShP3FBGfqPbtcZF2WH
+ievI1NArojAfBgNVHSMEGDAWgBShP3FBGfqPbtcZF2WHievI1NArojAPBgNVHRMB
+Af8EBTADAQH/MAoGCCqGSM49BAMCA0gAMEUCIQDBrWrkhvlaHbdMJlY45ryXpJ3u
+1p+PhLAW59kE3xnYuwIgFRE+0/n92mito+BH0mztEP/+mlwiK/rjbvKBTk4Gp4k=
+-----END CERTIFICATE-----
+";
+
+    #[test]
+    fn authorities_and_server_certificates_are_distinguished() {
+        let (generated, self_signed) =
+            (TlsAuthority::generate("r.example"), TlsAuthority::self_signed("r.example"));
+        for (pem, expected) in [
+            (OPENSSL_CA_PEM, false),
+            (&generated.root_pem(), false),
+            (&generated.certificate_pem(), true),
+            (&self_signed.certificate_pem(), true),
+        ] {
+            let certificate = CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
+            assert_eq!(is_server_certificate(&certificate), expected, "{pem}");
+        }
+    }
+
+    #[test]
+    fn the_error_for_a_certificate_without_a_host_has_the_command() {
+        let given = CertificateDer::from_pem_slice(OPENSSL_CA_PEM.as_bytes()).unwrap();
+        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let verifier = CaFileVerifier { ca_file_certificates: vec![given.clone()], system: None, provider };
+        for (host, name) in [("r.example", "DNS:r.example"), ("127.0.0.1", "IP:127.0.0.1")] {
+            let host = ServerName::try_from(host).unwrap();
+            let error = verifier.verify_server_cert(&given, &[], &host, &[], UnixTime::now()).unwrap_err();
+            assert!(error.to_string().contains(&format!("-addext subjectAltName={name}`")), "{error}");
+        }
+    }
+}

@@ -1,0 +1,368 @@
+//! A small client for the Kubernetes API. Objects are JSON, and callers choose their types.
+
+mod exec_plugin;
+mod kubeconfig;
+mod login;
+pub mod pods;
+mod watch;
+
+use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime};
+
+use jiff::Timestamp;
+pub use login::KubernetesLogin;
+use login::KubernetesProxy;
+pub(crate) use login::KubernetesToken;
+use quorate_types::error::Error;
+use reqwest::{Method, RequestBuilder, Response};
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use url::Url;
+pub use watch::{WatchEvent, WatchStream};
+
+use crate::http;
+use crate::http::BodyError;
+use crate::http::deadline::Deadline;
+use crate::http::retry::{
+    Backoff, FailedAttempt, RetryAdvice, RetryPolicy, is_transient_status, parse_retry_after,
+};
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time limit of each request except a watch. The API server has the same limit.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// The API server ends a watch after this.
+const WATCH_DURATION: Duration = Duration::from_secs(300);
+/// How often a silent connection is tested, and how long the test may take. A watch of a dead server ends this way.
+const PING_INTERVAL: Duration = Duration::from_secs(5);
+/// The size limit of a response, such as one page of a list.
+const MAX_RESPONSE_BYTES: usize = 64 << 20;
+
+/// Why a request to the API server failed.
+#[derive(Debug, thiserror::Error)]
+pub enum KubernetesError {
+    #[error("the API server returned status {status}: {message}")]
+    Refused { status: u16, message: String },
+    #[error("the API server does not answer")]
+    Unreachable(#[from] reqwest::Error),
+    #[error("the response of the API server is malformed")]
+    Malformed(#[from] serde_json::Error),
+    #[error("the response of the API server is larger than {} MiB", .0 >> 20)]
+    TooLarge(usize),
+    #[error(transparent)]
+    Login(Error),
+}
+
+impl KubernetesError {
+    /// The HTTP status, if the API server returned an error.
+    pub fn status(&self) -> Option<u16> {
+        match self {
+            Self::Refused { status, .. } => Some(*status),
+            _ => None,
+        }
+    }
+}
+
+/// The body of an error response.
+#[derive(Default, Deserialize)]
+#[serde(default, expecting = "a `Status` object")]
+struct KubernetesStatus {
+    code: u16,
+    message: String,
+}
+
+/// The fields of `metadata` that identify an object and its version.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(default, rename_all = "camelCase", expecting = "the `metadata` of an object")]
+pub struct ObjectMetadata {
+    pub name: String,
+    /// Empty for a new object.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub resource_version: String,
+    #[serde(skip_serializing)]
+    pub creation_timestamp: Option<Timestamp>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub labels: BTreeMap<String, String>,
+}
+
+/// All objects of one kind, in one namespace or in the whole cluster.
+#[derive(Debug, Clone)]
+pub struct ResourceCollection {
+    path: Vec<String>,
+    /// Restricts lists to the objects whose fields match.
+    field_selector: Option<String>,
+    /// Restricts lists to the objects whose labels match.
+    label_selector: Option<String>,
+}
+
+impl ResourceCollection {
+    /// `group` is a path such as `api/v1` or `apis/apps/v1`, and `plural` a name such as `pods`.
+    pub fn new(group: &str, namespace: Option<&str>, plural: &str) -> Self {
+        let namespace = namespace.into_iter().flat_map(|name| ["namespaces", name]);
+        let path = group.split('/').chain(namespace).chain([plural]).map(str::to_owned).collect();
+        Self { path, field_selector: None, label_selector: None }
+    }
+
+    /// This collection, with lists restricted by a selector such as `status.phase!=Failed`.
+    pub(crate) fn with_field_selector(self, selector: &str) -> Self {
+        Self { field_selector: Some(selector.to_owned()), ..self }
+    }
+
+    /// This collection, with lists restricted by a selector such as `app=web`.
+    pub fn with_label_selector(self, selector: &str) -> Self {
+        Self { label_selector: Some(selector.to_owned()), ..self }
+    }
+}
+
+/// One page of a list.
+pub struct ListPage<T> {
+    pub items: Vec<T>,
+    /// The version of the whole list, from which a watch can start.
+    pub resource_version: String,
+    /// The token for the next page, unless this page is the last.
+    pub continue_token: Option<String>,
+}
+
+/// A client of one API server.
+pub struct KubernetesClient {
+    http: reqwest::Client,
+    server: Url,
+    token: KubernetesToken,
+}
+
+impl KubernetesClient {
+    pub fn new(login: KubernetesLogin) -> Result<Self, Error> {
+        let builder = http::client_builder(login.tls_config()?, CONNECT_TIMEOUT)
+            .http2_keep_alive_interval(PING_INTERVAL)
+            .http2_keep_alive_timeout(PING_INTERVAL);
+        let builder = match &login.proxy {
+            KubernetesProxy::None => Ok(builder.no_proxy()),
+            KubernetesProxy::FromEnvironment => Ok(builder),
+            KubernetesProxy::Url(url) => reqwest::Proxy::all(url.as_str()).map(|proxy| builder.proxy(proxy)),
+        };
+
+        let http = builder.and_then(reqwest::ClientBuilder::build).map_err(|error| {
+            Error::invalid_request("cannot create a client for Kubernetes").caused_by(error)
+        })?;
+        Ok(Self { http, server: login.server, token: login.token })
+    }
+
+    /// The scheme, host and port of the API server.
+    pub(crate) fn origin(&self) -> String {
+        self.server.origin().ascii_serialization()
+    }
+
+    /// Lists at most `limit` objects. `continue_token` is the token from the previous page.
+    pub async fn list_page<T: DeserializeOwned>(
+        &self,
+        collection: &ResourceCollection,
+        limit: usize,
+        continue_token: Option<&str>,
+    ) -> Result<ListPage<T>, KubernetesError> {
+        #[derive(Deserialize)]
+        #[serde(expecting = "an object with `metadata` and `items`")]
+        struct RawResourceList<T> {
+            metadata: RawListMetadata,
+            items: Option<Vec<T>>,
+        }
+
+        #[derive(Deserialize)]
+        #[serde(rename_all = "camelCase", expecting = "the `metadata` of a list")]
+        struct RawListMetadata {
+            resource_version: String,
+            r#continue: Option<String>,
+        }
+
+        let mut url = self.resource_url(collection, None);
+        url.query_pairs_mut()
+            .append_pair("limit", &limit.to_string())
+            .extend_pairs(collection.field_selector.iter().map(|selector| ("fieldSelector", selector)))
+            .extend_pairs(collection.label_selector.iter().map(|selector| ("labelSelector", selector)))
+            .extend_pairs(continue_token.map(|token| ("continue", token)));
+
+        let RawResourceList { metadata, items } = fetch_json(self.build_request(Method::GET, url)?).await?;
+        Ok(ListPage {
+            items: items.unwrap_or_default(),
+            resource_version: metadata.resource_version,
+            continue_token: metadata.r#continue.filter(|token| !token.is_empty()),
+        })
+    }
+
+    /// Passes each object to `visit`. Only one page is in memory at a time.
+    pub async fn visit_all<T: DeserializeOwned>(
+        &self,
+        collection: &ResourceCollection,
+        objects_per_page: usize,
+        mut visit: impl FnMut(T),
+    ) -> Result<(), KubernetesError> {
+        let mut continue_token = None;
+        loop {
+            let page = self.list_page(collection, objects_per_page, continue_token.as_deref()).await?;
+            page.items.into_iter().for_each(&mut visit);
+
+            continue_token = page.continue_token;
+            if continue_token.is_none() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Watches the changes after a resource version. Status 410 means that the version is too old.
+    pub async fn watch(
+        &self,
+        collection: &ResourceCollection,
+        resource_version: &str,
+    ) -> Result<WatchStream, KubernetesError> {
+        let mut url = self.resource_url(collection, None);
+        url.query_pairs_mut().extend_pairs([
+            ("watch", "true"),
+            ("allowWatchBookmarks", "true"),
+            ("resourceVersion", resource_version),
+            ("timeoutSeconds", &WATCH_DURATION.as_secs().to_string()),
+        ]);
+
+        let request = self.build_request(Method::GET, url)?.timeout(WATCH_DURATION + REQUEST_TIMEOUT);
+        Ok(WatchStream::new(send_request(request).await?))
+    }
+
+    /// Reads an object; `None` if it does not exist.
+    pub async fn get<T: DeserializeOwned>(
+        &self,
+        collection: &ResourceCollection,
+        name: &str,
+    ) -> Result<Option<T>, KubernetesError> {
+        match fetch_json(self.build_request(Method::GET, self.resource_url(collection, Some(name)))?).await {
+            Err(error) if error.status() == Some(404) => Ok(None),
+            result => result.map(Some),
+        }
+    }
+
+    /// Creates an object. Status 409 means that it exists.
+    pub async fn create<T: Serialize + DeserializeOwned>(
+        &self,
+        collection: &ResourceCollection,
+        object: &T,
+    ) -> Result<T, KubernetesError> {
+        fetch_json(self.build_request(Method::POST, self.resource_url(collection, None))?.json(object)).await
+    }
+
+    /// Replaces an object. Status 409 means that it has changed since the resource version in `object`.
+    pub async fn update<T: Serialize + DeserializeOwned>(
+        &self,
+        collection: &ResourceCollection,
+        name: &str,
+        object: &T,
+    ) -> Result<T, KubernetesError> {
+        fetch_json(self.build_request(Method::PUT, self.resource_url(collection, Some(name)))?.json(object))
+            .await
+    }
+
+    /// Creates an object, or sets these fields of the existing object (server-side apply).
+    pub async fn apply(
+        &self,
+        collection: &ResourceCollection,
+        name: &str,
+        object: &Value,
+    ) -> Result<(), KubernetesError> {
+        let mut url = self.resource_url(collection, Some(name));
+        url.query_pairs_mut().extend_pairs([("fieldManager", "quorate"), ("force", "true")]);
+
+        let request =
+            self.build_request(Method::PATCH, url)?.header("Content-Type", "application/apply-patch+yaml");
+        send_request(request.body(object.to_string())).await.map(drop)
+    }
+
+    /// Deletes an object. Status 409 means that it has changed since `resource_version`.
+    pub async fn delete(
+        &self,
+        collection: &ResourceCollection,
+        name: &str,
+        resource_version: &str,
+    ) -> Result<(), KubernetesError> {
+        let options = json!({ "preconditions": { "resourceVersion": resource_version } });
+        let request = self.build_request(Method::DELETE, self.resource_url(collection, Some(name)))?;
+        send_request(request.json(&options)).await.map(drop)
+    }
+
+    /// The URL of a collection, or of one of its objects. The URL of the server may have a path.
+    fn resource_url(&self, collection: &ResourceCollection, name: Option<&str>) -> Url {
+        let mut url = self.server.clone();
+        if let Ok(mut path) = url.path_segments_mut() {
+            path.pop_if_empty().extend(&collection.path).extend(name);
+        }
+        url
+    }
+
+    fn build_request(&self, method: Method, url: Url) -> Result<RequestBuilder, KubernetesError> {
+        let request =
+            self.http.request(method, url).header("Accept", "application/json").timeout(REQUEST_TIMEOUT);
+        Ok(match self.token.read().map_err(KubernetesError::Login)? {
+            Some(token) => request.bearer_auth(token),
+            None => request,
+        })
+    }
+}
+
+/// Fails if `name` cannot be the name of a namespace.
+pub fn check_namespace_name(name: &str) -> Result<(), Error> {
+    let is_plain = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+    if name.is_empty() || !name.bytes().all(is_plain) {
+        return Err(Error::invalid_request(format!("`{name}` is not the name of a namespace"))
+            .hint("write each name in full, with lower-case letters, digits and `-`"));
+    }
+    Ok(())
+}
+
+/// Sends a request, with retries. A status other than 2xx is an error.
+///
+/// Writes are safe to repeat: each names its object, and a change names the version that it replaces.
+async fn send_request(request: RequestBuilder) -> Result<Response, KubernetesError> {
+    let mut backoff = Backoff::new(RetryPolicy::SERVICE, Deadline::after(REQUEST_TIMEOUT));
+    while let Some(copy) = request.try_clone() {
+        let FailedAttempt { error, retry } = match send_attempt(copy).await {
+            Ok(response) => return Ok(response),
+            Err(failed) => failed,
+        };
+        if !backoff.wait_for_retry(retry).await {
+            return Err(error);
+        }
+    }
+
+    // An invalid request cannot be copied.
+    send_attempt(request).await.map_err(|failed| failed.error)
+}
+
+async fn send_attempt(request: RequestBuilder) -> Result<Response, FailedAttempt<KubernetesError>> {
+    let response = request
+        .send()
+        .await
+        .map_err(|error| FailedAttempt { error: error.into(), retry: RetryAdvice::Soon })?;
+    let status = response.status();
+    if status.is_success() {
+        return Ok(response);
+    }
+
+    let retry = if is_transient_status(status) {
+        parse_retry_after(response.headers(), SystemTime::now()).map_or(RetryAdvice::Soon, RetryAdvice::After)
+    } else {
+        RetryAdvice::Never
+    };
+
+    let body = read_body(response).await.unwrap_or_default();
+    let message = match serde_json::from_slice::<KubernetesStatus>(&body) {
+        Ok(body) => body.message,
+        Err(_) => status.canonical_reason().unwrap_or_default().to_owned(),
+    };
+    Err(FailedAttempt { error: KubernetesError::Refused { status: status.as_u16(), message }, retry })
+}
+
+async fn fetch_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, KubernetesError> {
+    Ok(serde_json::from_slice(&read_body(send_request(request).await?).await?)?)
+}
+
+async fn read_body(mut response: Response) -> Result<Vec<u8>, KubernetesError> {
+    http::read_body(&mut response, MAX_RESPONSE_BYTES).await.map_err(|error| match error {
+        BodyError::TooLarge => KubernetesError::TooLarge(MAX_RESPONSE_BYTES),
+        BodyError::Broken(error) => error.into(),
+    })
+}

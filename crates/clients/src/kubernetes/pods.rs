@@ -1,0 +1,76 @@
+//! Lists the Pods of a cluster.
+
+use std::collections::BTreeSet;
+
+use quorate_types::error::Error;
+use serde::de::DeserializeOwned;
+
+use super::{KubernetesClient, KubernetesError, ResourceCollection};
+
+/// The number of Pods in one response, as in `kubectl`.
+const PODS_PER_PAGE: usize = 500;
+/// The most Pods that are read. Kubernetes supports clusters up to this size.
+const MAX_PODS: usize = 150_000;
+
+/// The namespaces whose Pods are listed.
+#[derive(Default)]
+pub struct NamespaceFilter {
+    /// If empty, all namespaces are selected.
+    pub selected: BTreeSet<String>,
+    pub left_out: BTreeSet<String>,
+}
+
+/// Passes each Pod that has not finished to `visit`. Only one page of Pods is in memory at a time.
+pub async fn visit_unfinished_pods<T: DeserializeOwned>(
+    client: &KubernetesClient,
+    filter: &NamespaceFilter,
+    mut visit: impl FnMut(T),
+) -> Result<(), Error> {
+    let mut count = 0;
+    for collection in filter.to_collections() {
+        let mut continue_token = None;
+        loop {
+            let page = client.list_page(&collection, PODS_PER_PAGE, continue_token.as_deref()).await;
+            let page = page.map_err(|error| explain_failed_list(client, error))?;
+
+            count += page.items.len();
+            if count > MAX_PODS {
+                return Err(Error::invalid_request(format!("the cluster has more than {MAX_PODS} Pods"))
+                    .hint("check one namespace at a time, with `--namespace`"));
+            }
+            page.items.into_iter().for_each(&mut visit);
+
+            continue_token = page.continue_token;
+            if continue_token.is_none() {
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+impl NamespaceFilter {
+    fn to_collections(&self) -> Vec<ResourceCollection> {
+        let unfinished = ["status.phase!=Succeeded", "status.phase!=Failed"].map(str::to_owned);
+        let left_out = self.left_out.iter().map(|name| format!("metadata.namespace!={name}"));
+        let selector = unfinished.into_iter().chain(left_out).collect::<Vec<_>>().join(",");
+
+        let pods_in =
+            |namespace| ResourceCollection::new("api/v1", namespace, "pods").with_field_selector(&selector);
+        if self.selected.is_empty() {
+            return vec![pods_in(None)];
+        }
+        self.selected.iter().map(|name| pods_in(Some(name))).collect()
+    }
+}
+
+fn explain_failed_list(client: &KubernetesClient, error: KubernetesError) -> Error {
+    let hint = match error.status() {
+        Some(401) => "log in to the cluster again, or select another login with `--context`",
+        Some(403) => {
+            "get the right to list Pods, or name the namespaces that you can read with `--namespace`"
+        }
+        _ => "check that `kubectl get pods -A` works, and try again",
+    };
+    Error::undecided(format!("cannot list the Pods of {}", client.origin())).caused_by(error).hint(hint)
+}

@@ -1,0 +1,441 @@
+//! Errors of the registry client.
+
+use std::error::Error as StdError;
+use std::fmt;
+use std::time::Duration;
+
+use quorate_types::oci::Digest;
+use quorate_types::oci::reference::is_loopback_host;
+use quorate_types::reason::RegistryCode;
+use quorate_types::text::is_hidden_char;
+use reqwest::StatusCode;
+
+use super::transport::LEADS_TO_ANOTHER_HOST;
+use crate::http::retry::{self, RetryAdvice};
+use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem};
+use crate::http::{ClientSetupError, TLS_SETUP_HINT};
+
+/// Longer messages of a server are cut off.
+const MAX_MESSAGE_CHARS: usize = 300;
+
+/// A request as shown in errors and logs. It has no query, which may contain a signature or an upload state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RequestLine {
+    /// The HTTP method.
+    pub method: Box<str>,
+    /// The URL without user, password, query and fragment.
+    pub url: Box<str>,
+    /// The registry's host as it is written in references.
+    pub host: Box<str>,
+}
+
+impl fmt::Display for RequestLine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} {}", self.method, self.url)
+    }
+}
+
+/// The status and error message of a response (distribution-spec, "Error Codes"). The message has at most 300
+/// characters, no control characters, and no secrets.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ErrorResponse {
+    /// The HTTP status.
+    pub status: u16,
+    /// The code and message.
+    pub text: String,
+}
+
+impl ErrorResponse {
+    /// Whether the message means that the tag is immutable. It knows the texts of ECR, Harbor, Quay,
+    /// Artifactory and Artifact Registry. The specification has no code for this case. ECR returns `TAG_INVALID`,
+    /// even for the same image (<https://github.com/moby/buildkit/issues/3776>).
+    pub(super) fn is_immutable_tag(&self) -> bool {
+        let text = self.text.to_ascii_lowercase();
+        ["immutab", "tag_invalid", "overwrit"].iter().any(|word| text.contains(word))
+    }
+}
+
+impl fmt::Display for ErrorResponse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.text.is_empty() {
+            write!(f, "{}", self.status)
+        } else {
+            write!(f, "{} ({})", self.status, self.text)
+        }
+    }
+}
+
+/// Why a request to a registry failed.
+///
+/// No variant means that something is absent. Functions return `Ok(None)` for that, and only if a registry has
+/// answered.
+#[derive(Debug, thiserror::Error)]
+pub enum RegistryError {
+    /// The client could not be created, because of the CA file or the TLS roots.
+    #[error("cannot prepare for TLS: {0}")]
+    Setup(String),
+    /// There was no connection, or it broke, in every attempt.
+    #[error("{asked}: no answer after {attempts} attempt(s)")]
+    Unreachable {
+        /// The request.
+        asked: RequestLine,
+        /// The number of attempts.
+        attempts: u32,
+        /// The TLS problem, if it is known.
+        tls: Option<TlsProblem>,
+        /// The error of the connection.
+        #[source]
+        source: Box<dyn StdError + Send + Sync>,
+    },
+    /// A server returned 404, and it is not a working registry.
+    #[error("{asked}: no registry answers at {server}: it returns {reply}, and `/v2/` does not work")]
+    NoRegistry {
+        /// The request.
+        asked: RequestLine,
+        /// The scheme and host of the server. After a redirect, they differ from the request.
+        server: String,
+        /// The last response.
+        reply: ErrorResponse,
+    },
+    /// The registry lists a tag, but returns 404 for it.
+    #[error("the registry lists the tag `{tag}`, but does not return it")]
+    UnreadableTag {
+        /// The tag, with its repository.
+        tag: String,
+    },
+    /// A request, or the whole run, took longer than its limit.
+    #[error("{asked}: {}", if *.whole_run { "the time limit of the whole run was reached" } else { "no complete answer within the time limit of a request" })]
+    Timeout {
+        /// The request.
+        asked: RequestLine,
+        /// Whether the time limit of the whole run was reached.
+        whole_run: bool,
+    },
+    /// The registry returned 401, or a 403 that is not a rate limit.
+    #[error("{asked}: the registry denied access: {reply}{}", .lookup.as_deref().map(|l| format!("; {l}")).unwrap_or_default())]
+    Denied {
+        /// The request.
+        asked: RequestLine,
+        /// The response.
+        reply: ErrorResponse,
+        /// Which credentials were used, or why there were none. It contains no secret.
+        lookup: Option<String>,
+    },
+    /// The registry reported a rate limit, and a longer wait was not possible.
+    #[error("{asked}: too many requests: {reply}, {attempts} attempt(s){}", .retry_after.map(|d| format!(", retry after {} s", d.as_secs())).unwrap_or_default())]
+    Throttled {
+        /// The request.
+        asked: RequestLine,
+        /// The last response.
+        reply: ErrorResponse,
+        /// The number of attempts.
+        attempts: u32,
+        /// The value of the `Retry-After` header.
+        retry_after: Option<Duration>,
+    },
+    /// A command that only reports has left the remaining pulls to the next release.
+    #[doc(hidden)]
+    #[error("{host} limits pulls, and the remaining pulls are reserved for a release")]
+    PullsReserved { host: String },
+    /// The registry returned 408 or 5xx in every attempt.
+    #[error("{asked}: the registry failed: {reply}, {attempts} attempt(s)")]
+    Server {
+        /// The request.
+        asked: RequestLine,
+        /// The last response.
+        reply: ErrorResponse,
+        /// The number of attempts.
+        attempts: u32,
+    },
+    /// The registry returned a status that the specification does not allow for this request.
+    #[error("{asked}: the registry refused the request: {reply}")]
+    Refused {
+        /// The request.
+        asked: RequestLine,
+        /// The response.
+        reply: ErrorResponse,
+    },
+    /// The response does not follow the specification.
+    #[error("{asked}: malformed answer: {why}")]
+    Malformed {
+        /// The request.
+        asked: RequestLine,
+        /// The problem.
+        why: String,
+    },
+    /// The content has another digest.
+    #[error("{asked}: expected {expected}, the answer is {found}")]
+    DigestMismatch {
+        /// The request.
+        asked: RequestLine,
+        /// The requested digest, or the digest that the registry returned.
+        expected: Digest,
+        /// The digest of the content.
+        found: Digest,
+    },
+    /// The digest is right, but the size differs from the descriptor.
+    #[error("{asked}: expected {expected} bytes, the content has {found}")]
+    SizeMismatch {
+        /// The request.
+        asked: RequestLine,
+        /// The descriptor's `size`.
+        expected: u64,
+        /// The size of the content.
+        found: u64,
+    },
+    /// The content is larger than its limit.
+    #[error("{what} is larger than the limit of {limit} bytes")]
+    TooLarge {
+        /// The request or object.
+        what: String,
+        /// The limit in bytes.
+        limit: u64,
+    },
+    /// There are more items than the limit.
+    #[error("{what}: more than the limit of {limit}")]
+    TooMany {
+        /// The kind of items.
+        what: String,
+        /// The limit.
+        limit: usize,
+    },
+    /// A redirect or link was refused.
+    #[error("{asked}: a redirect to {to} is not followed: {why}")]
+    Redirect {
+        /// The request.
+        asked: RequestLine,
+        /// The scheme and host of the target.
+        to: String,
+        /// The reason for the refusal.
+        why: &'static str,
+    },
+    /// No credentials may be sent to the token service, or they could not be used.
+    #[error("credentials for {host}: {why}")]
+    Credentials {
+        /// The registry.
+        host: String,
+        /// The reason.
+        why: String,
+        /// The host of a token service that was not trusted.
+        realm: Option<String>,
+    },
+}
+
+impl From<ClientSetupError> for RegistryError {
+    fn from(error: ClientSetupError) -> Self {
+        Self::Setup(error.to_string())
+    }
+}
+
+impl RegistryError {
+    /// The stable reason code.
+    pub fn reason(&self) -> &'static str {
+        let reason = match self {
+            Self::Setup(_) => RegistryCode::Setup,
+            Self::Unreachable { .. } | Self::NoRegistry { .. } => RegistryCode::Unreachable,
+            Self::Timeout { .. } => RegistryCode::Timeout,
+            Self::Denied { .. } => RegistryCode::Denied,
+            Self::Throttled { .. } | Self::PullsReserved { .. } => RegistryCode::Throttled,
+            Self::Server { .. } | Self::UnreadableTag { .. } => RegistryCode::ServerError,
+            Self::Refused { .. } => RegistryCode::Refused,
+            Self::Malformed { .. } => RegistryCode::Malformed,
+            Self::DigestMismatch { .. } | Self::SizeMismatch { .. } => RegistryCode::DigestMismatch,
+            Self::TooLarge { .. } => RegistryCode::TooLarge,
+            Self::TooMany { .. } => RegistryCode::TooMany,
+            Self::Redirect { .. } => RegistryCode::Redirect,
+            Self::Credentials { .. } => RegistryCode::Credentials,
+        };
+        reason.code()
+    }
+
+    /// Whether the registry answered with unusable content: malformed, or beyond a limit.
+    pub fn is_bad_content(&self) -> bool {
+        matches!(
+            self,
+            Self::Malformed { .. }
+                | Self::DigestMismatch { .. }
+                | Self::SizeMismatch { .. }
+                | Self::TooLarge { .. }
+                | Self::TooMany { .. }
+        )
+    }
+
+    /// Whether a later attempt may succeed.
+    pub fn is_outage(&self) -> bool {
+        matches!(
+            self,
+            Self::Unreachable { .. }
+                | Self::NoRegistry { .. }
+                | Self::UnreadableTag { .. }
+                | Self::Timeout { .. }
+                | Self::Throttled { .. }
+                | Self::Server { .. }
+        )
+    }
+
+    /// The same error for another caller. The cause of a failed connection only keeps its text.
+    pub(super) fn duplicate(&self) -> Self {
+        match self {
+            Self::Setup(why) => Self::Setup(why.clone()),
+            Self::Unreachable { asked, attempts, tls, source } => {
+                let first: &(dyn StdError + 'static) = &**source;
+                let causes = std::iter::successors(Some(first), |&cause| cause.source());
+                let source = causes.map(ToString::to_string).collect::<Vec<_>>().join(": ").into();
+                Self::Unreachable { asked: asked.clone(), attempts: *attempts, tls: *tls, source }
+            }
+            Self::NoRegistry { asked, server, reply } => {
+                Self::NoRegistry { asked: asked.clone(), server: server.clone(), reply: reply.clone() }
+            }
+            Self::UnreadableTag { tag } => Self::UnreadableTag { tag: tag.clone() },
+            Self::Timeout { asked, whole_run } => {
+                Self::Timeout { asked: asked.clone(), whole_run: *whole_run }
+            }
+            Self::Denied { asked, reply, lookup } => {
+                Self::Denied { asked: asked.clone(), reply: reply.clone(), lookup: lookup.clone() }
+            }
+            &Self::Throttled { ref asked, ref reply, attempts, retry_after } => {
+                Self::Throttled { asked: asked.clone(), reply: reply.clone(), attempts, retry_after }
+            }
+            Self::PullsReserved { host } => Self::PullsReserved { host: host.clone() },
+            Self::Server { asked, reply, attempts } => {
+                Self::Server { asked: asked.clone(), reply: reply.clone(), attempts: *attempts }
+            }
+            Self::Refused { asked, reply } => Self::Refused { asked: asked.clone(), reply: reply.clone() },
+            Self::Malformed { asked, why } => Self::Malformed { asked: asked.clone(), why: why.clone() },
+            Self::DigestMismatch { asked, expected, found } => {
+                Self::DigestMismatch { asked: asked.clone(), expected: *expected, found: *found }
+            }
+            Self::SizeMismatch { asked, expected, found } => {
+                Self::SizeMismatch { asked: asked.clone(), expected: *expected, found: *found }
+            }
+            Self::TooLarge { what, limit } => Self::TooLarge { what: what.clone(), limit: *limit },
+            Self::TooMany { what, limit } => Self::TooMany { what: what.clone(), limit: *limit },
+            Self::Redirect { asked, to, why } => Self::Redirect { asked: asked.clone(), to: to.clone(), why },
+            Self::Credentials { host, why, realm } => {
+                Self::Credentials { host: host.clone(), why: why.clone(), realm: realm.clone() }
+            }
+        }
+    }
+
+    /// Whether the registry does not implement the request.
+    pub fn is_unsupported(&self) -> bool {
+        matches!(self, Self::Refused { reply, .. } | Self::Server { reply, .. } if matches!(reply.status, 405 | 501))
+    }
+
+    /// Replaces the end of the time limit by the failure that made the command try again.
+    pub(super) fn or_earlier_failure(self, earlier: Option<Self>) -> Self {
+        match (&self, earlier) {
+            (Self::Timeout { .. }, Some(earlier)) => earlier,
+            _ => self,
+        }
+    }
+
+    /// When a write may be repeated, if its caller knows that the error allows a retry.
+    pub(super) fn retry_advice_for_write(&self) -> RetryAdvice {
+        match self {
+            Self::Throttled { retry_after, .. } => RetryAdvice::After(retry_after.unwrap_or_default()),
+            Self::Server { reply, .. }
+                if !StatusCode::from_u16(reply.status).is_ok_and(retry::is_transient_status) =>
+            {
+                RetryAdvice::Never
+            }
+            _ => RetryAdvice::Soon,
+        }
+    }
+
+    /// What to do next.
+    pub fn hint(&self) -> String {
+        match self {
+            Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.is_immutable_tag() => {
+                "the registry does not allow tags to be overwritten: use a new tag; for tags that move, such as `latest`, add an exception to the registry's rule".to_owned()
+            }
+            Self::Refused { reply: ErrorResponse { status: 412, .. }, .. } => {
+                "Harbor serves no image of this project before it is signed or scanned: keep candidates in a project without that rule, and release from there with `promote --to`".to_owned()
+            }
+            Self::Refused { reply: ErrorResponse { status: 413, .. }, .. } => {
+                "the registry, or a proxy in front of it, refuses requests of this size: raise its limit (nginx: `client_max_body_size`)".to_owned()
+            }
+            Self::Redirect { asked, to, .. } if asked.url.ends_with("/blobs/uploads/") => {
+                format!("the registry returns {to} as its address: its proxy must pass on `Host` and `X-Forwarded-Proto`, or its configuration must contain the right address (distribution: `http.host`)")
+            }
+            // GHCR names the missing permission (<https://github.com/danger/danger-js/issues/1414>).
+            Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.text.contains("write_package") => {
+                "the token cannot write this package. For the token of a CI job, open the settings of the package on GitHub, and add the repository below \"Manage Actions access\" with the role Write".to_owned()
+            }
+            Self::Denied { asked, .. } if asked.host.contains(".dkr.ecr.") => {
+                format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", asked.host)
+            }
+            Self::Denied { asked, .. } if asked.url.contains("/referrers/sha256:") => {
+                format!("the login must be allowed to list referrers: if it can pull the image, ask the operator of the registry; otherwise: docker login {}", asked.host)
+            }
+            Self::Denied { asked, .. } => format!("docker login {}", asked.host),
+            Self::Unreachable { asked, tls: Some(TlsProblem::NotSupported), .. } if is_loopback_host(&asked.host) => {
+                format!("the server does not support TLS; leave out --tls {0}, or use --plain-http {0}", asked.host)
+            }
+            Self::Unreachable { asked, tls: Some(TlsProblem::NotSupported), .. } => {
+                format!("the server does not support TLS; to use plain http: --plain-http {}", asked.host)
+            }
+            Self::Unreachable { tls: Some(TlsProblem::UnknownIssuer), .. } => PRIVATE_CA_HINT.to_owned(),
+            Self::Unreachable { asked, .. } => {
+                format!("check the name `{}` and the network, then run the same command again", asked.host)
+            }
+            Self::NoRegistry { asked, .. } => {
+                format!("check the name `{}`; if the registry is stopped behind its proxy, try again later", asked.host)
+            }
+            Self::UnreadableTag { .. } => {
+                "try again later; if the image of this tag was deleted, delete the tag too".to_owned()
+            }
+            // The message of servers written in Go for a request over plain http.
+            Self::Refused { asked, reply }
+                if asked.url.starts_with("http://") && reply.text.contains("HTTPS server") =>
+            {
+                format!("the server requires TLS: --tls {}", asked.host)
+            }
+            Self::Credentials { realm: Some(realm), .. } => {
+                format!("if {realm} is the registry's token service: --token-realm {realm}")
+            }
+            Self::Credentials { host, .. } => format!("docker login {host}"),
+            Self::Throttled { .. } => "the registry limits the rate of requests: try again later; commands that write wait longer with a higher `--timeout`".to_owned(),
+            Self::PullsReserved { host } => format!("try again later, or get a higher limit with `docker login {host}`; downloaded manifests stay in the cache"),
+            Self::Server { .. } => "try again later".to_owned(),
+            Self::Setup(_) => TLS_SETUP_HINT.to_owned(),
+            Self::Timeout { .. } => "run the same command again, with a longer `--timeout` if necessary".to_owned(),
+            Self::Malformed { .. } => "a proxy or a portal may have answered".to_owned(),
+            Self::DigestMismatch { .. } | Self::SizeMismatch { .. } => {
+                "do not trust this registry or proxy until the cause is known".to_owned()
+            }
+            Self::TooLarge { .. } => "check the size of the manifest or blob in the registry".to_owned(),
+            Self::TooMany { .. } => "a client may be flooding the repository".to_owned(),
+            // For example, `lscr.io` is another name for images on ghcr.io.
+            Self::Redirect { asked, to, why: LEADS_TO_ANOTHER_HOST } => {
+                let there = to.split_once("://").map_or(to.as_str(), |(_, there)| there);
+                format!("if the images are there, write `{there}` instead of `{}`", asked.host)
+            }
+            Self::Refused { .. } | Self::Redirect { .. } => "contact the operator of the registry".to_owned(),
+        }
+    }
+}
+
+/// Prepares text from a server for display: one short line without control or direction characters.
+pub(super) fn sanitize_server_text(text: &str) -> String {
+    // Control characters separate words.
+    let spaced = text.replace(|c: char| c.is_control(), " ");
+    let visible: String = spaced.chars().filter(|c| !is_hidden_char(*c)).collect();
+    let clean = visible.split_whitespace().collect::<Vec<_>>().join(" ");
+
+    match clean.char_indices().nth(MAX_MESSAGE_CHARS - 1) {
+        Some((end, last)) if clean.len() > end + last.len_utf8() => format!("{}…", &clean[..end]),
+        _ => clean,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::sanitize_server_text;
+
+    #[test]
+    fn server_text_cannot_control_the_terminal() {
+        assert_eq!(sanitize_server_text("a\u{1b}[31mb\r\n\n c\u{202e}d\u{0}"), "a [31mb cd");
+        assert_eq!(sanitize_server_text(&"x".repeat(1000)).chars().count(), 300);
+    }
+}

@@ -1,0 +1,228 @@
+//! What is known about one registry during a run.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex};
+use std::time::Instant;
+
+use quorate_system::sync::lock;
+use quorate_types::oci::Digest;
+use reqwest::header::HeaderMap;
+use url::Url;
+
+use super::challenge::AuthChallenge;
+use super::concurrency::RequestQueue;
+use super::error::RegistryError;
+use super::late_content::ConfirmedContent;
+use super::tag_list::CheckedTagList;
+use crate::credentials::{FoundLogin, Secret};
+use crate::http::{ConnectionRoute, HttpClient};
+
+/// Guards the manifests that this run has seen under the first tags of a slot.
+type SlotLock = Arc<tokio::sync::Mutex<Vec<Digest>>>;
+
+/// The access that a run needs to a repository. Each level includes the previous ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Access {
+    /// Read.
+    Pull,
+    /// Read and write.
+    Push,
+    /// Read, write and remove.
+    Delete,
+}
+
+impl Access {
+    /// The scope for a token request (distribution token specification).
+    pub(super) fn token_scope(self, path: &str) -> String {
+        match self {
+            Self::Pull => format!("repository:{path}:pull"),
+            Self::Push => format!("repository:{path}:pull,push"),
+            Self::Delete => format!("repository:{path}:pull,push,delete"),
+        }
+    }
+}
+
+/// Whether a registry requires authentication.
+#[derive(Debug, Clone)]
+pub(super) enum Authentication {
+    /// The registry has answered without credentials so far.
+    NotRequired,
+    /// The registry has answered 401.
+    Required(AuthChallenge),
+}
+
+/// A bearer token with its scope and expiry.
+#[derive(Clone)]
+pub(super) struct BearerToken {
+    pub(super) value: Secret,
+    /// The key of the login for which the token was issued.
+    pub(super) login_key: String,
+    pub(super) grants: BTreeMap<String, Access>,
+    pub(super) renew_at: Instant,
+}
+
+/// A registry and its state.
+pub(super) struct RegistryHost {
+    /// The host as written in image references.
+    pub(super) name: String,
+    /// The base URL of the API.
+    pub(super) api_url: Url,
+    pub(super) route: ConnectionRoute,
+    /// Locked by the first request, until it is known whether the registry requires authentication.
+    pub(super) first_request: tokio::sync::Mutex<()>,
+    authentication: Mutex<Option<Authentication>>,
+    /// Whether the last response of the registry came over HTTP/2.
+    pub(super) uses_http2: AtomicBool,
+    /// The HEAD requests, and the downloads of layers.
+    pub(super) reads: RequestQueue,
+    /// Locked during a token request, so that concurrent requests share one token.
+    pub(super) tokens: tokio::sync::Mutex<Vec<BearerToken>>,
+    needed_access: Mutex<BTreeMap<String, Access>>,
+    pub(super) logins: tokio::sync::Mutex<HashMap<String, Arc<FoundLogin>>>,
+    /// The repositories that list no referrers: for one subject, or with `None` for any.
+    paths_without_referrers: Mutex<BTreeSet<(String, Option<Digest>)>>,
+    /// The last list of tags that checked a 404. It is locked during the request, so that concurrent checks share it.
+    pub(super) checked_tags: tokio::sync::Mutex<Option<CheckedTagList>>,
+    /// For each slot of an image, a lock that is held while a vote gets its tag.
+    slot_locks: Mutex<HashMap<String, SlotLock>>,
+    /// The most bytes in one request of an upload, after a larger request was refused.
+    upload_limit: Mutex<Option<u64>>,
+    /// The secrets that were sent to this registry. They are removed from its messages.
+    secrets: Mutex<Vec<Secret>>,
+    pub(super) confirmed: ConfirmedContent,
+}
+
+impl RegistryHost {
+    pub(super) fn new(name: &str, http: &HttpClient) -> Result<Self, RegistryError> {
+        let scheme = if http.is_plain_http_registry(name) { "http" } else { "https" };
+        // Docker Hub has its API on another host than its references name.
+        let authority = if name == "docker.io" { "registry-1.docker.io" } else { name };
+        let api = Url::parse(&format!("{scheme}://{authority}/"))
+            .map_err(|error| RegistryError::Setup(format!("{name}: {error}")))?;
+
+        Ok(Self {
+            name: name.to_owned(),
+            api_url: api,
+            route: ConnectionRoute::for_user_named_host(name),
+            first_request: tokio::sync::Mutex::default(),
+            authentication: Mutex::default(),
+            uses_http2: AtomicBool::default(),
+            reads: RequestQueue::for_reads(),
+            tokens: tokio::sync::Mutex::default(),
+            needed_access: Mutex::default(),
+            logins: tokio::sync::Mutex::default(),
+            paths_without_referrers: Mutex::default(),
+            checked_tags: tokio::sync::Mutex::default(),
+            slot_locks: Mutex::default(),
+            upload_limit: Mutex::default(),
+            secrets: Mutex::default(),
+            confirmed: ConfirmedContent::default(),
+        })
+    }
+
+    /// The same registry without tokens, logins and other knowledge. Only the authentication scheme and the
+    /// needed access are kept.
+    pub(super) fn for_new_run(&self) -> Self {
+        Self {
+            name: self.name.clone(),
+            api_url: self.api_url.clone(),
+            route: self.route,
+            first_request: tokio::sync::Mutex::default(),
+            authentication: Mutex::new(self.authentication()),
+            uses_http2: AtomicBool::default(),
+            reads: RequestQueue::for_reads(),
+            tokens: tokio::sync::Mutex::default(),
+            needed_access: Mutex::new(self.needed_access()),
+            logins: tokio::sync::Mutex::default(),
+            paths_without_referrers: Mutex::default(),
+            checked_tags: tokio::sync::Mutex::default(),
+            slot_locks: Mutex::default(),
+            upload_limit: Mutex::default(),
+            secrets: Mutex::default(),
+            confirmed: ConfirmedContent::default(),
+        }
+    }
+
+    pub(super) fn authentication(&self) -> Option<Authentication> {
+        lock(&self.authentication).clone()
+    }
+
+    pub(super) fn set_authentication(&self, authentication: Authentication) {
+        *lock(&self.authentication) = Some(authentication);
+    }
+
+    /// Stores the challenge in the headers of a 401 response; returns `false` if there is none.
+    pub(super) fn remember_challenge(&self, headers: &HeaderMap) -> bool {
+        let Some(challenge) = AuthChallenge::from_headers(headers) else { return false };
+        self.set_authentication(Authentication::Required(challenge));
+        true
+    }
+
+    pub(super) fn announce_access(&self, path: &str, access: Access) {
+        let mut needed = lock(&self.needed_access);
+        let entry = needed.entry(path.to_owned()).or_insert(access);
+        *entry = (*entry).max(access);
+    }
+
+    /// Reduces the needed access from `Delete` to `Push`, because some token services do not know `delete`.
+    pub(super) fn drop_delete_access(&self, path: &str) {
+        if let Some(needed) = lock(&self.needed_access).get_mut(path) {
+            *needed = (*needed).min(Access::Push);
+        }
+    }
+
+    pub(super) fn needed_access(&self) -> BTreeMap<String, Access> {
+        lock(&self.needed_access).clone()
+    }
+
+    /// Whether this run has announced that it writes to the repository.
+    pub(super) fn has_announced_push(&self, path: &str) -> bool {
+        lock(&self.needed_access).get(path).is_some_and(|access| *access >= Access::Push)
+    }
+
+    pub(super) fn lacks_referrers_api(&self, path: &str, subject: Digest) -> bool {
+        let known = lock(&self.paths_without_referrers);
+        [None, Some(subject)].into_iter().any(|subject| known.contains(&(path.to_owned(), subject)))
+    }
+
+    pub(super) fn remember_no_referrers_api(&self, path: &str, only_for: Option<Digest>) {
+        lock(&self.paths_without_referrers).insert((path.to_owned(), only_for));
+    }
+
+    pub(super) fn forget_missing_referrers_api(&self) {
+        lock(&self.paths_without_referrers).clear();
+    }
+
+    /// Waits until no other task of this run writes a tag of the slot. `first_tag` is the reference of its first tag.
+    pub(super) async fn lock_slot(&self, first_tag: String) -> tokio::sync::OwnedMutexGuard<Vec<Digest>> {
+        let slot_lock = lock(&self.slot_locks).entry(first_tag).or_default().clone();
+        slot_lock.lock_owned().await
+    }
+
+    pub(super) fn upload_limit(&self) -> Option<u64> {
+        *lock(&self.upload_limit)
+    }
+
+    pub(super) fn lower_upload_limit(&self, bytes: u64) {
+        let mut limit = lock(&self.upload_limit);
+        *limit = Some(limit.map_or(bytes, |known| known.min(bytes)));
+    }
+
+    pub(super) fn remember_secret(&self, secret: &Secret) {
+        let mut secrets = lock(&self.secrets);
+        if !secrets.contains(secret) {
+            secrets.push(secret.clone());
+        }
+    }
+
+    /// Replaces all secrets that were sent to this registry in `text`.
+    pub(super) fn redact_secrets(&self, mut text: String) -> String {
+        for secret in lock(&self.secrets).iter() {
+            if secret.expose().len() >= 4 {
+                text = text.replace(secret.expose(), "***");
+            }
+        }
+        text
+    }
+}

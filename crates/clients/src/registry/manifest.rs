@@ -1,0 +1,570 @@
+//! Manifests and tags (distribution-spec, "Pulling manifests", "Pushing manifests").
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Instant;
+
+use bytes::Bytes;
+use quorate_system::interrupt::Interrupt;
+use quorate_system::sync::lock;
+use quorate_types::limits::MAX_MANIFEST_BYTES;
+use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_type};
+use reqwest::Method;
+
+use super::Registry;
+use super::absence::{AbsenceProof, Presence};
+use super::error::{ErrorResponse, RegistryError, RequestLine};
+use super::host::{Access, RegistryHost};
+use super::transport::{
+    FollowRedirects, LEADS_TO_ANOTHER_HOST, RegistryRequest, RegistryResponse, RequestPayload, format_origin,
+    unexpected_status_error,
+};
+
+/// All accepted media types in one header.
+///
+/// - Some registries only read the first `Accept` header (<https://github.com/mulgadc/spinifex/pull/399>).
+/// - Some return 404 for a manifest whose type is not listed (<https://github.com/sergi0g/cup/issues/132>).
+pub(super) const ACCEPTED_MANIFEST_TYPES: &str = "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json";
+
+/// A manifest or index with verified digest and media type.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RawManifest {
+    /// The content, unchanged.
+    pub bytes: Vec<u8>,
+    /// The digest, computed from the content.
+    pub digest: Digest,
+    /// The media type in the document. The `Content-Type` header was the same.
+    pub media_type: String,
+}
+
+/// Manifests that are held in memory, each once.
+pub type HeldManifests = Mutex<BTreeMap<Digest, Arc<RawManifest>>>;
+
+/// The content of a manifest. Its digest is verified, its media type is not.
+#[derive(Clone)]
+pub(super) struct FetchedManifest {
+    pub(super) bytes: Vec<u8>,
+    pub(super) digest: Digest,
+    pub(super) content_type: Option<String>,
+    pub(super) request_line: RequestLine,
+}
+
+impl FetchedManifest {
+    /// Verifies the media type.
+    pub(super) fn into_manifest(self) -> Result<RawManifest, RegistryError> {
+        let malformed = |why: String| RegistryError::Malformed { asked: self.request_line.clone(), why };
+
+        let Some(content_type) = self.content_type.clone() else {
+            return Err(malformed("it has no Content-Type".to_owned()));
+        };
+        if !media_type::is_index(&content_type) && !media_type::is_manifest(&content_type) {
+            return Err(malformed(format!(
+                "its Content-Type is `{}`, not the type of a manifest or index",
+                super::error::sanitize_server_text(&content_type)
+            )));
+        }
+
+        let media_type =
+            media_type::detect_media_type(&self.bytes).map_err(|unclear| malformed(unclear.to_string()))?;
+        if media_type != content_type {
+            return Err(malformed(format!(
+                "Content-Type is `{content_type}`, the document is `{}`",
+                super::error::sanitize_server_text(&media_type)
+            )));
+        }
+
+        Ok(RawManifest { bytes: self.bytes, digest: self.digest, media_type })
+    }
+}
+
+/// A manifest, and the tag that is to name it.
+#[derive(Clone, Copy)]
+pub(super) struct TagPutRequest<'a> {
+    pub(super) repository: &'a Repository,
+    pub(super) tag: &'a Tag,
+    pub(super) media_type: &'a str,
+    pub(super) bytes: &'a [u8],
+}
+
+impl Registry {
+    /// Fetches a manifest or index of at most 4 MiB. `Ok(None)` only if it is known to be absent.
+    ///
+    /// The digest is computed, and compared with the requested digest and with the `Docker-Content-Digest`
+    /// header.
+    pub async fn fetch_manifest(&self, reference: &Reference) -> Result<Option<RawManifest>, RegistryError> {
+        self.fetch_manifest_or_wait(reference).await?.map(FetchedManifest::into_manifest).transpose()
+    }
+
+    /// Fetches the current manifest of a reference. Caches must ask the registry again.
+    pub async fn fetch_current_manifest(
+        &self,
+        reference: &Reference,
+    ) -> Result<Option<RawManifest>, RegistryError> {
+        self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, true)
+            .await?
+            .map(FetchedManifest::into_manifest)
+            .transpose()
+    }
+
+    /// Fetches the current manifest of a reference. If `held` contains the manifest already, it is shared and
+    /// takes no more memory.
+    pub async fn fetch_shared_manifest(
+        &self,
+        reference: &Reference,
+        held: &HeldManifests,
+    ) -> Result<Option<Arc<RawManifest>>, RegistryError> {
+        let Some(fetched) = self.fetch_manifest_uncounted(reference, MAX_MANIFEST_BYTES, true).await? else {
+            return Ok(None);
+        };
+        let raw = fetched.into_manifest()?;
+
+        let mut held = lock(held);
+        if let Some(same) = held.get(&raw.digest).filter(|same| same.media_type == raw.media_type) {
+            return Ok(Some(same.clone()));
+        }
+
+        self.count_held_bytes(&raw.bytes)?;
+        let raw = Arc::new(raw);
+        held.insert(raw.digest, raw.clone());
+        Ok(Some(raw))
+    }
+
+    /// The current digest of a reference. The manifest is fetched to verify it, and then dropped.
+    pub async fn fetch_current_digest(&self, reference: &Reference) -> Result<Option<Digest>, RegistryError> {
+        let found = self.fetch_manifest_uncounted(reference, MAX_MANIFEST_BYTES, true).await?;
+        found.map(|fetched| Ok(fetched.into_manifest()?.digest)).transpose()
+    }
+
+    pub(super) async fn fetch_manifest_up_to(
+        &self,
+        reference: &Reference,
+        limit: u64,
+        bypass_caches: bool,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
+        let found = self.fetch_manifest_uncounted(reference, limit, bypass_caches).await?;
+        if let Some(fetched) = &found {
+            self.count_held_bytes(&fetched.bytes)?;
+        }
+        Ok(found)
+    }
+
+    /// Fetches a manifest that the caller does not hold, so it does not count for the memory limit.
+    pub(super) async fn fetch_manifest_uncounted(
+        &self,
+        reference: &Reference,
+        limit: u64,
+        bypass_caches: bool,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
+        if let Some(snapshot) = &self.snapshot {
+            return Box::pin(snapshot.fetch_manifest(self, reference, limit)).await;
+        }
+        if let Some(cached) = self.find_cached_manifest(reference, limit).await? {
+            return Ok(Some(cached));
+        }
+        if let Some(known) = Box::pin(self.find_known_manifest(reference, limit)).await? {
+            return Ok(Some(known));
+        }
+        self.download_manifest(reference, limit, bypass_caches).await
+    }
+
+    /// Fetches a manifest from the registry, even if this run has downloaded it before.
+    pub(super) async fn download_manifest(
+        &self,
+        reference: &Reference,
+        limit: u64,
+        bypass_caches: bool,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
+        let repository = &*self.locate_reads(&reference.repository);
+        let host = self.host_for(repository)?;
+        let path = repository.path();
+        let endpoint = format!("manifests/{}", reference.target);
+        let request = host.new_request(Method::GET, path, &endpoint, Access::Pull)?;
+        let request_line = request.request_line(&host);
+        let request = RegistryRequest {
+            accept: Some(ACCEPTED_MANIFEST_TYPES),
+            max_response_bytes: limit,
+            redirects: FollowRedirects::Anywhere,
+            bypass_caches,
+            ..request
+        };
+
+        let asked_at = Instant::now();
+        let response = self.send_within_pull_limit(&host, request).await?;
+        match response.presence {
+            Presence::Found => {}
+            Presence::Absent(AbsenceProof::Direct) => return Ok(None),
+            Presence::Absent(AbsenceProof::Indirect) => {
+                Box::pin(self.require_unlisted(reference, asked_at)).await?;
+                return Ok(None);
+            }
+            // The other host has not got the login, so another login would not help.
+            Presence::Unknown if response.is_from_other_host => {
+                return Err(RegistryError::Redirect {
+                    asked: request_line,
+                    to: format_origin(&response.url),
+                    why: LEADS_TO_ANOTHER_HOST,
+                });
+            }
+            Presence::Unknown => {
+                return Err(self.error_for_response(&host, path, request_line, &response).await);
+            }
+        }
+
+        let found = Digest::of(&response.body);
+        let requested_digest = match reference.target {
+            TagOrDigest::Digest(digest) => Some(digest),
+            TagOrDigest::Tag(_) => None,
+        };
+        let stated_digest = parse_digest_header(&response, &request_line)?;
+        if let Some(expected) =
+            [requested_digest, stated_digest].into_iter().flatten().find(|expected| *expected != found)
+        {
+            return Err(RegistryError::DigestMismatch { asked: request_line, expected, found });
+        }
+
+        let fetched = FetchedManifest {
+            content_type: response.content_type(),
+            bytes: response.body,
+            digest: found,
+            request_line,
+        };
+        self.remember_manifest(&fetched);
+        self.cache_manifest(reference, &fetched);
+        if let Some(snapshot) = &self.snapshot {
+            snapshot.remember_manifest(&fetched);
+        }
+        Ok(Some(fetched))
+    }
+
+    /// Pushes a manifest or index by digest. It retries, because a repeated push does no harm.
+    pub async fn push_manifest(
+        &self,
+        repository: &Repository,
+        media_type: &str,
+        bytes: &[u8],
+    ) -> Result<Digest, RegistryError> {
+        let digest = Digest::of(bytes);
+        let target = digest.to_string();
+
+        let mut backoff = self.new_backoff();
+        loop {
+            match self.put_manifest(repository, &target, media_type, bytes, true).await {
+                Err(error) if is_unknown_blob(&error) => {
+                    if !backoff.wait_for_retry(self.advise_on_manifest_write(repository, bytes, &error)).await
+                    {
+                        return Err(error);
+                    }
+                }
+                // A conflict is harmless if the registry has the manifest already.
+                Err(RegistryError::Refused { reply: ErrorResponse { status: 409, .. }, .. })
+                    if self.has_manifest(&repository.at_digest(digest)).await? =>
+                {
+                    return Ok(digest);
+                }
+                response => return response.map(|_| digest),
+            }
+        }
+    }
+
+    /// Pushes a manifest by digest and sets `tags` in the same request (distribution-spec, "Pushing
+    /// Manifests", query parameter `tag`).
+    ///
+    /// Returns the tags that the registry confirms in `OCI-Tag`. Registries that do not support the parameter
+    /// ignore it.
+    pub(super) async fn push_manifest_with_tags(
+        &self,
+        repository: &Repository,
+        tags: &[&Tag],
+        media_type: &str,
+        bytes: &[u8],
+    ) -> Result<BTreeSet<Tag>, RegistryError> {
+        let query: Vec<String> = tags.iter().map(|tag| format!("tag={tag}")).collect();
+        let target = format!("{}?{}", Digest::of(bytes), query.join("&"));
+        let response = self.put_manifest(repository, &target, media_type, bytes, false).await?;
+
+        let confirmed = response.headers.get_all("oci-tag").iter().filter_map(|value| value.to_str().ok());
+        let confirmed =
+            confirmed.flat_map(|value| value.split(',')).filter_map(|tag| tag.trim().parse().ok());
+        Ok(confirmed.filter(|tag| tags.contains(&tag)).collect())
+    }
+
+    /// Sets a tag. After a failure, the tag is read before the next attempt: the write may have succeeded, or
+    /// another client may have written.
+    pub(crate) async fn put_tag(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+        media_type: &str,
+        bytes: &[u8],
+    ) -> Result<(), RegistryError> {
+        let never_interrupted = Interrupt::default();
+        let write = TagPutRequest { repository, tag, media_type, bytes };
+        self.put_tag_with_retries(OnceLock::new(), write, &never_interrupted).await
+    }
+
+    /// Moves a tag from `before` to a new manifest.
+    ///
+    /// If the tag names another manifest after a failure, another client has moved it, and it is left alone.
+    /// After an interrupt, a failed write is not retried.
+    pub(super) async fn move_tag(
+        &self,
+        before: Option<Digest>,
+        write: TagPutRequest<'_>,
+        interrupt: &Interrupt,
+    ) -> Result<(), RegistryError> {
+        self.put_tag_with_retries(OnceLock::from(before), write, interrupt).await
+    }
+
+    async fn put_tag_with_retries(
+        &self,
+        first_seen_digest: OnceLock<Option<Digest>>,
+        write: TagPutRequest<'_>,
+        interrupt: &Interrupt,
+    ) -> Result<(), RegistryError> {
+        let TagPutRequest { repository, tag, media_type, bytes } = write;
+        let target = tag.as_str();
+        let reference = repository.at_tag(tag.clone());
+
+        let mut backoff = self.new_backoff();
+        let mut last_failure = None;
+        loop {
+            let error = match self.put_manifest(repository, target, media_type, bytes, false).await {
+                Ok(_) => return Ok(()),
+                Err(
+                    error @ (RegistryError::Unreachable { .. }
+                    | RegistryError::NoRegistry { .. }
+                    | RegistryError::Throttled { .. }
+                    | RegistryError::Server { .. }
+                    | RegistryError::Timeout { whole_run: false, .. }),
+                ) => error,
+                Err(error) if is_unknown_blob(&error) => error,
+                Err(error) => return Err(error.or_earlier_failure(last_failure)),
+            };
+
+            if !backoff.wait_for_retry(self.advise_on_manifest_write(repository, bytes, &error)).await {
+                return Err(error);
+            }
+
+            let current_digest =
+                match self.fetch_manifest_uncounted(&reference, MAX_MANIFEST_BYTES, true).await {
+                    Ok(found) => found.map(|fetched| fetched.digest),
+                    Err(read_error) => return Err(read_error.or_earlier_failure(Some(error))),
+                };
+            if current_digest == Some(Digest::of(bytes)) {
+                return Ok(());
+            }
+
+            // If the tag changed between two attempts, another client is moving it. After an interrupt, no
+            // other write begins.
+            let has_tag_moved = *first_seen_digest.get_or_init(|| current_digest) != current_digest;
+            if has_tag_moved || interrupt.is_interrupted() {
+                return Err(error);
+            }
+            last_failure = Some(error);
+        }
+    }
+
+    /// Sends a PUT request for `manifests/<target>`.
+    async fn put_manifest(
+        &self,
+        repository: &Repository,
+        target: &str,
+        media_type: &str,
+        bytes: &[u8],
+        may_retry: bool,
+    ) -> Result<RegistryResponse, RegistryError> {
+        let host = self.host_for(repository)?;
+        let path = repository.path();
+        let request = host.new_request(Method::PUT, path, &format!("manifests/{target}"), Access::Push)?;
+        let request_line = request.request_line(&host);
+
+        if bytes.len() as u64 > MAX_MANIFEST_BYTES {
+            return Err(RegistryError::TooLarge {
+                what: request_line.to_string(),
+                limit: MAX_MANIFEST_BYTES,
+            });
+        }
+
+        let body = Some((media_type.to_owned(), RequestPayload::Bytes(Bytes::copy_from_slice(bytes))));
+        let response = self.send(&host, RegistryRequest { body, may_retry, ..request }).await?;
+        if !matches!(response.status.as_u16(), 200..=202 | 204) {
+            return Err(self.error_for_response(&host, path, request_line, &response).await);
+        }
+
+        let sent_digest = Digest::of(bytes);
+        match parse_digest_header(&response, &request_line)? {
+            Some(stated_digest) if stated_digest != sent_digest => Err(RegistryError::DigestMismatch {
+                asked: request_line,
+                expected: sent_digest,
+                found: stated_digest,
+            }),
+            _ => Ok(response),
+        }
+    }
+
+    /// The error for a response that is neither a success nor a proof of absence.
+    pub(super) async fn error_for_response(
+        &self,
+        host: &RegistryHost,
+        path: &str,
+        request_line: RequestLine,
+        response: &RegistryResponse,
+    ) -> RegistryError {
+        let login_note = if matches!(response.status.as_u16(), 401 | 403) {
+            self.describe_login_for(host, path).await
+        } else {
+            None
+        };
+        unexpected_status_error(request_line, host, response, login_note)
+    }
+}
+
+/// The digest in the `Docker-Content-Digest` header, if there is one.
+pub(super) fn parse_digest_header(
+    response: &RegistryResponse,
+    request_line: &RequestLine,
+) -> Result<Option<Digest>, RegistryError> {
+    let Some(value) = response.headers.get("docker-content-digest") else { return Ok(None) };
+
+    match value.to_str().ok().and_then(|text| text.parse().ok()) {
+        Some(digest) => Ok(Some(digest)),
+        None => Err(RegistryError::Malformed {
+            asked: request_line.clone(),
+            why: "Docker-Content-Digest is not a SHA-256 digest".to_owned(),
+        }),
+    }
+}
+
+/// Whether the registry does not know a part of the manifest. This may be temporary: while two clients upload
+/// the same blob, distribution does not know it, even if it had it before. For this race in its Azure driver, see
+/// <https://github.com/distribution/distribution/issues/2077>.
+pub(super) fn is_unknown_blob(error: &RegistryError) -> bool {
+    matches!(error, RegistryError::Refused { reply, .. } if ["BLOB_UNKNOWN", "MANIFEST_UNKNOWN"].iter().any(|code| reply.text.contains(code)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use quorate_bed::{CannedResponse, Fault, FaultAction, Registry as Bed, RegistryOptions};
+
+    use super::*;
+    use crate::registry::RegistryClientOptions;
+
+    /// These tests are here because `put_tag` is not public.
+    struct TagWriteFixture {
+        bed: Bed,
+        registry: Registry,
+        repository: Repository,
+        one: Vec<u8>,
+        two: Vec<u8>,
+    }
+
+    fn start_fixture() -> TagWriteFixture {
+        crate::install_crypto_providers().unwrap();
+        let bed = Bed::start(RegistryOptions::default());
+        let repository: Repository = format!("{}/acme/app", bed.host()).parse().unwrap();
+        let registry = Registry::new(RegistryClientOptions {
+            deadline: Duration::from_secs(20),
+            ..RegistryClientOptions::default()
+        })
+        .unwrap();
+        let index = |name: &str| {
+            format!(
+                r#"{{"schemaVersion":2,"mediaType":"{}","manifests":[],"annotations":{{"a":"{name}"}}}}"#,
+                media_type::INDEX
+            )
+            .into_bytes()
+        };
+        TagWriteFixture { bed, registry, repository, one: index("one"), two: index("two") }
+    }
+
+    fn latest_tag() -> Tag {
+        "latest".parse().unwrap()
+    }
+
+    impl TagWriteFixture {
+        async fn put_latest(&self, bytes: &[u8]) -> Result<(), RegistryError> {
+            self.registry.put_tag(&self.repository, &latest_tag(), media_type::INDEX, bytes).await
+        }
+
+        async fn fetch_latest(&self) -> Option<Vec<u8>> {
+            let reference = self.repository.at_tag(latest_tag());
+            let found = self.registry.fetch_current_manifest(&reference).await.unwrap();
+            found.map(|raw| raw.bytes)
+        }
+
+        fn request_methods(&self) -> Vec<String> {
+            self.bed.requests().into_iter().map(|r| r.method).collect()
+        }
+    }
+
+    #[tokio::test]
+    async fn a_tag_write_is_one_request() {
+        let fixture = start_fixture();
+        fixture.put_latest(&fixture.one).await.unwrap();
+        assert_eq!(fixture.request_methods(), ["PUT"]);
+        assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.one);
+    }
+
+    #[tokio::test]
+    async fn a_push_is_retried_while_a_blob_is_unknown() {
+        let fixture = start_fixture();
+        let body = r#"{"errors":[{"code":"MANIFEST_BLOB_UNKNOWN","message":"blob unknown to registry"}]}"#;
+        let unknown = || FaultAction::Status(CannedResponse::status(404).body("application/json", body));
+        fixture.bed.add_fault(Fault::new(unknown()).method("PUT").times(1));
+        fixture.put_latest(&fixture.one).await.unwrap();
+        assert_eq!(fixture.request_methods(), ["PUT", "GET", "PUT"]);
+        fixture.bed.add_fault(Fault::new(unknown()).method("PUT").times(9));
+        assert!(matches!(fixture.put_latest(&fixture.two).await, Err(RegistryError::Refused { .. })));
+    }
+
+    #[tokio::test]
+    async fn a_successful_write_is_not_repeated() {
+        let fixture = start_fixture();
+        for action in [
+            FaultAction::AfterWriteStatus(CannedResponse::status(500)),
+            FaultAction::AfterWriteStatus(CannedResponse::status(429)),
+        ] {
+            fixture.bed.clear_requests();
+            fixture.bed.add_fault(Fault::new(action).method("PUT").times(1));
+            fixture.put_latest(&fixture.one).await.unwrap();
+            assert_eq!(fixture.request_methods(), ["PUT", "GET"]);
+            fixture.put_latest(&fixture.two).await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_failed_write_is_repeated_after_reading_the_tag() {
+        let fixture = start_fixture();
+        fixture.put_latest(&fixture.one).await.unwrap();
+        for action in [FaultAction::Reset, FaultAction::Status(CannedResponse::status(503))] {
+            fixture.put_latest(&fixture.one).await.unwrap();
+            fixture.bed.clear_requests();
+            fixture.bed.add_fault(Fault::new(action).method("PUT").times(1));
+            fixture.put_latest(&fixture.two).await.unwrap();
+            assert_eq!(fixture.request_methods(), ["PUT", "GET", "PUT"]);
+            assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.two);
+        }
+        fixture.bed.clear_requests();
+        let refuse = Fault::new(FaultAction::Status(CannedResponse::status(403)));
+        fixture.bed.add_fault(refuse.method("PUT"));
+        assert_eq!(fixture.put_latest(&fixture.one).await.unwrap_err().reason(), "registry-denied");
+        assert_eq!(fixture.request_methods(), ["PUT"]);
+        assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.two);
+    }
+
+    #[tokio::test]
+    async fn a_write_is_not_repeated_if_the_tag_cannot_be_read() {
+        let fixture = start_fixture();
+        fixture.put_latest(&fixture.one).await.unwrap();
+        fixture.bed.clear_requests();
+        for method in ["PUT", "GET"] {
+            let fail = Fault::new(FaultAction::Status(CannedResponse::status(500)));
+            fixture.bed.add_fault(fail.method(method));
+        }
+        assert_eq!(fixture.put_latest(&fixture.two).await.unwrap_err().reason(), "registry-server-error");
+        let puts = fixture.request_methods().iter().filter(|m| *m == "PUT").count();
+        assert_eq!(puts, 1);
+    }
+}

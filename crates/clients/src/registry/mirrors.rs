@@ -1,0 +1,25 @@
+//! Reads from the mirror of a registry, for clusters whose nodes do so.
+
+use std::borrow::Cow;
+
+use quorate_cluster::ClusterSettings;
+use quorate_types::oci::Repository;
+
+use super::Registry;
+
+impl Registry {
+    /// A client that reads from the mirrors in a cluster file. With `None`, it reads from the registries themselves.
+    pub fn with_mirrors(&self, cluster: Option<&ClusterSettings>) -> Self {
+        Self { mirrors: cluster.map(ClusterSettings::mirrors), ..self.clone() }
+    }
+
+    /// The repository that this client reads instead of `repository`, if its registry has a mirror.
+    pub fn find_mirror(&self, repository: &Repository) -> Option<Repository> {
+        self.mirrors.as_ref()?.find_mirror(repository)
+    }
+
+    /// The repository to which the reads of `repository` go.
+    pub(super) fn locate_reads<'a>(&self, repository: &'a Repository) -> Cow<'a, Repository> {
+        self.find_mirror(repository).map_or(Cow::Borrowed(repository), Cow::Owned)
+    }
+}

@@ -1,0 +1,313 @@
+//! The registry client. All requests to registries go through this module.
+//!
+//! ```text
+//! manifest, blob, presence, upload,    requests of the distribution specification
+//! tag_list, tags, referrers
+//! bundles, relay                       bundles, attached and collected; blobs, copied between registries
+//! vote_tags, referrers_tag, late_tags  the tags of bundles, for registries without the referrers API
+//! downloads, known_manifests           content that a run, or a service, downloads once
+//! mirrors                              the mirrors of a cluster, which replace registries for reads
+//! snapshot                             one read that all steps of a command share, with manifest_folder and pull_limit
+//! retention                            manifests that outlive their tags
+//!        │ RegistryRequest
+//! transport                            limits and redirects, with the client and the retries of `crate::http`
+//!   ├─ absence                            whether a response means found, absent or unknown
+//!   ├─ patience ─ write_record           how long a busy or late registry is waited for
+//!   ├─ concurrency                        how many requests run at a time
+//!   └─ host ─ auth ─ challenge, realm    authentication, with logins of `crate::credentials`
+//! ```
+//!
+//! Each read is found (`Ok(Some)`), absent (`Ok(None)`) or unknown (`Err`). Absence needs proof that a registry has
+//! answered.
+
+mod absence;
+mod attachments;
+mod auth;
+mod blob;
+mod bundles;
+mod challenge;
+mod concurrency;
+mod downloads;
+mod error;
+mod host;
+mod known_manifests;
+mod late_content;
+mod late_tags;
+mod manifest;
+mod manifest_folder;
+mod mirrors;
+mod notes;
+mod pages;
+mod patience;
+mod payload;
+mod presence;
+mod pull_limit;
+mod push_rights;
+mod realm;
+mod referrers;
+mod referrers_tag;
+mod relay;
+mod relayed_blob;
+mod retention;
+mod run_error;
+mod snapshot;
+mod tag_list;
+pub mod tag_writer;
+mod tagged_artifacts;
+mod tags;
+mod transport;
+mod untag_probe;
+mod upload;
+mod vote_tags;
+mod write_record;
+
+use std::collections::HashMap;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+pub use bundles::{
+    BundleAttachment, BundleLocation, CollectedBundles, SkippedManifest, build_bundle_manifest,
+};
+pub use concurrency::MAX_BLOBS_IN_PROGRESS;
+use concurrency::RequestQueue;
+pub use error::{ErrorResponse, RegistryError, RequestLine};
+pub use host::Access;
+use host::RegistryHost;
+pub use known_manifests::KnownManifests;
+pub use manifest::{HeldManifests, RawManifest};
+pub(crate) use presence::ManifestHead;
+use quorate_cluster::mirror::RegistryMirrors;
+use quorate_system::sync::lock;
+use quorate_types::limits::MAX_BYTES_IN_MEMORY;
+use quorate_types::oci::Repository;
+pub use referrers::Referrers;
+pub use referrers_tag::referrers_tag_for;
+use reqwest::Method;
+pub use run_error::{
+    are_pulls_reserved, find_retry_after, is_denied, is_registry_limit_error, is_unknown_content,
+};
+pub use tags::UntagResult;
+use tokio::sync::Semaphore;
+pub use transport::BodySink;
+
+use crate::credentials::Credentials;
+use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
+
+/// How a run connects to registries.
+#[derive(Debug, Clone)]
+pub struct RegistryClientOptions {
+    /// Hosts (`host` or `host:port`) that are reached over plain http, as loopback hosts are by default.
+    pub plain_http: Vec<String>,
+    /// Hosts (`host` or `host:port`) that are reached over TLS, even on loopback.
+    pub tls: Vec<String>,
+    /// Token services (`host` or `host:port`) that the user trusts, although they belong to another site than
+    /// the registry.
+    pub token_realms: Vec<String>,
+    /// The logins for registries.
+    pub credentials: Credentials,
+    /// The time limit of the whole run. It begins with [`Registry::new`].
+    pub deadline: Duration,
+    /// The time limit of one request and its response.
+    pub request_timeout: Duration,
+    /// A file with certificates (PEM) that are trusted in addition to those of the system.
+    pub ca_file: Option<PathBuf>,
+}
+
+impl Default for RegistryClientOptions {
+    fn default() -> Self {
+        Self {
+            plain_http: Vec::new(),
+            tls: Vec::new(),
+            token_realms: Vec::new(),
+            credentials: Credentials::none(),
+            deadline: Duration::from_secs(60),
+            request_timeout: REQUEST_TIMEOUT,
+            ca_file: None,
+        }
+    }
+}
+
+/// A client for all registries of a run. It shares connections, tokens and knowledge about hosts. Clones are
+/// cheap.
+#[derive(Clone)]
+pub struct Registry {
+    http: HttpClient,
+    shared: Arc<SharedRegistryState>,
+    held_bytes: Arc<HeldBytes>,
+    downloads: Option<Arc<Mutex<downloads::DownloadCache>>>,
+    known_manifests: Option<KnownManifests>,
+    mirrors: Option<Arc<RegistryMirrors>>,
+    snapshot: Option<Arc<snapshot::RegistrySnapshot>>,
+    /// Set for commands that write.
+    is_patient: bool,
+    notes: Option<Arc<notes::NotePrinter>>,
+}
+
+/// Counts the bytes that were returned to the caller, who may hold all of them.
+struct HeldBytes {
+    bytes: AtomicU64,
+    max: u64,
+}
+
+impl HeldBytes {
+    fn with_limit(max: u64) -> Arc<Self> {
+        Arc::new(Self { bytes: AtomicU64::default(), max })
+    }
+}
+
+struct SharedRegistryState {
+    credentials: Credentials,
+    token_realms: Vec<String>,
+    hosts: Mutex<HashMap<String, Arc<RegistryHost>>>,
+    /// Limits the memory for response bodies. One permit is 1 MiB.
+    body_memory: Semaphore,
+    /// The uploads and copies of blobs, to all registries and layouts.
+    transfers: RequestQueue,
+}
+
+impl Registry {
+    /// Prepares a client. It sends no request yet.
+    ///
+    /// # Errors
+    /// [`RegistryError::Setup`] when the CA file cannot be read.
+    pub fn new(options: RegistryClientOptions) -> Result<Self, RegistryError> {
+        let RegistryClientOptions {
+            plain_http,
+            tls,
+            token_realms,
+            credentials,
+            deadline,
+            request_timeout,
+            ca_file,
+        } = options;
+
+        let http =
+            HttpClient::new(HttpOptions { plain_http, tls, ca_file, time_limit: deadline, request_timeout })?;
+        Ok(Self::with_client(http, credentials, token_realms))
+    }
+
+    /// A client for registries that uses the connections and the deadline of `http`.
+    pub fn with_client(http: HttpClient, credentials: Credentials, token_realms: Vec<String>) -> Self {
+        let memory = Semaphore::new(transport::BODY_MEMORY_MIB);
+        let shared = Arc::new(SharedRegistryState {
+            credentials,
+            token_realms,
+            hosts: Mutex::default(),
+            body_memory: memory,
+            transfers: RequestQueue::for_transfers(),
+        });
+
+        Self {
+            http,
+            shared,
+            held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY),
+            downloads: None,
+            known_manifests: None,
+            mirrors: None,
+            snapshot: None,
+            is_patient: false,
+            notes: None,
+        }
+    }
+
+    /// A client with its own deadline and memory limit. It shares connections and tokens with this client.
+    #[must_use]
+    pub fn with_deadline(&self, deadline: Duration) -> Self {
+        Self {
+            http: self.http.with_time_limit(deadline),
+            held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY),
+            ..self.clone()
+        }
+    }
+
+    /// A client for another run. It shares the connections, but not tokens, logins and knowledge about
+    /// registries.
+    #[must_use]
+    pub fn for_new_run(&self) -> Self {
+        let SharedRegistryState { credentials, token_realms, hosts, .. } = &*self.shared;
+        let renewed = Self::with_client(self.http.clone(), credentials.clone(), token_realms.clone());
+        let hosts =
+            lock(hosts).iter().map(|(name, host)| (name.clone(), Arc::new(host.for_new_run()))).collect();
+        *lock(&renewed.shared.hosts) = hosts;
+        renewed
+    }
+
+    /// A client with one of `parts` equal shares of the memory limit, for work on several images at a time.
+    #[must_use]
+    pub fn with_memory_share(&self, parts: usize) -> Self {
+        Self { held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY / parts.max(1) as u64), ..self.clone() }
+    }
+
+    /// Whether the memory limit was exceeded.
+    pub fn is_over_memory_limit(&self) -> bool {
+        self.held_bytes.bytes.load(Ordering::Relaxed) > self.held_bytes.max
+    }
+
+    /// Counts bytes that the caller may hold.
+    fn count_held_bytes(&self, bytes: &[u8]) -> Result<(), RegistryError> {
+        let length = bytes.len() as u64;
+        if self.held_bytes.bytes.fetch_add(length, Ordering::Relaxed) + length > self.held_bytes.max {
+            // Not `TooLarge`: a caller may skip a single object that is too large.
+            let what = "bytes of manifests and attestations in this run".to_owned();
+            let limit = usize::try_from(self.held_bytes.max).unwrap_or(usize::MAX);
+            return Err(RegistryError::TooMany { what, limit });
+        }
+        Ok(())
+    }
+
+    /// Registers the access that this run needs to a repository, so that the first token covers it.
+    ///
+    /// Call this for all repositories before the first request. Credentials without a host are only used if
+    /// the run has a single registry.
+    ///
+    /// # Errors
+    /// [`RegistryError::Setup`] when the host is not valid in a URL.
+    pub fn announce_access(&self, repository: &Repository, access: Access) -> Result<(), RegistryError> {
+        self.host_for(repository)?.announce_access(repository.path(), access);
+        Ok(())
+    }
+
+    /// Begins the login to a registry in the background, so that a later request need not wait for it. That request also
+    /// reports a failure.
+    pub fn start_login(&self, repository: &Repository) {
+        let registry = self.clone();
+        let repository = repository.clone();
+        tokio::spawn(async move {
+            let host = registry.host_for(&repository)?;
+            let mut request = host.new_request(Method::GET, repository.path(), "", Access::Pull)?;
+            request.url.set_path("/v2/");
+            request.may_retry = false;
+            registry.send(&host, request).await.map(drop)
+        });
+    }
+
+    /// The connections and the deadline of this run, for requests to other servers.
+    pub fn http(&self) -> &HttpClient {
+        &self.http
+    }
+
+    /// The time until the deadline of this run.
+    pub fn time_left(&self) -> Duration {
+        self.http.deadline().time_left()
+    }
+
+    fn host_for(&self, repository: &Repository) -> Result<Arc<RegistryHost>, RegistryError> {
+        let name = repository.host();
+        let mut hosts = lock(&self.shared.hosts);
+        if let Some(host) = hosts.get(name) {
+            return Ok(host.clone());
+        }
+
+        let host = Arc::new(RegistryHost::new(name, &self.http)?);
+        hosts.insert(name.to_owned(), host.clone());
+        Ok(host)
+    }
+}
+
+impl std::fmt::Debug for Registry {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Registry").finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,106 @@
+//! The waiting rule: a command that writes waits for a busy or late registry within its time limit, and prints why. A
+//! [snapshot](super::snapshot) waits for a short rate limit. Other clients only make a few quick retries.
+
+use std::time::Duration;
+
+use quorate_types::limits::MAX_MANIFEST_BYTES;
+use quorate_types::oci::{Digest, Reference};
+use reqwest::Method;
+
+use super::Registry;
+use super::error::{ErrorResponse, RegistryError};
+use super::host::{Access, RegistryHost};
+use super::manifest::FetchedManifest;
+use super::write_record::WriteRecord;
+use crate::http::retry::{self, Backoff, RetryPolicy};
+
+/// How long a snapshot waits for a rate limit. Limits on bursts usually last up to a minute.
+const MAX_SNAPSHOT_WAIT: Duration = Duration::from_secs(70);
+
+impl Registry {
+    /// A client for a command that writes. It prints the reason for each wait as a [note](Self::with_notes).
+    pub fn with_patience(self) -> Self {
+        Self { is_patient: true, ..self }
+    }
+
+    pub(super) fn retry_policy(&self) -> RetryPolicy {
+        self.max_wait().map_or(RetryPolicy::REGISTRY, RetryPolicy::patient_registry)
+    }
+
+    /// How long this client waits for a busy registry. `None` if it only makes quick retries.
+    fn max_wait(&self) -> Option<Duration> {
+        if self.snapshot.is_some() {
+            Some(self.time_left().min(MAX_SNAPSHOT_WAIT))
+        } else {
+            self.is_patient.then(|| self.time_left())
+        }
+    }
+
+    /// The pauses between the attempts of a write that takes several requests.
+    pub(super) fn new_backoff(&self) -> Backoff {
+        Backoff::new(self.retry_policy(), self.http.deadline())
+    }
+
+    /// Prints that the command waits, unless the required `pause` is too long for that.
+    pub(super) fn announce_busy_registry(&self, host: &RegistryHost, error: &RegistryError, pause: Duration) {
+        if let Some(limit) = self.max_wait().filter(|limit| pause < *limit) {
+            self.announce_wait(&format!("{} asks for a pause ({})", host.name, error.reason()), limit);
+        }
+    }
+
+    pub(super) fn announce_wait(&self, reason: &str, limit: Duration) {
+        if let Some(notes) = self.claim_note(reason) {
+            notes.print(&format!("{reason}; trying again for up to {} s", limit.as_secs()));
+        }
+    }
+
+    /// Lets the next command on this machine wait for an image, if the registry returns it late.
+    pub fn record_new_image(&self, reference: &Reference, digest: Digest) {
+        if self.is_patient {
+            let repository = &reference.repository;
+            WriteRecord::for_image(reference).try_store(digest);
+            WriteRecord::for_repository(repository.host(), repository.path()).try_store(digest);
+        }
+    }
+
+    /// Fetches a manifest. A 404 is final, unless this machine has just written the manifest and has not seen it since.
+    pub(super) async fn fetch_manifest_or_wait(
+        &self,
+        reference: &Reference,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
+        let mut found = self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, false).await?;
+        if !self.is_patient {
+            return Ok(found);
+        }
+
+        let record = WriteRecord::for_image(reference);
+        for (attempts, delay) in (1..).zip(retry::polling_delays()) {
+            if found.is_some() {
+                record.remove();
+                break;
+            }
+            let Some(validity) = record.time_left() else { break };
+            if !self.http.deadline().allows_pause(delay * 2) {
+                return Err(self.late_manifest_error(reference, attempts)?);
+            }
+
+            let reason = format!("the registry has confirmed `{reference}`, but does not return it yet");
+            self.announce_wait(&reason, validity.min(self.time_left()));
+            tokio::time::sleep(delay).await;
+            found = Box::pin(self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, true)).await?;
+        }
+        Ok(found)
+    }
+
+    fn late_manifest_error(
+        &self,
+        reference: &Reference,
+        attempts: u32,
+    ) -> Result<RegistryError, RegistryError> {
+        let host = self.host_for(&reference.repository)?;
+        let endpoint = format!("manifests/{}", reference.target);
+        let request = host.new_request(Method::GET, reference.repository.path(), &endpoint, Access::Pull)?;
+        let reply = ErrorResponse { status: 404, text: "the new manifest is not visible yet".to_owned() };
+        Ok(RegistryError::Server { asked: request.request_line(&host), reply, attempts })
+    }
+}

@@ -1,0 +1,51 @@
+//! Keeps a manifest in the registry after its tags have moved.
+//!
+//! Gitea stores one copy of a manifest for each name, and deletes the copy with the name. An index does not keep its
+//! images. A copy that was pushed by digest stays. See `createPackageAndVersion` in
+//! <https://github.com/go-gitea/gitea/blob/0feec2dc60c3/routers/api/packages/container/manifest.go>.
+
+use quorate_types::oci::{Digest, Repository};
+
+use super::Registry;
+use super::challenge::AuthChallenge;
+use super::error::RegistryError;
+use super::host::Authentication;
+
+impl Registry {
+    /// Pushes a manifest by digest that the repository may only have under a tag.
+    ///
+    /// Push an index only afterwards: distribution cannot find a manifest while it writes this manifest again. This was
+    /// observed with 2.8.2, which refused the index in 31 of 192 runs of `assemble`.
+    pub async fn retain_manifest(
+        &self,
+        repository: &Repository,
+        media_type: &str,
+        bytes: &[u8],
+    ) -> Result<(), RegistryError> {
+        let Err(error) = self.push_manifest(repository, media_type, bytes).await else { return Ok(()) };
+
+        // A registry that takes no manifest twice stores manifests by digest.
+        let is_duplicate = match &error {
+            RegistryError::Refused { reply, .. } => !reply.text.contains("_UNKNOWN"),
+            RegistryError::Denied { reply, .. } => reply.is_immutable_tag(),
+            _ => false,
+        };
+
+        if is_duplicate && self.has_manifest(&repository.at_digest(Digest::of(bytes))).await? {
+            Ok(())
+        } else {
+            Err(error)
+        }
+    }
+
+    /// Whether the registry is known to delete a manifest with its last tag. Gitea and Forgejo are recognised by their
+    /// token service, after the first request.
+    pub fn drops_untagged_manifests(&self, repository: &Repository) -> bool {
+        let authentication = self.host_for(repository).ok().and_then(|host| host.authentication());
+        matches!(
+            authentication,
+            Some(Authentication::Required(AuthChallenge::Bearer { realm, service }))
+                if realm.ends_with("/v2/token") && service.as_deref() == Some("container_registry")
+        )
+    }
+}

@@ -1,0 +1,293 @@
+//! One read of a registry, which all steps of a command share. It is for commands that write nothing.
+//!
+//! Each list, tag and manifest is requested once, and later reads get the same answer, also if it is an error. Only the
+//! content of manifests outlives the run. The next run asks for their presence again, with HEAD requests.
+
+use std::collections::{BTreeSet, HashMap};
+use std::hash::Hash;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use quorate_system::recently_used::RecentlyUsed;
+use quorate_system::sync::lock;
+use quorate_types::limits::{MAX_BYTES_IN_MEMORY, MAX_MANIFEST_BYTES};
+use quorate_types::oci::{Descriptor, Digest, Reference, Repository, Tag, TagOrDigest};
+use reqwest::Method;
+use tokio::sync::OnceCell;
+
+use super::manifest::FetchedManifest;
+use super::manifest_folder::ManifestFolder;
+use super::pull_limit::SparePulls;
+use super::{Access, ManifestHead, Referrers, Registry, RegistryError};
+
+/// After this many bytes of other content were used, content is read from the folder or the registry again. It is enough
+/// for the most votes that an image of two platforms can have.
+const GENERATION_BYTES: usize = 6 << 20;
+
+/// The answers that a run has got.
+pub(super) struct RegistrySnapshot {
+    tag_lists: Answers<Repository, Option<Arc<BTreeSet<Tag>>>>,
+    referrers: Answers<(Repository, Digest), Referrers>,
+    /// The memory of all lists of referrers.
+    referrer_bytes: AtomicU64,
+    heads: Answers<Reference, Option<ManifestHead>>,
+    /// The `Content-Type` of each manifest that the repository has.
+    manifests: Answers<Reference, Option<ContentType>>,
+    /// Whether the repository has a blob.
+    blobs: Answers<BlobRequest, bool>,
+    content: Mutex<RecentlyUsed<Digest, Arc<[u8]>>>,
+    folder: Option<ManifestFolder>,
+    /// The registries whose rate limit has outlasted the wait. They get no further requests.
+    lasting_rate_limits: Mutex<HashMap<String, RegistryError>>,
+    pub(super) spare_pulls: SparePulls,
+}
+
+type ContentType = Option<String>;
+type Answer<V> = Arc<OnceCell<Result<V, Box<RegistryError>>>>;
+
+/// The answer to each question of one kind.
+struct Answers<K, V>(Mutex<HashMap<K, Answer<V>>>);
+
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(super) struct BlobRequest {
+    pub(super) repository: Repository,
+    pub(super) digest: Digest,
+    pub(super) size: Option<u64>,
+    pub(super) limit: u64,
+}
+
+impl<K: Eq + Hash, V: Clone> Answers<K, V> {
+    fn new() -> Self {
+        Self(Mutex::default())
+    }
+
+    fn slot(&self, question: K) -> Answer<V> {
+        lock(&self.0).entry(question).or_default().clone()
+    }
+
+    /// The answer, if the question was asked with success.
+    fn peek(&self, question: &K) -> Option<V> {
+        lock(&self.0).get(question)?.get()?.as_ref().ok().cloned()
+    }
+
+    /// Records an answer that came with the answer to another question.
+    fn offer(&self, question: K, answer: V) {
+        let _ = self.slot(question).set(Ok(answer));
+    }
+}
+
+impl Registry {
+    /// A client that asks each question once, and keeps manifests in `folder`. It waits for a short rate limit, and leaves
+    /// the reserved pulls unused. Clients that are derived from it share the answers.
+    pub fn with_snapshot(&self, folder: Option<PathBuf>) -> Self {
+        let snapshot = RegistrySnapshot {
+            tag_lists: Answers::new(),
+            referrers: Answers::new(),
+            referrer_bytes: AtomicU64::default(),
+            heads: Answers::new(),
+            manifests: Answers::new(),
+            blobs: Answers::new(),
+            content: Mutex::new(RecentlyUsed::new(GENERATION_BYTES)),
+            folder: folder.map(ManifestFolder::new),
+            lasting_rate_limits: Mutex::default(),
+            spare_pulls: SparePulls::default(),
+        };
+        Self { snapshot: Some(Arc::new(snapshot)), ..self.clone() }
+    }
+
+    /// How many manifests this client may still download. `None` without a limit.
+    pub fn count_spare_pulls(&self, repository: &Repository) -> Option<usize> {
+        Some(self.snapshot.as_ref()?.spare_pulls.count(repository.host())? as usize)
+    }
+}
+
+impl RegistrySnapshot {
+    pub(super) async fn list_tags(
+        &self,
+        registry: &Registry,
+        repository: &Repository,
+    ) -> Result<Option<BTreeSet<Tag>>, RegistryError> {
+        let request = || async { Ok(registry.request_tag_list(repository).await?.map(Arc::new)) };
+        let listed = self.ask_once(repository, self.tag_lists.slot(repository.clone()), request).await?;
+        Ok(listed.as_deref().cloned())
+    }
+
+    pub(super) async fn fetch_referrers(
+        &self,
+        registry: &Registry,
+        repository: &Repository,
+        subject: Digest,
+    ) -> Result<Referrers, RegistryError> {
+        let question = (repository.clone(), subject);
+        let request = || async {
+            let referrers = registry.request_referrers(repository, subject).await?;
+            if let Referrers::Listed(listed) = &referrers {
+                let bytes = listed.iter().map(estimate_memory).sum();
+                if self.referrer_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes > MAX_BYTES_IN_MEMORY {
+                    lock(&self.referrers.0).remove(&question);
+                }
+            }
+            Ok(referrers)
+        };
+        self.ask_once(repository, self.referrers.slot(question.clone()), request).await
+    }
+
+    pub(super) async fn fetch_manifest_head(
+        &self,
+        registry: &Registry,
+        reference: &Reference,
+    ) -> Result<Option<ManifestHead>, RegistryError> {
+        let Reference { repository, target } = reference;
+        if let TagOrDigest::Tag(tag) = target
+            && self.tag_lists.peek(repository).flatten().is_some_and(|listed| !listed.contains(tag))
+        {
+            return Ok(None);
+        }
+
+        let request = || async {
+            let head = registry.request_manifest_head(reference).await?;
+            if let Some(head) = &head {
+                self.heads.offer(repository.at_digest(head.digest), Some(head.clone()));
+            }
+            Ok(head)
+        };
+        self.ask_once(repository, self.heads.slot(reference.clone()), request).await
+    }
+
+    pub(super) async fn fetch_manifest(
+        &self,
+        registry: &Registry,
+        reference: &Reference,
+        limit: u64,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
+        let repository = &reference.repository;
+        let digest = match reference.target {
+            TagOrDigest::Digest(digest) => digest,
+            TagOrDigest::Tag(_) => match self.fetch_manifest_head(registry, reference).await? {
+                Some(head) => head.digest,
+                None => return Ok(None),
+            },
+        };
+
+        let by_digest = &repository.at_digest(digest);
+        let request = || self.confirm_or_download_manifest(registry, by_digest, digest);
+        let found = self.ask_once(repository, self.manifests.slot(by_digest.clone()), request).await?;
+        let Some(content_type) = found else { return Ok(None) };
+        let Some(bytes) = self.find_manifest(digest) else {
+            return Box::pin(registry.download_manifest(by_digest, limit, false)).await;
+        };
+
+        let host = registry.host_for(repository)?;
+        let endpoint = format!("manifests/{}", reference.target);
+        let request_line =
+            host.new_request(Method::GET, repository.path(), &endpoint, Access::Pull)?.request_line(&host);
+        if bytes.len() as u64 > limit {
+            return Err(RegistryError::TooLarge { what: request_line.to_string(), limit });
+        }
+        Ok(Some(FetchedManifest { bytes: bytes.to_vec(), digest, content_type, request_line }))
+    }
+
+    pub(super) async fn fetch_blob(
+        &self,
+        registry: &Registry,
+        blob: BlobRequest,
+    ) -> Result<Option<Vec<u8>>, RegistryError> {
+        let download =
+            || Box::pin(registry.download_blob(&blob.repository, blob.digest, blob.size, blob.limit));
+        let mut downloaded = None;
+        let request = async {
+            downloaded = download().await?;
+            if let Some(bytes) = &downloaded {
+                self.remember_content(blob.digest, bytes);
+            }
+            Ok(downloaded.is_some())
+        };
+        let is_present = self.ask_once(&blob.repository, self.blobs.slot(blob.clone()), || request).await?;
+        if !is_present || downloaded.is_some() {
+            return Ok(downloaded);
+        }
+
+        let Some(bytes) = lock(&self.content).get(blob.digest) else { return download().await };
+        registry.count_held_bytes(&bytes)?;
+        Ok(Some(bytes.to_vec()))
+    }
+
+    /// Keeps a downloaded manifest for this run and for later runs.
+    pub(super) fn remember_manifest(&self, fetched: &FetchedManifest) {
+        self.remember_content(fetched.digest, &fetched.bytes);
+        if let Some(folder) = &self.folder {
+            folder.write(fetched.digest, &fetched.bytes);
+        }
+    }
+
+    fn remember_content(&self, digest: Digest, bytes: &[u8]) -> Arc<[u8]> {
+        let shared: Arc<[u8]> = bytes.into();
+        lock(&self.content).insert(digest, shared.clone(), bytes.len());
+        shared
+    }
+
+    fn find_manifest(&self, digest: Digest) -> Option<Arc<[u8]>> {
+        let in_memory = lock(&self.content).get(digest);
+        in_memory.or_else(|| Some(self.remember_content(digest, &self.folder.as_ref()?.read(digest)?)))
+    }
+
+    /// Finds out whether the repository has a manifest. Known content is not downloaded again.
+    async fn confirm_or_download_manifest(
+        &self,
+        registry: &Registry,
+        reference: &Reference,
+        digest: Digest,
+    ) -> Result<Option<ContentType>, RegistryError> {
+        if self.find_manifest(digest).is_some() {
+            match self.fetch_manifest_head(registry, reference).await? {
+                None => return Ok(None),
+                Some(head) if head.digest == digest => return Ok(Some(Some(head.media_type))),
+                Some(_) => {}
+            }
+        }
+
+        let found = registry.download_manifest(reference, MAX_MANIFEST_BYTES, false).await?;
+        let content_type = found.map(|fetched| fetched.content_type);
+        if let Some(Some(media_type)) = &content_type {
+            self.heads
+                .offer(reference.clone(), Some(ManifestHead { digest, media_type: media_type.clone() }));
+        }
+        Ok(content_type)
+    }
+
+    /// The known answer, or else the result of `request`. Concurrent callers wait for the first one.
+    async fn ask_once<V: Clone, F: Future<Output = Result<V, RegistryError>>>(
+        &self,
+        repository: &Repository,
+        answer: Answer<V>,
+        request: impl FnOnce() -> F,
+    ) -> Result<V, RegistryError> {
+        let host = repository.host();
+        let ask = async {
+            let rate_limit = lock(&self.lasting_rate_limits).get(host).map(RegistryError::duplicate);
+            let result = match rate_limit {
+                Some(error) => Err(error),
+                None => Box::pin(request()).await,
+            };
+
+            match &result {
+                // This can be the memory limit of one caller.
+                Err(error @ RegistryError::TooMany { .. }) => return Err(error.duplicate()),
+                Err(error @ RegistryError::Throttled { .. }) => {
+                    lock(&self.lasting_rate_limits).insert(host.to_owned(), error.duplicate());
+                }
+                _ => {}
+            }
+            Ok(result.map_err(Box::new))
+        };
+        answer.get_or_try_init(|| ask).await?.as_ref().cloned().map_err(|error| error.duplicate())
+    }
+}
+
+fn estimate_memory(entry: &Descriptor) -> u64 {
+    let annotations =
+        entry.annotations.iter().map(|(key, value)| key.len() + value.len() + 2 * size_of::<String>());
+    let types = entry.media_type.len() + entry.artifact_type.as_ref().map_or(0, String::len);
+    (size_of::<Descriptor>() + types + annotations.sum::<usize>()) as u64
+}

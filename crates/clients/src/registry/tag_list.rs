@@ -1,0 +1,166 @@
+//! Lists the tags of a repository (distribution-spec, "Listing Tags").
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use quorate_types::limits::{MAX_LISTED_TAGS, MAX_MANIFEST_BYTES};
+use quorate_types::oci::{Reference, Repository, Tag, TagOrDigest};
+use reqwest::Method;
+use serde::Deserialize;
+
+use super::Registry;
+use super::absence::Presence;
+use super::error::RegistryError;
+use super::host::{Access, RegistryHost};
+use super::pages::Pagination;
+use super::transport::{FollowRedirects, RegistryRequest};
+
+/// The number of tags to request in one page.
+const TAGS_PER_PAGE: usize = 1000;
+/// Some registries return fewer tags than requested. Their own page sizes are multiples of this number.
+/// For Quay, see <https://github.com/deitch/docker_registry2/issues/56>.
+const PAGE_SIZE_UNIT: usize = 50;
+/// The most pages of a tag list.
+const MAX_TAG_PAGES: usize = 1000;
+/// The time limit for a request that can only lead to a note.
+const NOTE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A page of tags. distribution returns `null` for an empty list
+/// (<https://github.com/distribution/distribution/issues/1186>).
+#[derive(Deserialize)]
+#[serde(expecting = "an object with `tags`")]
+struct RawTagPage {
+    tags: Option<Vec<String>>,
+}
+
+/// A list of tags that was read to check a 404.
+pub(super) struct CheckedTagList {
+    repository: Repository,
+    requested_at: Instant,
+    tags: BTreeSet<Tag>,
+}
+
+impl Registry {
+    /// Lists the tags of a repository. `Ok(None)` only if the repository is known to be absent.
+    ///
+    /// # Errors
+    /// [`RegistryError::TooMany`] after 1,000 pages or 100,000 tags.
+    pub async fn list_tags(&self, repository: &Repository) -> Result<Option<BTreeSet<Tag>>, RegistryError> {
+        match &self.snapshot {
+            Some(snapshot) => Box::pin(snapshot.list_tags(self, repository)).await,
+            None => self.request_tag_list(repository).await,
+        }
+    }
+
+    pub(super) async fn request_tag_list(
+        &self,
+        repository: &Repository,
+    ) -> Result<Option<BTreeSet<Tag>>, RegistryError> {
+        let repository = &*self.locate_reads(repository);
+        let host = self.host_for(repository)?;
+        let path = repository.path();
+        let list_name = format!("tags of {repository}");
+        let first_request = new_list_request(&host, path, TAGS_PER_PAGE)?;
+
+        let mut pages = Pagination::new(first_request, list_name.clone()).with_max_pages(MAX_TAG_PAGES);
+        let mut listed = BTreeSet::new();
+        while let Some(request) = pages.next_request()? {
+            let request_line = request.request_line(&host);
+            let response = self.send(&host, request).await?;
+            match response.presence {
+                Presence::Found => {}
+                Presence::Absent(_) if pages.is_first_page() => return Ok(None),
+                _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
+            }
+
+            let malformed = |why: String| RegistryError::Malformed { asked: request_line.clone(), why };
+            let page: RawTagPage = serde_json::from_slice(&response.body)
+                .map_err(|error| malformed(format!("not a list of tags: {error}")))?;
+            let names = page.tags.unwrap_or_default();
+            let Some(last_name) = names.last() else { break };
+
+            let count_before = listed.len();
+            // Names that are not valid tags are skipped, because they cannot be requested.
+            listed.extend(names.iter().filter_map(|name| name.parse::<Tag>().ok()));
+            if listed.len() > MAX_LISTED_TAGS {
+                return Err(RegistryError::TooMany { what: list_name, limit: MAX_LISTED_TAGS });
+            }
+
+            let has_new_tags = listed.len() > count_before;
+            let may_be_full = names.len().is_multiple_of(PAGE_SIZE_UNIT);
+            match pages.follow_next_link(&response, &request_line) {
+                Ok(true) if has_new_tags => {}
+                // `Link` is optional (<https://github.com/opencontainers/distribution-spec/pull/470>).
+                // Artifactory's virtual repositories link to another path
+                // (<https://jfrog.atlassian.net/browse/RTFACT-18971>).
+                Ok(false) if has_new_tags && may_be_full => pages.continue_after(last_name),
+                Err(_) if has_new_tags => pages.continue_after(last_name),
+                Ok(false) if names.len() == TAGS_PER_PAGE => {
+                    return Err(malformed(
+                        "a full page has no link, and `last` does not lead further".to_owned(),
+                    ));
+                }
+                Err(unusable_link) => return Err(unusable_link),
+                // A page without new tags ends the list. Otherwise a link back to the first page would be a loop.
+                Ok(_) => break,
+            }
+        }
+
+        Ok(Some(listed))
+    }
+
+    /// Fails if the registry lists a tag whose read has found nothing. That read began at `asked_at`.
+    pub(super) async fn require_unlisted(
+        &self,
+        reference: &Reference,
+        asked_at: Instant,
+    ) -> Result<(), RegistryError> {
+        let Reference { repository, target: TagOrDigest::Tag(tag) } = reference else { return Ok(()) };
+        let host = self.host_for(repository)?;
+        let mut checked = host.checked_tags.lock().await;
+
+        let is_current =
+            |list: &CheckedTagList| list.repository == *repository && list.requested_at >= asked_at;
+        if !checked.as_ref().is_some_and(is_current) {
+            let requested_at = Instant::now();
+            let tags = match self.list_tags(repository).await {
+                // A pull needs no list of tags, so a registry without one, or a login without that right, is no error.
+                Err(error) if error.is_unsupported() || matches!(error, RegistryError::Denied { .. }) => None,
+                tags => tags?,
+            };
+            let tags = tags.unwrap_or_default();
+            *checked = Some(CheckedTagList { repository: repository.clone(), requested_at, tags });
+        }
+
+        if checked.as_ref().is_some_and(|list| list.tags.contains(tag)) {
+            return Err(RegistryError::UnreadableTag { tag: reference.to_string() });
+        }
+        Ok(())
+    }
+
+    /// Prints a note if a repository for votes does not exist. Most registries report that only for its list of tags.
+    pub async fn note_absent_vote_repository(&self, repository: &Repository) {
+        let note = format!(
+            "the repository `{repository}` does not exist: check its name, unless its builder has not voted yet"
+        );
+        let Some(notes) = self.claim_note(&note) else { return };
+        let Ok(host) = self.host_for(repository) else { return };
+        let Ok(request) = new_list_request(&host, repository.path(), 1) else { return };
+
+        let registry = self.with_deadline(NOTE_TIMEOUT.min(self.time_left()));
+        let response = registry.send(&host, RegistryRequest { may_retry: false, ..request }).await;
+        if response.is_ok_and(|response| matches!(response.presence, Presence::Absent(_))) {
+            notes.print(&note);
+        }
+    }
+}
+
+fn new_list_request(host: &RegistryHost, path: &str, count: usize) -> Result<RegistryRequest, RegistryError> {
+    Ok(RegistryRequest {
+        accept: Some("application/json"),
+        max_response_bytes: MAX_MANIFEST_BYTES,
+        redirects: FollowRedirects::SameList,
+        bypass_caches: true,
+        ..host.new_request(Method::GET, path, &format!("tags/list?n={count}"), Access::Pull)?
+    })
+}

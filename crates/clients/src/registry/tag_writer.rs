@@ -1,0 +1,315 @@
+//! Writes tags. No other module does, and each write needs a permission of its own type.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use futures_util::future::{join_all, try_join_all};
+use quorate_system::interrupt::Interrupt;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_verify::checked_release::CheckedRelease;
+use quorate_verify::policy::model::tag;
+use quorate_verify::policy::{Approval, Candidate, ImageRule};
+
+use super::manifest::TagPutRequest;
+pub use super::tags::TagRemover;
+use super::write_record::WriteRecord;
+use super::{RawManifest, Registry, RegistryError, UntagResult};
+
+/// Permission to tag an image or index with a tag that belongs to no release.
+#[derive(Debug, Clone)]
+pub struct CandidateTag {
+    tag: Tag,
+    /// Whether the tag is a version, and no policy decides about it. It may be a release, so it can be
+    /// created but not moved.
+    is_version: bool,
+}
+
+/// Permission to restore the previous image of a tag.
+#[derive(Debug, Clone)]
+pub struct TagRollback {
+    repository: Repository,
+    tag: Tag,
+    previous: Arc<RawManifest>,
+    written: Digest,
+}
+
+/// The result of restoring a tag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RollbackResult {
+    /// The tag names its previous image again.
+    Back,
+    /// The tag names this image. Either another client had moved it, and it was left alone, or it could not
+    /// be restored.
+    Elsewhere(Option<Digest>),
+}
+
+impl CandidateTag {
+    /// Accepts a tag that `assemble` and `push` may write. `latest`, tags that a rule of the policy governs,
+    /// and tags that store votes are refused.
+    pub fn new<'a>(tag: Tag, rules: impl IntoIterator<Item = &'a ImageRule>) -> Result<Self, Error> {
+        let mut rules = rules.into_iter().peekable();
+        let is_version = rules.peek().is_none() && tag::is_version_tag(&tag);
+
+        let refusal = if rules.any(|rule| rule.find_tag_kind(&tag).is_some()) {
+            Some("the policy governs it")
+        } else if tag.as_str() == "latest" {
+            Some("`latest` names releases")
+        } else if is_attachment_tag(&tag) {
+            Some("votes are stored under such tags")
+        } else {
+            None
+        };
+        if let Some(why) = refusal {
+            return Err(Error::invalid_request(format!(
+                "this command does not write the tag `{tag}`: {why}"
+            ))
+            .hint("write a candidate tag such as `git-<commit>`, then `quorate promote` the index"));
+        }
+
+        Ok(Self { tag, is_version })
+    }
+
+    /// The tag.
+    pub fn tag(&self) -> &Tag {
+        &self.tag
+    }
+}
+
+/// Whether a tag may store votes (`sha256-…`). No image may have such a tag, whatever a policy allows.
+pub fn is_attachment_tag(tag: &Tag) -> bool {
+    tag.as_str().starts_with("sha256-")
+}
+
+/// The result of writing candidate tags.
+pub struct CandidateTagWrites {
+    /// The result for each tag, in the order of the tags.
+    pub results: Vec<Result<(), Error>>,
+    /// The version tags that did not exist before. No quorum has approved them.
+    pub new_versions: Vec<Tag>,
+}
+
+/// Adds candidate tags to a new image or index.
+///
+/// All tags are written in one request if the registry supports that. Registries with immutable tags also
+/// refuse to write the same image again; a tag that already names the image counts as written.
+///
+/// If a version tag names another image, no tag is written.
+pub async fn write_candidate_tags(
+    registry: &Registry,
+    repository: &Repository,
+    tags: &[CandidateTag],
+    media_type: &str,
+    bytes: &[u8],
+) -> CandidateTagWrites {
+    match fetch_unused_version_tags(registry, repository, tags, Digest::of(bytes)).await {
+        Ok(new_versions) => {
+            let results = write_all_tags(registry, repository, tags, media_type, bytes).await;
+            CandidateTagWrites { results, new_versions }
+        }
+        Err(error) => {
+            let results = tags.iter().map(|_| Err(error.clone())).collect();
+            CandidateTagWrites { results, new_versions: Vec::new() }
+        }
+    }
+}
+
+/// The version tags that do not exist yet. It is an error if one names another image than `digest`.
+async fn fetch_unused_version_tags(
+    registry: &Registry,
+    repository: &Repository,
+    tags: &[CandidateTag],
+    digest: Digest,
+) -> Result<Vec<Tag>, Error> {
+    let versions = tags.iter().filter(|tag| tag.is_version);
+    let reads = versions.map(|version| fetch_unused_version_tag(registry, repository, &version.tag, digest));
+    Ok(try_join_all(reads).await?.into_iter().flatten().collect())
+}
+
+/// Returns `tag` if it does not exist yet, and `None` if it names `digest`.
+async fn fetch_unused_version_tag(
+    registry: &Registry,
+    repository: &Repository,
+    tag: &Tag,
+    digest: Digest,
+) -> Result<Option<Tag>, Error> {
+    match registry.fetch_current_digest(&repository.at_tag(tag.clone())).await {
+        Ok(None) => Ok(Some(tag.clone())),
+        Ok(Some(current)) if current == digest => Ok(None),
+        Ok(Some(current)) => {
+            let message = format!("`{tag}` names {current}, and is not moved: it may be a release");
+            Err(Error::refusal(message).hint(
+                "choose a new version; or write a candidate tag such as `git-<commit>`, and `quorate promote` it",
+            ))
+        }
+        Err(error) => {
+            Err(Error::undecided(format!("cannot find out whether `{tag}` names a release")).caused_by(error))
+        }
+    }
+}
+
+async fn write_all_tags(
+    registry: &Registry,
+    repository: &Repository,
+    tags: &[CandidateTag],
+    media_type: &str,
+    bytes: &[u8],
+) -> Vec<Result<(), Error>> {
+    let names: Vec<&Tag> = tags.iter().map(CandidateTag::tag).collect();
+    let written = match names.as_slice() {
+        [] | [_] => BTreeSet::new(),
+        // After an error, each tag is written in a request of its own below.
+        several => {
+            registry.push_manifest_with_tags(repository, several, media_type, bytes).await.unwrap_or_default()
+        }
+    };
+
+    let results = join_all(names.iter().copied().map(|tag| async {
+        if written.contains(tag) {
+            return Ok(());
+        }
+        write_tag(registry, repository, tag, media_type, bytes).await
+    }))
+    .await;
+
+    let digest = Digest::of(bytes);
+    for (tag, _) in names.into_iter().zip(&results).filter(|(_, result)| result.is_ok()) {
+        registry.record_new_image(&repository.at_tag(tag.clone()), digest);
+    }
+    if results.is_empty() || results.iter().any(Result::is_ok) {
+        registry.record_new_image(&repository.at_digest(digest), digest);
+    }
+    results
+}
+
+/// Writes one tag. If the registry refuses the write, a tag that already names the image counts as written.
+async fn write_tag(
+    registry: &Registry,
+    repository: &Repository,
+    tag: &Tag,
+    media_type: &str,
+    bytes: &[u8],
+) -> Result<(), Error> {
+    let refused = match registry.put_tag(repository, tag, media_type, bytes).await {
+        Err(error @ (RegistryError::Refused { .. } | RegistryError::Denied { .. })) => error,
+        written => return Ok(written?),
+    };
+
+    match registry.fetch_current_digest(&repository.at_tag(tag.clone())).await {
+        Ok(Some(current)) if current == Digest::of(bytes) => Ok(()),
+        _ => Err(refused.into()),
+    }
+}
+
+/// Removes a candidate tag if it names `digest`. The manifest stays.
+pub async fn remove_candidate_tag(
+    registry: &Registry,
+    repository: &Repository,
+    tag: &CandidateTag,
+    digest: Digest,
+) -> Result<UntagResult, Error> {
+    TagRemover::new(registry, repository).remove_candidate_tag(tag, digest).await
+}
+
+impl TagRemover<'_> {
+    pub async fn remove_candidate_tag(
+        &self,
+        tag: &CandidateTag,
+        digest: Digest,
+    ) -> Result<UntagResult, Error> {
+        WriteRecord::for_image(&self.repository().at_tag(tag.tag().clone())).remove();
+        Ok(self.untag(tag.tag(), digest).await?)
+    }
+}
+
+/// A release tag to write.
+#[derive(Clone, Copy)]
+pub struct ReleaseTagWrite<'a> {
+    /// The proof that the release logs of the policy have the image.
+    pub release: &'a CheckedRelease,
+    /// The tags that the votes give the image.
+    pub approval: &'a Approval,
+    pub image: &'a Candidate,
+    pub tag: &'a Tag,
+    pub before: Option<Digest>,
+}
+
+/// Moves a tag to an image that has passed every check of the policy.
+pub async fn write_release_tag(
+    registry: &Registry,
+    ReleaseTagWrite { release, approval, image, tag, before }: ReleaseTagWrite<'_>,
+    interrupt: &Interrupt,
+) -> Result<(), Error> {
+    if (release.repository(), release.digest()) != (approval.repository(), approval.digest()) {
+        return Err(Error::invalid_request(format!(
+            "the release logs were not checked for {}",
+            approval.digest()
+        )));
+    }
+    write_approved_tag(registry, approval, tag, before, image, interrupt).await
+}
+
+/// Moves `tag` from `before` to the approved image. It writes exactly the bytes that were approved. An
+/// interrupt stops retries.
+///
+/// An approval only covers the votes. If the policy has release logs, the caller must check them.
+pub async fn write_approved_tag(
+    registry: &Registry,
+    approval: &Approval,
+    tag: &Tag,
+    before: Option<Digest>,
+    image: &Candidate,
+    interrupt: &Interrupt,
+) -> Result<(), Error> {
+    if approval.permitted_tag_kind(tag).is_none() || image.digest() != approval.digest() {
+        return Err(Error::invalid_request(format!(
+            "the approval of {} is not for `{tag}`",
+            approval.digest()
+        )));
+    }
+
+    let repository = approval.repository();
+    let media_type = image.media_type();
+    let write = TagPutRequest { repository, tag, media_type, bytes: image.bytes() };
+    registry.move_tag(before, write, interrupt).await?;
+    Ok(())
+}
+
+impl TagRollback {
+    /// Records the image that the tag names now. Call this before the tag is moved to `written`.
+    pub fn new(repository: &Repository, tag: &Tag, previous: Arc<RawManifest>, written: Digest) -> Self {
+        Self { repository: repository.clone(), tag: tag.clone(), previous, written }
+    }
+
+    /// The tag.
+    pub fn tag(&self) -> &Tag {
+        &self.tag
+    }
+
+    /// Restores the previous image if the tag still names `ours`, and reads the tag again.
+    pub async fn roll_back(&self, registry: &Registry) -> Result<RollbackResult, Error> {
+        let reference = self.repository.at_tag(self.tag.clone());
+        let current = registry.fetch_current_digest(&reference).await?;
+        if current != Some(self.written) {
+            return Ok(RollbackResult::Elsewhere(current));
+        }
+
+        // The result of the write does not matter, because the tag is read again. Restoring ignores
+        // interrupts.
+        let never_interrupted = Interrupt::default();
+        let write = TagPutRequest {
+            repository: &self.repository,
+            tag: &self.tag,
+            media_type: &self.previous.media_type,
+            bytes: &self.previous.bytes,
+        };
+        let _ = registry.move_tag(current, write, &never_interrupted).await;
+
+        let current = registry.fetch_current_digest(&reference).await?;
+        Ok(if current == Some(self.previous.digest) {
+            RollbackResult::Back
+        } else {
+            RollbackResult::Elsewhere(current)
+        })
+    }
+}

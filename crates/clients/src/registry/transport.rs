@@ -1,0 +1,787 @@
+//! One request and its answer: limits, redirects, retries.
+
+use std::ops::Range;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, SystemTime};
+
+use bytes::Bytes;
+use quorate_system::progress;
+use quorate_system::sync::lock;
+use reqwest::header::{
+    ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE,
+    HeaderMap, HeaderValue, LOCATION,
+};
+use reqwest::{Method, RequestBuilder, StatusCode, Version};
+use serde_json::Value;
+use tokio::sync::mpsc;
+use url::Url;
+
+use super::Registry;
+use super::absence::{Presence, judge_presence, needs_confirmation};
+use super::error::{ErrorResponse, RegistryError, RequestLine, sanitize_server_text};
+use super::host::{Access, RegistryHost};
+pub(super) use super::payload::RequestPayload;
+use crate::http::address::NetworkScope;
+use crate::http::retry::{self, FailedAttempt, RetryAdvice, RetryPolicy};
+use crate::http::{ConnectionRoute, tls};
+
+/// The most redirects that are followed for one request.
+const MAX_REDIRECTS: usize = 3;
+/// The most bytes read from an error response or a token response.
+pub(super) const MAX_ERROR_BODY_BYTES: u64 = 64 * 1024;
+const MIB: u64 = 1024 * 1024;
+/// How long other requests wait for the first request to a registry.
+const MAX_WAIT_FOR_FIRST_REQUEST: Duration = Duration::from_secs(3);
+/// Smaller bodies are read without a share of `BODY_MEMORY_MIB`.
+const SMALL_BODY_BYTES: u64 = 64 * 1024;
+/// The memory for all larger response bodies together, in MiB.
+pub(super) const BODY_MEMORY_MIB: usize = 8;
+
+pub(super) const LEADS_TO_ANOTHER_HOST: &str = "it leads to another host";
+
+/// Where redirects may lead. Other hosts never get credentials.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum FollowRedirects {
+    /// No redirect is followed. The 3xx response is returned.
+    Nowhere,
+    /// To another path of the same server, or to the same list on another host. Any other page could pass for an empty list.
+    SameList,
+    /// To any address that the registry may name.
+    Anywhere,
+}
+
+/// The authentication of a request.
+#[derive(Clone)]
+pub(super) enum RequestAuthorization {
+    /// The scheme that the registry requires, for this access to this repository.
+    Registry { path: String, access: Access },
+    /// This header, or none.
+    Header(Option<HeaderValue>),
+}
+
+/// Receives the body of a successful response: `None` when it begins, then its pieces.
+pub type BodySink = Arc<Mutex<dyn FnMut(Option<&[u8]>) + Send>>;
+
+/// A receiver for the body of a successful response.
+#[derive(Clone)]
+pub(super) enum BodyReceiver {
+    Sink(BodySink),
+    /// A channel for the pieces of one body. It waits until they are taken. No piece is empty.
+    Pipe(mpsc::Sender<Bytes>),
+}
+
+/// A request.
+#[derive(Clone)]
+#[allow(clippy::struct_excessive_bools, reason = "the settings are independent")]
+pub(super) struct RegistryRequest {
+    pub(super) method: Method,
+    pub(super) url: Url,
+    pub(super) accept: Option<&'static str>,
+    /// The media type and the content.
+    pub(super) body: Option<(String, RequestPayload)>,
+    /// The most bytes in the body of a successful response.
+    pub(super) max_response_bytes: u64,
+    /// Receives the body of a successful response instead of [`RegistryResponse::body`]. Only the time limit of the run
+    /// applies, because it may be large.
+    pub(super) receiver: Option<BodyReceiver>,
+    pub(super) redirects: FollowRedirects,
+    /// Whether the request can be repeated without harm.
+    pub(super) may_retry: bool,
+    pub(super) authorization: RequestAuthorization,
+    /// Whether caches on the way must ask the registry again.
+    pub(super) bypass_caches: bool,
+    /// Whether the registry named the host of this URL.
+    pub(super) is_named_by_registry: bool,
+    /// Whether a registry may lack this endpoint. Its 404 then has no error document.
+    pub(super) is_optional_api: bool,
+    /// The part of a blob in this request, if it is a chunk (distribution-spec, "Pushing a blob in chunks").
+    pub(super) range: Option<Range<u64>>,
+}
+
+impl RegistryRequest {
+    /// A request without a body, for a short response. It follows no redirect. Only GET and HEAD are retried.
+    pub(super) fn new(method: Method, url: Url, authorization: RequestAuthorization) -> Self {
+        Self {
+            accept: None,
+            body: None,
+            max_response_bytes: MAX_ERROR_BODY_BYTES,
+            receiver: None,
+            redirects: FollowRedirects::Nowhere,
+            may_retry: method == Method::GET || method == Method::HEAD,
+            authorization,
+            bypass_caches: false,
+            is_named_by_registry: false,
+            is_optional_api: false,
+            range: None,
+            method,
+            url,
+        }
+    }
+
+    /// Whether this is a HEAD request, or the download of a layer. A command may have one for each layer.
+    fn is_limited_read(&self) -> bool {
+        self.method == Method::HEAD || matches!(self.receiver, Some(BodyReceiver::Sink(_)))
+    }
+
+    /// Whether the body of the request is still there after it was sent.
+    pub(super) fn can_be_sent_twice(&self) -> bool {
+        !matches!(self.body, Some((_, RequestPayload::Relay(..))))
+    }
+
+    /// Whether `status` is a redirect that this request follows.
+    fn follows_redirect(&self, status: StatusCode) -> bool {
+        match status.as_u16() {
+            // These two statuses keep the method and body of the request.
+            307 | 308 => self.redirects != FollowRedirects::Nowhere,
+            301 | 302 => self.redirects != FollowRedirects::Nowhere && self.body.is_none(),
+            // 303 leads to another resource, so it is not the requested list.
+            303 => self.redirects == FollowRedirects::Anywhere,
+            _ => false,
+        }
+    }
+
+    /// The request, as it is shown in errors and logs.
+    pub(super) fn request_line(&self, host: &RegistryHost) -> RequestLine {
+        to_request_line(host, &self.method, &self.url)
+    }
+}
+
+impl RegistryHost {
+    /// A request for `/v2/<path>/<rest>`, with the authentication for this access.
+    pub(super) fn new_request(
+        &self,
+        method: Method,
+        path: &str,
+        endpoint: &str,
+        access: Access,
+    ) -> Result<RegistryRequest, RegistryError> {
+        // Repositories, tags and digests need no escaping in URLs.
+        let url = self
+            .api_url
+            .join(&format!("v2/{path}/{endpoint}"))
+            .map_err(|error| RegistryError::Setup(format!("{}/{path}: {error}", self.name)))?;
+
+        Ok(RegistryRequest::new(
+            method,
+            url,
+            RequestAuthorization::Registry { path: path.to_owned(), access },
+        ))
+    }
+}
+
+/// A response with its complete body.
+pub(super) struct RegistryResponse {
+    pub(super) status: StatusCode,
+    /// Whether the requested object exists. Reads use this instead of the status.
+    pub(super) presence: Presence,
+    pub(super) headers: HeaderMap,
+    pub(super) body: Vec<u8>,
+    /// Whether the response came from another server than the registry.
+    pub(super) is_from_other_host: bool,
+    /// Whether redirects have led to a page with another name, such as a login page.
+    pub(super) is_for_other_resource: bool,
+    /// The URL of the response, after all redirects.
+    pub(super) url: Url,
+    version: Version,
+}
+
+impl RegistryResponse {
+    /// A header as text.
+    pub(super) fn header(&self, name: &str) -> Option<&str> {
+        self.headers.get(name)?.to_str().ok()
+    }
+
+    /// The media type without parameters.
+    pub(super) fn content_type(&self) -> Option<String> {
+        let value = self.headers.get(CONTENT_TYPE)?.to_str().ok()?;
+        let media_type = value.split(';').next().unwrap_or_default().trim();
+        Some(media_type.to_ascii_lowercase())
+    }
+
+    /// Whether the body is a web page.
+    pub(super) fn is_html(&self) -> bool {
+        self.body.trim_ascii_start().starts_with(b"<")
+    }
+
+    /// The codes in the error document, if the body is one (distribution-spec, "Error Codes").
+    pub(super) fn error_codes(&self) -> Vec<String> {
+        let errors = serde_json::from_slice::<RawErrorList>(&self.body).map(|list| list.errors);
+        errors.unwrap_or_default().into_iter().map(|error| error.code).collect()
+    }
+
+    /// Whether the response reports a rate limit. GHCR uses 403 for its secondary rate limit
+    /// (<https://github.com/markrussinovich/refchecker/pull/67>).
+    fn is_rate_limit(&self) -> bool {
+        const GITHUB_MESSAGE: &[u8] = b"secondary rate limit";
+        let is_message = |words: &[u8]| words.eq_ignore_ascii_case(GITHUB_MESSAGE);
+        self.status == StatusCode::TOO_MANY_REQUESTS
+            || (self.status == StatusCode::FORBIDDEN
+                && self.body.windows(GITHUB_MESSAGE.len()).any(is_message))
+    }
+}
+
+/// Why an attempt failed.
+pub(super) enum AttemptError {
+    /// A retry does not help.
+    Final(RegistryError),
+    /// The connection broke.
+    ConnectionBroken { source: reqwest::Error },
+    /// Another server than a registry has returned this 404.
+    NoRegistry(Box<RegistryResponse>),
+}
+
+impl From<RegistryError> for AttemptError {
+    fn from(error: RegistryError) -> Self {
+        Self::Final(error)
+    }
+}
+
+impl Registry {
+    /// Sends a request, with retries where they are safe and may help.
+    ///
+    /// Every status is returned, except 408, 5xx, rate limits, and a 404 while no registry answers. 401 is returned if
+    /// credentials did not help.
+    pub(super) async fn send(
+        &self,
+        host: &RegistryHost,
+        request: RegistryRequest,
+    ) -> Result<RegistryResponse, RegistryError> {
+        let policy = if request.may_retry { self.retry_policy() } else { RetryPolicy::ONE_ATTEMPT };
+        // Boxed because it is large, and every caller would reserve space for it.
+        let attempt = |number| Box::pin(self.send_attempt(host, &request, number));
+        let timeout = || RegistryError::Timeout { asked: request.request_line(host), whole_run: true };
+
+        let mut delays = retry::polling_delays();
+        loop {
+            let response = retry::send_with_retries(policy, self.http.deadline(), attempt, timeout).await?;
+            if !self.wait_for_late_content(host, &request, &response, delays.next().unwrap_or_default()).await
+            {
+                self.record_confirmation(host, &request, &response);
+                return Ok(response);
+            }
+        }
+    }
+
+    /// Sends a request, and finds out whether a retry may help. `attempts` includes this one.
+    async fn send_attempt(
+        &self,
+        host: &RegistryHost,
+        request: &RegistryRequest,
+        attempts: u32,
+    ) -> Result<RegistryResponse, FailedAttempt<RegistryError>> {
+        let outcome = match self.send_once(host, request).await {
+            Ok(response) if needs_confirmation(request, &response) => {
+                let confirmed = Box::pin(self.confirm_absence(host, request, &response)).await;
+                confirmed.and_then(|confirmed| confirmed.ok_or(AttemptError::NoRegistry(response.into())))
+            }
+            outcome => outcome,
+        };
+
+        let (retry, error) = match outcome {
+            Ok(response) if retry::is_transient_status(response.status) || response.is_rate_limit() => {
+                if response.is_rate_limit() {
+                    host.reads.throttle();
+                    self.shared.transfers.throttle();
+                }
+
+                let pause = retry::parse_retry_after(&response.headers, SystemTime::now());
+                let error =
+                    transient_status_error(request.request_line(host), host, &response, attempts, pause);
+
+                // A rate limit without `Retry-After` also counts as a busy server, with no minimum pause.
+                let pause = pause.or(response.is_rate_limit().then_some(Duration::ZERO));
+                if let Some(pause) = pause {
+                    self.announce_busy_registry(host, &error, pause);
+                }
+                (pause.map_or(RetryAdvice::Soon, RetryAdvice::After), error)
+            }
+            Ok(response) => return Ok(response),
+            Err(AttemptError::Final(error)) => (RetryAdvice::Never, error),
+            Err(AttemptError::NoRegistry(response)) => {
+                let server = format_origin(&response.url);
+                let reply = parse_error_response(host, &response);
+                let asked = request.request_line(host);
+                (RetryAdvice::Soon, RegistryError::NoRegistry { asked, server, reply })
+            }
+            Err(AttemptError::ConnectionBroken { source }) => {
+                let retry = if is_permanent_error(&source) { RetryAdvice::Never } else { RetryAdvice::Soon };
+                let tls = tls::find_tls_problem(&source);
+                let source = Box::new(source.without_url());
+                (
+                    retry,
+                    RegistryError::Unreachable { asked: request.request_line(host), attempts, tls, source },
+                )
+            }
+        };
+        Err(FailedAttempt { error, retry })
+    }
+
+    /// Sends a request without retries, and returns any response.
+    pub(super) async fn send_once(
+        &self,
+        host: &RegistryHost,
+        request: &RegistryRequest,
+    ) -> Result<RegistryResponse, AttemptError> {
+        match &request.authorization {
+            RequestAuthorization::Header(header) => {
+                self.send_following_redirects(host, request, header.as_ref()).await
+            }
+            RequestAuthorization::Registry { path, access } => {
+                self.send_authorized(host, request, path, *access).await
+            }
+        }
+    }
+
+    /// Sends a request with the required credentials. A rejected token is renewed once.
+    async fn send_authorized(
+        &self,
+        host: &RegistryHost,
+        request: &RegistryRequest,
+        path: &str,
+        access: Access,
+    ) -> Result<RegistryResponse, AttemptError> {
+        let mut was_challenged = false;
+        let mut has_renewed_token = false;
+        loop {
+            // The first request goes alone, so that many requests at the start cause a single 401.
+            let mut first_request_guard = None;
+            if host.authentication().is_none() {
+                first_request_guard =
+                    tokio::time::timeout(MAX_WAIT_FOR_FIRST_REQUEST, host.first_request.lock()).await.ok();
+                if host.authentication().is_some() {
+                    first_request_guard = None;
+                }
+            }
+
+            // The token comes after the turn, because it may expire during the wait.
+            let _turn = if request.is_limited_read() {
+                Some(host.reads.wait_for_read_turn(host.uses_http2.load(Ordering::Relaxed)).await)
+            } else {
+                None
+            };
+            let authorization = self.authorization_header(host, path, access).await?;
+            let response =
+                self.send_following_redirects(host, request, authorization.header.as_ref()).await?;
+
+            if response.status == StatusCode::UNAUTHORIZED && !response.is_from_other_host {
+                let has_challenge = host.remember_challenge(&response.headers);
+                drop(first_request_guard);
+                if has_challenge && authorization.header.is_none() && !was_challenged {
+                    was_challenged = true;
+                    continue;
+                }
+                if let Some(token) = authorization.token
+                    && !has_renewed_token
+                {
+                    has_renewed_token = true;
+                    self.forget_token(host, &token).await;
+                    continue;
+                }
+            } else if host.authentication().is_none() {
+                host.set_authentication(super::host::Authentication::NotRequired);
+            }
+            return Ok(response);
+        }
+    }
+
+    /// Sends a request, and follows redirects as far as the call allows.
+    async fn send_following_redirects(
+        &self,
+        host: &RegistryHost,
+        request: &RegistryRequest,
+        authorization: Option<&HeaderValue>,
+    ) -> Result<RegistryResponse, AttemptError> {
+        let request_line = request.request_line(host);
+        let mut url = request.url.clone();
+        let mut route = if request.is_named_by_registry {
+            self.route_for_redirect(host, &url, &request_line).await?
+        } else {
+            host.route
+        };
+        let mut is_on_other_host = false;
+
+        for _ in 0..=MAX_REDIRECTS {
+            let header = if is_on_other_host { None } else { authorization };
+            let outcome = self.send_single_request(&request_line, request, &url, route, header).await;
+
+            // A query, and the path at another host, can contain a signature that grants access.
+            let path = if is_on_other_host { "/…" } else { url.path() };
+            let status = outcome.as_ref().map_or("failed", |response| response.status.as_str());
+            tracing::debug!("{} {}{path} {status}", request.method, format_origin(&url));
+
+            let mut response = outcome?;
+            response.is_from_other_host = is_on_other_host;
+            response.is_for_other_resource = !is_same_resource(&request.url, &url);
+            if url.origin() == host.api_url.origin() {
+                host.uses_http2.store(response.version == Version::HTTP_2, Ordering::Relaxed);
+            }
+
+            if !request.follows_redirect(response.status) {
+                response.presence = judge_presence(request, &response);
+                return Ok(response);
+            }
+
+            let location = parse_redirect_location(&response, &url, &request_line)?;
+            if location.origin() != url.origin() || is_on_other_host {
+                if request.redirects != FollowRedirects::Anywhere
+                    && !is_same_resource(&request.url, &location)
+                {
+                    return Err(redirect_error(&request_line, &location, LEADS_TO_ANOTHER_HOST).into());
+                }
+                is_on_other_host = true;
+                route = self.route_for_redirect(host, &location, &request_line).await?;
+            }
+            url = location;
+        }
+
+        Err(redirect_error(&request_line, &url, "it is the fourth redirect").into())
+    }
+
+    /// Checks whether the registry may redirect to this server, and selects the HTTP client for it.
+    async fn route_for_redirect(
+        &self,
+        host: &RegistryHost,
+        target: &Url,
+        request_line: &RequestLine,
+    ) -> Result<ConnectionRoute, RegistryError> {
+        let api = host.api_url.clone();
+        let to = target.clone();
+        let (from, to) = tokio::task::spawn_blocking(move || {
+            (NetworkScope::resolve_host(&api), NetworkScope::resolve_host(&to))
+        })
+        .await
+        .unwrap_or((NetworkScope::Global, NetworkScope::LinkLocalOrReserved));
+
+        if !from.can_redirect_to(to) {
+            let why = "a registry may not redirect to an internal address";
+            return Err(redirect_error(request_line, target, why));
+        }
+
+        Ok(match (from, to) {
+            (_, NetworkScope::Loopback) => ConnectionRoute::Loopback,
+            // A public registry may only lead to public addresses. This client checks them again when it
+            // connects.
+            (NetworkScope::Global, _) => ConnectionRoute::NamedByRegistry,
+            _ => ConnectionRoute::NamedByUser,
+        })
+    }
+
+    /// Sends one request within the time and size limits.
+    async fn send_single_request(
+        &self,
+        request_line: &RequestLine,
+        request: &RegistryRequest,
+        url: &Url,
+        route: ConnectionRoute,
+        authorization: Option<&HeaderValue>,
+    ) -> Result<RegistryResponse, AttemptError> {
+        let client = self.http.client_for(route, url).await.map_err(RegistryError::from)?;
+
+        let mut builder = client.request(request.method.clone(), url.clone());
+        if let Some(accept) = request.accept {
+            builder = builder.header(ACCEPT, accept);
+        }
+        if request.bypass_caches {
+            builder = builder.header(CACHE_CONTROL, "no-cache");
+        }
+        if let Some(authorization) = authorization {
+            builder = builder.header(AUTHORIZATION, authorization.clone());
+        }
+        if let Some(range) = &request.range {
+            builder =
+                builder.header(CONTENT_RANGE, format!("{}-{}", range.start, range.end.saturating_sub(1)));
+        }
+
+        if let Some((content_type, body)) = &request.body {
+            builder = body
+                .attach_to(builder.header(CONTENT_TYPE, content_type))
+                .map_err(|error| RegistryError::Setup(format!("cannot read the request body: {error}")))?;
+        } else if request.method == Method::POST {
+            // Google's Artifact Registry returns 411 for a POST without a length
+            // (<https://github.com/oras-project/rust-oci-client/pull/176>).
+            builder = builder.header(CONTENT_LENGTH, "0");
+        }
+
+        let time_limit = match (&request.receiver, &request.body) {
+            (Some(_), _) | (_, Some((_, RequestPayload::File(..) | RequestPayload::Relay(..)))) => {
+                self.time_left()
+            }
+            _ => self.http.request_timeout(),
+        };
+        match tokio::time::timeout(time_limit, self.receive_response(builder, request, request_line)).await {
+            Ok(result) => result,
+            Err(_) => Err(RegistryError::Timeout { asked: request_line.clone(), whole_run: false }.into()),
+        }
+    }
+
+    /// Sends a request and reads the body up to its limit, whatever `Content-Length` is.
+    async fn receive_response(
+        &self,
+        builder: RequestBuilder,
+        request: &RegistryRequest,
+        request_line: &RequestLine,
+    ) -> Result<RegistryResponse, AttemptError> {
+        let broken = |source| AttemptError::ConnectionBroken { source };
+        let mut incoming = builder.send().await.map_err(broken)?;
+        let status = incoming.status();
+        let url = incoming.url().clone();
+        let version = incoming.version();
+        let headers = incoming.headers().clone();
+
+        let is_encoded =
+            headers.get_all(CONTENT_ENCODING).iter().any(|value| value.as_bytes() != b"identity");
+        if is_encoded && status.is_success() {
+            return Err(RegistryError::Malformed {
+                asked: request_line.clone(),
+                why: "the body is compressed, but the request did not allow that".to_owned(),
+            }
+            .into());
+        }
+
+        let (limit, may_truncate) = if status.is_success() {
+            (request.max_response_bytes, false)
+        } else {
+            (MAX_ERROR_BODY_BYTES, true)
+        };
+        let too_large =
+            || AttemptError::Final(RegistryError::TooLarge { what: request_line.to_string(), limit });
+        let content_length = incoming.content_length().unwrap_or(0);
+        if content_length > limit && !may_truncate && &*request_line.method != "HEAD" {
+            return Err(too_large());
+        }
+
+        // Takes the whole share at once. Otherwise two bodies could wait for each other.
+        let permits = u32::try_from(limit.div_ceil(MIB).clamp(1, BODY_MEMORY_MIB as u64)).unwrap_or(1);
+        let mut memory_permit = None;
+        let mut body = Vec::new();
+
+        let receiver = if status.is_success() { request.receiver.as_ref() } else { None };
+        let feed = |sink: &BodySink, piece: Option<&[u8]>| {
+            (lock(sink))(piece);
+        };
+        if let Some(BodyReceiver::Sink(sink)) = receiver {
+            feed(sink, None);
+        }
+
+        let mut length = 0;
+        while let Some(chunk) = incoming.chunk().await.map_err(broken)? {
+            length += chunk.len() as u64;
+            progress::BYTES_RECEIVED.add(chunk.len());
+            if length > limit {
+                if may_truncate {
+                    break;
+                }
+                return Err(too_large());
+            }
+
+            match receiver {
+                Some(BodyReceiver::Sink(sink)) => {
+                    feed(sink, Some(&chunk));
+                    continue;
+                }
+                Some(BodyReceiver::Pipe(_)) if chunk.is_empty() => continue,
+                // The reader has gone, and reports the reason itself.
+                Some(BodyReceiver::Pipe(pipe)) if pipe.send(chunk.clone()).await.is_err() => break,
+                Some(BodyReceiver::Pipe(_)) => continue,
+                None => {}
+            }
+
+            if memory_permit.is_none() && length.max(content_length.min(limit)) > SMALL_BODY_BYTES {
+                memory_permit = Some(self.shared.body_memory.acquire_many(permits).await);
+                body.reserve(usize::try_from(content_length.min(limit)).unwrap_or(0));
+            }
+            body.extend_from_slice(&chunk);
+        }
+
+        Ok(RegistryResponse {
+            status,
+            presence: Presence::Unknown,
+            headers,
+            body,
+            is_from_other_host: false,
+            is_for_other_resource: false,
+            url,
+            version,
+        })
+    }
+}
+
+/// The target of a redirect from `url`. It must be a web address without credentials, and must not leave https.
+fn parse_redirect_location(
+    response: &RegistryResponse,
+    url: &Url,
+    request_line: &RequestLine,
+) -> Result<Url, RegistryError> {
+    let location = response
+        .headers
+        .get(LOCATION)
+        .and_then(|value| value.to_str().ok())
+        .and_then(|value| url.join(value).ok())
+        .map(|location| restore_https(location, url))
+        .ok_or_else(|| RegistryError::Malformed {
+            asked: request_line.clone(),
+            why: "a redirect without a valid Location".to_owned(),
+        })?;
+
+    if !matches!(location.scheme(), "http" | "https") || !location.has_host() {
+        return Err(redirect_error(request_line, &location, "it is not a web address"));
+    }
+    if url.scheme() == "https" && location.scheme() == "http" {
+        return Err(redirect_error(request_line, &location, "it leaves https"));
+    }
+    if !location.username().is_empty() || location.password().is_some() {
+        return Err(redirect_error(request_line, &location, "it contains a user or password"));
+    }
+    Ok(location)
+}
+
+fn redirect_error(request_line: &RequestLine, target: &Url, why: &'static str) -> RegistryError {
+    RegistryError::Redirect { asked: request_line.clone(), to: format_origin(target), why }
+}
+
+fn to_request_line(host: &RegistryHost, method: &Method, url: &Url) -> RequestLine {
+    RequestLine {
+        method: method.as_str().into(),
+        url: format!("{}{}", format_origin(url), url.path()).into(),
+        host: host.name.as_str().into(),
+    }
+}
+
+/// Whether two URLs end alike, as in `manifests/1.0` or `tags/list`. The name of the repository may differ.
+fn is_same_resource(one: &Url, other: &Url) -> bool {
+    one.path().rsplit('/').take(2).eq(other.path().rsplit('/').take(2))
+}
+
+/// A registry behind a TLS proxy may return its own URLs with http
+/// (<https://github.com/distribution/distribution/issues/996>). This restores https.
+pub(super) fn restore_https(mut location: Url, request_url: &Url) -> Url {
+    let is_same_server =
+        location.host() == request_url.host() && [None, request_url.port()].contains(&location.port());
+    if is_same_server && location.scheme() == "http" && request_url.scheme() == "https" {
+        // These calls cannot fail for a web address.
+        let _ = location.set_scheme("https").and_then(|()| location.set_port(request_url.port()));
+    }
+    location
+}
+
+/// Scheme, host and port.
+pub(super) fn format_origin(url: &Url) -> String {
+    let host = url.host_str().unwrap_or_default();
+    match url.port() {
+        Some(port) => format!("{}://{host}:{port}", url.scheme()),
+        None => format!("{}://{host}", url.scheme()),
+    }
+}
+
+#[derive(serde::Deserialize)]
+struct RawErrorList {
+    errors: Vec<RawErrorEntry>,
+}
+
+#[derive(serde::Deserialize)]
+struct RawErrorEntry {
+    #[serde(default)]
+    code: String,
+    #[serde(default)]
+    message: String,
+    #[serde(default)]
+    detail: Value,
+}
+
+impl RawErrorEntry {
+    /// The code, the message and the detail in one text. A detail that the message contains is left out.
+    fn describe(&self) -> String {
+        // `detail` can be a text, an object with a message, or any other JSON.
+        let detail = match self.detail.get("message").unwrap_or(&self.detail) {
+            Value::String(text) => text.trim().to_owned(),
+            Value::Null => String::new(),
+            Value::Array(items) if items.is_empty() => String::new(),
+            Value::Object(fields) if fields.is_empty() => String::new(),
+            other => other.to_string(),
+        };
+        let detail = if self.message.contains(&detail) { "" } else { &detail };
+
+        let parts = [self.code.as_str(), &self.message, detail];
+        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
+    }
+}
+
+/// The error message in a response, prepared for display.
+pub(super) fn parse_error_response(host: &RegistryHost, response: &RegistryResponse) -> ErrorResponse {
+    let text = match serde_json::from_slice::<RawErrorList>(&response.body) {
+        Ok(list) => list.errors.iter().take(3).map(RawErrorEntry::describe).collect::<Vec<_>>().join("; "),
+        // An HTML page is not shown.
+        Err(_) if response.is_html() => String::new(),
+        Err(_) => String::from_utf8_lossy(&response.body).into_owned(),
+    };
+    ErrorResponse { status: response.status.as_u16(), text: sanitize_server_text(&host.redact_secrets(text)) }
+}
+
+/// The error for an unexpected status.
+pub(super) fn unexpected_status_error(
+    request_line: RequestLine,
+    host: &RegistryHost,
+    response: &RegistryResponse,
+    login_note: Option<String>,
+) -> RegistryError {
+    let reply = parse_error_response(host, response);
+    match response.status.as_u16() {
+        401 | 403 => RegistryError::Denied { asked: request_line, reply, lookup: login_note },
+        300..=399 => RegistryError::Redirect {
+            to: response
+                .header("location")
+                .and_then(|l| Url::parse(l).ok())
+                .map_or_else(|| "another path".to_owned(), |l| format_origin(&l)),
+            asked: request_line,
+            why: "this request follows no redirects",
+        },
+        429 => RegistryError::Throttled { asked: request_line, reply, attempts: 1, retry_after: None },
+        408 | 500..=599 => RegistryError::Server { asked: request_line, reply, attempts: 1 },
+        _ => RegistryError::Refused { asked: request_line, reply },
+    }
+}
+
+fn transient_status_error(
+    request_line: RequestLine,
+    host: &RegistryHost,
+    response: &RegistryResponse,
+    attempts: u32,
+    retry_after: Option<Duration>,
+) -> RegistryError {
+    let reply = parse_error_response(host, response);
+    if response.is_rate_limit() {
+        RegistryError::Throttled { asked: request_line, reply, attempts, retry_after }
+    } else {
+        RegistryError::Server { asked: request_line, reply, attempts }
+    }
+}
+
+/// Whether a retry is useless, as after a DNS or certificate error.
+fn is_permanent_error(error: &reqwest::Error) -> bool {
+    error.is_builder() || error.is_dns() || tls::find_tls_error(error).is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::restore_https;
+
+    #[test]
+    fn https_is_restored_in_urls_of_the_same_registry() {
+        let restore = |restore: &str, asked: &str| {
+            restore_https(restore.parse().unwrap(), &asked.parse().unwrap()).to_string()
+        };
+        for (location, asked, expected) in [
+            ("http://r.example/a?b=c", "https://r.example/", "https://r.example/a?b=c"),
+            ("http://r.example/a", "https://r.example:5000/", "https://r.example:5000/a"),
+            ("http://r.example:5000/a", "https://r.example:5000/", "https://r.example:5000/a"),
+            // The host differs, or the registry is reached over http.
+            ("http://r.example:80/a", "http://r.example/", "http://r.example/a"),
+            ("http://r.example:8080/a", "https://r.example/", "http://r.example:8080/a"),
+            ("http://other.example/a", "https://r.example/", "http://other.example/a"),
+            ("https://other.example/a", "https://r.example/", "https://other.example/a"),
+        ] {
+            assert_eq!(restore(location, asked), expected, "{location} {asked}");
+        }
+    }
+}

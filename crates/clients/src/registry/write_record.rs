@@ -1,0 +1,81 @@
+//! Records of manifests that this machine has written. They tell a late manifest from one that does not exist.
+
+use std::fmt::Display;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use quorate_system::files;
+use quorate_types::oci::{Digest, Reference};
+
+/// The tag of a vote that is still absent after this time counts as deleted.
+const LATE_TAG_LIFETIME: Duration = Duration::from_secs(600);
+/// An image that is still absent after this time counts as deleted.
+pub(super) const NEW_IMAGE_LIFETIME: Duration = Duration::from_secs(60);
+
+/// The file with the digest that this machine wrote to a reference.
+pub(super) struct WriteRecord {
+    /// `None` if there is no folder for state.
+    file: Option<PathBuf>,
+    lifetime: Duration,
+}
+
+impl WriteRecord {
+    /// For the tag of a vote or of another artifact.
+    pub(super) fn for_tag(tag: &Reference) -> Self {
+        Self::in_folder("late-tags", tag, LATE_TAG_LIFETIME)
+    }
+
+    /// For a result of `push` or `assemble`.
+    pub(super) fn for_image(image: &Reference) -> Self {
+        Self::in_folder("new-images", image, NEW_IMAGE_LIFETIME)
+    }
+
+    /// For the blobs of the last result of `push` or `assemble` in a repository.
+    pub(super) fn for_repository(host: &str, path: &str) -> Self {
+        Self::in_folder("new-images", &format!("{host}/{path}"), NEW_IMAGE_LIFETIME)
+    }
+
+    fn in_folder(folder: &str, reference: &impl Display, lifetime: Duration) -> Self {
+        let name = Digest::of(reference.to_string().as_bytes()).to_hex();
+        Self { file: files::state_folder(folder).map(|folder| folder.join(name)), lifetime }
+    }
+
+    /// Returns whether the record could be stored.
+    pub(super) fn try_store(&self, manifest: Digest) -> bool {
+        let Some(file) = &self.file else { return false };
+        let Some(folder) = file.parent() else { return false };
+
+        self.remove_expired_records(folder);
+        std::fs::create_dir_all(folder)
+            .and_then(|()| files::write_file(file, manifest.to_string().as_bytes()))
+            .is_ok()
+    }
+
+    fn remove_expired_records(&self, folder: &Path) {
+        for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
+            if read_age(&entry.path()).is_some_and(|age| age > self.lifetime) {
+                let _ = std::fs::remove_file(entry.path());
+            }
+        }
+    }
+
+    /// How long the record stays valid. `None` if it is absent or has expired.
+    pub(super) fn time_left(&self) -> Option<Duration> {
+        self.lifetime.checked_sub(read_age(self.file.as_ref()?)?)
+    }
+
+    pub(super) fn read(&self) -> Option<Digest> {
+        self.time_left()?;
+        String::from_utf8(files::read_file(self.file.as_ref()?).ok()?).ok()?.parse().ok()
+    }
+
+    pub(super) fn remove(&self) {
+        if let Some(file) = &self.file {
+            let _ = std::fs::remove_file(file);
+        }
+    }
+}
+
+fn read_age(file: &Path) -> Option<Duration> {
+    Some(file.metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default())
+}

@@ -1,0 +1,134 @@
+//! Completes a checkout as the CI jobs do: submodules, LFS files and file modes.
+//!
+//! The commit names the addresses of its submodules and LFS files, so each host is checked first. The user's git only
+//! fetches into empty bare repositories, where it reads no setting of the commit. Git without settings writes the files.
+
+mod lfs;
+mod submodules;
+
+use std::path::{Path, PathBuf};
+
+use quorate_types::error::Error;
+use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
+
+use crate::git::create_bare_repository;
+use crate::output::force_remove_folder;
+use crate::programs::{command_with_umask, run_for_text};
+
+/// The working tree of the project or of a submodule.
+pub(crate) struct WorkingTree {
+    pub(crate) folder: PathBuf,
+    /// The path in the project, with a final `/`. Empty for the project.
+    pub(crate) prefix: String,
+    pub(crate) commit: String,
+    /// The repository that has the commit. Its address may be unusable if the commit needs no other files.
+    pub(crate) origin: Result<GitAddress, GitAddressError>,
+    /// The user's own working tree of this repository. It may have files that are not pushed yet.
+    pub(crate) own_copy: Option<PathBuf>,
+}
+
+/// Why submodules of a checkout stay empty.
+#[derive(Default)]
+pub struct MissingSubmodules(Vec<Error>);
+
+impl MissingSubmodules {
+    /// The error for a `problem` of a build, if a missing submodule may have caused it.
+    pub fn explain(&self, problem: &str) -> Option<Error> {
+        let cause = self.0.first()?;
+        let hint = cause.hint_text().unwrap_or("let this builder fetch the submodule");
+        Some(
+            Error::undecided(format!("{problem}, and the checkout lacks a submodule"))
+                .caused_by(cause.to_string_with_causes())
+                .hint(hint),
+        )
+    }
+}
+
+/// The parts of a checkout that a build needs.
+#[derive(Clone, Copy)]
+pub(crate) struct CheckoutParts {
+    /// Whether a submodule that cannot be fetched is an error, instead of a warning.
+    pub(crate) needs_all_submodules: bool,
+    pub(crate) has_lfs_files: bool,
+}
+
+/// The settings with which one checkout is completed.
+pub(crate) struct CheckoutCompletion<'a> {
+    /// The hosts of the source, and those of `--git-host`.
+    pub(crate) hosts: Vec<GitHost>,
+    /// The folder for one bare repository at a time.
+    pub(crate) staging: PathBuf,
+    pub(crate) parts: CheckoutParts,
+    pub(crate) progress: &'a dyn Fn(&str),
+}
+
+impl CheckoutCompletion<'_> {
+    /// Fails if an LFS file or a needed submodule cannot be fetched.
+    pub(crate) async fn complete(&self, project: WorkingTree) -> Result<MissingSubmodules, Error> {
+        let root = project.folder.clone();
+        let mut missing = MissingSubmodules::default();
+        let mut trees = vec![project];
+        while let Some(tree) = trees.pop() {
+            if self.parts.has_lfs_files {
+                self.add_lfs_files(&tree).await?;
+            }
+            trees.extend(self.add_submodules(&tree, &mut missing).await?);
+        }
+
+        // A default ACL or a set-group-ID folder overrides the umask.
+        run_for_text(command_with_umask("chmod").args(["-R", "u=rwX,go=rX,a-s"]).arg(root)).await?;
+        force_remove_folder(&self.staging)?;
+        Ok(missing)
+    }
+
+    /// The address that a file of `tree` names for `description`, if this builder may fetch from it.
+    fn resolve_allowed(
+        &self,
+        tree: &WorkingTree,
+        reference: &str,
+        description: &str,
+    ) -> Result<GitAddress, Error> {
+        let resolved = match &tree.origin {
+            Ok(origin) => origin.resolve(reference),
+            Err(error) => reference.parse().map_err(|_| *error),
+        };
+        let address = resolved.map_err(|error| {
+            Error::invalid_request(format!("cannot use the address of {description}")).caused_by(error).hint(
+                "write a URL or `user@host:path`; a relative address needs a source in one of these forms",
+            )
+        })?;
+
+        let is_local_tree = tree.origin.as_ref().is_ok_and(|origin| origin.host().is_none());
+        match address.host() {
+            Some(host) if self.hosts.iter().any(|allowed| allowed.covers(host)) => Ok(address),
+            Some(host) => Err(Error::invalid_request(format!(
+                "{description} would be fetched from another host: `{address}`"
+            ))
+            .hint(format!("if this builder may contact that host, add `--git-host {host}`"))),
+            None if is_local_tree => Ok(address),
+            None => Err(Error::invalid_request(format!(
+                "{description} would be read from this machine: `{address}`"
+            ))
+            .hint("the project must name an address on a git host")),
+        }
+    }
+
+    /// Replaces the bare repository with an empty one.
+    async fn reset_staging(&self) -> Result<&Path, Error> {
+        force_remove_folder(&self.staging)?;
+        create_bare_repository(&self.staging).await?;
+        Ok(&self.staging)
+    }
+}
+
+/// The error for a failed fetch. The messages of git can contain the login of the address.
+fn redacted_fetch_error(description: &str, address: &GitAddress, error: &Error) -> Error {
+    let exposed = address.to_url_with_login();
+    let login = exposed.split_once("://").and_then(|(_, rest)| rest.split_once('@')).map(|(login, _)| login);
+
+    let mut cause = error.to_string_with_causes();
+    if let Some(login) = login {
+        cause = cause.replace(&format!("{login}@"), "");
+    }
+    Error::undecided(format!("cannot fetch {description} from `{address}`")).caused_by(cause)
+}

@@ -1,0 +1,202 @@
+//! Adds the submodules of one working tree, as `git submodule update --init --depth 1` does.
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+
+use quorate_types::error::Error;
+use quorate_types::git_address::GitAddress;
+
+use super::{CheckoutCompletion, MissingSubmodules, WorkingTree, redacted_fetch_error};
+use crate::git::{
+    FETCHED_REFS, find_git_setting, git_command_with_user_settings, isolated_git_command,
+    isolated_git_command_in, read_committed_git_config, run_fetch,
+};
+use crate::programs::{read_nul_separated_output, run_for_text};
+
+/// How `git ls-files --stage` begins the line of a submodule.
+const SUBMODULE_MODE: &str = "160000 ";
+
+/// An entry of `.gitmodules`, and the commit that the tree has at its path.
+struct Submodule<'a> {
+    /// `submodule.NAME`.
+    section: &'a str,
+    path: &'a str,
+    url: &'a str,
+    commit: &'a str,
+}
+
+impl CheckoutCompletion<'_> {
+    /// Returns the working trees of the submodules.
+    pub(super) async fn add_submodules(
+        &self,
+        tree: &WorkingTree,
+        missing: &mut MissingSubmodules,
+    ) -> Result<Vec<WorkingTree>, Error> {
+        let is_submodule = |entry: &str| entry.starts_with(SUBMODULE_MODE);
+        let entries = read_nul_separated_output(
+            isolated_git_command_in(&tree.folder).args(["ls-files", "--stage", "-z"]),
+            is_submodule,
+        )
+        .await?;
+        if entries.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        let settings = read_committed_git_config(&tree.folder, ".gitmodules").await?;
+        let mut added = Vec::new();
+        // An entry is `MODE COMMIT STAGE`, a tab, and the path.
+        for (fields, path) in entries.iter().filter_map(|entry| entry.split_once('\t')) {
+            let description = format!("the submodule `{}{path}`", tree.prefix);
+            let commit = fields.split(' ').nth(1).unwrap_or_default();
+            let submodule = Submodule::find(&settings, path, commit);
+            let update = submodule
+                .as_ref()
+                .and_then(|found| find_git_setting(&settings, &format!("{}.update", found.section)));
+            if update == Some("none") {
+                (self.progress)(&format!(
+                    "note: {description} stays empty, because `.gitmodules` sets `update = none`"
+                ));
+                continue;
+            }
+
+            match self.fetch_submodule(tree, submodule, &description).await {
+                Ok(submodule) => added.push(self.check_out_submodule(tree, &submodule, &description).await?),
+                Err(error) if self.parts.needs_all_submodules => return Err(error),
+                Err(error) => {
+                    let hint = error.hint_text().unwrap_or_default();
+                    (self.progress)(&format!(
+                        "warning: {error}; the build continues without it\nhint: {hint}"
+                    ));
+                    missing.0.push(error);
+                }
+            }
+        }
+        Ok(added)
+    }
+
+    /// Fetches the commit of a submodule into the bare repository.
+    async fn fetch_submodule<'s>(
+        &self,
+        parent: &WorkingTree,
+        submodule: Option<Submodule<'s>>,
+        description: &str,
+    ) -> Result<Submodule<'s>, Error> {
+        let submodule = submodule.ok_or_else(|| {
+            Error::invalid_request(format!("{description} has no URL in `.gitmodules`"))
+                .hint("the project must add the URL, or remove the entry with `git rm --cached`")
+        })?;
+
+        let Submodule { url, commit, .. } = submodule;
+        let staging = self.reset_staging().await?;
+        let is_copied = match submodule.find_own_copy(parent) {
+            Some(own) => fetch_commit(staging, own.as_os_str(), commit, true).await.is_ok(),
+            None => false,
+        };
+        if !is_copied {
+            let address = self.resolve_allowed(parent, url, description)?;
+            fetch_from_address(staging, &address, commit, description).await?;
+        }
+        Ok(submodule)
+    }
+
+    async fn check_out_submodule(
+        &self,
+        parent: &WorkingTree,
+        submodule: &Submodule<'_>,
+        description: &str,
+    ) -> Result<WorkingTree, Error> {
+        let Submodule { path, url, commit, .. } = *submodule;
+        submodule
+            .check_out(&parent.folder, &self.staging)
+            .await
+            .map_err(|error| Error::undecided(format!("cannot check out {description}")).caused_by(error))?;
+
+        Ok(WorkingTree {
+            folder: parent.folder.join(path),
+            prefix: format!("{}{path}/", parent.prefix),
+            commit: commit.to_owned(),
+            origin: parent.origin.as_ref().map_or_else(|_| url.parse(), |origin| origin.resolve(url)),
+            own_copy: submodule.find_own_copy(parent),
+        })
+    }
+}
+
+impl<'a> Submodule<'a> {
+    fn find(settings: &'a [(String, String)], path: &'a str, commit: &'a str) -> Option<Self> {
+        let mut with_path =
+            settings.iter().rev().filter(|(key, value)| key.starts_with("submodule.") && value == path);
+        let section = with_path.find_map(|(key, _)| key.strip_suffix(".path"))?;
+        Some(Self { section, path, url: find_git_setting(settings, &format!("{section}.url"))?, commit })
+    }
+
+    /// The user's own working tree of the submodule.
+    fn find_own_copy(&self, parent: &WorkingTree) -> Option<PathBuf> {
+        parent.own_copy.as_ref().map(|own| own.join(self.path)).filter(|own| own.join(".git").exists())
+    }
+
+    /// Clones the submodule from `staging`. Without `--init`, git uses no URL of `.gitmodules`.
+    async fn check_out(&self, parent: &Path, staging: &Path) -> Result<(), Error> {
+        let key = format!("{}.url", self.section);
+        // Git ignores the depth for a plain path.
+        let url = format!("file://{}", staging.to_string_lossy().replace('%', "%25"));
+        run_for_text(isolated_git_command_in(parent).args(["config", "--", &key, &url])).await?;
+
+        let mut update = isolated_git_command_in(parent);
+        update
+            .env("GIT_ALLOW_PROTOCOL", "file")
+            .env("GIT_LITERAL_PATHSPECS", "1")
+            .env("GIT_TEMPLATE_DIR", "");
+        run_for_text(update.args([
+            "submodule",
+            "--quiet",
+            "update",
+            "--checkout",
+            "--depth=1",
+            "--",
+            self.path,
+        ]))
+        .await?;
+        run_for_text(isolated_git_command_in(parent).args(["config", "--", &key, self.url])).await?;
+
+        // Git skips a submodule that it cannot match with its settings.
+        let repository = parent.join(self.path).join(".git");
+        let head =
+            run_for_text(isolated_git_command().arg("--git-dir").arg(repository).args(["rev-parse", "HEAD"]))
+                .await?;
+        if head.trim() == self.commit { Ok(()) } else { Err(Error::undecided("it has another commit")) }
+    }
+}
+
+async fn fetch_from_address(
+    staging: &Path,
+    address: &GitAddress,
+    commit: &str,
+    description: &str,
+) -> Result<(), Error> {
+    let is_remote = address.host().is_some();
+    fetch_commit(staging, address.to_url_with_login().as_ref(), commit, is_remote).await.map_err(|error| {
+        redacted_fetch_error(description, address, &error).hint(if is_remote {
+            "check that `git clone` of this address works for this user, and that the commit is pushed"
+        } else {
+            "git reads a submodule on this machine only after `git config --global protocol.file.allow always`"
+        })
+    })
+}
+
+/// Makes `commit` the `HEAD` of a bare repository. Unless `is_checked`, git applies its own rules for the URLs of submodules.
+async fn fetch_commit(staging: &Path, url: &OsStr, commit: &str, is_checked: bool) -> Result<(), Error> {
+    let fetch = |options: &[&str], refs: &[&str]| {
+        let mut git = git_command_with_user_settings(staging);
+        git.env("GIT_PROTOCOL_FROM_USER", if is_checked { "1" } else { "0" });
+        git.args(["fetch", "--quiet", "--no-tags"]).args(options).arg("--").arg(url).args(refs);
+        git
+    };
+
+    if run_fetch(&mut fetch(&["--depth=1"], &[commit])).await.is_err() {
+        // Some servers only send the commits of refs.
+        run_fetch(&mut fetch(&[], &FETCHED_REFS)).await?;
+    }
+
+    let set_head = ["update-ref", "--no-deref", "HEAD", commit];
+    run_for_text(isolated_git_command().arg("--git-dir").arg(staging).args(set_head)).await.map(drop)
+}

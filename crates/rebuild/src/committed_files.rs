@@ -1,0 +1,55 @@
+//! The files of the commit `HEAD` in the user's checkout.
+
+use quorate_types::error::Error;
+use quorate_types::limits::MAX_DOCKERFILE_BYTES;
+use tokio::process::Command;
+
+use crate::programs::{command_with_umask, run_for_text};
+
+fn git_in_checkout() -> Command {
+    let mut git = command_with_umask("git");
+    git.arg("--no-optional-locks");
+    git
+}
+
+/// The tracked paths, from the top of the checkout, whose file names match one of the patterns.
+pub async fn list_tracked_files(patterns: &[&str]) -> Result<Vec<String>, Error> {
+    let patterns = patterns.iter().map(|pattern| format!(":(top,glob)**/{pattern}"));
+    let paths =
+        run_for_text(git_in_checkout().args(["ls-files", "-z", "--full-name", "--"]).args(patterns)).await?;
+    Ok(paths.split_terminator('\0').map(str::to_owned).collect())
+}
+
+/// The symbolic links that git tracks, from the top of the checkout.
+pub async fn list_tracked_links() -> Result<Vec<String>, Error> {
+    let entries =
+        run_for_text(git_in_checkout().args(["ls-files", "-z", "--stage", "--full-name", "--", ":/"]))
+            .await?;
+    let links = entries.split('\0').filter_map(|entry| entry.strip_prefix("120000 ")?.split_once('\t'));
+    Ok(links.map(|(_, path)| path.to_owned()).collect())
+}
+
+/// The content of a file. `None` if the commit does not have it.
+pub async fn read_committed_file(path: &str) -> Result<Option<String>, Error> {
+    let list = ["--literal-pathspecs", "ls-tree", "--long", "--full-tree", "HEAD", "--", path];
+    // The mode, the type, the ID and the size of the entry come before its name.
+    let entry = run_for_text(git_in_checkout().args(list)).await?;
+    match entry.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, "blob", _, size, ..] if size.parse().is_ok_and(|size: u64| size > MAX_DOCKERFILE_BYTES) => {
+            Err(Error::invalid_request(format!(
+                "`{path}` is larger than {} MiB, so it cannot be checked",
+                MAX_DOCKERFILE_BYTES >> 20
+            ))
+            .hint("move a part of its content to another file"))
+        }
+        [_, "blob", id, ..] => run_for_text(git_in_checkout().args(["cat-file", "blob", id])).await.map(Some),
+        _ => Ok(None),
+    }
+}
+
+/// Whether the checkout has changed or new files.
+pub async fn has_uncommitted_changes() -> bool {
+    let status = run_for_text(git_in_checkout().args(["status", "--porcelain", "--ignore-submodules"])).await;
+    // A list that is too long to read has changes, too.
+    !status.is_ok_and(|status| status.is_empty())
+}

@@ -1,0 +1,101 @@
+//! The next step after a build has failed, from the last lines of its log.
+
+/// Parts of messages in lower case, and the hint for their cause. The first match applies.
+const CAUSES: [(&[&str], &str); 3] = [
+    (
+        &["exec format error"],
+        "a step for another platform needs an emulator: install QEMU (Debian: `qemu-user-static`), or build only this machine's `--system`",
+    ),
+    (
+        &["e: version '", "breaks: world[", "no match for argument"],
+        "the mirror no longer has this version of the package: install from a snapshot, or in a base image of the project",
+    ),
+    (
+        &["failed to calculate checksum", "checking on sources under"],
+        "the commit lacks a file that `COPY` names: check `context` in the build script. If an earlier job compiled the file, compile it in a stage of the Dockerfile",
+    ),
+];
+/// Parts of Nix's messages in lower case, and the hint for their cause.
+const NIX_CAUSES: [(&[&str], &str); 4] = [
+    (
+        &["is required to build", "required system", "exec format error"],
+        "a step for another platform needs an emulator: install QEMU (Debian: `qemu-user-static`) and add the system to `extra-platforms` in nix.conf, or build only this machine's `--system`",
+    ),
+    (
+        &["does not provide attribute"],
+        "name the output of the flake with `--package`, such as `.#images.app`; `nix flake show` lists the outputs",
+    ),
+    (
+        &[
+            "http error 401",
+            "http error 403",
+            "http error 404",
+            "could not read username",
+            "permission denied (publickey",
+        ],
+        "if this input is private, give this user a login that can read it: `netrc-file` or `access-tokens` in nix.conf, or a login of git",
+    ),
+    (&["requires lock file changes"], "the project must run `nix flake lock`, and commit `flake.lock`"),
+];
+const NETWORK_ERRORS: [&str; 9] = [
+    "resolv",
+    "dial tcp",
+    "unreachable",
+    "connect",
+    "name resolution",
+    "eai_again",
+    "unknownhost",
+    "failed to fetch",
+    "bad address",
+];
+const MISSING_FILE_ERRORS: [&str; 2] = ["not found", "no such file"];
+const MISSING_VARIABLE_ERRORS: [&str; 2] = ["not set", "unbound variable"];
+
+fn mentions_any(log: &[String], parts: &[&str]) -> bool {
+    log.iter().map(|line| line.to_lowercase()).any(|line| parts.iter().any(|part| line.contains(part)))
+}
+
+/// The hint of the build script itself, or the hint for a known message.
+pub(crate) fn find_hint_in_log(log: &[String]) -> Option<&str> {
+    let of_script = log.last().and_then(|line| line.strip_prefix("hint: "));
+    of_script.or_else(|| CAUSES.iter().find(|(parts, _)| mentions_any(log, parts)).map(|(_, hint)| *hint))
+}
+
+/// The hint for a known message of Nix.
+pub(crate) fn find_nix_hint(log: &[String]) -> Option<&'static str> {
+    NIX_CAUSES.iter().find(|(parts, _)| mentions_any(log, parts)).map(|(_, hint)| *hint)
+}
+
+/// The option that allows what the sandbox may have denied.
+pub(crate) fn find_sandbox_hint(log: &[String], has_network: bool) -> Option<&'static str> {
+    if !has_network && mentions_any(log, &NETWORK_ERRORS) {
+        Some("the build has no network: add `--network`")
+    } else if mentions_any(log, &MISSING_VARIABLE_ERRORS) {
+        Some("the build gets no variables of this machine: pass one with `--pass-env NAME`")
+    } else if mentions_any(log, &MISSING_FILE_ERRORS) {
+        Some("the build sees only its checkout and the programs in /usr: allow more with `--mount PATH`")
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_failure_gets_the_hint_for_its_cause() {
+        for (line, advice) in [
+            ("#5 0.717 exec /bin/sh: exec format error", "QEMU"),
+            ("#6 2.1 E: Version '7.88.1-10' for 'curl' was not found", "snapshot"),
+            ("error: failed to calculate checksum of ref a::b: \"/app\": not found", "a stage"),
+            ("hint: install buildkitd", "install buildkitd"),
+        ] {
+            assert!(find_hint_in_log(&[line.to_owned()]).unwrap().contains(advice), "{line}");
+        }
+
+        let offline = ["Temporary failure resolving 'deb.debian.org'".to_owned()];
+        assert!(find_sandbox_hint(&offline, false).unwrap().contains("--network"));
+        assert_eq!(find_sandbox_hint(&offline, true), None);
+    }
+}

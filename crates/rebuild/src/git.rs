@@ -1,0 +1,69 @@
+//! Runs git: with the logins of the user to fetch, and without any settings to write files.
+
+use std::path::Path;
+use std::time::Duration;
+
+use quorate_system::process::keep_only_variables;
+use quorate_types::error::Error;
+use tokio::process::Command;
+
+use crate::programs::{command_with_umask, read_nul_separated_output, run_for_text};
+
+const FETCH_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+/// Git hosts also serve the commits of pull requests, under other refs.
+pub(crate) const FETCHED_REFS: [&str; 2] = ["+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*"];
+
+/// Git without settings, so that no filter or hook runs, and no line ends change.
+pub(crate) fn isolated_git_command() -> Command {
+    let mut git = command_with_umask("git");
+    keep_only_variables(&mut git, |_| false);
+    git.env("GIT_CONFIG_NOSYSTEM", "1");
+    git
+}
+
+/// [`isolated_git_command`] in a working tree.
+pub(crate) fn isolated_git_command_in(folder: &Path) -> Command {
+    let mut git = isolated_git_command();
+    git.current_dir(folder);
+    git
+}
+
+/// Git with the logins and settings of the user, for a bare repository. It never prompts.
+pub(crate) fn git_command_with_user_settings(repository: &Path) -> Command {
+    let mut git = command_with_umask("git");
+    git.arg("--git-dir").arg(repository).args(["-c", "gc.autoDetach=false"]);
+    git.env("GIT_TERMINAL_PROMPT", "0").env("SSH_ASKPASS_REQUIRE", "force");
+    git
+}
+
+pub(crate) async fn create_bare_repository(folder: &Path) -> Result<(), Error> {
+    run_for_text(isolated_git_command().args(["init", "--quiet", "--bare", "--template="]).arg(folder))
+        .await
+        .map(drop)
+}
+
+/// Runs a command that uses the network.
+pub(crate) async fn run_fetch(fetch: &mut Command) -> Result<(), Error> {
+    let fetched = tokio::time::timeout(FETCH_TIMEOUT, run_for_text(fetch)).await;
+    fetched.map_err(|_| Error::undecided("git took longer than 30 minutes"))?.map(drop)
+}
+
+/// The keys and values of a file of the commit in git's configuration format. Empty if the commit lacks the file.
+pub(crate) async fn read_committed_git_config(
+    folder: &Path,
+    file: &str,
+) -> Result<Vec<(String, String)>, Error> {
+    if run_for_text(isolated_git_command_in(folder).args(["ls-files", "--", file])).await?.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let list = ["config", "--no-includes", "--null", "--list", "--blob", &format!("HEAD:{file}")];
+    let entries = read_nul_separated_output(isolated_git_command_in(folder).args(list), |_| true).await?;
+    let pairs = entries.iter().filter_map(|entry| entry.split_once('\n'));
+    Ok(pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect())
+}
+
+/// The value of a key. As in git, the last one applies.
+pub(crate) fn find_git_setting<'a>(settings: &'a [(String, String)], key: &str) -> Option<&'a str> {
+    settings.iter().rev().find(|(found, _)| found == key).map(|(_, value)| value.as_str())
+}

@@ -1,0 +1,58 @@
+//! The parts of `quorate rebuild` that run other programs or use the disk.
+//!
+//! ```text
+//! mirror             the refs of a git repository, and fresh checkouts
+//! source_check       the signature and the branch of a release, with signer_keys
+//! checkout           their submodules, LFS files and file modes
+//! machine            one build, within limits of time and disk space
+//!   requirements     what the machine needs, and the fix for each fault
+//!   sandbox          by a command
+//!   id_mapping       its users and groups
+//!   nix              by a flake, in a Nix store of its own
+//! programs, git      run git, Nix and the sandbox
+//! output             the folder of a build, read as untrusted input
+//! build_log          the lines that explain a failed build
+//! state              results, failures and notifications of earlier runs
+//! work_list          the jobs that the signing half passes to the building half
+//! ```
+//!
+//! This crate is internal to `quorate`, and can change in any release. Use the library `quorate` instead.
+
+#![allow(missing_docs, reason = "the crate is internal, and a comment must not only repeat a name")]
+#![cfg_attr(not(test), deny(clippy::disallowed_methods))]
+
+pub mod branch_pattern;
+mod build_log;
+mod checkout;
+pub mod committed_files;
+mod failure_hint;
+mod git;
+pub mod id_mapping;
+pub mod job;
+pub mod machine;
+pub mod mirror;
+pub mod nix;
+pub mod output;
+mod programs;
+mod requirements;
+pub mod sandbox;
+pub mod signer_keys;
+mod signers_file;
+pub mod source_check;
+mod source_signature;
+pub mod state;
+pub mod work_list;
+
+use std::io;
+use std::path::Path;
+
+use quorate_types::error::Error;
+
+/// Makes the error for a file or folder that cannot be written.
+pub fn unwritable_path_error(path: &Path) -> impl Fn(io::Error) -> Error {
+    move |error| {
+        Error::undecided(format!("cannot write `{}`", path.display()))
+            .caused_by(error)
+            .hint("check the free disk space and the permissions, then run the command again")
+    }
+}

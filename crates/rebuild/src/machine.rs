@@ -1,0 +1,330 @@
+//! Runs one build, within limits of time and disk space.
+
+use std::fs;
+use std::path::Path;
+use std::time::Duration;
+
+use jiff::SignedDuration;
+use quorate_clients::credentials::pull_login::PullLogin;
+use quorate_types::error::Error;
+use quorate_types::git_address::GitHost;
+use quorate_types::oci::{Digest, NixSystem};
+use quorate_verify::attestation::CommitHash;
+use tokio::process::Command;
+
+use crate::checkout::{CheckoutParts, MissingSubmodules};
+use crate::failure_hint::find_hint_in_log;
+use crate::id_mapping::IdMapping;
+use crate::job::{RebuildJob, ResultRefScope};
+use crate::mirror::GitMirror;
+use crate::nix::FlakeRecipe;
+use crate::output::{BuildFolder, force_remove_folder, to_result_variable};
+use crate::programs::{command_with_umask, run_for_text, run_logged};
+use crate::requirements::{describe_noexec_fix, require_program};
+use crate::sandbox::{BuildConditions, Sandbox};
+use crate::unwritable_path_error;
+
+const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+const MB: u64 = 1_000_000;
+const GB: u64 = 1_000 * MB;
+
+/// How an image is built. The owner of the machine chooses it, never a vote.
+#[derive(Debug)]
+pub enum BuildRecipe {
+    /// An output of the flake.
+    Flake(FlakeRecipe),
+    /// A shell command.
+    Command(String),
+}
+
+/// Why a job is built. This decides which outputs in the Nix store a flake may use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum BuildAttempt {
+    /// The first build may use all outputs that `rebuild` has built.
+    First,
+    /// The first build after `--retry` uses no outputs of earlier runs.
+    Retry,
+    /// The second build uses no built output of the first.
+    Second,
+}
+
+/// One build of a commit.
+pub struct BuildOrder<'a> {
+    pub mirror: &'a GitMirror,
+    pub git_ref: &'a str,
+    pub commit: &'a CommitHash,
+    pub committer_time: u64,
+    pub system: NixSystem,
+    /// The target and the result of the other builders. `None` for `--check`.
+    pub job: Option<&'a RebuildJob>,
+    pub attempt: BuildAttempt,
+    pub conditions: BuildConditions,
+}
+
+/// The build settings of this machine.
+#[derive(Debug)]
+pub struct BuildMachine {
+    pub recipe: BuildRecipe,
+    /// `None` in a container or job without secrets.
+    pub sandbox: Option<Sandbox>,
+    /// Further hosts from which submodules and LFS files are fetched.
+    pub git_hosts: Vec<GitHost>,
+    pub pull_login: Option<PullLogin>,
+    pub timeout: Duration,
+    /// No build starts with less free disk space. A build is stopped at a tenth of it.
+    pub min_free_gb: u64,
+}
+
+impl BuildMachine {
+    /// Changes with each setting that can change the result of a build. The state stores it, so a change of its text repeats
+    /// all unfinished builds.
+    pub fn fingerprint(&self) -> Digest {
+        let recipe = match &self.recipe {
+            BuildRecipe::Flake(flake) => flake.describe_settings(),
+            BuildRecipe::Command(script) => {
+                let has_ids =
+                    self.sandbox.iter().any(|sandbox| matches!(sandbox.ids, Some(IdMapping::Subordinate(_))));
+                let hosts: Vec<String> = self.git_hosts.iter().map(GitHost::to_string).collect();
+                format!("Command({script:?}) {has_ids} {hosts:?} {}", self.pull_login.is_some())
+            }
+        };
+
+        let sandbox =
+            self.sandbox.as_ref().map(|sandbox| (sandbox.network, &sandbox.mounts, &sandbox.variables));
+        Digest::of(format!("{recipe} {sandbox:?} {:?}", self.timeout).as_bytes())
+    }
+
+    /// The git refs for which the result of one build is valid.
+    pub fn result_scope(&self) -> ResultRefScope {
+        match self.recipe {
+            BuildRecipe::Flake(..) => ResultRefScope::AllRefs,
+            BuildRecipe::Command(_) => ResultRefScope::OneRef,
+        }
+    }
+
+    /// The folder of a job's `flake.nix`, from the top of the checkout. Empty for the top, and for a command.
+    pub fn find_flake_folder(&self, job: &RebuildJob) -> String {
+        let BuildRecipe::Flake(flake) = &self.recipe else { return String::new() };
+        let installable = flake.select_installable(job.system, job.target.as_deref());
+        installable.map(|found| found.for_system(job.system).folder().to_owned()).unwrap_or_default()
+    }
+
+    /// Checks that this machine can build, isolated from the key.
+    pub async fn check(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+        require_program("git", "git")?;
+        match (&self.sandbox, &self.recipe) {
+            (None, _) => Ok(()),
+            (Some(sandbox), BuildRecipe::Flake(..)) => FlakeRecipe::check_isolation(sandbox).await,
+            (Some(sandbox), BuildRecipe::Command(_)) => {
+                sandbox.check_isolation().await?;
+                if let Some(IdMapping::Unusable { fix }) = &sandbox.ids {
+                    progress(&format!(
+                        "warning: builds get no subordinate IDs, so most Dockerfiles fail: {fix}"
+                    ));
+                }
+                Ok(())
+            }
+        }
+    }
+
+    /// Removes a folder with builds. Subordinate IDs may own its files.
+    pub async fn remove_folder(&self, folder: &Path) -> Result<(), Error> {
+        if force_remove_folder(folder).is_ok() {
+            return Ok(());
+        }
+        self.take_ownership(folder).await?;
+        force_remove_folder(folder)
+    }
+
+    /// Makes this user the owner of all files that a build has left in a folder.
+    async fn take_ownership(&self, folder: &Path) -> Result<(), Error> {
+        match self.sandbox.as_ref().and_then(|sandbox| sandbox.command_as_owner("chown")) {
+            Some(mut chown) => run_for_text(chown.args(["-hR", "0:0"]).arg(folder)).await.map(drop),
+            None => Ok(()),
+        }
+    }
+
+    /// Frees disk space if that is needed to start a build. Fails if it is not enough.
+    pub async fn ensure_space_to_start(&self, builds: &Path) -> Result<(), Error> {
+        self.clean_nix_store().await?;
+        self.require_free_bytes(builds, self.min_free_gb.saturating_mul(GB))
+    }
+
+    /// Shrinks the Nix store of `rebuild` until `min_free_gb` are free.
+    async fn clean_nix_store(&self) -> Result<(), Error> {
+        let BuildRecipe::Flake(flake) = &self.recipe else { return Ok(()) };
+        let wanted = self.min_free_gb.saturating_mul(GB);
+        flake
+            .free_space(|folder| count_free_bytes(folder).map_or(0, |free| wanted.saturating_sub(free)))
+            .await
+    }
+
+    fn require_free_bytes(&self, builds: &Path, bytes: u64) -> Result<(), Error> {
+        let store = match &self.recipe {
+            BuildRecipe::Flake(flake) => Some(flake.store_location()),
+            BuildRecipe::Command(_) => None,
+        };
+        for folder in store.as_deref().into_iter().chain([builds]) {
+            if let Some(free) = count_free_bytes(folder)
+                && free < bytes
+            {
+                return Err(Error::undecided(format!(
+                    "only {} MB are free in `{}`",
+                    free / MB,
+                    folder.display()
+                ))
+                .hint(format!("free some disk space; `--min-free` is {} GB", self.min_free_gb)));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns an error as soon as fewer than `bytes` are free.
+    async fn wait_for_full_disk(&self, builds: &Path, bytes: u64) -> Error {
+        loop {
+            tokio::time::sleep(DISK_CHECK_INTERVAL).await;
+            if let Err(error) = self.require_free_bytes(builds, bytes) {
+                return error;
+            }
+        }
+    }
+
+    /// Builds a commit in a fresh checkout. After a failure, only the log is left in the folder.
+    pub async fn build(
+        &self,
+        order: &BuildOrder<'_>,
+        folder: &BuildFolder,
+        progress: &dyn Fn(&str),
+    ) -> Result<MissingSubmodules, Error> {
+        self.remove_folder(folder.path()).await?;
+        fs::create_dir_all(folder.out_folder()).map_err(unwritable_path_error(folder.path()))?;
+
+        // A running build is stopped when only a tenth of `min_free_gb` is left.
+        let min_free_bytes = self.min_free_gb.saturating_mul(GB / 10).max(MB);
+        let disk_is_full = self.wait_for_full_disk(folder.path(), min_free_bytes);
+        let built = tokio::select! {
+            built = Box::pin(self.run_recipe(order, folder, progress)) => built,
+            error = disk_is_full => Err(error),
+            () = tokio::time::sleep(self.timeout) => {
+                let limit = SignedDuration::try_from(self.timeout).unwrap_or_default();
+                Err(Error::undecided(format!("the build took longer than {limit:#}")).hint("raise `--build-timeout`"))
+            }
+        };
+
+        // On a full disk, the build cannot write the cause to its log.
+        let built =
+            built.map_err(|build_error| match self.require_free_bytes(folder.path(), min_free_bytes) {
+                Ok(()) => build_error,
+                Err(disk_error) => disk_error,
+            });
+
+        let cleaned = self.remove_folder(&folder.scratch_folder()).await.and(self.clean_nix_store().await);
+        let error = match built {
+            Ok(missing_submodules) => {
+                cleaned?;
+                return Ok(missing_submodules);
+            }
+            Err(error) => error,
+        };
+
+        // The next build removes what is left.
+        let _ = self.remove_folder(&folder.out_folder()).await;
+
+        Err(match folder.last_log_lines().into_iter().rfind(|line| !line.starts_with("hint: ")) {
+            Some(last) if error.causes().is_empty() => error.caused_by(last),
+            _ => error,
+        })
+    }
+
+    async fn run_recipe(
+        &self,
+        order: &BuildOrder<'_>,
+        folder: &BuildFolder,
+        progress: &dyn Fn(&str),
+    ) -> Result<MissingSubmodules, Error> {
+        order.mirror.checkout(order.git_ref, order.commit, &folder.source_folder()).await?;
+        let complete_checkout =
+            |parts| order.mirror.complete_checkout(order.commit, folder, &self.git_hosts, parts, progress);
+
+        match &self.recipe {
+            BuildRecipe::Command(script) => {
+                let parts =
+                    CheckoutParts { needs_all_submodules: runs_build_script(script), has_lfs_files: true };
+                let missing = complete_checkout(parts).await?;
+                match self.run_command(script, order, folder).await {
+                    Ok(()) => Ok(missing),
+                    Err(error) => Err(missing.explain(&error.to_string()).unwrap_or(error)),
+                }
+            }
+            BuildRecipe::Flake(flake) => {
+                let target = order.job.and_then(|job| job.target.as_deref());
+                let installable = flake.select_installable(order.system, target)?;
+                if installable.has_submodules() {
+                    complete_checkout(CheckoutParts { needs_all_submodules: true, has_lfs_files: false })
+                        .await?;
+                }
+                flake.build(&installable, order, folder, self.sandbox.as_ref(), progress).await?;
+                Ok(MissingSubmodules::default())
+            }
+        }
+    }
+
+    async fn run_command(
+        &self,
+        script: &str,
+        order: &BuildOrder<'_>,
+        folder: &BuildFolder,
+    ) -> Result<(), Error> {
+        if let Some(login) = &self.pull_login {
+            folder.write_login(login)?;
+        }
+
+        let mut shell = checkout_shell(self.sandbox.as_ref(), folder, order.conditions).await?;
+        shell
+            .env("SYSTEM", order.system.as_str())
+            .env("SOURCE_REF", order.git_ref)
+            .env("SOURCE_DATE_EPOCH", order.committer_time.to_string());
+
+        if let Err(error) = run_logged(shell.arg(script), &folder.log_path()).await {
+            let log = folder.last_log_lines();
+            let hint = describe_noexec_fix(folder.path())
+                .or_else(|| find_hint_in_log(&log).map(str::to_owned))
+                .or_else(|| self.sandbox.as_ref()?.describe_limits(&log))
+                .unwrap_or_else(|| format!("read the log `{}`", folder.log_path().display()));
+            return Err(error.hint(hint));
+        }
+
+        self.take_ownership(&folder.out_folder()).await
+    }
+}
+
+/// The free space of the file system that has a folder. `None` if it is not known.
+pub(crate) fn count_free_bytes(folder: &Path) -> Option<u64> {
+    rustix::fs::statvfs(folder).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
+}
+
+/// Whether a command runs the script of `init`, which copies the whole checkout. `build.sh` has the same rule.
+fn runs_build_script(command: &str) -> bool {
+    let words: Vec<&str> = command.split_whitespace().collect();
+    words.iter().any(|word| *word == "./build-image" || word.starts_with("./build-image-of-"))
+        || words.windows(2).any(|pair| matches!(pair, ["sh" | "bash", "build-image"]))
+}
+
+/// A shell in the checkout. The script is its next argument.
+pub(crate) async fn checkout_shell(
+    sandbox: Option<&Sandbox>,
+    folder: &BuildFolder,
+    conditions: BuildConditions,
+) -> Result<Command, Error> {
+    if let Some(sandbox) = sandbox {
+        return sandbox.shell_command(folder, conditions, None).await;
+    }
+
+    let mut shell = command_with_umask("sh");
+    shell
+        .arg("-euc")
+        .current_dir(folder.source_folder())
+        .env("RESULT", to_result_variable(&folder.source_folder(), &folder.image_path()));
+    shell.envs(folder.login_variables(&folder.login()));
+    Ok(shell)
+}

@@ -1,0 +1,212 @@
+//! A copy of the branches and tags of a git repository.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use quorate_types::error::Error;
+use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
+use quorate_types::oci::Digest;
+use quorate_verify::attestation::CommitHash;
+
+use crate::checkout::{CheckoutCompletion, CheckoutParts, MissingSubmodules, WorkingTree};
+use crate::git::{
+    FETCHED_REFS, create_bare_repository, git_command_with_user_settings, isolated_git_command,
+    isolated_git_command_in, run_fetch,
+};
+use crate::output::BuildFolder;
+use crate::programs::{command_with_umask, hash_output, run_for_text};
+use crate::requirements::require_program;
+
+/// The name and time of a ref, and the ID and time of its commit. `*` follows an annotated tag.
+const REF_FORMAT: &str = "--format=%(refname) %(creatordate:unix) \
+    %(if)%(*objectname)%(then)%(*objectname) %(*committerdate:unix)%(else)%(objectname) %(committerdate:unix)%(end)";
+/// Makes `git log` print `HEAD` with the fields of `REF_FORMAT`. Both times are that of the commit.
+const HEAD_FORMAT: &str = "--format=HEAD %ct %H %ct";
+
+/// A branch or a tag. Refs sort by `created`, oldest first.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct GitRef {
+    /// The time of an annotated tag, or else of the commit.
+    pub created: i64,
+    pub name: String,
+    pub commit: CommitHash,
+    pub committer_time: u64,
+}
+
+impl GitRef {
+    /// Parses a line in `REF_FORMAT`. `None` for a tag that names no commit.
+    fn parse(line: &str) -> Option<Self> {
+        let [name, created, commit, time] = line.split(' ').collect::<Vec<_>>().try_into().ok()?;
+        Some(Self {
+            name: name.to_owned(),
+            created: created.parse().ok()?,
+            commit: commit.parse().ok()?,
+            committer_time: time.parse().ok()?,
+        })
+    }
+
+    pub fn is_tag(&self) -> bool {
+        self.name.starts_with("refs/tags/")
+    }
+}
+
+/// A repository from which checkouts are made.
+pub struct GitMirror {
+    folder: PathBuf,
+    /// The address that was fetched.
+    origin: Result<GitAddress, GitAddressError>,
+    /// The host in the source's name, if `origin` is a copy on another host.
+    named_host: Option<GitHost>,
+    /// The user's working tree, if `folder` belongs to it.
+    own_copy: Option<PathBuf>,
+    pub refs: BTreeSet<GitRef>,
+    /// The tags that were created or moved since the last fetch.
+    pub new_tags: Vec<String>,
+}
+
+impl GitMirror {
+    /// Fetches a repository into the locked state folder. Git uses the logins and settings of the user.
+    pub async fn fetch(state: &Path, url: &str, source_uri: Option<&str>) -> Result<Self, Error> {
+        require_program("git", "git")?;
+
+        let folder = state.join("git").join(Digest::of(url.as_bytes()).to_hex());
+        remove_lock_files(&folder);
+        create_bare_repository(&folder).await?;
+        let previous_refs = list_refs(&folder).await?;
+
+        let fetch = ["fetch", "--quiet", "--prune", "--no-tags", "--", url];
+        run_fetch(git_command_with_user_settings(&folder).args(fetch).args(FETCHED_REFS)).await.map_err(
+            |error| {
+                // The URL may contain a login.
+                Error::undecided("cannot fetch the source")
+                    .caused_by(error)
+                    .hint("check that `git clone` works for this user; `--source URL` names another address")
+            },
+        )?;
+
+        let refs = list_refs(&folder).await?;
+        let new_tags = if previous_refs.is_empty() {
+            Vec::new()
+        } else {
+            refs.difference(&previous_refs).filter(|new| new.is_tag()).map(|new| new.name.clone()).collect()
+        };
+
+        let named_host = source_uri.and_then(|uri| uri.trim_start_matches("git+").parse().ok());
+        Ok(Self { folder, origin: parse_source(url), named_host, own_copy: None, refs, new_tags })
+    }
+
+    /// The repository of a working tree, and its `HEAD`: as its newest tag, or else as `HEAD`.
+    pub async fn of_checkout(checkout: &Path) -> Result<(Self, GitRef), Error> {
+        require_program("git", "git")?;
+
+        let read = async |arguments: &[&str]| {
+            let line = run_for_text(command_with_umask("git").current_dir(checkout).args(arguments)).await?;
+            Ok::<_, Error>(line.trim_end_matches('\n').to_owned())
+        };
+        let no_commit = |error| {
+            Error::invalid_request("this folder is not a git checkout with a commit")
+                .caused_by(error)
+                .hint("run the command in the project, after `git commit`")
+        };
+
+        let top_folder = read(&["rev-parse", "--show-toplevel"]).await.map_err(no_commit)?;
+        let head = read(&["log", "-1", "--no-show-signature", HEAD_FORMAT]).await.map_err(no_commit)?;
+        let head =
+            GitRef::parse(&head).ok_or_else(|| no_commit(Error::invalid_request("git names no commit")))?;
+
+        let folder = PathBuf::from(read(&["rev-parse", "--absolute-git-dir"]).await?);
+        let url = read(&["config", "remote.origin.url"]).await.unwrap_or_else(|_| top_folder.clone());
+
+        let refs = list_refs(&folder).await?;
+        let newest_tag =
+            refs.iter().rfind(|git_ref| git_ref.is_tag() && git_ref.commit == head.commit).cloned();
+
+        let origin = parse_source(&url);
+        let own_copy = Some(top_folder.into());
+        Ok((
+            Self { folder, origin, named_host: None, own_copy, refs, new_tags: Vec::new() },
+            newest_tag.unwrap_or(head),
+        ))
+    }
+
+    /// Makes a shallow checkout of a commit, with only one ref, as CI jobs do.
+    pub(crate) async fn checkout(
+        &self,
+        git_ref: &str,
+        commit: &CommitHash,
+        folder: &Path,
+    ) -> Result<(), Error> {
+        run_for_text(isolated_git_command().args(["init", "--quiet", "--template="]).arg(folder)).await?;
+
+        let fetch = ["fetch", "--quiet", "--depth=1", "--no-tags", "--update-head-ok", "--"];
+        let refspec = if git_ref == "HEAD" { git_ref.to_owned() } else { format!("+{git_ref}:{git_ref}") };
+        run_for_text(isolated_git_command_in(folder).args(fetch).arg(&self.folder).arg(refspec)).await?;
+
+        let checkout = ["checkout", "--quiet", "--force", "--detach", commit.as_str()];
+        run_for_text(isolated_git_command_in(folder).args(checkout)).await.map(drop)
+    }
+
+    /// Adds the submodules and LFS files to the checkout of a build. They come from the source's host or `other_hosts`.
+    pub(crate) async fn complete_checkout(
+        &self,
+        commit: &CommitHash,
+        folder: &BuildFolder,
+        other_hosts: &[GitHost],
+        parts: CheckoutParts,
+        progress: &dyn Fn(&str),
+    ) -> Result<MissingSubmodules, Error> {
+        let own_hosts = self.origin.iter().filter_map(GitAddress::host).chain(&self.named_host);
+        let hosts = own_hosts.chain(other_hosts).cloned().collect();
+        let project = WorkingTree {
+            folder: folder.source_folder(),
+            prefix: String::new(),
+            commit: commit.to_string(),
+            origin: self.origin.clone(),
+            own_copy: self.own_copy.clone(),
+        };
+
+        let staging = folder.scratch_folder().join("fetched.git");
+        let completion = CheckoutCompletion { hosts, staging, parts, progress };
+        completion.complete(project).await
+    }
+
+    /// Git in this repository, without the settings of the user.
+    pub(crate) fn git_command(&self) -> tokio::process::Command {
+        let mut git = isolated_git_command();
+        git.env("GIT_CONFIG_GLOBAL", "/dev/null")
+            .args(["--no-replace-objects", "--git-dir"])
+            .arg(&self.folder);
+        git
+    }
+
+    /// The digest of `flake.lock` in a folder, if the commit has this file.
+    pub async fn flake_lock_digest(&self, commit: &CommitHash, folder: &str) -> Option<Digest> {
+        let file = format!("{commit}:{}", Path::new(folder).join("flake.lock").display());
+        hash_output(self.git_command().args(["cat-file", "blob", &file])).await.ok()
+    }
+}
+
+/// The address of a source, which may be a relative path.
+fn parse_source(url: &str) -> Result<GitAddress, GitAddressError> {
+    url.parse().or_else(|error| Path::new(url).canonicalize().map_err(|_| error)?.to_string_lossy().parse())
+}
+
+async fn list_refs(folder: &Path) -> Result<BTreeSet<GitRef>, Error> {
+    let lines =
+        run_for_text(isolated_git_command().arg("--git-dir").arg(folder).args(["for-each-ref", REF_FORMAT]))
+            .await?;
+    Ok(lines.lines().filter_map(GitRef::parse).collect())
+}
+
+/// Removes the lock files of a git process that was killed. No ref has a name that ends in `.lock`.
+fn remove_lock_files(folder: &Path) {
+    for entry in fs::read_dir(folder).into_iter().flatten().flatten() {
+        let path = entry.path();
+        if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+            remove_lock_files(&path);
+        } else if path.extension().is_some_and(|extension| extension == "lock") {
+            let _ = fs::remove_file(path);
+        }
+    }
+}

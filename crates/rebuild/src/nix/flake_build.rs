@@ -1,0 +1,219 @@
+//! Builds an output of a flake, in the sandbox of Nix.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead as _, BufReader, Read as _};
+use std::path::Path;
+
+use quorate_types::error::Error;
+use quorate_types::nix::Installable;
+use tokio::process::Command;
+
+use super::NO_FLAKE_HINT;
+use super::machine_store::CheckedInputs;
+use super::store::{NixStore, StoreKind};
+use crate::build_log::read_last_lines;
+use crate::failure_hint::find_nix_hint;
+use crate::git::isolated_git_command_in;
+use crate::machine::{BuildAttempt, BuildOrder};
+use crate::output::BuildFolder;
+use crate::programs::{read_nul_separated_output, run_for_text, run_logged};
+use crate::unwritable_path_error;
+
+/// A longer line of the log of an evaluation is read in parts.
+const MAX_LOG_LINE_BYTES: u64 = 64 << 10;
+
+/// One build of an output in one store.
+#[derive(Clone)]
+pub(super) struct FlakeBuild<'a> {
+    store: &'a NixStore<'a>,
+    installable: Installable,
+    folder: &'a BuildFolder,
+    attempt: BuildAttempt,
+    /// Variables for the git that Nix runs.
+    git_settings: Vec<(String, String)>,
+}
+
+impl<'a> FlakeBuild<'a> {
+    pub(super) async fn new(
+        store: &'a NixStore<'a>,
+        written: &Installable,
+        order: &BuildOrder<'_>,
+        folder: &'a BuildFolder,
+    ) -> Result<Self, Error> {
+        let git_settings = point_at_submodules(written, &folder.source_folder()).await?;
+        let installable = written.for_system(order.system);
+        let build = Self { store, installable, folder, attempt: order.attempt, git_settings };
+
+        if let Some(installable) = written.as_nested_package(order.system) {
+            let nested = Self { installable, ..build.clone() };
+            if run_for_text(nested.flake_command("eval").args(["--apply", "_: null"])).await.is_ok() {
+                return Ok(nested);
+            }
+        }
+        Ok(build)
+    }
+
+    /// Builds the output, and returns its store path.
+    pub(super) async fn run(&self) -> Result<String, Error> {
+        match self.store.kind {
+            StoreKind::Own => self.build_in_own_store().await,
+            StoreKind::Machine => self.build_in_machine_store().await,
+        }
+    }
+
+    async fn build_in_own_store(&self) -> Result<String, Error> {
+        let output = self.run_nix_build(&[]).await?;
+        if self.is_built_here(&output).await? { Ok(output) } else { self.repeat_last_step(output).await }
+    }
+
+    async fn build_in_machine_store(&self) -> Result<String, Error> {
+        let inputs = CheckedInputs::prepare(self.store, async || self.list_derivations().await).await?;
+
+        let mut output = self.run_nix_build(&[]).await?;
+        if inputs.was_in_store(&output) || !self.is_built_here(&output).await? {
+            output = self.repeat_last_step(output).await?;
+        }
+
+        inputs.record_build(&output).await?;
+        Ok(output)
+    }
+
+    async fn is_built_here(&self, output: &str) -> Result<bool, Error> {
+        let entries = self.store.query_paths(&[output.to_owned()]).await?;
+        Ok(entries.get(output).is_some_and(|info| info.is_built_here))
+    }
+
+    /// Builds an output that Nix did not have to build. An allowed cache may provide inputs, but never the image.
+    async fn repeat_last_step(&self, output: String) -> Result<String, Error> {
+        // This fetches the inputs of the step, and fails if the step has another output.
+        if let Ok(output) = self.run_nix_build(&["--rebuild"]).await {
+            return Ok(output);
+        }
+
+        let link = self.folder.store_link();
+        fs::remove_file(&link).map_err(unwritable_path_error(&link))?;
+        self.store.delete_paths(&[output]).await?;
+        self.run_nix_build(&["--option", "substitute", "false"]).await
+    }
+
+    /// Returns the store path of the output. A link keeps it in the store until the build has ended.
+    async fn run_nix_build(&self, options: &[&str]) -> Result<String, Error> {
+        let link = self.folder.store_link();
+        let mut build = self.flake_command("build");
+        build.args(options).arg("--out-link").arg(&link);
+        run_logged(&mut build, &self.folder.log_path()).await.map_err(|error| self.add_hint(error))?;
+
+        let output = link.read_link().map_err(|error| {
+            Error::undecided(format!("`{}` has no default output", self.installable)).caused_by(error)
+        })?;
+        Ok(output.to_string_lossy().into_owned())
+    }
+
+    /// All derivations that the evaluation creates. Only its log names those from which it imports.
+    async fn list_derivations(&self) -> Result<Vec<String>, Error> {
+        let log = self.folder.scratch_folder().join("evaluation.log");
+        File::create(&log).map_err(unwritable_path_error(&log))?;
+
+        let evaluated =
+            run_logged(self.flake_command("path-info").args(["--derivation", "-vvv"]), &log).await;
+        if let Err(error) = evaluated {
+            let last_lines = read_last_lines(&log).unwrap_or_default().join("\n");
+            let build_log = self.folder.log_path();
+            fs::write(&build_log, last_lines).map_err(unwritable_path_error(&build_log))?;
+            return Err(self.add_hint(error));
+        }
+
+        File::open(&log)
+            .and_then(|file| find_instantiated_derivations(BufReader::new(file)))
+            .map_err(|error| Error::undecided("cannot read the log of the evaluation").caused_by(error))
+    }
+
+    fn flake_command(&self, subcommand: &str) -> Command {
+        let mut nix = self.store.nix_command(&[subcommand, &self.installable.to_string()]);
+        nix.current_dir(self.folder.source_folder()).envs(self.git_settings.iter().cloned());
+        // A cached evaluation can depend on outputs that were deleted since.
+        nix.args(["--no-update-lock-file", "--no-eval-cache"]);
+        nix.args(["--option", "accept-flake-config", "false", "--option", "pure-eval", "true"]);
+        if self.attempt == BuildAttempt::Second {
+            // A remote builder would return the output that it already has.
+            nix.args(["--option", "builders", ""]);
+        }
+        nix
+    }
+
+    fn add_hint(&self, error: Error) -> Error {
+        let flake = self.folder.source_folder().join(self.installable.folder()).join("flake.nix");
+        if !flake.exists() {
+            return error
+                .hint(format!("{NO_FLAKE_HINT}; for a flake in a subfolder, `--package ./FOLDER#NAME`"));
+        }
+        match find_nix_hint(&self.folder.last_log_lines()) {
+            Some(hint) => error.hint(hint),
+            None => error.hint(format!("read the log `{}`", self.folder.log_path().display())),
+        }
+    }
+}
+
+/// The paths in the lines `instantiated 'NAME' -> 'PATH'`.
+fn find_instantiated_derivations(mut log: impl io::BufRead) -> io::Result<Vec<String>> {
+    let mut derivations = Vec::new();
+    let mut line = Vec::new();
+    while (&mut log).take(MAX_LOG_LINE_BYTES).read_until(b'\n', &mut line)? > 0 {
+        let text = String::from_utf8_lossy(&line);
+        let named = text.rsplit_once("instantiated '").and_then(|(_, rest)| rest.split_once("' -> '/"));
+        let path = named.and_then(|(_, rest)| rest.split_once(".drv'"));
+        derivations.extend(path.map(|(path, _)| format!("/{path}.drv")));
+        line.clear();
+    }
+
+    derivations.sort();
+    derivations.dedup();
+    Ok(derivations)
+}
+
+/// The variables with which git clones each submodule from the checkout.
+///
+/// Older versions of Nix, such as 2.8, ignore the checked-out files, and clone the refs of the checkout. So the commit gets
+/// a ref. They would also resolve a relative URL against the path of the checkout.
+async fn point_at_submodules(
+    installable: &Installable,
+    checkout: &Path,
+) -> Result<Vec<(String, String)>, Error> {
+    if !installable.has_submodules() {
+        return Ok(Vec::new());
+    }
+
+    run_for_text(isolated_git_command_in(checkout).args(["update-ref", "refs/quorate/head", "HEAD"])).await?;
+
+    let list = ["submodule", "--quiet", "foreach", "--recursive", r#"printf '%s\0' "$name" "$PWD""#];
+    let words = read_nul_separated_output(isolated_git_command_in(checkout).args(list), |_| true).await?;
+    let mut settings = vec![("protocol.file.allow".to_owned(), "always".to_owned())];
+    for [name, folder] in words.as_chunks().0 {
+        settings.push((format!("submodule.{name}.url"), folder.clone()));
+    }
+
+    let mut variables = vec![("GIT_CONFIG_COUNT".to_owned(), settings.len().to_string())];
+    for (number, (key, value)) in settings.into_iter().enumerate() {
+        variables.extend([
+            (format!("GIT_CONFIG_KEY_{number}"), key),
+            (format!("GIT_CONFIG_VALUE_{number}"), value),
+        ]);
+    }
+    Ok(variables)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_log_of_an_evaluation_names_its_derivations() {
+        let log = format!(
+            "evaluating file '/nix/store/a-source/flake.nix'\n{}\ninstantiated 'c' -> '/nix/store/x-c.drv'\n\
+             trace: instantiated 'd' -> '--delete.drv'\ninstantiated 'b' -> '/nix/store/y-b.drv'",
+            "x".repeat(100_000)
+        );
+        let found = find_instantiated_derivations(log.as_bytes()).unwrap();
+        assert_eq!(found, ["/nix/store/x-c.drv", "/nix/store/y-b.drv"]);
+    }
+}

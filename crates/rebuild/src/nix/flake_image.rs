@@ -1,0 +1,103 @@
+//! Puts the image of a flake's output into the folder of the build, where it outlasts the store.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use quorate_image::nix::image::derive_image_config;
+use quorate_storage::build_output::BuildOutput;
+use quorate_storage::outgoing_image::export_nix2container_image;
+use quorate_storage::tree::compute_nar_hash;
+use quorate_system::files;
+use quorate_types::error::Error;
+use quorate_verify::attestation::BuildContent;
+
+use super::store::{NixStore, StoreKind, store_directory};
+use crate::machine::{BuildOrder, checkout_shell, count_free_bytes};
+use crate::output::{BuildFolder, force_remove_folder};
+use crate::programs::{command_with_umask, run_for_text, run_logged};
+use crate::requirements::require_program;
+use crate::sandbox::{BuildConditions, MOUNTED_STORE, StoreMount};
+use crate::unwritable_path_error;
+
+/// `output` is a store path with an image, with the image JSON of nix2container, or with a program that prints an image.
+pub(super) async fn collect_image(
+    store: &NixStore<'_>,
+    output: &Path,
+    order: &BuildOrder<'_>,
+    folder: &BuildFolder,
+) -> Result<(), Error> {
+    folder.mark_as_flake()?;
+    let stored = store.locate(output);
+    // A link in the store would be resolved against the files of this machine.
+    let format = BuildOutput::Path(stored.clone());
+    let is_program = !stored.is_symlink() && format.is_image_script();
+    let is_json = !stored.is_symlink() && format.is_image_json();
+
+    let is_exported =
+        is_json && !is_expected_json(&stored, order) && export_layers(store, &stored, folder).await?;
+    let copy = if is_program || is_exported { folder.store_output_path() } else { folder.image_path() };
+    run_for_text(command_with_umask("cp").arg("-RP").args([&stored, &copy])).await?;
+
+    if is_program { run_image_program(store, output, folder).await } else { Ok(()) }
+}
+
+/// Whether an image JSON is the result of the other builders. No comparison then needs its layers.
+fn is_expected_json(json: &Path, order: &BuildOrder<'_>) -> bool {
+    let read_content = || {
+        let config_digest = derive_image_config(&files::read_file(json).ok()?).ok()?.digest;
+        Some(BuildContent { config_digest, nar_hash: compute_nar_hash(json).ok()? })
+    };
+    order.job.is_some_and(|job| read_content().is_some_and(|content| job.is_expected_result(content)))
+}
+
+/// Writes the image as an OCI layout. Returns `false` if its layers cannot be read, or would fill the disk.
+async fn export_layers(store: &NixStore<'_>, json: &Path, folder: &BuildFolder) -> Result<bool, Error> {
+    let layout = folder.scratch_folder().join("layout");
+    let max_bytes = count_free_bytes(&folder.scratch_folder()).unwrap_or(u64::MAX) / 2;
+
+    let paths: [PathBuf; 3] = [json.to_owned(), store.root(), layout.clone()];
+    let export = move || export_nix2container_image(&paths[0], &paths[1], &paths[2], max_bytes);
+    // The error is not shown: an image JSON can name any file of this machine as a layer.
+    if !matches!(tokio::task::spawn_blocking(export).await, Ok(Ok(()))) {
+        return Ok(false);
+    }
+
+    fs::rename(&layout, folder.image_path()).map_err(unwritable_path_error(&folder.out_folder()))?;
+    Ok(true)
+}
+
+/// Runs the result of `streamLayeredImage`, which is code of the project. It needs the store at its usual place.
+async fn run_image_program(store: &NixStore<'_>, program: &Path, folder: &BuildFolder) -> Result<(), Error> {
+    if let Some(sandbox) = store.sandbox {
+        sandbox.check_isolation().await?;
+    }
+    // The result of a flake is used for all refs of the commit, so the program must not find the ref.
+    force_remove_folder(&folder.source_folder().join(".git"))?;
+
+    let mut shell = match (store.kind, store.sandbox) {
+        (StoreKind::Machine, sandbox) => {
+            let mut shell = checkout_shell(sandbox, folder, BuildConditions::Usual).await?;
+            shell.arg(r#""$PROGRAM" >"$RESULT""#);
+            shell
+        }
+        (StoreKind::Own, Some(sandbox)) => {
+            require_program("mount", "mount")?;
+            let mount = StoreMount { files: store.locate(&store_directory()), place: store_directory() };
+            let mut shell = sandbox.shell_command(folder, BuildConditions::Usual, Some(&mount)).await?;
+            // On NixOS, the mount hides the programs of the machine, so it is the last step.
+            shell.arg(format!(r#"mount --bind {MOUNTED_STORE} "$PLACE"; "$PROGRAM" >"$RESULT""#));
+            shell.env("PLACE", mount.place);
+            shell
+        }
+        (StoreKind::Own, None) => {
+            let mut shell = checkout_shell(None, folder, BuildConditions::Usual).await?;
+            shell.arg(concat!(
+                r#"nix --extra-experimental-features nix-command shell --store "$STORE" "$PROGRAM" "#,
+                r#"--command "$PROGRAM" >"$RESULT""#
+            ));
+            shell.env("STORE", store.own_store_uri());
+            shell
+        }
+    };
+    run_logged(shell.env("PROGRAM", program), &folder.log_path()).await
+}

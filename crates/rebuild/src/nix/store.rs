@@ -1,0 +1,284 @@
+//! Runs Nix on one store, without secrets, and with only the allowed caches.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
+use quorate_system::files;
+use quorate_system::process::keep_only_variables;
+use quorate_types::error::Error;
+use serde::Deserialize;
+use tokio::process::Command;
+
+use super::AllowedCaches;
+use super::folder::NixFolder;
+use crate::programs::{NETWORK_VARIABLES, command_with_umask, run_for_text};
+use crate::sandbox::Sandbox;
+
+/// Keeps the arguments of a program below the limit of the kernel.
+pub(super) const PATHS_PER_CALL: usize = 1_000;
+const OWN_STORE_SETTINGS: [(&str, &str); 6] = [
+    ("sandbox", "true"),
+    ("sandbox-fallback", "false"),
+    // Other machines and the hooks of this machine expect another store.
+    ("builders", ""),
+    ("post-build-hook", ""),
+    // These would hide the paths that a build has changed.
+    ("auto-optimise-store", "false"),
+    ("min-free", "0"),
+];
+
+/// The store in which flakes are built.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum StoreKind {
+    /// A store that only `rebuild` fills.
+    Own,
+    /// The store of the machine, which other programs fill too.
+    Machine,
+}
+
+/// A Nix store, and the settings with which `rebuild` uses it.
+#[derive(Clone)]
+pub(super) struct NixStore<'a> {
+    pub(super) kind: StoreKind,
+    /// The caches of Nix. For [`StoreKind::Own`], also the store.
+    pub(super) folder: NixFolder,
+    pub(super) caches: &'a AllowedCaches,
+    /// A further store from which signed paths, and paths with a content hash, are copied.
+    pub(super) earlier_store: Option<String>,
+    pub(super) sandbox: Option<&'a Sandbox>,
+}
+
+/// The entry of a path in the database of a store.
+#[derive(Debug, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct StorePathInfo {
+    pub(super) nar_hash: String,
+    /// When the path was complete, in seconds since 1970.
+    #[serde(default)]
+    pub(super) registration_time: u32,
+    /// Whether the path was built in this store.
+    #[serde(default, rename = "ultimate")]
+    pub(super) is_built_here: bool,
+    #[serde(default, rename = "ca")]
+    pub(super) content_address: Option<String>,
+    #[serde(default)]
+    pub(super) signatures: Vec<String>,
+}
+
+/// The output of `nix path-info --json`.
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum PathInfoOutput {
+    ByPath(BTreeMap<String, StorePathInfo>),
+    /// Before Nix 2.19.
+    List(Vec<ListedPathInfo>),
+}
+
+#[derive(Deserialize)]
+struct ListedPathInfo {
+    path: String,
+    #[serde(flatten)]
+    info: StorePathInfo,
+}
+
+impl NixStore<'_> {
+    /// The program `nix` with a subcommand. It cannot read the secrets, so it may evaluate a flake.
+    pub(super) fn nix_command(&self, arguments: &[&str]) -> Command {
+        let mut nix = nix_command_without_store(self.sandbox);
+        self.add_settings(nix.args(arguments));
+        nix
+    }
+
+    /// The program `nix` with a subcommand that only reads the store.
+    pub(super) fn query_command(&self, arguments: &[&str]) -> Command {
+        Self { sandbox: None, ..self.clone() }.nix_command(arguments)
+    }
+
+    /// The program `nix-store` with an operation.
+    pub(super) fn nix_store_command(&self, arguments: &[&str]) -> Command {
+        let mut nix_store = command_without_secrets("nix-store", None);
+        self.add_settings(nix_store.args(arguments));
+        nix_store
+    }
+
+    /// The options of a command replace the settings of the machine.
+    fn add_settings(&self, command: &mut Command) {
+        let cache_folder = self.folder.cache_folder();
+        command.env("XDG_CACHE_HOME", &cache_folder).env("NIX_CACHE_HOME", cache_folder.join("nix"));
+
+        let substituters: Vec<&str> =
+            self.earlier_store.iter().chain(&self.caches.urls).map(String::as_str).collect();
+        let mut set = |name: &str, value: &str| {
+            command.args(["--option", name, value]);
+        };
+        set("substituters", &substituters.join(" "));
+        set("trusted-public-keys", &self.caches.keys.join(" "));
+        set("require-sigs", "true");
+        // Nix also trusts the keys with which the machine signs.
+        set("secret-key-files", "");
+
+        if self.kind == StoreKind::Own {
+            set("store", &self.own_store_uri());
+            for (name, value) in OWN_STORE_SETTINGS {
+                set(name, value);
+            }
+        } else if self.sandbox.is_some() {
+            set("sandbox", "true");
+            set("sandbox-fallback", "false");
+        }
+    }
+
+    /// The address of the store in the folder.
+    pub(super) fn own_store_uri(&self) -> String {
+        let root = self.folder.store_root();
+        let files = path_below(&root, &store_directory());
+        format!("local?root={}&real={}", encode_parameter(&root), encode_parameter(&files))
+    }
+
+    /// The folder of this machine that contains `/nix/store`.
+    pub(super) fn root(&self) -> PathBuf {
+        match self.kind {
+            StoreKind::Own => self.folder.store_root(),
+            StoreKind::Machine => PathBuf::from("/"),
+        }
+    }
+
+    /// Where the files of a store path are on this machine.
+    pub(super) fn locate(&self, store_path: &Path) -> PathBuf {
+        path_below(&self.root(), store_path)
+    }
+
+    /// All complete paths of the store.
+    pub(super) async fn list_paths(&self) -> Result<BTreeSet<String>, Error> {
+        let lines = run_for_text(&mut self.query_command(&["path-info", "--all"])).await?;
+        Ok(lines.lines().map(str::to_owned).collect())
+    }
+
+    /// The entries of paths that are in the store.
+    pub(super) async fn query_paths(
+        &self,
+        paths: &[String],
+    ) -> Result<BTreeMap<String, StorePathInfo>, Error> {
+        let (derivations, others): (Vec<&String>, _) = paths.iter().partition(|path| is_derivation(path));
+        let mut entries = BTreeMap::new();
+        // Without the option, Nix 2.8 prints the outputs of a derivation.
+        for (paths, options) in [(derivations, &["--derivation"][..]), (others, &[])] {
+            for paths in paths.chunks(PATHS_PER_CALL) {
+                let mut query = self.query_command(&["path-info", "--json"]);
+                let json = run_for_text(query.args(options).args(paths)).await?;
+                entries.extend(parse_path_info(&json).unwrap_or_default());
+            }
+        }
+
+        match paths.iter().find(|path| !entries.contains_key(*path)) {
+            Some(path) => {
+                Err(Error::undecided(format!("`nix path-info` printed no readable entry for `{path}`")))
+            }
+            None => Ok(entries),
+        }
+    }
+
+    /// Runs `nix-store` for some paths, and returns the lines of its output.
+    pub(super) async fn run_for_paths(
+        &self,
+        operation: &[&str],
+        paths: &[String],
+    ) -> Result<Vec<String>, Error> {
+        let mut lines = Vec::new();
+        for paths in paths.chunks(PATHS_PER_CALL) {
+            let output = run_for_text(self.nix_store_command(operation).args(paths)).await?;
+            lines.extend(output.lines().map(str::to_owned));
+        }
+        Ok(lines)
+    }
+
+    /// Deletes paths, and the paths that refer to them. Fails if a root of the garbage collector needs one of them.
+    pub(super) async fn delete_paths(&self, paths: &[String]) -> Result<(), Error> {
+        for paths in paths.chunks(PATHS_PER_CALL) {
+            // An earlier round may have deleted some of these paths.
+            let paths: Vec<String> = paths
+                .iter()
+                .filter(|path| !files::is_absent(&self.locate(Path::new(path))))
+                .cloned()
+                .collect();
+            let mut referrers = self.run_for_paths(&["--query", "--referrers-closure"], &paths).await?;
+            // Nix prints each path after the paths that it refers to.
+            referrers.reverse();
+            self.run_for_paths(&["--delete"], &referrers).await?;
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn is_derivation(path: &str) -> bool {
+    Path::new(path).extension().is_some_and(|extension| extension == "drv")
+}
+
+fn parse_path_info(json: &str) -> Option<BTreeMap<String, StorePathInfo>> {
+    Some(match serde_json::from_str(json).ok()? {
+        PathInfoOutput::ByPath(entries) => entries,
+        PathInfoOutput::List(entries) => entries.into_iter().map(|entry| (entry.path, entry.info)).collect(),
+    })
+}
+
+/// The folder with which all store paths begin.
+pub(super) fn store_directory() -> PathBuf {
+    let named = std::env::var_os("NIX_STORE_DIR").or_else(|| std::env::var_os("NIX_STORE"));
+    named.map_or_else(|| PathBuf::from("/nix/store"), PathBuf::from)
+}
+
+fn path_below(root: &Path, path: &Path) -> PathBuf {
+    root.join(path.strip_prefix("/").unwrap_or(path))
+}
+
+fn encode_parameter(path: &Path) -> String {
+    let mut encoded = String::new();
+    for &byte in path.as_os_str().as_bytes() {
+        if byte.is_ascii_alphanumeric() || b"/._-".contains(&byte) {
+            encoded.push(char::from(byte));
+        } else {
+            let _ = write!(encoded, "%{byte:02X}");
+        }
+    }
+    encoded
+}
+
+/// The program `nix`, with the settings of the machine.
+pub(super) fn nix_command_without_store(sandbox: Option<&Sandbox>) -> Command {
+    let mut nix = command_without_secrets("nix", sandbox);
+    nix.args(["--extra-experimental-features", "nix-command flakes"]);
+    nix
+}
+
+/// A derivation can read variables of Nix through `impureEnvVars`.
+fn command_without_secrets(program: &str, sandbox: Option<&Sandbox>) -> Command {
+    let mut command = sandbox
+        .map_or_else(|| command_with_umask(program), |sandbox| sandbox.command_hiding_secrets(program));
+    keep_only_variables(&mut command, |name| {
+        name.starts_with("NIX_")
+            || name.starts_with("XDG_")
+            || ["HOME", "TMPDIR"].contains(&name)
+            || NETWORK_VARIABLES.contains(&name)
+    });
+    command
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_entries_of_old_and_new_versions_of_nix_are_read() {
+        let of_2_8 = r#"[{"path":"/nix/store/x-a","narHash":"sha256-AA==","narSize":160,"references":[],"ultimate":true}]"#;
+        let of_2_26 = r#"{"/nix/store/x-a":{"ca":null,"narHash":"sha256-AA==","references":[],"signatures":[],"ultimate":true}}"#;
+        for json in [of_2_8, of_2_26] {
+            let info = &parse_path_info(json).unwrap()["/nix/store/x-a"];
+            assert!(info.is_built_here && info.content_address.is_none() && info.signatures.is_empty());
+        }
+        for missing in [r#"[{"path":"/nix/store/x-a","valid":false}]"#, r#"{"/nix/store/x-a":null}"#, ""] {
+            assert!(parse_path_info(missing).is_none());
+        }
+    }
+}

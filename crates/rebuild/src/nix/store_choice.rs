@@ -1,0 +1,123 @@
+//! Finds out whether this machine can build in a Nix store of its own.
+
+use std::fs;
+use std::path::Path;
+
+use quorate_system::clock;
+use quorate_types::error::Error;
+
+use super::changed_paths::read_change_time;
+use super::store::{NixStore, StoreKind, nix_command_without_store};
+use crate::programs::run_for_text;
+use crate::requirements::describe_noexec_fix;
+
+/// Builds a derivation that needs no program, and prints the paths of its input and of itself. `NAME` is replaced, so that
+/// the store does not have its output.
+const TRIAL_BUILD: &str = r#"let trial = derivation {
+  name = "NAME"; system = "builtin"; builder = "builtin:buildenv";
+  derivations = ""; manifest = builtins.toFile "NAME" ""; allowSubstitutes = false;
+}; in builtins.seq (builtins.readDir trial) "${trial.manifest}\n${trial.drvPath}""#;
+
+/// The store for all builds of one run.
+#[derive(Debug)]
+pub(super) struct StoreChoice {
+    pub(super) kind: StoreKind,
+    /// Whether a store also passes on the outputs of content-addressed derivations, without a signature.
+    pub(super) has_content_addressed_derivations: bool,
+    /// Whether Nix makes hard links of inputs that are one file, as version 2.8 does.
+    pub(super) links_input_files: bool,
+}
+
+/// The settings of the machine's Nix, as `nix show-config` prints them.
+struct NixConfig(String);
+
+impl StoreChoice {
+    /// Chooses `own_store` if it works. Otherwise, the store of the machine is used after a warning.
+    pub(super) async fn make(own_store: &NixStore<'_>, progress: &dyn Fn(&str)) -> Result<Self, Error> {
+        let config = NixConfig(run_for_text(nix_command_without_store(None).arg("show-config")).await?);
+        let features = config.find_setting("experimental-features");
+        let has_content_addressed_derivations = features.split(' ').any(|name| name == "ca-derivations");
+
+        let obstacle = match try_store(own_store, &config).await {
+            Ok(links_input_files) => {
+                return Ok(Self {
+                    kind: StoreKind::Own,
+                    has_content_addressed_derivations,
+                    links_input_files,
+                });
+            }
+            Err(obstacle) => obstacle,
+        };
+        progress(&format!(
+            "warning: flakes are built in the Nix store of the machine, and paths of an unknown origin that they need are \
+             deleted from it. A store of `rebuild` is not possible, because {obstacle}"
+        ));
+
+        // The Nix daemon ignores the options of an untrusted user.
+        let sandbox = config.find_setting("sandbox");
+        if own_store.sandbox.is_some() && sandbox != "true" {
+            let problem = format!("Nix has `sandbox = {sandbox}`, so a build could read the key");
+            return Err(Error::invalid_request(problem).hint(
+                "set `sandbox = true` in nix.conf; or use two containers: `--build-only DIR` without the key, then \
+                 `--sign-only DIR`",
+            ));
+        }
+        Ok(Self { kind: StoreKind::Machine, has_content_addressed_derivations, links_input_files: false })
+    }
+}
+
+/// Builds in a store. Returns whether Nix has linked the input, or why the store cannot be used.
+async fn try_store(store: &NixStore<'_>, config: &NixConfig) -> Result<bool, String> {
+    if store.caches.has_named_key() && config.has_remote_builders() {
+        return Err("Nix has remote builders: `NIX_CONFIG='builders ='` turns them off".to_owned());
+    }
+    if let Some(fix) = describe_noexec_fix(store.folder.path()) {
+        return Err(fix);
+    }
+
+    let trial = TRIAL_BUILD.replace("NAME", &format!("trial-{}", clock::now().as_nanosecond()));
+    let mut evaluate = store.nix_command(&["eval", "--quiet", "--raw", "--impure", "--expr", &trial]);
+    evaluate.args(["--option", "allow-import-from-derivation", "true"]);
+    let paths = run_for_text(&mut evaluate)
+        .await
+        .map_err(|error| format!("a trial build in it failed: {}", error.causes().join(": ")))?;
+
+    // The input was written before the derivation.
+    let change_time = |path| store.locate(Path::new(path)).metadata().ok().as_ref().map(read_change_time);
+    Ok(paths.split_once('\n').is_some_and(|(input, derivation)| change_time(input) > change_time(derivation)))
+}
+
+impl NixConfig {
+    fn find_setting(&self, name: &str) -> &str {
+        let value = self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(" = "));
+        value.unwrap_or_default().trim()
+    }
+
+    /// The setting `builders` lists machines, and files with machines as `@FILE`.
+    fn has_remote_builders(&self) -> bool {
+        let is_machine = |line: &str| !line.trim().is_empty() && !line.trim().starts_with('#');
+        self.find_setting("builders").split(';').any(|entry| match entry.trim().strip_prefix('@') {
+            Some(file) => fs::read_to_string(file.trim()).is_ok_and(|text| text.lines().any(is_machine)),
+            None => is_machine(entry),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remote_builders_are_found_in_the_setting_and_in_its_files() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let has_builders = |value: &str, machines: &str| {
+            fs::write(&file, machines).unwrap();
+            let value = value.replace("FILE", file.path().to_str().unwrap());
+            NixConfig(format!("builders-use-substitutes = false\nbuilders = {value}\n")).has_remote_builders()
+        };
+        assert!(has_builders("ssh://arm aarch64-linux", ""));
+        assert!(has_builders("@FILE.missing ; @FILE", "# arm\nssh://arm"));
+        assert!(!has_builders("@FILE", "# ssh://arm\n\n"));
+        assert!(!has_builders("", ""));
+    }
+}

@@ -1,0 +1,194 @@
+//! Runs the programs of a build. Each one ends with all its children when the step that waits for it ends.
+
+use std::fs::File;
+use std::os::unix::fs::PermissionsExt as _;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use quorate_system::process::{ProgramError, ProgramRun, UMASK_SCRIPT, append_up_to, new_command};
+use quorate_types::error::Error;
+use quorate_types::oci::Digest;
+use quorate_types::text::{to_printable_line, truncate_explanation};
+use ring::digest::{Context, SHA256};
+use tokio::process::Command;
+
+use crate::unwritable_path_error;
+
+/// The exit code of a shell that does not find the program.
+const EXIT_CODE_NOT_FOUND: i32 = 127;
+/// A program fails if it prints more text. This is enough for 200,000 git refs.
+const MAX_TEXT_BYTES: usize = 24 << 20;
+
+/// Variables that a program needs to reach the network.
+pub(crate) const NETWORK_VARIABLES: [&str; 8] = [
+    "http_proxy",
+    "https_proxy",
+    "no_proxy",
+    "HTTP_PROXY",
+    "HTTPS_PROXY",
+    "NO_PROXY",
+    "SSL_CERT_FILE",
+    "SSL_CERT_DIR",
+];
+
+/// A program with umask 022, so that its files have the same permissions on every machine.
+pub(crate) fn command_with_umask(program: &str) -> Command {
+    let mut command = new_command("/bin/sh");
+    command.args(["-c", UMASK_SCRIPT, program]);
+    command
+}
+
+/// The file on `PATH` that a shell would run. Relative folders are left out.
+pub(crate) fn find_program(name: &str) -> Option<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_else(|| "/usr/local/bin:/usr/bin:/bin".into());
+    let is_program = |file: &PathBuf| {
+        file.metadata().is_ok_and(|file| file.is_file() && file.permissions().mode() & 0o111 != 0)
+    };
+    std::env::split_paths(&path)
+        .filter(|folder| folder.is_absolute())
+        .map(|folder| folder.join(name))
+        .find(is_program)
+}
+
+/// Runs a program, and returns its output.
+pub(crate) async fn run_for_text(command: &mut Command) -> Result<String, Error> {
+    let mut output = Vec::new();
+    stream_output(command, |chunk| append_up_to(MAX_TEXT_BYTES, &mut output, chunk)).await?;
+    Ok(String::from_utf8_lossy(&output).into_owned())
+}
+
+/// Runs a program that ends each record with a zero byte, and returns the records that `keep_record` accepts.
+pub(crate) async fn read_nul_separated_output(
+    command: &mut Command,
+    keep_record: impl Fn(&str) -> bool,
+) -> Result<Vec<String>, Error> {
+    let mut records = Vec::new();
+    let mut record = Vec::new();
+    let mut room = MAX_TEXT_BYTES;
+
+    stream_output(command, |chunk| {
+        for part in chunk.split_inclusive(|byte| *byte == 0) {
+            append_up_to(room, &mut record, part)?;
+            if record.pop_if(|byte| *byte == 0).is_some() {
+                let text = String::from_utf8_lossy(&record).into_owned();
+                if keep_record(&text) {
+                    room -= record.len() + 1;
+                    records.push(text);
+                }
+                record.clear();
+            }
+        }
+        Ok(())
+    })
+    .await?;
+    Ok(records)
+}
+
+/// Runs a program, and returns the digest of its output, which may have any size.
+pub(crate) async fn hash_output(command: &mut Command) -> Result<Digest, Error> {
+    let mut hash = Context::new(&SHA256);
+    stream_output(command, |chunk| {
+        hash.update(chunk);
+        Ok(())
+    })
+    .await?;
+    Ok(Digest::from_hasher(hash))
+}
+
+/// Runs a step of a build, and appends its output to `log`.
+pub(crate) async fn run_logged(command: &mut Command, log: &Path) -> Result<(), Error> {
+    let open = || File::options().create(true).append(true).open(log).map_err(unwritable_path_error(log));
+    let run = ProgramRun::until_dropped(command.stdout(open()?).stderr(open()?)).in_own_group();
+    let status = run.wait_for_exit().await.map_err(|error| Error::undecided(format!("the build {error}")))?;
+    if status.success() { Ok(()) } else { Err(Error::undecided(format!("the build failed ({status})"))) }
+}
+
+/// How a program has ended.
+pub(crate) struct ProgramEnd {
+    pub(crate) has_succeeded: bool,
+    /// The beginning of its stderr.
+    pub(crate) messages: String,
+}
+
+impl ProgramEnd {
+    /// The messages as the cause of an error.
+    pub(crate) fn to_cause(&self) -> String {
+        truncate_explanation(to_printable_line(&remove_logins(self.messages.trim())))
+    }
+}
+
+/// Runs a program whose exit code is a result, and no error.
+pub(crate) async fn run_for_messages(command: &mut Command) -> Result<ProgramEnd, Error> {
+    run_to_end(command, |_| Ok(())).await
+}
+
+/// Runs a program that must succeed, and passes its output to `consume`.
+async fn stream_output(
+    command: &mut Command,
+    consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
+) -> Result<(), Error> {
+    let end = run_to_end(command, consume).await?;
+    if end.has_succeeded { Ok(()) } else { Err(program_error(command).caused_by(end.to_cause())) }
+}
+
+async fn run_to_end(
+    command: &mut Command,
+    consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
+) -> Result<ProgramEnd, Error> {
+    let run = ProgramRun::until_dropped(command.stderr(Stdio::piped())).in_own_group();
+    let output = run.stream_output(consume).await;
+    let output = output.map_err(|error| program_error(command).caused_by(format!("it {error}")))?;
+
+    if output.status.code() == Some(EXIT_CODE_NOT_FOUND) {
+        return Err(Error::invalid_request(format!(
+            "`{}` is not installed, or not on PATH",
+            program_name(command)
+        )));
+    }
+    Ok(ProgramEnd {
+        has_succeeded: output.status.success(),
+        messages: String::from_utf8_lossy(&output.stderr).into_owned(),
+    })
+}
+
+fn program_error(command: &Command) -> Error {
+    Error::undecided(format!("`{}` failed", program_name(command)))
+}
+
+/// The program of a [`command_with_umask`].
+fn program_name(command: &Command) -> String {
+    command.as_std().get_args().nth(2).unwrap_or_default().display().to_string()
+}
+
+/// Removes the login from each URL in a message. Git prints a token that is the user name, in an encoding of its own.
+fn remove_logins(message: &str) -> String {
+    let mut parts = message.split("://");
+    let mut text = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let authority = part.split(['/', ' ', '\n']).next().unwrap_or_default();
+        let host_start = authority.rfind('@').map_or(0, |at| at + 1);
+        text.push_str("://");
+        text.push_str(part.get(host_start..).unwrap_or_default());
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn print_zeros(script: &str) -> Command {
+        let mut shell = command_with_umask("sh");
+        shell.args(["-c", &format!("head -c {} /dev/zero {script}", MAX_TEXT_BYTES + 1)]);
+        shell
+    }
+
+    #[tokio::test]
+    async fn large_output_is_hashed_or_dropped_but_never_kept() {
+        let refused = run_for_text(&mut print_zeros("")).await.unwrap_err().to_string_with_causes();
+        assert!(refused.contains("printed more than"), "{refused}");
+        assert_eq!(run_for_text(&mut print_zeros(">&2; echo done")).await.unwrap(), "done\n");
+        let zeros = Digest::of(&vec![0; MAX_TEXT_BYTES + 1]);
+        assert_eq!(hash_output(&mut print_zeros("")).await.unwrap(), zeros);
+    }
+}

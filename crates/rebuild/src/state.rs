@@ -1,0 +1,170 @@
+//! What earlier runs have built, and which findings they have sent.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::{DirBuilder, File, TryLockError};
+use std::io::ErrorKind;
+use std::os::unix::fs::DirBuilderExt as _;
+use std::path::{Path, PathBuf};
+
+use jiff::{SignedDuration, Timestamp};
+use quorate_system::files;
+use quorate_types::error::Error;
+use quorate_types::nix::NarHash;
+use quorate_types::oci::Digest;
+use quorate_verify::attestation::BuildContent;
+use serde::{Deserialize, Serialize};
+
+use crate::unwritable_path_error;
+
+const STATE_VERSION: u32 = 1;
+const STATE_FILE_NAME: &str = "state.json";
+
+/// The content of `state.json`.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct RebuildState {
+    version: u32,
+    /// The number of votes that this machine has signed for identical images.
+    pub identical: u64,
+    /// Builds by the ID of their job.
+    pub builds: BTreeMap<String, BuildRecord>,
+    /// When tags appeared. A tag without an annotation only has the time of its commit.
+    pub new_tags: BTreeMap<String, Timestamp>,
+    /// The findings for which a notification was sent.
+    pub notified: BTreeSet<String>,
+}
+
+/// The builds of one job.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BuildRecord {
+    /// When a run last had this job.
+    pub used: Timestamp,
+    /// The fingerprint of the build settings.
+    pub settings: Option<Digest>,
+    results: Vec<(Digest, NarHash)>,
+    pub failure: Option<BuildFailure>,
+    /// The first difference to each manifest that was compared.
+    pub differences: BTreeMap<Digest, String>,
+}
+
+/// The last of some failed builds.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct BuildFailure {
+    count: u32,
+    pub retry_at: Timestamp,
+    pub detail: String,
+    pub hint: Option<String>,
+}
+
+impl BuildRecord {
+    /// The result of the first or second build.
+    pub fn result(&self, number: usize) -> Option<BuildContent> {
+        let (config_digest, nar_hash) = *self.results.get(number.checked_sub(1)?)?;
+        Some(BuildContent { nar_hash, config_digest })
+    }
+
+    pub fn add_result(&mut self, result: BuildContent) {
+        self.results.push((result.config_digest, result.nar_hash));
+    }
+
+    /// Notes a failure. The build is tried again after 1 hour, 6 hours, and then every day.
+    pub fn add_failure(&mut self, error: &Error, now: Timestamp) {
+        let count = self.failure.as_ref().map_or(1, |last| last.count.saturating_add(1));
+        let pause = SignedDuration::from_hours(match count {
+            1 => 1,
+            2 => 6,
+            _ => 24,
+        });
+
+        self.failure = Some(BuildFailure {
+            count,
+            retry_at: now.saturating_add(pause).unwrap_or(now),
+            detail: error.to_string_with_causes(),
+            hint: error.hint_text().map(str::to_owned),
+        });
+    }
+}
+
+/// A state folder that no other process uses.
+pub struct StateFolder {
+    path: PathBuf,
+    pub state: RebuildState,
+    _lock: File,
+}
+
+impl StateFolder {
+    /// Creates and locks the folder. Only its owner can enter a new one: the stored results get signed.
+    pub fn open(path: &Path) -> Result<Self, Error> {
+        DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(unwritable_path_error(path))?;
+        let path = path.canonicalize().map_err(unwritable_path_error(path))?;
+
+        let lock = File::create(path.join("lock")).map_err(unwritable_path_error(&path))?;
+        lock.try_lock().map_err(|error| match error {
+            TryLockError::WouldBlock => {
+                Error::undecided(format!("another `quorate rebuild` uses `{}`", path.display()))
+                    .hint("wait for it to end, or use another `--state DIR`")
+            }
+            TryLockError::Error(error) => unwritable_path_error(&path)(error),
+        })?;
+
+        let file = path.join(STATE_FILE_NAME);
+        let state = match std::fs::read(&file) {
+            Err(error) if error.kind() == ErrorKind::NotFound => {
+                Ok(RebuildState { version: STATE_VERSION, ..RebuildState::default() })
+            }
+            Err(error) => Err(error.to_string()),
+            Ok(bytes) => parse_state(&bytes),
+        };
+        let state = state.map_err(|why| {
+            Error::invalid_request(format!("cannot read `{}`", file.display()))
+                .caused_by(why)
+                .hint("remove the file: votes stay in the registry, and unfinished builds are repeated")
+        })?;
+        Ok(Self { path, state, _lock: lock })
+    }
+
+    pub fn path(&self) -> &Path {
+        &self.path
+    }
+
+    pub fn save(&self) -> Result<(), Error> {
+        let file = self.path.join(STATE_FILE_NAME);
+        let bytes = serde_json::to_vec_pretty(&self.state).map_err(Into::into);
+        bytes.and_then(|bytes| files::write_file(&file, &bytes)).map_err(unwritable_path_error(&file))
+    }
+}
+
+fn parse_state(bytes: &[u8]) -> Result<RebuildState, String> {
+    let state: RebuildState = serde_json::from_slice(bytes).map_err(|error| error.to_string())?;
+    if state.version == STATE_VERSION {
+        Ok(state)
+    } else {
+        Err(format!("version {} needs a newer quorate", state.version))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_build_is_retried_after_growing_pauses() {
+        let mut record = BuildRecord::default();
+        let hours = [(); 4].map(|()| {
+            record.add_failure(&Error::undecided("failed"), Timestamp::UNIX_EPOCH);
+            record.failure.as_ref().unwrap().retry_at.as_second() / 3_600
+        });
+        assert_eq!(hours, [1, 6, 24, 24]);
+    }
+
+    #[test]
+    fn only_the_known_version_is_read() {
+        let file = |version| {
+            format!(r#"{{"version":{version},"identical":7,"builds":{{}},"newTags":{{}},"notified":[]}}"#)
+        };
+        assert_eq!(parse_state(file(1).as_bytes()).unwrap().identical, 7);
+        assert_eq!(parse_state(file(2).as_bytes()).unwrap_err(), "version 2 needs a newer quorate");
+    }
+}

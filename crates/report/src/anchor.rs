@@ -1,0 +1,300 @@
+//! The result of `anchor`, and the release logs in other reports.
+
+use std::collections::BTreeMap;
+use std::fmt::Write as _;
+
+use jiff::Timestamp;
+use quorate_types::oci::{Reference, Repository};
+use quorate_types::text::to_printable_line;
+use quorate_verify::anchor::{ReleaseLogEntry, ReleaseRecord};
+use serde_json::Value;
+
+use crate::json::{json_types, to_json_document, to_optional_string};
+use crate::render::RenderReport;
+use crate::style::{TextStyle, format_commit, format_count, push_wrapped_line};
+
+/// The media type of the JSON document.
+pub const MEDIA_TYPE: &str = "application/vnd.quorate.anchor.v1+json";
+/// The number of releases in the text, beginning with the last one.
+const MAX_SHOWN_RELEASES: usize = 10;
+
+/// The result of `anchor`.
+#[derive(Debug, Default)]
+pub struct AnchorReport {
+    /// The logs.
+    pub logs: Vec<ReleaseLogStatus>,
+    /// The releases that were written.
+    pub anchored: Vec<LoggedReleaseReport>,
+    /// Further notes.
+    pub notes: Vec<String>,
+}
+
+/// A release in a release log.
+#[derive(Debug, Clone)]
+pub struct LoggedReleaseReport {
+    /// The entry of the release.
+    pub held: ReleaseLogEntry,
+    /// The action.
+    pub action: ReleaseLogAction,
+    /// The proof of inclusion, if there is one.
+    pub proof: Option<String>,
+    /// The witnesses that did not sign, with the reason.
+    pub notes: Vec<String>,
+}
+
+/// The action on a release log.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ReleaseLogAction {
+    /// The release was added.
+    Added,
+    /// The log already had the release.
+    Already,
+    /// The log already had the release, and witnesses signed the log again.
+    Renewed,
+    /// Nothing was written, because this is a dry run.
+    Planned,
+}
+
+/// The state of a release log.
+#[derive(Debug)]
+pub struct ReleaseLogStatus {
+    /// The name of the log.
+    pub log: String,
+    /// The place of the log in the registry.
+    pub place: Reference,
+    /// The time at which enough witnesses had signed the log.
+    pub seen: Option<Timestamp>,
+    /// Whether that time is too long ago to determine the newest release.
+    pub is_stale: bool,
+    /// Each witness, and the time of its signature.
+    pub witnesses: Vec<(String, Option<Timestamp>)>,
+    /// The number of releases that are old enough to determine tags.
+    pub settled: usize,
+    /// All releases in the order of the log, each with its repository if the policy names it.
+    pub releases: Vec<(ReleaseRecord, Option<Repository>)>,
+}
+
+impl ReleaseLogAction {
+    /// The action as in JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Added => "added",
+            Self::Already => "already",
+            Self::Renewed => "renewed",
+            Self::Planned => "planned",
+        }
+    }
+}
+
+/// The entry of a release, with the time of the witnesses' signatures.
+pub(crate) fn describe_log_entry(ReleaseLogEntry { log, index, size, seen }: &ReleaseLogEntry) -> String {
+    format!("release log {}: entry {index} of {size}, witnessed {seen}", to_printable_line(log))
+}
+
+impl LoggedReleaseReport {
+    /// The release in its log, in one line.
+    pub(crate) fn format_line(&self) -> String {
+        match self.action {
+            ReleaseLogAction::Planned => {
+                format!("- release log {}: the release would be added", to_printable_line(&self.held.log))
+            }
+            ReleaseLogAction::Already => format!("= {}", describe_log_entry(&self.held)),
+            ReleaseLogAction::Added | ReleaseLogAction::Renewed => {
+                format!("✓ {}", describe_log_entry(&self.held))
+            }
+        }
+    }
+
+    /// The release as JSON. A planned entry has no position yet.
+    pub(crate) fn to_json(&self) -> LoggedReleaseJson {
+        let written = if self.action == ReleaseLogAction::Planned { None } else { Some(&self.held) };
+        LoggedReleaseJson {
+            log: self.held.log.clone(),
+            index: written.map(|held| held.index),
+            size: written.map(|held| held.size),
+            seen: written.map(|held| held.seen.to_string()),
+            action: self.action.as_str(),
+        }
+    }
+}
+
+/// The report as text.
+pub fn render_anchor_text(report: &AnchorReport) -> String {
+    let mut text = String::new();
+    for anchored in &report.anchored {
+        let _ = writeln!(text, "{}", anchored.format_line());
+    }
+
+    if report.anchored.is_empty() {
+        for status in &report.logs {
+            render_log_status(&mut text, status);
+        }
+    }
+
+    text
+}
+
+fn render_log_status(text: &mut String, status: &ReleaseLogStatus) {
+    let ReleaseLogStatus { log, place, seen, is_stale, witnesses, settled, releases } = status;
+
+    let seen = match seen {
+        Some(seen) if *is_stale => {
+            format!("witnessed {seen}, which is too long ago: run `quorate anchor renew`")
+        }
+        Some(seen) => format!("witnessed {seen}"),
+        None => "too few witnesses have signed it".to_owned(),
+    };
+    let heading = format!("{}: {}, {seen}", to_printable_line(log), format_count(releases.len(), "release"));
+    push_wrapped_line(text, "", 2, &heading);
+    let _ = writeln!(text, "  stored as {place}");
+
+    for (witness, signed_at) in witnesses {
+        let signature = signed_at.map_or("has not signed".to_owned(), |time| format!("signed {time}"));
+        push_wrapped_line(text, "  ", 4, &format!("witness {} {signature}", to_printable_line(witness)));
+    }
+
+    for (index, (release, repository)) in releases.iter().enumerate().rev().take(MAX_SHOWN_RELEASES) {
+        let repository = repository.as_ref().map_or("unknown repository".to_owned(), ToString::to_string);
+        let git_ref =
+            release.git_ref().map(|git_ref| format!(", {}", to_printable_line(git_ref))).unwrap_or_default();
+        let state = if index < *settled { "" } else { " (new: tags may still move)" };
+        let commit = format_commit(release.commit(), release.sequence());
+        let _ = writeln!(text, "  {index:>4}  {repository}{state}");
+        push_wrapped_line(text, "        ", 8, &format!("{commit}{git_ref}"));
+        let _ = writeln!(text, "        {}", release.index_digest());
+    }
+
+    if releases.len() > MAX_SHOWN_RELEASES {
+        let _ = writeln!(
+            text,
+            "        `-o json` also shows the {} older releases",
+            releases.len() - MAX_SHOWN_RELEASES
+        );
+    }
+}
+
+json_types! {
+    pub(crate) struct AnchorJson { anchored: Vec<ReleaseWithProofJson>, logs: Vec<ReleaseLogJson> }
+    #[serde(rename = "Anchored")]
+    pub(crate) struct LoggedReleaseJson {
+        /// The name of the log.
+        log: String,
+        /// The position of the release in the log, from 0.
+        index: Option<u64>,
+        size: Option<u64> as Minimum(1),
+        /// When the last of the required witnesses signed the log with this release.
+        seen: Option<String>,
+        action: &'static str as Words(&["added", "already", "renewed", "planned"]),
+    }
+    #[serde(rename = "Proven")]
+    struct ReleaseWithProofJson {
+        #[serde(flatten)]
+        entry: LoggedReleaseJson,
+        /// A C2SP tlog-proof that includes the record of the release.
+        proof: Option<String>,
+    }
+    struct ReleaseLogJson {
+        log: String,
+        place: String,
+        seen: Option<String>,
+        /// Whether the signatures of the witnesses are too old to decide which release a tag must name.
+        stale: bool,
+        witnesses: Vec<WitnessJson>,
+        /// How many releases have been in the log so long that tags must follow them.
+        settled: usize,
+        releases: Vec<ReleaseJson>,
+    }
+    struct WitnessJson { name: String, seen: Option<String> }
+    struct ReleaseJson {
+        index: usize,
+        /// The Merkle root of the release's record.
+        root: String as Digest,
+        /// The repository of the release, if the policy has it.
+        repository: Option<String>,
+        image: String as Digest,
+        commit: String as Commit,
+        sequence: u64,
+        target: Option<String>,
+        r#ref: Option<String>,
+        systems: BTreeMap<String, SystemJson>,
+    }
+    struct SystemJson {
+        manifest: String as Digest,
+        config_digest: String as Digest,
+        nar_hash: String as NarHash,
+    }
+}
+
+/// The JSON document of `anchor`.
+pub fn render_anchor_json(report: &AnchorReport) -> Value {
+    let anchored = report
+        .anchored
+        .iter()
+        .map(|one| ReleaseWithProofJson { entry: one.to_json(), proof: one.proof.clone() });
+    let logs = report.logs.iter().map(to_release_log_json).collect();
+
+    to_json_document(MEDIA_TYPE, AnchorJson { anchored: anchored.collect(), logs })
+}
+
+fn to_release_log_json(status: &ReleaseLogStatus) -> ReleaseLogJson {
+    let witnesses = status
+        .witnesses
+        .iter()
+        .map(|(name, at)| WitnessJson { name: name.clone(), seen: to_optional_string(*at) });
+
+    ReleaseLogJson {
+        log: status.log.clone(),
+        place: status.place.to_string(),
+        seen: to_optional_string(status.seen),
+        stale: status.is_stale,
+        witnesses: witnesses.collect(),
+        settled: status.settled,
+        releases: status.releases.iter().enumerate().map(to_release_json).collect(),
+    }
+}
+
+fn to_release_json(
+    (index, (release, repository)): (usize, &(ReleaseRecord, Option<Repository>)),
+) -> ReleaseJson {
+    let images = release.images().values().map(|image| SystemJson {
+        manifest: image.manifest.to_string(),
+        config_digest: image.config.to_string(),
+        nar_hash: image.nar_hash.to_string(),
+    });
+
+    ReleaseJson {
+        index,
+        root: release.merkle_root().to_string(),
+        repository: to_optional_string(repository.as_ref()),
+        image: release.index_digest().to_string(),
+        commit: release.commit().to_string(),
+        sequence: release.sequence(),
+        target: to_optional_string(release.target()),
+        r#ref: to_optional_string(release.git_ref()),
+        systems: release.images().keys().cloned().zip(images).collect(),
+    }
+}
+
+impl RenderReport for AnchorReport {
+    fn render_text(&self, _: TextStyle) -> String {
+        render_anchor_text(self)
+    }
+
+    fn render_json(&self) -> Value {
+        render_anchor_json(self)
+    }
+}
+
+/// The result of `anchor proof`.
+pub struct InclusionProofReport(pub AnchorReport);
+
+impl RenderReport for InclusionProofReport {
+    fn raw_output(&self) -> Option<Vec<u8>> {
+        let proofs: Vec<&str> = self.0.anchored.iter().filter_map(|one| one.proof.as_deref()).collect();
+        Some(proofs.join("\n").into_bytes())
+    }
+
+    fn render_json(&self) -> Value {
+        render_anchor_json(&self.0)
+    }
+}

@@ -1,0 +1,356 @@
+//! A verdict for people, in no particular format. `text`, `markdown` and `html` only lay it out and escape it.
+
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference, Repository, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::BuildContent;
+use quorate_verify::policy::decision::verdict::OtherDissent;
+use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
+
+use crate::anchor::describe_log_entry;
+use crate::split::PlatformDifferences;
+use crate::style::{ReportHeadline, ResultTone, format_commit, text_columns};
+use crate::verdict::{
+    VerifiedImage, find_missing_votes, format_vote_count, to_refusal_error, verdict_headline,
+};
+
+/// Everything that a report shows about a verdict. All text in it is untrusted.
+pub(crate) struct VerdictDocument<'a> {
+    pub headline: ReportHeadline,
+    /// The judged image, by digest.
+    pub image: Reference,
+    pub digest: Digest,
+    /// The tag by which the user named the image.
+    pub tag: Option<&'a Tag>,
+    pub policy: Digest,
+    /// Lines about the release: version, commit, source and environment.
+    pub build_lines: Vec<String>,
+    /// Why the image is not approved, and the next step.
+    pub problem: Option<Error>,
+    /// The problems of the image itself.
+    pub refusals: Vec<String>,
+    /// A row for each platform, with its quorum and a column for each builder.
+    pub votes: ReportTable,
+    /// The votes and statements that the table does not explain.
+    pub remarks: Vec<VoteRemark>,
+    /// For each platform with too few votes, the command of each builder that can still vote.
+    pub attest_commands: Vec<Vec<String>>,
+    pub splits: &'a [PlatformDifferences],
+    /// Release logs, and limits of the check.
+    pub notes: Vec<String>,
+}
+
+/// Rows of equal length. The first row and the first column are headers.
+#[derive(Default)]
+pub(crate) struct ReportTable(pub Vec<Vec<TableCell>>);
+
+/// The content of one table cell.
+#[derive(Clone, Default)]
+pub(crate) struct TableCell {
+    pub text: String,
+    /// Whether the text is a digest, a tag or another identifier.
+    pub is_code: bool,
+    pub mark: Option<ResultTone>,
+    pub reason: Option<&'static str>,
+    /// A second line, if the format has room for it.
+    pub detail: Option<String>,
+}
+
+/// A sentence about one vote or statement.
+pub(crate) struct VoteRemark {
+    pub text: String,
+    pub disagreement: Option<BuildDisagreement>,
+}
+
+/// Different results of one build.
+pub(crate) struct BuildDisagreement {
+    pub title: String,
+    /// Each result, with its builder or statement.
+    pub sides: Vec<(String, BuildContent)>,
+    /// The statements of the builder, which a waiver would name.
+    pub statements: Vec<Digest>,
+}
+
+impl<'a> VerdictDocument<'a> {
+    pub(crate) fn from_verdict(verdict: &Verdict) -> Self {
+        Self::for_image_in(&verdict.repository, verdict)
+    }
+
+    /// The document for an image whose builders vote in `repository`.
+    pub(crate) fn for_image_in(repository: &Repository, verdict: &Verdict) -> Self {
+        let rows_lacking_votes =
+            verdict.platforms.iter().filter(|row| find_missing_votes(verdict, row).is_some());
+
+        Self {
+            headline: verdict_headline(verdict),
+            image: verdict.repository.at_digest(verdict.digest),
+            digest: verdict.digest,
+            tag: None,
+            policy: verdict.policy,
+            build_lines: describe_build(verdict),
+            problem: to_refusal_error(verdict),
+            refusals: verdict.refusals.iter().map(|one| format!("{}: {}", one.reason, one.detail)).collect(),
+            votes: build_vote_table(verdict),
+            remarks: collect_vote_remarks(verdict),
+            attest_commands: rows_lacking_votes
+                .map(|row| suggest_attest_commands(repository, verdict, row))
+                .filter(|all| !all.is_empty())
+                .collect(),
+            splits: &[],
+            notes: Vec::new(),
+        }
+    }
+
+    pub(crate) fn from_verified(verified: &'a VerifiedImage) -> Self {
+        let splits = verified.split.as_deref();
+        let mut notes = Vec::new();
+        if let Some([]) = splits {
+            notes.push("all builders that voted got this image".to_owned());
+        }
+        notes.extend(verified.anchors.iter().map(describe_log_entry));
+        notes.extend(verified.notes.iter().map(|note| format!("note: {}", note.text())));
+
+        Self {
+            tag: verified.tag.as_ref(),
+            splits: splits.unwrap_or_default(),
+            notes,
+            ..Self::from_verdict(&verified.verdict)
+        }
+    }
+}
+
+impl ReportTable {
+    /// The table with rows and columns swapped.
+    pub(crate) fn transposed(&self) -> Self {
+        let column = |at| self.0.iter().filter_map(|row| row.get(at)).cloned().collect();
+        Self((0..self.0.first().map_or(0, Vec::len)).map(column).collect())
+    }
+}
+
+impl TableCell {
+    pub(crate) fn plain(text: impl Into<String>) -> Self {
+        Self { text: text.into(), ..Self::default() }
+    }
+
+    pub(crate) fn code(text: &impl ToString) -> Self {
+        Self { is_code: true, ..Self::plain(text.to_string()) }
+    }
+
+    /// How the vote of a builder counts, as a symbol and a word.
+    pub(crate) fn from_vote(cell: &BuilderCell) -> Self {
+        let (symbol, mark) = match cell.status {
+            VoteStatus::Counted => ("✓", Some(ResultTone::Good)),
+            VoteStatus::Missing | VoteStatus::Waived => ("·", None),
+            VoteStatus::Rejected | VoteStatus::Dissent => ("✗", Some(ResultTone::Bad)),
+            VoteStatus::Equivocation => ("!", Some(ResultTone::Bad)),
+        };
+        let text = format!("{symbol} {}", cell.status.as_str());
+        Self { mark, reason: cell.reason.map(Reason::code), ..Self::plain(text) }
+    }
+}
+
+impl BuildDisagreement {
+    /// The fields of a build result: the name, whether the sides differ, and the value of each side.
+    pub(crate) fn compared_fields(&self) -> [(&'static str, bool, Vec<String>); 2] {
+        let field = |name, value: fn(&BuildContent) -> String| {
+            let values: Vec<String> = self.sides.iter().map(|(_, content)| value(content)).collect();
+            (name, values.windows(2).any(|pair| pair.first() != pair.last()), values)
+        };
+
+        [
+            field("narHash", |content| content.nar_hash.to_string()),
+            field("configuration", |content| content.config_digest.to_string()),
+        ]
+    }
+
+    /// The results side by side.
+    pub(crate) fn to_table(&self) -> ReportTable {
+        let sides = self.sides.iter().map(|(side, _)| TableCell::plain(side));
+        let mut rows = vec![[TableCell::plain("result")].into_iter().chain(sides).collect()];
+        for (name, differs, values) in self.compared_fields() {
+            let name = if differs { format!("{name} ≠ differs") } else { name.to_owned() };
+            let name = TableCell { mark: differs.then_some(ResultTone::Bad), ..TableCell::plain(name) };
+            rows.push([name].into_iter().chain(values.iter().map(TableCell::code)).collect());
+        }
+
+        ReportTable(rows)
+    }
+}
+
+fn describe_build(verdict: &Verdict) -> Vec<String> {
+    let mut lines = Vec::new();
+    if let Some(group) = &verdict.group {
+        if let Some(version) = &verdict.version {
+            lines.push(format!("version {version}"));
+        }
+        lines.push(format_commit(&group.commit, group.sequence));
+        match (&group.source, &group.target) {
+            (Some(source), Some(target)) => lines.push(format!("source {source}, target {target}")),
+            (Some(source), None) => lines.push(format!("source {source}")),
+            (None, Some(target)) => lines.push(format!("target {target}")),
+            (None, None) => {}
+        }
+    }
+
+    if let Some(environment) = &verdict.environment {
+        lines.push(format!("environment {environment}"));
+    }
+
+    lines
+}
+
+fn build_vote_table(verdict: &Verdict) -> ReportTable {
+    let Some(first) = verdict.platforms.first() else { return ReportTable::default() };
+
+    let builder = |cell: &BuilderCell| TableCell {
+        detail: Some(cell.operator.clone()),
+        ..TableCell::plain(&cell.builder)
+    };
+    let header =
+        ["platform", "votes"].map(TableCell::plain).into_iter().chain(first.cells.iter().map(builder));
+
+    let rows = verdict.platforms.iter().map(|row| {
+        let start = [TableCell::code(&row.platform), TableCell::plain(format_vote_count(row))];
+        start.into_iter().chain(row.cells.iter().map(TableCell::from_vote)).collect()
+    });
+
+    ReportTable([header.collect()].into_iter().chain(rows).collect())
+}
+
+fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
+    let has_remark = |cell: &&BuilderCell| {
+        cell.reason.is_some() || cell.status == VoteStatus::Counted && cell.detail.is_some()
+    };
+
+    let mut remarks = Vec::new();
+    for row in &verdict.platforms {
+        for cell in row.cells.iter().filter(has_remark) {
+            let reason = cell.reason.map(|reason| format!("{reason}: ")).unwrap_or_default();
+            let detail = cell.detail.as_deref().unwrap_or_default();
+            let text = format!("{} {}: {reason}{detail}", row.platform, cell.builder);
+            remarks.push(VoteRemark { text, disagreement: find_disagreement(row, cell) });
+        }
+    }
+
+    let waived = verdict
+        .waived
+        .iter()
+        .map(|one| format!("waived {} of {}: {}", one.statement, one.builder, one.detail));
+    let ignored =
+        verdict.ignored.iter().map(|one| format!("ignored {}: {}: {}", one.bundle, one.reason, one.detail));
+    let dissents = verdict.other_dissents.iter().map(describe_other_dissent);
+    remarks.extend(dissents.chain(waived).chain(ignored).map(|text| VoteRemark { text, disagreement: None }));
+
+    remarks
+}
+
+fn describe_other_dissent(
+    OtherDissent { version, commit, platform, builder, reason, .. }: &OtherDissent,
+) -> String {
+    let version = version.as_ref().map(|version| format!("version {version}, ")).unwrap_or_default();
+    format!(
+        "{platform} {builder}: {reason}: disagrees about another release of this image: {version}commit {:.8}",
+        commit.as_str()
+    )
+}
+
+fn find_disagreement(row: &PlatformRow, cell: &BuilderCell) -> Option<BuildDisagreement> {
+    let sides = list_differing_results(row, cell);
+    if sides.is_empty() {
+        return None;
+    }
+
+    let verb = if cell.status == VoteStatus::Equivocation { "has conflicting votes" } else { "disagrees" };
+    let title = format!("{}: {} {verb}", row.platform, cell.builder);
+    Some(BuildDisagreement { title, sides, statements: cell.statements.keys().copied().collect() })
+}
+
+/// The different results behind a disagreement, each with its builder or statement. Empty for every other cell.
+fn list_differing_results(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String, BuildContent)> {
+    let cells_with = |status| row.cells.iter().filter(move |cell| cell.status == status);
+    match (cell.status, cell.content) {
+        (VoteStatus::Equivocation, _) => {
+            let mut sides: Vec<(String, BuildContent)> = Vec::new();
+            for (number, content) in cell.statements.values().enumerate() {
+                let Some(content) = content else { continue };
+                if sides.iter().all(|(_, known)| known != content) {
+                    sides.push((format!("statement {}", number + 1), *content));
+                }
+            }
+            sides
+        }
+        (VoteStatus::Dissent, Some(content)) => {
+            let agreed = cells_with(VoteStatus::Counted).find_map(|other| other.content);
+            let others = match agreed {
+                Some(agreed) => vec![("the others".to_owned(), agreed)],
+                // Without an agreed result, each builder is compared with each other one.
+                None => cells_with(VoteStatus::Dissent)
+                    .filter(|other| other.builder != cell.builder)
+                    .filter_map(|other| Some((other.builder.clone(), other.content?)))
+                    .collect(),
+            };
+            [vec![(cell.builder.clone(), content)], others].concat()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// The command for each builder that can still vote for a platform, with a line end wherever a terminal needs one.
+fn suggest_attest_commands(repository: &Repository, verdict: &Verdict, row: &PlatformRow) -> Vec<String> {
+    let (Some(system), Some(digest)) = (row.system, row.digest) else { return Vec::new() };
+
+    let is_due = |cell: &&BuilderCell| {
+        cell.status == VoteStatus::Missing || cell.reason == Some(Reason::VersionMissing)
+    };
+    let due = row.cells.iter().filter(|cell| cell.able).filter(is_due);
+
+    // All builders must vote for the same target.
+    let target = verdict.group.as_ref().and_then(|group| group.target.as_deref());
+    let target = target.filter(|name| is_shell_safe(name) && !name.starts_with('-'));
+
+    // Without the git tag, the release lacks its version.
+    let git_ref = verdict.git_ref.as_deref().filter(|git_ref| is_plain_ref(git_ref));
+
+    let format_command = |cell: &BuilderCell| {
+        let options = [
+            Some(format!("--builder {}", cell.builder)),
+            Some(format!("--system {system}")),
+            target.map(|target| format!("--target {target}")),
+            git_ref.map(|git_ref| format!("--ref {git_ref}")),
+            Some("--result ./result".to_owned()),
+        ];
+        // The shell joins both lines to one word, so the digest stays whole.
+        append_wrapped_options(
+            format!("quorate attest {repository}@\\\n{digest}"),
+            options.into_iter().flatten(),
+        )
+    };
+
+    due.filter(|cell| is_shell_safe(&cell.builder)).map(format_command).collect()
+}
+
+/// Whether a shell leaves the name as it is. Users copy the suggested commands.
+fn is_shell_safe(name: &str) -> bool {
+    name.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
+}
+
+fn is_plain_ref(git_ref: &str) -> bool {
+    let rest = git_ref.strip_prefix("refs/");
+    rest.is_some_and(|rest| rest.split(['/', '+', '@']).all(is_shell_safe))
+}
+
+/// Adds the options to a shell command, on continuation lines that fit the terminal.
+fn append_wrapped_options(mut command: String, options: impl Iterator<Item = String>) -> String {
+    let mut line = String::new();
+    for option in options {
+        let width_with_option = line.len() + " ".len() + option.len() + " \\".len();
+        if line.is_empty() || width_with_option > text_columns() {
+            command.push_str(&line);
+            command.push_str(" \\\n");
+            " ".clone_into(&mut line);
+        }
+        line.push(' ');
+        line.push_str(&option);
+    }
+    command + &line
+}

@@ -1,0 +1,417 @@
+//! The text of `init` on stderr: the derived settings, and then the required steps.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::path::Path;
+
+use quorate_init::{
+    BUILDKIT_VERSION, BuildChoice, CiSecret, DerivedSetting, ExistingCiJobs, Forge, LatestTagState,
+    ProjectSettings, SIGNING_RUNNER_LABEL, SettingSource, SubmodulesAndLfsFiles, list_required_secrets,
+};
+use quorate_types::text::to_printable_line;
+use quorate_verify::policy::forge_patterns::ProtectedRefs;
+
+use super::{InitRun, shorten_copy_path};
+use crate::style::push_line_wrapped_at;
+
+/// A setting of the project as text, with its source.
+pub struct DerivedSettingRow {
+    pub name: &'static str,
+    pub derived: DerivedSetting<String>,
+    /// The option that changes the setting, or the place in the files.
+    pub changed_by: &'static str,
+}
+
+/// The settings that `init` made on the forge.
+#[derive(Debug, Default)]
+pub struct ForgeChanges {
+    pub stored_secrets: Vec<CiSecret>,
+    pub has_protected_tags: bool,
+    /// The settings that could not be made, each with the reason.
+    pub failures: Vec<String>,
+}
+
+/// Everything that the advice depends on.
+pub struct InitAdvice<'a> {
+    pub project: &'a ProjectSettings,
+    /// `None` if the advice is not for a run of the program.
+    pub run: Option<InitRun<'a>>,
+    /// The images of the checkout that the new jobs do not build.
+    pub other_builds: &'a [BuildChoice],
+    pub settings: &'a [DerivedSettingRow],
+    pub old_jobs: &'a ExistingCiJobs,
+    pub linked_sources: &'a SubmodulesAndLfsFiles,
+    /// Whether `init` writes the script that runs BuildKit.
+    pub has_new_script: bool,
+    pub latest: LatestTagState,
+    /// The private key that `init` created.
+    pub key_file: Option<&'a Path>,
+    pub forge_changes: &'a ForgeChanges,
+    pub further_steps: &'a [String],
+    pub ignored_files: &'a [String],
+}
+
+/// A sentence that is wrapped, and lines below it that stay as they are, because the user copies them.
+pub(super) struct AdviceParagraph {
+    text: String,
+    verbatim_lines: Vec<String>,
+}
+
+impl AdviceParagraph {
+    pub(super) fn new(text: impl Into<String>) -> Self {
+        Self { text: text.into(), verbatim_lines: Vec::new() }
+    }
+
+    pub(super) fn with_lines(mut self, lines: impl IntoIterator<Item = String>) -> Self {
+        self.verbatim_lines.extend(lines);
+        self
+    }
+
+    fn write(&self, text: &mut String, label: &str, columns: usize) {
+        let indent = label.chars().count();
+        push_line_wrapped_at(text, label, indent, &to_printable_line(&self.text), columns);
+        for line in &self.verbatim_lines {
+            let _ = writeln!(text, "{:indent$}  {}", "", to_printable_line(line));
+        }
+    }
+}
+
+impl InitAdvice<'_> {
+    /// The advice, for a terminal with this width. Only a preview has the later steps, so that the others fit on a screen.
+    pub fn render(&self, is_preview: bool, columns: usize) -> String {
+        let mut text = "settings (`--dry-run` also shows their options, and later steps):\n".to_owned();
+        for DerivedSettingRow { name, derived, changed_by } in self.settings {
+            let shows_option = is_preview && matches!(derived.source, SettingSource::Derived(_));
+            let change = if shows_option { format!("; to change: {changed_by}") } else { String::new() };
+            AdviceParagraph::new(format!("{} ({}{change})", derived.value, derived.source)).write(
+                &mut text,
+                &format!("  {name:<12}"),
+                columns,
+            );
+        }
+
+        if self.project.uses_public_log_by_default() {
+            let published = if self.project.has_key() {
+                "the key and the time of each vote"
+            } else {
+                "the repository's name"
+            };
+            let choices = format!(
+                "Sigstore's public log keeps {published} permanently. Other choices: `--transparency none`, `timestamp`, or your own Sigstore."
+            );
+            AdviceParagraph::new(choices).write(&mut text, "  ", columns);
+        }
+
+        write_sections(&mut text, &[("Done on the forge", self.describe_forge_changes())], columns);
+        if is_preview {
+            write_sections(&mut text, &self.list_later_sections(), columns);
+        }
+
+        text + self.render_steps(columns).trim_end()
+    }
+
+    /// The steps to the first release, numbered.
+    pub fn render_steps(&self, columns: usize) -> String {
+        let steps = self
+            .list_settings_to_check()
+            .into_iter()
+            .chain(self.list_ci_steps())
+            .chain(self.further_steps.iter().map(AdviceParagraph::new))
+            .chain(self.list_old_release_steps())
+            .chain(self.describe_release_bot());
+
+        let mut text = "Next steps:\n".to_owned();
+        for (number, step) in steps.chain(self.list_release_steps()).enumerate() {
+            step.write(&mut text, &format!("{:>3}. ", number + 1), columns);
+        }
+        text
+    }
+
+    fn describe_forge_changes(&self) -> Vec<AdviceParagraph> {
+        let ForgeChanges { stored_secrets, has_protected_tags, .. } = self.forge_changes;
+        let mut paragraphs = Vec::new();
+
+        for name in stored_secrets {
+            let paragraph = match self.key_file {
+                Some(file) if *name == CiSecret::BuilderKey => {
+                    AdviceParagraph::new(format!("stored the secret {name}. You can delete its copy:"))
+                        .with_lines([file.display().to_string()])
+                }
+                _ => AdviceParagraph::new(format!(
+                    "stored the secret {name}, a new token of your account that can write packages"
+                )),
+            };
+            paragraphs.push(paragraph);
+        }
+
+        if *has_protected_tags {
+            let text = format!(
+                "protected the git tags `{}`. Add other maintainers here:",
+                self.project.git_tags().format_tag("*")
+            );
+            let page = format!("{}/settings/tags", self.project.repository().url());
+            paragraphs.push(AdviceParagraph::new(text).with_lines([page]));
+        }
+
+        paragraphs
+    }
+
+    fn list_settings_to_check(&self) -> Vec<AdviceParagraph> {
+        let doubts = self.settings.iter().filter_map(|DerivedSettingRow { name, derived, changed_by }| {
+            Some(AdviceParagraph::new(format!(
+                "check the {name} ({changed_by}): {}",
+                derived.doubt.as_ref()?
+            )))
+        });
+
+        let unreadable = self.old_jobs.unreadable_files.iter().map(|(path, why)| {
+            AdviceParagraph::new(format!(
+                "check whether {path} pushes images: `init` cannot search it ({why})"
+            ))
+        });
+
+        doubts.chain(unreadable).collect()
+    }
+
+    /// The steps that let the new jobs run.
+    fn list_ci_steps(&self) -> Vec<AdviceParagraph> {
+        let forge = self.project.forge();
+        let image = self.project.image();
+        let mut steps = Vec::new();
+
+        // A further image uses the workflows that the first one has.
+        if self.project.has_workflow_copies() && forge == Forge::GitHub && !self.project.is_further_image() {
+            let restart =
+                self.run.map(|run| run.format_restart("--pieces", "github.com/OWNER/quorate@COMMIT"));
+            let text = "use runners that have `quorate`, or push its source to github.com and start again:";
+            steps.push(AdviceParagraph::new(text).with_lines(restart));
+        }
+
+        let workflow = self.project.workflow_path();
+        if forge == Forge::GitLab && self.project.is_further_image() {
+            let job = format!(
+                "release-{}: {{ stage: build, trigger: {{ include: {workflow}, strategy: depend }}, variables: {{ QUORATE_JOB_PARENT_SOURCE: $CI_PIPELINE_SOURCE }} }}",
+                self.project.vote_target()
+            );
+            steps.push(AdviceParagraph::new("add this job to .gitlab-ci.yml:").with_lines([job]));
+        } else if forge == Forge::GitLab {
+            steps.push(AdviceParagraph::new(format!(
+                "add `include: {workflow}` to .gitlab-ci.yml, or `- {workflow}` to an existing list. If the file has \
+                 `stages`, they must include `build` and `deploy`"
+            )));
+        }
+
+        if forge == Forge::GitLab && !self.project.is_further_image() {
+            steps.push(AdviceParagraph::new(
+                "in Settings > CI/CD > Variables, set \"Minimum role to use pipeline variables\" to \"No one allowed\". Otherwise a \
+                 build can start a pipeline with its own variables",
+            ));
+        }
+        if forge == Forge::GitLab && self.project.has_scheduled_job() && !self.project.is_further_image() {
+            let text = "add a schedule for the default branch, such as `17 */3 * * *`. It releases each version whose last vote is late:";
+            let page = format!("{}/-/pipeline_schedules", self.project.repository().url());
+            steps.push(AdviceParagraph::new(text).with_lines([page]));
+        }
+
+        steps.extend(self.describe_secrets());
+        if matches!(forge, Forge::Forgejo | Forge::Gitea) {
+            steps.push(AdviceParagraph::new("protect the default branch, and give the token an account of its own: every branch can read the secrets, so all who can push one can release"));
+        }
+
+        steps.extend(self.describe_runners());
+        steps.extend(self.describe_linked_sources());
+
+        if image.host() == "ghcr.io"
+            && self.old_jobs.is_empty()
+            && matches!(self.latest, LatestTagState::PointsTo(_))
+        {
+            steps.push(AdviceParagraph::new(format!(
+                "let this repository write the package {image}: in the settings of the package, below \"Manage Actions \
+                 access\", add the repository with the role Write"
+            )));
+        }
+
+        steps
+    }
+
+    fn describe_secrets(&self) -> Option<AdviceParagraph> {
+        let mut secrets = list_required_secrets(self.project);
+        secrets.retain(|(secret, _)| !self.forge_changes.stored_secrets.contains(secret));
+        if secrets.is_empty() {
+            return None;
+        }
+        let needs_key = secrets.iter().any(|(secret, _)| *secret == CiSecret::BuilderKey);
+
+        let page = match self.project.forge() {
+            Forge::GitHub => "settings/secrets/actions",
+            Forge::GitLab => "-/settings/ci_cd",
+            Forge::Forgejo | Forge::Gitea => "settings/actions/secrets",
+        };
+        let mut lines = vec![format!("{}/{page}", self.project.repository().url())];
+        if needs_key && let Some(file) = self.key_file {
+            lines.push(format!("the private key: {}", file.display()));
+        }
+
+        let descriptions: Vec<&str> = secrets.iter().map(|(_, description)| *description).collect();
+        let step = AdviceParagraph::new(format!("add these secrets: {}", descriptions.join(", ")));
+        Some(step.with_lines(lines))
+    }
+
+    /// GitHub has hosted runners.
+    fn describe_runners(&self) -> Option<AdviceParagraph> {
+        let project = self.project;
+        let labels = project.systems().iter().map(|system| format!("`{}`", project.runner_label(*system)));
+        let labels = labels.collect::<Vec<_>>().join(", ");
+
+        let mut programs = match project.build_command() {
+            Some(_) if self.has_new_script => format!("Docker, or BuildKit {BUILDKIT_VERSION} and runc"),
+            Some(_) => "the programs of the build".to_owned(),
+            None => "nix".to_owned(),
+        };
+        if project.build_command().is_some() && self.linked_sources.has_lfs_files {
+            programs.push_str("; also git-lfs");
+        }
+
+        Some(AdviceParagraph::new(match project.forge() {
+            Forge::GitHub => return None,
+            Forge::GitLab if self.has_new_script => format!(
+                "provide a runner for each of these tags, or the jobs never start: {labels}. The job image needs {programs}, \
+                 and its container must be privileged"
+            ),
+            Forge::GitLab => {
+                format!("provide a runner for each of these tags, or the jobs never start: {labels}")
+            }
+            Forge::Forgejo | Forge::Gitea => format!(
+                "provide a runner for each of these labels, or the jobs never start: {labels} (with {programs}), and \
+                 `{SIGNING_RUNNER_LABEL}` (with quorate, jq and `capacity: 4`). All need git and node"
+            ),
+        }))
+    }
+
+    /// The step for a project with submodules or LFS files, if the user may have to act.
+    fn describe_linked_sources(&self) -> Option<AdviceParagraph> {
+        let SubmodulesAndLfsFiles { has_submodules, has_lfs_files, .. } = *self.linked_sources;
+        let flake = self.project.flake_outputs();
+
+        let mut sentences = Vec::new();
+        if has_submodules {
+            let lacks_submodules = flake.is_some_and(|outputs| !outputs.has_submodules());
+            sentences.push(if lacks_submodules && self.project.is_further_image() {
+                "the builders fetch no submodules. If the image needs them, remove the new files and the new `[[image]]`, \
+                 and run `init` with a `--package` such as `.?submodules=1#image`"
+            } else if lacks_submodules {
+                "the builders fetch no submodules. If the image needs them, remove the new files, and run `init` with a \
+                 `--package` such as `.?submodules=1#image`"
+            } else {
+                "the jobs fetch all submodules. If a submodule is private, add the secret PULL_LOGIN, with a read-only login \
+                 as `HOST=USER:PASSWORD`"
+            });
+        }
+        if has_lfs_files && flake.is_some() {
+            sentences.push("check that the image needs no LFS file: the builders of a flake fetch none");
+        }
+
+        (!sentences.is_empty()).then(|| AdviceParagraph::new(sentences.join(". Also ")))
+    }
+
+    fn list_release_steps(&self) -> Vec<AdviceParagraph> {
+        let mut commit = AdviceParagraph::new("commit the files to the default branch");
+        if !self.ignored_files.is_empty() {
+            let paths: BTreeSet<&str> =
+                self.ignored_files.iter().map(|path| shorten_copy_path(path)).collect();
+            commit.text.push_str(". git ignores some, so first run:");
+            commit.verbatim_lines.push(format!("git add -f :/{}", Vec::from_iter(paths).join(" :/")));
+        }
+
+        let steps = [
+            self.describe_adoption(),
+            Some(commit),
+            self.describe_check(),
+            self.describe_protection(),
+            Some(self.describe_release()),
+        ];
+        steps.into_iter().flatten().collect()
+    }
+
+    fn describe_adoption(&self) -> Option<AdviceParagraph> {
+        if self.latest != LatestTagState::Unknown {
+            return None;
+        }
+
+        let setting = match self.project.forge() {
+            Forge::GitHub => "`adopt: DIGEST` to the job `release`",
+            Forge::GitLab => "`adopt: DIGEST` below `inputs:`",
+            Forge::Forgejo | Forge::Gitea => "`QUORATE_ADOPT: DIGEST` to the job `release`",
+        };
+        Some(AdviceParagraph::new(format!(
+            "if `quorate resolve {}:{}` prints a digest, add {setting}",
+            self.project.image(),
+            self.project.latest_tag()
+        )))
+    }
+
+    fn describe_protection(&self) -> Option<AdviceParagraph> {
+        let project = self.project;
+        let page = match project.forge() {
+            Forge::GitHub => "settings/rules",
+            Forge::GitLab => "-/settings/repository",
+            _ if project.branch().is_some() => "settings/branches",
+            _ if self.forge_changes.has_protected_tags => return None,
+            Forge::Forgejo | Forge::Gitea => "settings/tags",
+        };
+
+        let git_tags = ProtectedRefs::covering(&project.git_tags().refs_pattern());
+        let deeper_tags = (git_tags.iter().find_map(ProtectedRefs::deeper_pattern_on_github))
+            .filter(|_| project.forge() == Forge::GitHub && project.releases_git_tags())
+            .map(|pattern| format!(" and `{pattern}`"))
+            .unwrap_or_default();
+        Some(AdviceParagraph::new(format!(
+            "protect {}{deeper_tags}: {}/{page}",
+            project.describe_release_refs(),
+            project.repository().url()
+        )))
+    }
+
+    fn describe_release(&self) -> AdviceParagraph {
+        let text = match self.latest {
+            LatestTagState::PointsTo(digest) => {
+                format!("release. `{}` then moves from {digest}:", self.project.latest_tag())
+            }
+            _ if self.project.image().host() == "ghcr.io" => {
+                "release. A new GHCR package can be private: then change its visibility".to_owned()
+            }
+            _ => "release:".to_owned(),
+        };
+
+        let tag = self.project.git_tags().next_tag();
+        let command = match self.project.branch() {
+            Some(branch) => format!("git push origin {branch}"),
+            None => format!("git tag {tag} && git push origin {tag}"),
+        };
+        AdviceParagraph::new(text).with_lines([command])
+    }
+}
+
+/// Writes lists with their headings. An empty list is left out.
+fn write_sections(text: &mut String, sections: &[(&str, Vec<AdviceParagraph>)], columns: usize) {
+    for (heading, paragraphs) in sections.iter().filter(|(_, paragraphs)| !paragraphs.is_empty()) {
+        let _ = writeln!(text, "{heading}:");
+        for paragraph in paragraphs {
+            paragraph.write(text, "  - ", columns);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn sentences_are_wrapped_and_commands_stay_whole() {
+        let mut text = String::new();
+        let step = AdviceParagraph::new("push a git tag to release:")
+            .with_lines(["git push origin v1.0.0".to_owned()]);
+        step.write(&mut text, "  1. ", 20);
+        assert_eq!(text, "  1. push a git tag\n     to release:\n       git push origin v1.0.0\n");
+    }
+}

@@ -1,0 +1,117 @@
+//! The result of `promote` as JSON.
+
+use serde_json::Value;
+
+use super::{MEDIA_TYPE, PromoteReport, PromotionRecordOutcome, TagRemoval, TagReport, UntagReport};
+use crate::anchor::{LoggedReleaseJson, LoggedReleaseReport};
+use crate::attachments::AttachmentJson;
+use crate::json::{ErrorJson, json_types, to_json_document, to_optional_string};
+use crate::verify::{VerdictJson, to_verdict_json};
+
+json_types! {
+    pub(crate) struct PromoteJson<'a> {
+        #[serde(flatten)]
+        verdict: VerdictJson<'a>,
+        outcome: &'static str as Words(&["moved", "unchanged", "refused", "undecided"]),
+        dry_run: bool,
+        tags: Vec<TagJson<'a>>,
+        untagged: Vec<UntaggedJson<'a>>,
+        /// With `--record`: the signed record of the promotion.
+        record: Option<RecordJson<'a>>,
+        /// The position of the release in each release log of the policy (`[[anchor]]`).
+        anchored: Vec<LoggedReleaseJson>,
+        /// With `--to`: the content that was copied from another repository.
+        copied: Option<CopiedJson>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        error: Option<ErrorJson>,
+    }
+    pub(super) struct TagJson<'a> {
+        tag: &'a str,
+        before: Option<String> as Digest,
+        after: Option<String> as Digest,
+        action: &'static str
+            as Words(&["created", "moved", "unchanged", "refused", "skipped", "restored", "elsewhere", "unknown"]),
+        allowed: Option<&'static str>,
+        reason: Option<&'static str> as Reason,
+        detail: Option<&'a String>,
+    }
+    struct UntaggedJson<'a> {
+        tag: &'a str,
+        action: &'static str as Words(&["removed", "planned", "absent", "kept"]),
+        detail: Option<&'a str>,
+    }
+    #[serde(tag = "action", rename_all_fields = "camelCase")]
+    pub(super) enum RecordJson<'a> {
+        Planned,
+        Already { bundle: String as Digest, time: Option<String> as DateTime },
+        Attached {
+            bundle: String as Digest,
+            time: Option<String> as DateTime,
+            log_index: Option<u64>,
+            manifest: String as Digest,
+            place: &'a str,
+        },
+    }
+    struct CopiedJson {
+        from: String,
+        images: usize,
+        attestations: usize,
+        attachments: Vec<AttachmentJson> as Attachments and AddedLater,
+    }
+}
+
+/// The JSON document of `promote`.
+pub fn render_promote_json(report: &PromoteReport) -> Value {
+    let untagged = report.untagged.iter().map(|UntagReport { tag, removal }| UntaggedJson {
+        tag: tag.as_str(),
+        action: removal.as_str(),
+        detail: if let TagRemoval::Kept(why) = removal { Some(why) } else { None },
+    });
+
+    let body = PromoteJson {
+        verdict: to_verdict_json(&report.verdict),
+        outcome: report.outcome().as_str(),
+        dry_run: report.dry_run,
+        tags: report.tags.iter().map(to_tag_json).collect(),
+        untagged: untagged.collect(),
+        record: report.record.as_ref().map(to_record_json),
+        anchored: report.anchored.iter().map(LoggedReleaseReport::to_json).collect(),
+        copied: report.copied.as_ref().map(|copied| CopiedJson {
+            from: copied.from.to_string(),
+            images: copied.images,
+            attestations: copied.attestations,
+            attachments: report.attachments.iter().map(AttachmentJson::from).collect(),
+        }),
+        error: report.unfinished.as_ref().map(Into::into),
+    };
+    to_json_document(MEDIA_TYPE, body)
+}
+
+pub(super) fn to_tag_json(report: &TagReport) -> TagJson<'_> {
+    let (reason, detail) = report.refusal.as_ref().map(|(reason, detail)| (reason.code(), detail)).unzip();
+    TagJson {
+        tag: report.tag.as_str(),
+        before: to_optional_string(report.before),
+        after: to_optional_string(report.after),
+        action: report.action.as_str(),
+        allowed: report.allowed,
+        reason,
+        detail,
+    }
+}
+
+pub(super) fn to_record_json(record: &PromotionRecordOutcome) -> RecordJson<'_> {
+    match record {
+        PromotionRecordOutcome::Planned => RecordJson::Planned,
+        PromotionRecordOutcome::Already { bundle, time } => {
+            RecordJson::Already { bundle: bundle.to_string(), time: to_optional_string(*time) }
+        }
+        PromotionRecordOutcome::Attached { bundle, time, log_index, attached } => RecordJson::Attached {
+            bundle: bundle.to_string(),
+            time: to_optional_string(*time),
+            log_index: *log_index,
+            manifest: attached.manifest.to_string(),
+            place: &attached.place,
+        },
+    }
+}

@@ -1,0 +1,404 @@
+//! The result of `promote`.
+
+mod json;
+mod notes;
+mod render;
+mod unapproved_image;
+
+use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::policy::Verdict;
+use quorate_verify::policy::model::version::ReleaseVersion;
+use serde_json::Value;
+
+#[cfg(test)]
+pub(crate) use self::json::PromoteJson;
+pub use self::json::render_promote_json;
+use self::json::{to_record_json, to_tag_json};
+pub use self::notes::RELEASE_LINE_RULES_HINT;
+pub use self::render::{render_promote_html, render_promote_markdown, render_promote_text};
+pub use self::unapproved_image::UnapprovedImage;
+use crate::anchor::LoggedReleaseReport;
+use crate::attachments::{self, AttachmentResult};
+use crate::attest::AttachedBundleReport;
+use crate::json::to_json_value;
+use crate::render::{RenderReport, StepOutputs};
+use crate::style::TextStyle;
+use crate::verify::verdict_step_outputs;
+
+/// The media type of the JSON document.
+pub const MEDIA_TYPE: &str = "application/vnd.quorate.promote.v1+json";
+
+/// The result of a promotion.
+#[derive(Debug)]
+pub struct PromoteReport {
+    /// The verdict on the image.
+    pub verdict: Verdict,
+    /// The tags, in the order of the request.
+    pub tags: Vec<TagReport>,
+    /// The repository of the request. With `--to`, the verdict names the destination.
+    pub source: Repository,
+    /// Whether the caller named the tags.
+    pub are_tags_named: bool,
+    /// The version in a candidate tag such as `git-v1.4.2`, if the caller names no tags and the votes no git tag.
+    pub unvoted_version: Option<ReleaseVersion>,
+    /// Whether this was a dry run.
+    pub dry_run: bool,
+    /// What was copied from another repository.
+    pub copied: Option<CopySummary>,
+    /// The SBOMs, signatures and other attachments in the other repository.
+    pub attachments: Vec<AttachmentResult>,
+    /// The signed record of the promotion, with `--record`.
+    pub record: Option<PromotionRecordOutcome>,
+    /// The entry in each release log of the policy.
+    pub anchored: Vec<LoggedReleaseReport>,
+    /// The tags of single images that `--untag` names.
+    pub untagged: Vec<UntagReport>,
+    /// Why the promotion could not be finished.
+    pub unfinished: Option<Error>,
+    /// The address of the release page, percent-encoded.
+    pub page_url: Option<String>,
+    /// Version tags that still name the withdrawn release that a tag has left.
+    pub tags_on_withdrawn_release: Vec<Tag>,
+    /// Notes of the steps, such as a limit of the verdict.
+    pub remarks: Vec<String>,
+    /// If the release is not approved: tags such as `latest`, with the verdicts on the images that they still name.
+    pub unmoved_tags: Vec<(Tag, Verdict)>,
+}
+
+/// The result for one tag.
+#[derive(Debug)]
+pub struct TagReport {
+    /// The tag.
+    pub tag: Tag,
+    /// The image that the tag named before.
+    pub before: Option<Digest>,
+    /// The version of that image, if its votes state one.
+    pub before_version: Option<ReleaseVersion>,
+    /// The image that the tag names now. Meaningless if the action is `Unknown`.
+    pub after: Option<Digest>,
+    /// The action.
+    pub action: TagAction,
+    /// The option that allowed the move: `rollback` or `adopt`.
+    pub allowed: Option<&'static str>,
+    /// Why the tag does not name the release.
+    pub refusal: Option<(Reason, String)>,
+    /// Whether the tag moved from a withdrawn release to a newer release than this one.
+    pub has_left_withdrawn_release: bool,
+    /// The image that the tag named before, if the policy does not approve it.
+    pub unapproved_before: Option<UnapprovedImage>,
+}
+
+/// What was copied from another repository. Content that was already there is not counted.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CopySummary {
+    /// The other repository.
+    pub from: Repository,
+    /// The number of images.
+    pub images: usize,
+    /// The number of votes and attestations.
+    pub attestations: usize,
+}
+
+/// The signed record of a promotion.
+#[derive(Debug)]
+pub enum PromotionRecordOutcome {
+    /// Not signed, because this is a dry run.
+    Planned,
+    /// The signer attached this record before.
+    Already {
+        /// The digest of the earlier bundle.
+        bundle: Digest,
+        /// The verified time of the signature.
+        time: Option<Timestamp>,
+    },
+    /// Signed and attached.
+    Attached {
+        /// The digest of the bundle.
+        bundle: Digest,
+        /// The verified time of the signature.
+        time: Option<Timestamp>,
+        /// The entry in the transparency log.
+        log_index: Option<u64>,
+        /// The place in the registry.
+        attached: AttachedBundleReport,
+    },
+}
+
+/// The action on a tag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TagAction {
+    /// The tag is new and names the release.
+    Created,
+    /// The tag moved to the release.
+    Moved,
+    /// The tag named the release before.
+    Unchanged,
+    /// A rule does not allow the move.
+    Refused,
+    /// The tag was not written.
+    Skipped,
+    /// The tag was moved, and then moved back.
+    Restored,
+    /// Another job moved the tag to another image.
+    Elsewhere,
+    /// The tag was written, but could not be read afterwards.
+    Unknown,
+}
+
+/// The result for a tag that `--untag` names.
+#[derive(Debug)]
+pub struct UntagReport {
+    /// The tag.
+    pub tag: Tag,
+    /// The result.
+    pub removal: TagRemoval,
+}
+
+/// Whether a tag was removed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum TagRemoval {
+    /// The tag was removed; the image is still there.
+    Done,
+    /// Not removed, because this is a dry run.
+    Planned,
+    /// The tag did not exist.
+    Absent,
+    /// The tag was not removed, with the reason.
+    Kept(String),
+}
+
+/// The outcome of a promotion.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum PromotionOutcome {
+    /// At least one tag moved, and no tag was refused.
+    Moved,
+    /// No tag had to move.
+    Unchanged,
+    /// The image or a tag was refused, and nothing was written.
+    Refused,
+    /// The promotion could not be finished.
+    Undecided,
+}
+
+impl TagAction {
+    /// The action as in JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Created => "created",
+            Self::Moved => "moved",
+            Self::Unchanged => "unchanged",
+            Self::Refused => "refused",
+            Self::Skipped => "skipped",
+            Self::Restored => "restored",
+            Self::Elsewhere => "elsewhere",
+            Self::Unknown => "unknown",
+        }
+    }
+}
+
+impl PromotionOutcome {
+    /// The outcome as in JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Moved => "moved",
+            Self::Unchanged => "unchanged",
+            Self::Refused => "refused",
+            Self::Undecided => "undecided",
+        }
+    }
+
+    /// Whether the promotion succeeded.
+    pub fn is_success(self) -> bool {
+        matches!(self, Self::Moved | Self::Unchanged)
+    }
+}
+
+impl TagRemoval {
+    /// The result as in JSON.
+    pub fn as_str(&self) -> &'static str {
+        match self {
+            Self::Done => "removed",
+            Self::Planned => "planned",
+            Self::Absent => "absent",
+            Self::Kept(_) => "kept",
+        }
+    }
+}
+
+impl PromotionRecordOutcome {
+    /// The record as in JSON and in the journal.
+    pub fn to_json(&self) -> Value {
+        to_json_value(to_record_json(self))
+    }
+
+    /// Problems that did not stop the promotion.
+    pub fn notes(&self) -> &[String] {
+        if let Self::Attached { attached, .. } = self { &attached.notes } else { &[] }
+    }
+}
+
+impl TagReport {
+    /// Whether the tag names the release, or would do so without `--dry-run`.
+    pub fn points_to_release(&self) -> bool {
+        matches!(self.action, TagAction::Created | TagAction::Moved | TagAction::Unchanged)
+    }
+
+    /// The tag as in JSON and in the journal.
+    pub fn to_json(&self) -> Value {
+        to_json_value(to_tag_json(self))
+    }
+}
+
+impl PromoteReport {
+    /// A report without tags.
+    pub fn new(verdict: Verdict, dry_run: bool) -> Self {
+        Self {
+            source: verdict.repository.clone(),
+            verdict,
+            tags: Vec::new(),
+            are_tags_named: false,
+            unvoted_version: None,
+            dry_run,
+            copied: None,
+            attachments: Vec::new(),
+            record: None,
+            anchored: Vec::new(),
+            untagged: Vec::new(),
+            unfinished: None,
+            page_url: None,
+            tags_on_withdrawn_release: Vec::new(),
+            remarks: Vec::new(),
+            unmoved_tags: Vec::new(),
+        }
+    }
+
+    /// Adds the work of an earlier attempt of the same run, which this attempt found already done.
+    pub fn merge_earlier_attempt(mut self, earlier: Option<Self>) -> Self {
+        let Some(earlier) = earlier else { return self };
+
+        for tag in &mut self.tags {
+            let Some(earlier_tag) = earlier.tags.iter().find(|earlier_tag| earlier_tag.tag == tag.tag) else {
+                continue;
+            };
+            if tag.action == TagAction::Unchanged
+                && earlier_tag.before != tag.before
+                && earlier_tag.action != TagAction::Elsewhere
+            {
+                tag.action = if earlier_tag.before.is_some() { TagAction::Moved } else { TagAction::Created };
+                tag.before = earlier_tag.before;
+                tag.before_version.clone_from(&earlier_tag.before_version);
+            }
+        }
+
+        if let Some(record @ PromotionRecordOutcome::Attached { .. }) = earlier.record {
+            self.record = Some(record);
+        }
+        if let (Some(copied), Some(earlier_copy)) = (&mut self.copied, earlier.copied) {
+            copied.images += earlier_copy.images;
+            copied.attestations += earlier_copy.attestations;
+        }
+
+        attachments::include_earlier_copies(&mut self.attachments, &earlier.attachments);
+        self
+    }
+
+    /// The outcome, from the verdict and the tags.
+    pub fn outcome(&self) -> PromotionOutcome {
+        if self.unfinished.is_some() {
+            PromotionOutcome::Undecided
+        } else if self.verdict.approval().is_none()
+            || self.tags.iter().any(|tag| tag.action == TagAction::Refused)
+            || self.has_no_requested_tag()
+            || self.has_missed_its_version()
+        {
+            PromotionOutcome::Refused
+        } else if self.tags.iter().any(|tag| matches!(tag.action, TagAction::Created | TagAction::Moved)) {
+            PromotionOutcome::Moved
+        } else {
+            PromotionOutcome::Unchanged
+        }
+    }
+
+    /// The first tag that a rule does not allow to move. Then no tag is written.
+    pub fn find_refused_tag(&self) -> Option<&TagReport> {
+        self.tags.iter().find(|tag| tag.action == TagAction::Refused)
+    }
+
+    /// Whether none of the tags that the user named can name the release, for example because all name newer releases.
+    /// Moving a tag from a withdrawn release to a newer one counts as a success.
+    fn has_no_requested_tag(&self) -> bool {
+        self.are_tags_named
+            && !self.tags.iter().any(|tag| tag.points_to_release() || tag.has_left_withdrawn_release)
+    }
+
+    /// Whether the candidate of a version gets no tag, because its votes do not state the version.
+    pub fn has_missed_its_version(&self) -> bool {
+        let stays_on_version =
+            |tag: &TagReport| tag.action == TagAction::Skipped && tag.before_version.is_some();
+        self.unvoted_version.is_some() && self.tags.iter().all(stays_on_version)
+    }
+
+    /// The tags of the request that name the release now.
+    pub fn tags_on_release(&self) -> Vec<&str> {
+        let is_on_release = |tag: &&TagReport| {
+            tag.points_to_release() && !(self.dry_run && tag.action != TagAction::Unchanged)
+        };
+        self.tags.iter().filter(is_on_release).map(|tag| tag.tag.as_str()).collect()
+    }
+
+    /// Whether a CI job may use the release: it has all tags that the user named, or without such tags, at least one tag
+    /// of the policy.
+    pub fn is_released(&self) -> bool {
+        let tag_count = self.tags_on_release().len();
+        let has_enough_tags = if self.are_tags_named { tag_count == self.tags.len() } else { tag_count > 0 };
+        has_enough_tags && self.outcome().is_success()
+    }
+
+    /// Whether a tag such as `1.4` is immutable only because the policy has no tag rules.
+    pub fn is_frozen_release_line(&self, tag: &Tag) -> bool {
+        self.verdict.approval().is_some_and(|approval| approval.is_frozen_line_tag(tag))
+    }
+}
+
+impl RenderReport for PromoteReport {
+    fn render_text(&self, style: TextStyle) -> String {
+        render_promote_text(self, style)
+    }
+
+    fn render_json(&self) -> Value {
+        render_promote_json(self)
+    }
+
+    fn render_markdown(&self) -> Option<String> {
+        Some(render_promote_markdown(self))
+    }
+
+    fn render_html(&self) -> Option<String> {
+        Some(render_promote_html(self))
+    }
+
+    fn step_outputs(&self) -> StepOutputs {
+        // Later steps of the job only get an image with its tags.
+        let mut outputs = verdict_step_outputs(&self.verdict, self.is_released() && !self.dry_run);
+        outputs.push(("outcome", self.outcome().as_str().to_owned()));
+        if self.outcome().is_success() && !self.dry_run {
+            outputs.push(("tags", self.tags_on_release().join("\n")));
+        }
+        outputs
+    }
+
+    fn describe_changes(&self) -> Option<String> {
+        let moved =
+            self.tags.iter().filter(|tag| matches!(tag.action, TagAction::Created | TagAction::Moved));
+        let moved: Vec<String> = moved.map(|tag| format!("`{}`", tag.tag)).collect();
+        if moved.is_empty() || self.dry_run || !self.outcome().is_success() {
+            return None;
+        }
+
+        let verb = if moved.len() == 1 { "has" } else { "have" };
+        Some(format!("{} {verb} moved to {}", moved.join(", "), self.verdict.digest))
+    }
+}

@@ -1,0 +1,158 @@
+//! The notes of `promote`: what users should know about the tags, and what to do next.
+
+use std::collections::BTreeMap;
+
+use quorate_types::oci::{Digest, Tag};
+use quorate_types::reason::Reason;
+use quorate_types::text::to_printable_line;
+use quorate_verify::policy::TagKind;
+use quorate_verify::policy::model::version::ReleaseVersion;
+
+use super::{PromoteReport, TagAction, TagRemoval, TagReport, UntagReport};
+use crate::attachments;
+
+/// The tag rules for a policy in which `1.4` and `1` follow the newest release.
+pub const RELEASE_LINE_RULES_HINT: &str = "without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, \
+     add all tag rules of the image to the policy:\n\
+     [[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n\
+     [[image.tag]]\nname = \"{major}.{minor}\"\nrule = \"newest\"\n\
+     [[image.tag]]\nname = \"{major}\"\nrule = \"newest\"\n\
+     [[image.tag]]\nname = \"latest\"\nrule = \"newest\"";
+
+impl PromoteReport {
+    /// Advice on the tags, attachments and release logs of an approved release. Empty without an approval.
+    pub fn notes(&self) -> Vec<String> {
+        let Some(approval) = self.verdict.approval() else { return Vec::new() };
+
+        let mut notes = self.remarks.clone();
+        notes.extend(attachments::describe_skipped_attachments(&self.attachments));
+        notes.extend(self.describe_left_releases());
+        if let Some(line) = approval.suggest_git_tags_setting() {
+            notes.push(format!(
+                "the policy reads no version from the git tag of the votes; if the tag is for this image, add: {line}"
+            ));
+        }
+
+        let has_moved = |tag: &&TagReport| matches!(tag.action, TagAction::Created | TagAction::Moved);
+        let moved: Vec<&Tag> = self.tags.iter().filter(has_moved).map(|tag| &tag.tag).collect();
+        let own_version = approval.version().map(ToString::to_string);
+        let mut lines = moved.iter().filter(|tag| Some(tag.as_str()) != own_version.as_deref());
+        if let Some(tag) = lines.find(|tag| approval.is_frozen_line_tag(tag)) {
+            notes.push(format!("`{tag}` will always name this release: {RELEASE_LINE_RULES_HINT}"));
+        }
+
+        let newest = moved.iter().find(|tag| approval.permitted_tag_kind(tag) == Some(TagKind::Newest));
+        let version = self.tags.iter().find_map(|tag| ReleaseVersion::from_tag(&tag.tag));
+        if let Some(newest) = newest
+            && let Some(version) = version
+            && approval.version().is_none()
+        {
+            notes.push(format!(
+                "`{newest}` follows the order of commits, because too few votes state a git tag; for the order of \
+                 versions, run `quorate attest` with `--ref refs/tags/v{version}`"
+            ));
+        }
+
+        if self.tags.is_empty() {
+            let git_ref = self.verdict.git_ref.as_deref().unwrap_or("no git ref");
+            notes.push(format!(
+                "no tag moved: the policy has no tag for this release (its votes name {git_ref})"
+            ));
+        }
+
+        if !self.tags_on_withdrawn_release.is_empty() {
+            let tags: Vec<String> =
+                self.tags_on_withdrawn_release.iter().map(|tag| format!("`{tag}`")).collect();
+            notes.push(format!(
+                "these tags still name the withdrawn release, and `verify` refuses them: {}",
+                tags.join(", ")
+            ));
+        }
+
+        notes.extend(self.explain_kept_tags());
+        notes.extend(self.advise_on_missing_version());
+        notes.extend(self.advise_on_rollbacks());
+        notes.extend(self.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
+        if self.anchored.is_empty() {
+            return notes;
+        }
+
+        let is_mutable =
+            |tag: &Tag| !matches!(approval.permitted_tag_kind(tag), None | Some(TagKind::Immutable));
+        let mutable_tags = approval.release_tags().into_iter().filter(is_mutable);
+        let omitted_tags: Vec<String> = mutable_tags
+            .filter(|tag| !self.tags.iter().any(|requested| requested.tag == *tag))
+            .map(|tag| format!("`{tag}`"))
+            .collect();
+        if !omitted_tags.is_empty() {
+            notes.push(format!(
+                "the policy also gives this release {}: if it is the newest release, `verify` refuses these tags in ten \
+                 minutes; promote it without `--tag`",
+                omitted_tags.join(", ")
+            ));
+        }
+
+        notes
+    }
+
+    /// One note for each reason why `--untag` has left tags.
+    fn explain_kept_tags(&self) -> Vec<String> {
+        let mut tags_by_reason: BTreeMap<&str, Vec<String>> = BTreeMap::new();
+        for UntagReport { tag, removal } in &self.untagged {
+            if let TagRemoval::Kept(why) = removal {
+                tags_by_reason.entry(why).or_default().push(format!("`{tag}`"));
+            }
+        }
+        tags_by_reason
+            .into_iter()
+            .map(|(why, tags)| format!("`--untag` keeps {}: {}", tags.join(", "), to_printable_line(why)))
+            .collect()
+    }
+
+    /// The next step if the votes lack the version of the candidate, or if a tag only stays because they have no version.
+    pub fn advise_on_missing_version(&self) -> Option<String> {
+        let is_outranked = |tag: &TagReport| {
+            matches!(tag.refusal, Some((Reason::TagNotNewest, _))) && tag.before_version.is_some()
+        };
+        let has_no_version = self.verdict.approval().is_some_and(|approval| approval.version().is_none());
+        let version = match &self.unvoted_version {
+            Some(version) => version.to_string(),
+            None if has_no_version && self.tags.iter().any(is_outranked) => "VERSION".to_owned(),
+            None => return None,
+        };
+
+        let git_ref = self.verdict.git_ref.as_deref().unwrap_or("no git ref");
+        Some(format!(
+            "the votes name {git_ref}, and no version. To release a version, each builder must attest again, with its git \
+             tag: `--ref refs/tags/v{version}`"
+        ))
+    }
+
+    /// A registry keeps no record of a rollback, so only a withdrawal makes it last.
+    fn advise_on_rollbacks(&self) -> Vec<String> {
+        let mut tags_by_image: BTreeMap<Digest, Vec<String>> = BTreeMap::new();
+        for tag in self.tags.iter().filter(|tag| tag.allowed == Some("rollback")) {
+            if let Some(before) = tag.before {
+                tags_by_image.entry(before).or_default().push(format!("`{}`", tag.tag));
+            }
+        }
+
+        let advise = |(newer, tags): (Digest, Vec<String>)| {
+            let tags = tags.join(", ");
+            // A release log determines which release a tag should name.
+            let risk = if self.anchored.is_empty() {
+                format!(
+                    "a later promotion, also of a fix for this release, can move {tags} to a newer release again"
+                )
+            } else {
+                format!("`verify` refuses {tags} until the newer release is withdrawn")
+            };
+            format!(
+                "{risk}. To make the rollback last, withdraw each newer release. This command prints the lines for the \
+                 policy:\nquorate policy withdraw {}",
+                self.verdict.repository.at_digest(newer)
+            )
+        };
+        tags_by_image.into_iter().map(advise).collect()
+    }
+}

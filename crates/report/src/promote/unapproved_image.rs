@@ -1,0 +1,137 @@
+//! The notes and hints of `promote` about an image that a tag names, and that the policy does not approve.
+
+use std::collections::BTreeSet;
+
+use quorate_types::oci::Digest;
+use quorate_types::reason::Reason;
+use quorate_verify::policy::Verdict;
+use quorate_verify::policy::plan::CurrentTag;
+use quorate_verify::policy::plan::former_release::suggest_repair;
+use quorate_verify::policy::plan::moves::CurrentTagTarget;
+
+use super::{PromoteReport, TagAction, TagReport};
+use crate::style::format_short_digest;
+use crate::verdict::describe_refusal;
+
+/// The repair for a release whose verdict only shows that votes are missing.
+const VOTE_AGAIN: &str = "have the missing builders attest it";
+
+/// An unapproved image under a tag.
+#[derive(Debug, Clone)]
+pub struct UnapprovedImage {
+    digest: Digest,
+    /// The name of the release, if its votes or a version tag show that the image is one.
+    release_name: Option<String>,
+    /// Why the image is not approved.
+    pub cause: String,
+    repair: Option<String>,
+}
+
+impl UnapprovedImage {
+    /// `None` if the image under the tag is approved, withdrawn or deleted.
+    pub fn under_tag(current: &CurrentTag, verdict: &Verdict) -> Option<Self> {
+        let name_in_votes = match &current.target {
+            CurrentTagTarget::Former { version: Some(version), .. } => Some(version.to_string()),
+            CurrentTagTarget::Former { digest, .. } => Some(format_short_digest(digest)),
+            CurrentTagTarget::Other { .. } if verdict.approval().is_none() => None,
+            _ => return None,
+        };
+
+        Some(Self {
+            digest: verdict.digest,
+            release_name: current.higher_version_tag.as_ref().map(ToString::to_string).or(name_in_votes),
+            cause: describe_refusal(verdict),
+            repair: describe_repair(verdict),
+        })
+    }
+}
+
+impl PromoteReport {
+    /// A note for each former release that a tag has left.
+    pub(super) fn describe_left_releases(&self) -> BTreeSet<String> {
+        let moved = self.tags.iter().filter(|tag| tag.action == TagAction::Moved || tag.after != tag.before);
+
+        let mut notes = BTreeSet::new();
+        for image in moved.filter_map(|tag| tag.unapproved_before.as_ref()) {
+            if let Some(name) = &image.release_name {
+                let repair = image.repair.as_deref().unwrap_or(VOTE_AGAIN);
+                notes.insert(format!(
+                    "the earlier release {name} is no longer approved ({}); to keep it valid, {repair}",
+                    image.cause
+                ));
+            }
+        }
+        notes
+    }
+
+    /// The next step if tags cannot leave unapproved images.
+    pub fn advise_on_unapproved_images(&self) -> String {
+        let blocked = self.tags.iter().filter(|tag| tag.is_blocked_by_unapproved_image());
+        let images: Vec<&UnapprovedImage> =
+            blocked.filter_map(|tag| tag.unapproved_before.as_ref()).collect();
+
+        // `--adopt` would move the tag back from a newer release.
+        for image in &images {
+            if let Some(name) = &image.release_name {
+                return self.advise_on_newer_release(name, image);
+            }
+        }
+
+        let repair = images.iter().find_map(|image| image.repair.as_deref());
+        let repair =
+            repair.map(|repair| format!("if the tag names an earlier release, {repair}. Otherwise, "));
+        // On its own line, the option fits a terminal.
+        format!(
+            "{}check the image that the tag names; if the tag may leave it, add this option:\n--adopt {}",
+            repair.unwrap_or_default(),
+            self.format_adopt_value()
+        )
+    }
+
+    fn advise_on_newer_release(&self, name: &str, image: &UnapprovedImage) -> String {
+        let advice = format!(
+            "to get {name} approved again, {}. To give it up, add the output of `quorate policy withdraw {}` to the policy",
+            image.repair.as_deref().unwrap_or(VOTE_AGAIN),
+            self.verdict.repository.at_digest(image.digest)
+        );
+
+        let free_tags: Vec<&str> =
+            self.tags.iter().filter(|tag| tag.refusal.is_none()).map(|tag| tag.tag.as_str()).collect();
+        if free_tags.is_empty() {
+            return advice;
+        }
+        format!(
+            "{advice}. To release now, and leave the tags of {name} where they are, use:\n--tag {}",
+            free_tags.join(",")
+        )
+    }
+
+    /// The value of `--adopt` that lets all tags move. It includes the images that this run already adopts.
+    fn format_adopt_value(&self) -> String {
+        let unapproved = self
+            .tags
+            .iter()
+            .filter(|tag| tag.allowed == Some("adopt") || tag.is_blocked_by_unapproved_image());
+        let digests: BTreeSet<String> = unapproved.filter_map(|tag| Some(tag.before?.to_string())).collect();
+        Vec::from_iter(digests).join(",")
+    }
+}
+
+impl TagReport {
+    /// Whether the tag named an unapproved image whose votes or version tag show that it is a release.
+    pub fn named_former_release(&self) -> bool {
+        self.unapproved_before.as_ref().is_some_and(|image| image.release_name.is_some())
+    }
+
+    fn is_blocked_by_unapproved_image(&self) -> bool {
+        matches!(self.refusal, Some((Reason::TagUnverified, _)))
+    }
+}
+
+/// The step that gets a release approved again, with its lines for the policy.
+fn describe_repair(verdict: &Verdict) -> Option<String> {
+    let step = suggest_repair(verdict)?;
+    let lines: Vec<_> =
+        verdict.repairs.iter().flat_map(|repair| &repair.lines).map(|line| format!("`{line}`")).collect();
+    Some(if lines.is_empty() { step.to_owned() } else { format!("{step}: {}", lines.join(", ")) })
+}

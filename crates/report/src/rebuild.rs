@@ -1,0 +1,430 @@
+//! The result of `rebuild`.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+use std::path::PathBuf;
+
+use jiff::Timestamp;
+use quorate_diagnosis::CauseGroup;
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::{NixSystem, Repository};
+use quorate_types::reason::RebuildCode;
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::rejected_votes::RejectedVote;
+use serde::{Serialize, Serializer};
+use serde_json::Value;
+
+use crate::causes::{CauseJson, describe_causes, list_causes};
+use crate::json::{json_types, to_json_value};
+use crate::markdown::escape_markdown;
+use crate::render::{RenderReport, StepOutputs};
+use crate::style::{ResultTone, TextStyle, format_count, push_wrapped_line, shorten_digests};
+
+pub const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild.v1+json";
+
+/// How far the vote for one ref and platform has come. The most severe state is the last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RebuildStatus {
+    /// An earlier run has voted.
+    Already,
+    Voted,
+    /// There is no candidate, or no vote of another builder.
+    Waiting,
+    /// This run does not build.
+    Unbuilt,
+    /// This run does not sign.
+    Built,
+    /// The image differs, and this builder has signed that.
+    Dissented,
+    /// Another builder has voted, but its vote does not count.
+    Rejected,
+    /// A build or a service failed.
+    Failed,
+    /// The policy or an option must be corrected.
+    Invalid,
+    /// A vote contradicts git or the policy.
+    Contradiction,
+    /// No branch of `--on-branch` has the commit.
+    OffBranch,
+    /// No key of `--signed-by` has signed the source.
+    Unsigned,
+    /// Two builds of this machine differ.
+    Unstable,
+    Differs,
+}
+
+impl RebuildStatus {
+    const CODES: [(Self, &str); 14] = [
+        (Self::Already, "already"),
+        (Self::Voted, "voted"),
+        (Self::Waiting, "waiting"),
+        (Self::Unbuilt, "unbuilt"),
+        (Self::Built, "built"),
+        (Self::Dissented, "dissented"),
+        (Self::Rejected, RebuildCode::Rejected.code()),
+        (Self::Failed, RebuildCode::Failed.code()),
+        (Self::Invalid, RebuildCode::Invalid.code()),
+        (Self::Contradiction, RebuildCode::Contradiction.code()),
+        (Self::OffBranch, RebuildCode::SourceOffBranch.code()),
+        (Self::Unsigned, RebuildCode::SourceUnsigned.code()),
+        (Self::Unstable, RebuildCode::Unstable.code()),
+        (Self::Differs, RebuildCode::Differs.code()),
+    ];
+
+    pub(crate) fn code(self) -> &'static str {
+        Self::CODES.iter().find(|(progress, _)| *progress == self).map_or("", |(_, code)| code)
+    }
+
+    /// The sign in a terminal, and its ANSI colour.
+    fn symbol_and_color(self) -> (&'static str, Option<ResultTone>) {
+        match self {
+            Self::Already | Self::Voted | Self::Built => ("✓", Some(ResultTone::Good)),
+            Self::Waiting | Self::Unbuilt => ("·", None),
+            Self::Dissented | Self::Unstable | Self::Differs => ("≠", Some(ResultTone::Bad)),
+            Self::Rejected
+            | Self::Failed
+            | Self::Invalid
+            | Self::Contradiction
+            | Self::OffBranch
+            | Self::Unsigned => ("✗", Some(ResultTone::Bad)),
+        }
+    }
+}
+
+impl Serialize for RebuildStatus {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(self.code())
+    }
+}
+
+json_types! {
+    /// One ref and platform. An error that affects all refs or platforms has a row without them.
+    #[derive(Debug, Clone)]
+    #[serde(rename = "Build")]
+    pub struct RebuildRow {
+        repository: String,
+        #[serde(rename = "ref")]
+        git_ref: Option<String>,
+        #[cfg_attr(test, schemars(with = "Option<String>"))]
+        commit: Option<CommitHash>,
+        platform: Option<String>,
+        #[cfg_attr(test, schemars(with = "String"))]
+        pub status: RebuildStatus as Words(&RebuildStatus::CODES.map(|(_, code)| code)),
+        pub detail: String,
+        hint: Option<String>,
+        /// The two images of a difference, or the log of a failed build.
+        files: Vec<String>,
+        /// The differences between the two images, by cause.
+        causes: Vec<CauseJson> as AddedLater,
+        #[serde(skip)]
+        groups: Vec<CauseGroup>,
+        /// The last lines of the log of a failed build.
+        log: Vec<String>,
+        /// With `--signed-by`: the name and key of the signer, if this run has checked the source.
+        signer: Option<String> as AddedLater,
+        /// With `--on-branch`: a branch that has the commit, if this run has checked the source.
+        branch: Option<String> as AddedLater,
+    }
+
+    #[derive(Debug)]
+    #[cfg_attr(test, schemars(inline))]
+    pub struct RebuildReport {
+        media_type: &'static str as MediaType,
+        /// The most severe status of all builds.
+        #[cfg_attr(test, schemars(with = "String"))]
+        pub(crate) outcome: RebuildStatus as Words(&RebuildStatus::CODES.map(|(_, code)| code)),
+        #[cfg_attr(test, schemars(with = "String"))]
+        time: Timestamp,
+        /// The number of identical images that this machine has voted for, in all runs.
+        identical: u64,
+        builds: Vec<RebuildRow>,
+    }
+}
+
+/// What a row is about: its repository, git ref, commit and platform.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct RebuildSubject(String, Option<String>, Option<CommitHash>, Option<String>);
+
+impl RebuildRow {
+    pub fn subject(&self) -> RebuildSubject {
+        RebuildSubject(
+            self.repository.clone(),
+            self.git_ref.clone(),
+            self.commit.clone(),
+            self.platform.clone(),
+        )
+    }
+
+    pub fn new(
+        repository: &Repository,
+        git_ref: Option<(&str, &CommitHash)>,
+        system: Option<NixSystem>,
+    ) -> Self {
+        Self {
+            repository: repository.to_string(),
+            git_ref: git_ref.map(|(name, _)| name.to_owned()),
+            commit: git_ref.map(|(_, commit)| commit.clone()),
+            platform: system.map(|system| system.platform().to_string()),
+            status: RebuildStatus::Waiting,
+            detail: String::new(),
+            hint: None,
+            files: Vec::new(),
+            causes: Vec::new(),
+            groups: Vec::new(),
+            log: Vec::new(),
+            signer: None,
+            branch: None,
+        }
+    }
+
+    pub fn with_status(self, status: RebuildStatus, detail: impl Into<String>) -> Self {
+        Self { status, detail: detail.into(), ..self }
+    }
+
+    pub fn with_error(self, error: &Error) -> Self {
+        let status = match error.kind() {
+            ErrorKind::No => RebuildStatus::Contradiction,
+            ErrorKind::Request => RebuildStatus::Invalid,
+            ErrorKind::Undecided | ErrorKind::Interrupted => RebuildStatus::Failed,
+        };
+        Self {
+            hint: error.hint_text().map(str::to_owned),
+            ..self.with_status(status, error.to_string_with_causes())
+        }
+    }
+
+    /// The row of a candidate without a counted vote. `rejected` begins with the most important vote.
+    pub fn waiting(self, rejected: &[RejectedVote]) -> Self {
+        const WAITING: &str = "waiting for the first vote";
+        let Some(vote @ RejectedVote { reason, detail, builder }) = rejected.first() else {
+            return self.with_status(RebuildStatus::Waiting, WAITING);
+        };
+
+        let whose = builder.as_ref().map_or("a vote".to_owned(), |builder| format!("the vote of {builder}"));
+        let more =
+            if rejected.len() > 1 { format!(", and {} more", rejected.len() - 1) } else { String::new() };
+        let detail = format!("{whose} is rejected ({reason}){more}: {detail}");
+        let hint = Some(format!(
+            "use the project's current policy, and `--trusted-root FILE` if it has a private Sigstore; `quorate explain \
+             {reason}` has more"
+        ));
+
+        if vote.needs_fix() {
+            Self { hint, ..self.with_status(RebuildStatus::Rejected, detail) }
+        } else {
+            Self { hint, ..self.with_status(RebuildStatus::Waiting, format!("{WAITING}; {detail}")) }
+        }
+    }
+
+    pub fn with_causes(self, groups: Vec<CauseGroup>) -> Self {
+        Self { causes: list_causes(&groups), groups, ..self }
+    }
+
+    pub fn with_log(self, log: Vec<String>) -> Self {
+        Self { log, ..self }
+    }
+
+    pub fn with_files(self, files: impl IntoIterator<Item = PathBuf>) -> Self {
+        Self { files: files.into_iter().map(|file| file.display().to_string()).collect(), ..self }
+    }
+
+    pub fn with_source(self, signer: Option<String>, branch: Option<String>) -> Self {
+        Self { signer, branch, ..self }
+    }
+
+    /// The detail, and the checks that the source has passed.
+    fn describe_result(&self) -> String {
+        let signer = self.signer.iter().map(|signer| format!("signed by {signer}"));
+        let branch = self.branch.iter().map(|branch| format!("on the branch {branch}"));
+        [shorten_digests(&self.detail)].into_iter().chain(signer).chain(branch).collect::<Vec<_>>().join("; ")
+    }
+
+    /// The ref, the platform and the detail, safe to print.
+    fn to_cells(&self) -> [String; 3] {
+        let name = self.git_ref.as_deref().map_or("all refs", short_ref_name);
+        [name, self.platform.as_deref().unwrap_or_default(), &self.describe_result()].map(to_printable_line)
+    }
+
+    fn finding_id(&self) -> Option<String> {
+        let status =
+            if self.status == RebuildStatus::Dissented { RebuildStatus::Differs } else { self.status };
+        let commit = self.commit.as_ref().map_or("", CommitHash::as_str);
+        let platform = self.platform.as_deref().unwrap_or_default();
+        let name = format!("{} {commit} {platform} {}", self.repository, status.code());
+
+        if status == RebuildStatus::Unsigned {
+            // Each git tag of a commit has its own signature.
+            return Some(format!("{name} {}", self.git_ref.as_deref().unwrap_or_default()));
+        }
+        (status >= RebuildStatus::Contradiction).then_some(name)
+    }
+}
+
+/// The name of a branch or tag without `refs/heads/` or `refs/tags/`.
+pub fn short_ref_name(git_ref: &str) -> &str {
+    git_ref.splitn(3, '/').last().unwrap_or(git_ref)
+}
+
+/// One run.
+impl RebuildReport {
+    pub fn new(builds: Vec<RebuildRow>, identical: u64, time: Timestamp) -> Self {
+        // The most severe status is the greatest.
+        let outcome = builds.iter().map(|row| row.status).max().unwrap_or(RebuildStatus::Waiting);
+        Self { media_type: MEDIA_TYPE, outcome, time, identical, builds }
+    }
+
+    fn rows_with(&self, status: RebuildStatus) -> impl Iterator<Item = &RebuildRow> {
+        self.builds.iter().filter(move |row| row.status == status)
+    }
+
+    /// A name for each finding. It stays the same if the commit gets another ref, or the dissent is signed.
+    pub fn finding_ids(&self) -> BTreeSet<String> {
+        self.builds.iter().filter_map(RebuildRow::finding_id).collect()
+    }
+
+    /// The error from which the exit code follows.
+    pub fn to_error(&self) -> Option<Error> {
+        let builds = format_count(self.rows_with(self.outcome).count(), "build");
+        let identical_images =
+            format_count(usize::try_from(self.identical).unwrap_or(usize::MAX), "identical image");
+
+        let error = match self.outcome {
+            RebuildStatus::Differs => Error::refusal(format!(
+                "{builds} had another result than the published image, after {identical_images}"
+            )),
+            RebuildStatus::Unstable => {
+                Error::refusal(format!("{builds} had two different results on this machine"))
+            }
+            RebuildStatus::Unsigned => {
+                Error::refusal("a release is not built, because its source is not signed")
+            }
+            RebuildStatus::OffBranch => {
+                Error::refusal("a release is not built, because its commit is on no allowed branch")
+            }
+            RebuildStatus::Contradiction => Error::refusal("a vote contradicts git or the policy"),
+            RebuildStatus::Invalid => {
+                Error::invalid_request(format!("{builds} cannot start with this policy and these options"))
+            }
+            RebuildStatus::Failed => Error::undecided(format!("{builds} could not be finished")),
+            RebuildStatus::Rejected => {
+                Error::undecided(format!("{builds} cannot start, because the first vote is rejected"))
+            }
+            _ => return None,
+        };
+
+        let hint = self.rows_with(self.outcome).find_map(|row| row.hint.clone());
+        Some(error.hint(
+            hint.unwrap_or_else(|| format!("`quorate explain {}` has the next step", self.outcome.code())),
+        ))
+    }
+
+    fn describe_totals(&self) -> String {
+        if self.builds.is_empty() {
+            return "nothing to build: no branch or recent tag has a candidate for this system".to_owned();
+        }
+
+        let new = self.rows_with(RebuildStatus::Voted).count();
+        let earlier = self.rows_with(RebuildStatus::Already).count();
+        format!(
+            "{}, {earlier} earlier, {} open",
+            format_count(new, "new vote"),
+            self.builds.len() - new - earlier
+        )
+    }
+
+    /// The metrics in the text format of Prometheus.
+    pub fn render_metrics(&self) -> String {
+        let head = |name: &str, kind: &str, help: &str| {
+            format!("# HELP quorate_rebuild_{name} {help}\n# TYPE quorate_rebuild_{name} {kind}\n")
+        };
+
+        let mut text = head("builds", "gauge", "Refs and platforms of the last run, by status");
+        for (status, code) in RebuildStatus::CODES {
+            let _ = writeln!(
+                text,
+                "quorate_rebuild_builds{{status=\"{code}\"}} {}",
+                self.rows_with(status).count()
+            );
+        }
+
+        for (name, kind, help, value) in [
+            ("identical_total", "counter", "Votes for identical images", self.identical.to_string()),
+            (
+                "last_run_timestamp_seconds",
+                "gauge",
+                "Time of the last run",
+                self.time.as_second().to_string(),
+            ),
+        ] {
+            let _ = writeln!(text, "{}quorate_rebuild_{name} {value}", head(name, kind, help));
+        }
+
+        text
+    }
+}
+
+impl RenderReport for RebuildReport {
+    fn render_text(&self, style: TextStyle) -> String {
+        let width = |column: usize| {
+            self.builds.iter().map(|row| row.to_cells()[column].chars().count()).max().unwrap_or(0)
+        };
+        let name_width = width(0);
+        let platform_width = width(1);
+
+        let mut text = String::new();
+        for rows in self.builds.chunk_by(|one, next| one.repository == next.repository) {
+            let _ = writeln!(text, "{}", rows.first().map_or("", |row| &row.repository));
+            for row in rows {
+                let [name, platform, detail] = row.to_cells();
+                let (symbol, color) = row.status.symbol_and_color();
+                let mut line = String::new();
+                push_wrapped_line(
+                    &mut line,
+                    &format!("{symbol} {name:name_width$}  {platform:platform_width$}  "),
+                    4,
+                    &detail,
+                );
+                text.push_str(&line.replacen(symbol, &style.paint(color, symbol), 1));
+
+                text.push_str(&describe_causes(&row.groups, 4, ["one  ", "other"]));
+                for line in &row.log {
+                    let _ = writeln!(text, "    | {line}");
+                }
+                let _ = match &row.files[..] {
+                    [one, other] => writeln!(text, "    quorate compare \\\n      {one} \\\n      {other}"),
+                    [log] => writeln!(text, "    log: {log}"),
+                    _ => Ok(()),
+                };
+            }
+        }
+
+        text + &self.describe_totals()
+    }
+
+    fn render_json(&self) -> Value {
+        to_json_value(self)
+    }
+
+    fn render_markdown(&self) -> Option<String> {
+        let mut text = format!(
+            "### {}\n\n| | image | ref | platform | result |\n|---|---|---|---|---|\n",
+            self.describe_totals()
+        );
+        for row in &self.builds {
+            let cells = row.to_cells().map(|cell| escape_markdown(&cell)).join(" | ");
+            let _ = writeln!(
+                text,
+                "| {} | {} | {cells} |",
+                row.status.symbol_and_color().0,
+                escape_markdown(&row.repository)
+            );
+        }
+
+        Some(text)
+    }
+
+    fn step_outputs(&self) -> StepOutputs {
+        vec![("outcome", self.outcome.code().to_owned())]
+    }
+}

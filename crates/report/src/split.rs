@@ -1,0 +1,109 @@
+//! The differences between the images of several builders.
+
+use std::fmt::Write as _;
+
+use quorate_diagnosis::CauseGroup;
+use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
+use quorate_types::oci::{Digest, Platform};
+use quorate_types::text::to_printable_line;
+
+use crate::causes::{CauseJson, describe_causes, list_causes};
+use crate::json::json_types;
+use crate::style::{push_wrapped_line, shorten_digests};
+
+/// The builders that got another image for one platform. All of them got the same image.
+#[derive(Debug, Clone)]
+pub struct PlatformDifferences {
+    /// The platform.
+    pub platform: Platform,
+    /// The builders.
+    pub builders: Vec<String>,
+    /// The configuration of the judged image.
+    pub ours: Digest,
+    /// The configuration of the builders' image.
+    pub theirs: Digest,
+    /// The differences, as far as both images could be read.
+    pub differences: Vec<BuildDifference>,
+    /// All differences, by cause. It is empty if the images have the same files and configuration.
+    #[doc(hidden)]
+    pub causes: Vec<CauseGroup>,
+}
+
+impl PlatformDifferences {
+    /// The most severe difference.
+    pub fn most_severe_cause(&self) -> DifferenceCauseCode {
+        // The most severe cause sorts first.
+        self.differences
+            .iter()
+            .map(|difference| difference.cause)
+            .min()
+            .unwrap_or(DifferenceCauseCode::Unknown)
+    }
+
+    /// The names of the builders.
+    pub fn format_builders(&self) -> String {
+        self.builders.join(", ")
+    }
+}
+
+/// The differences as text.
+pub fn render_splits_text(splits: &[PlatformDifferences]) -> String {
+    let mut text = String::new();
+    for split in splits {
+        let cause = split.most_severe_cause();
+        let who = to_printable_line(&split.format_builders());
+        let line = format!("{} image of {who}: {}: {}", split.platform, cause.code(), cause.text());
+        push_wrapped_line(&mut text, "≠ ", 2, &line);
+        text.push_str(&describe_differences(split, ["image ", "theirs"]));
+    }
+    text
+}
+
+/// The differences, with a name for each side.
+pub(crate) fn describe_differences(split: &PlatformDifferences, [one, other]: [&str; 2]) -> String {
+    if !split.causes.is_empty() {
+        return describe_causes(&split.causes, 2, [one, other]);
+    }
+
+    let mut text = String::new();
+    for BuildDifference { at, ours, theirs, cause } in &split.differences {
+        let at = if at.is_empty() { cause.code() } else { at };
+        let [at, ours, theirs] = [at, ours, theirs].map(|text| shorten_digests(&to_printable_line(text)));
+        let _ = writeln!(text, "    {at}\n      {one} {ours}\n      {other} {theirs}");
+    }
+    text
+}
+
+json_types! {
+    pub struct SplitJson<'a> {
+        platform: String as Platform,
+        builders: &'a [String],
+        cause: &'static str as Reason,
+        detail: &'static str,
+        config_digest: SidesJson,
+        differences: Vec<DifferenceJson<'a>>,
+        causes: Vec<CauseJson> as AddedLater,
+    }
+    struct SidesJson { ours: String as Digest, theirs: String as Digest }
+    struct DifferenceJson<'a> { cause: &'static str as Reason, at: &'a str, ours: &'a str, theirs: &'a str }
+}
+
+pub fn to_split_json(split: &PlatformDifferences) -> SplitJson<'_> {
+    let differences = split.differences.iter();
+    let differences = differences.map(|BuildDifference { cause, at, ours, theirs }| DifferenceJson {
+        cause: cause.code(),
+        at,
+        ours,
+        theirs,
+    });
+
+    SplitJson {
+        platform: split.platform.to_string(),
+        builders: &split.builders,
+        cause: split.most_severe_cause().code(),
+        detail: split.most_severe_cause().text(),
+        config_digest: SidesJson { ours: split.ours.to_string(), theirs: split.theirs.to_string() },
+        differences: differences.collect(),
+        causes: list_causes(&split.causes),
+    }
+}

@@ -1,0 +1,297 @@
+//! The report of `status` for people: as text, and as the summary of a CI job.
+
+use std::fmt::Write as _;
+
+use jiff::{SignedDuration, Timestamp};
+use quorate_types::text::to_printable_line;
+
+use super::{
+    ApprovalChange, EndingWaiver, LeftOut, Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus,
+    StatusReport,
+};
+use crate::document::{ReportTable, TableCell};
+use crate::markdown::{escape_markdown, render_markdown_table};
+use crate::promote::TagAction;
+use crate::style::{
+    ResultTone, TextStyle, format_count, join_with_conjunction, push_wrapped_line, sequence_as_time,
+    shorten_digests, text_columns, wrap_command,
+};
+use crate::verdict::format_vote_count;
+
+const HEADER: [&str; 6] = ["version", "commit", "age", "votes", "state", "tags"];
+/// The content of a cell whose value is not known.
+const UNKNOWN: &str = "-";
+
+/// The cells of a row, and the sentences below them.
+struct RowText {
+    cells: [TableCell; HEADER.len()],
+    remarks: Vec<String>,
+}
+
+pub(super) fn render_status_text(report: &StatusReport, style: TextStyle) -> String {
+    let mut sections = Vec::new();
+    for status in &report.repositories {
+        let mut text = format!("{}\n", style.bold(&status.repository.to_string()));
+        push_table(&mut text, &describe_rows(report, status), style);
+        for line in describe_repository(report, status) {
+            push_wrapped_line(&mut text, "", 2, &to_printable_line(&line));
+        }
+        sections.push(text);
+
+        for Remedy { detail, command } in list_remedies(report, status) {
+            let mut text = String::new();
+            push_wrapped_line(&mut text, "", 2, &format!("{}:", to_printable_line(detail)));
+            sections.push(format!("{text}{}\n", wrap_command(&to_printable_line(command))));
+        }
+    }
+
+    if let Some(command) = &report.next_command {
+        sections.push(format!("Next:\n{}\n", wrap_command(&to_printable_line(command))));
+    }
+    sections.join("\n")
+}
+
+pub(super) fn render_status_markdown(report: &StatusReport) -> String {
+    let mut text = String::new();
+    for status in &report.repositories {
+        let _ = writeln!(text, "\n### `{}`", status.repository);
+
+        let mut table = vec![HEADER.into_iter().chain(["details"]).map(TableCell::plain).collect()];
+        for RowText { cells, remarks } in describe_rows(report, status) {
+            table.push(cells.into_iter().chain([TableCell::plain(remarks.join("; "))]).collect());
+        }
+        if table.len() > 1 {
+            render_markdown_table(&mut text, &ReportTable(table));
+        }
+
+        for line in describe_repository(report, status) {
+            let _ = writeln!(text, "\n{}", escape_markdown(&line));
+        }
+        for Remedy { detail, command } in list_remedies(report, status) {
+            let _ = writeln!(text, "\n{}:\n\n    {}", escape_markdown(detail), to_printable_line(command));
+        }
+    }
+
+    if let Some(command) = &report.next_command {
+        let _ = writeln!(text, "\nNext:\n\n    {}", to_printable_line(command));
+    }
+    text
+}
+
+/// Adds rows with aligned columns. Tags that do not fit continue in the next line.
+fn push_table(text: &mut String, rows: &[RowText], style: TextStyle) {
+    if rows.is_empty() {
+        return;
+    }
+
+    let mut widths = HEADER.map(str::len);
+    for row in rows {
+        for (width, cell) in widths.iter_mut().zip(&row.cells) {
+            *width = cell.text.chars().count().max(*width);
+        }
+    }
+
+    let header = RowText { cells: HEADER.map(TableCell::plain), remarks: Vec::new() };
+    for RowText { cells: [cells @ .., tags], remarks } in std::iter::once(&header).chain(rows) {
+        let mut line = String::new();
+        let mut used_columns = 0;
+        for (cell, width) in cells.iter().zip(widths) {
+            line.push_str(&style.paint(cell.mark, &format!("{:width$}  ", cell.text)));
+            used_columns += width + 2;
+        }
+
+        if used_columns + tags.text.chars().count() <= text_columns() {
+            let _ = writeln!(text, "{line}{}", tags.text);
+        } else {
+            let _ = writeln!(text, "{}", line.trim_end());
+            push_wrapped_line(text, "  tags: ", 4, &tags.text);
+        }
+
+        for remark in remarks {
+            push_wrapped_line(text, "  ", 4, &shorten_digests(&to_printable_line(remark)));
+        }
+    }
+}
+
+/// The rows to show. The preview of a new policy leaves out the rows that are known not to change.
+fn describe_rows(report: &StatusReport, status: &RepositoryStatus) -> Vec<RowText> {
+    let is_shown = |row: &&ReleaseRow| match report.new_policy {
+        Some(_) => {
+            row.change.is_some() || matches!(row.state, ReleaseState::Unreadable | ReleaseState::Unapproved)
+        }
+        None => row.state != ReleaseState::Other,
+    };
+    let describe =
+        |row| RowText { cells: list_cells(row, report.now), remarks: list_remarks(row, report.now) };
+    status.rows.iter().filter(is_shown).map(describe).collect()
+}
+
+fn list_remedies<'s>(report: &StatusReport, status: &'s RepositoryStatus) -> &'s [Remedy] {
+    if report.new_policy.is_some() { &[] } else { &status.remedies }
+}
+
+fn list_cells(row: &ReleaseRow, now: Timestamp) -> [TableCell; HEADER.len()] {
+    let weakest_platform =
+        row.votes.iter().filter(|platform| platform.digest.is_some()).min_by_key(|platform| platform.have);
+    let [version, commit, age, votes] = [
+        row.version.as_ref().map(ToString::to_string),
+        row.commit.as_ref().map(|commit| format!("{:.7}", commit.as_str())),
+        row.sequence.and_then(sequence_as_time).map(|time| format_duration(now.duration_since(time))),
+        weakest_platform.map(format_vote_count),
+    ]
+    .map(|text| TableCell::plain(text.as_deref().unwrap_or(UNKNOWN)));
+
+    let state = row.state;
+    let label = if state == ReleaseState::Ready { "ready to promote" } else { state.code() };
+    let tone = match state {
+        ReleaseState::Ready | ReleaseState::Released => Some(ResultTone::Good),
+        ReleaseState::Waiting | ReleaseState::Unreadable => Some(ResultTone::Pending),
+        ReleaseState::Unapproved
+        | ReleaseState::Disputed
+        | ReleaseState::Withdrawn
+        | ReleaseState::Refused => Some(ResultTone::Bad),
+        ReleaseState::Superseded | ReleaseState::Other => None,
+    };
+
+    // The candidate tag of a release has served its purpose.
+    let tags = row.tags.iter().filter(|tag| tag.kind.is_some() || state != ReleaseState::Released);
+    let tags: Vec<&str> = tags.map(|tag| tag.name.as_str()).collect();
+
+    [
+        version,
+        commit,
+        age,
+        votes,
+        TableCell { mark: tone, ..TableCell::plain(label) },
+        TableCell::plain(tags.join(", ")),
+    ]
+}
+
+fn list_remarks(row: &ReleaseRow, now: Timestamp) -> Vec<String> {
+    match &row.change {
+        Some(ApprovalChange::Loses(refusal)) => {
+            return vec![format!("✗ loses its approval: {}", refusal.detail)];
+        }
+        Some(ApprovalChange::Gains(refusal)) => {
+            return vec![format!("✓ gains its approval; today: {}", refusal.detail)];
+        }
+        None => {}
+    }
+
+    let mut remarks = Vec::from_iter(row.detail().filter(|_| row.state != ReleaseState::Superseded));
+    for tag in row.tags.iter().filter(|tag| tag.is_alarm()) {
+        let Some(refusal) = &tag.refusal else { continue };
+        let mark = format!("✗ `{}` names an unapproved image", tag.name);
+        remarks.push(if remarks.contains(&refusal.detail) {
+            mark
+        } else {
+            format!("{mark}: {}", refusal.detail)
+        });
+    }
+
+    remarks.extend(row.promotion.as_ref().and_then(|promotion| describe_plan(row, promotion)));
+    if let Some(EndingWaiver { builder, until }) = &row.ending_waiver {
+        let time_left = format_duration(until.duration_since(now));
+        remarks.push(format!(
+            "the waiver for a statement of {builder} ends in {time_left}; it then counts again"
+        ));
+    }
+    remarks
+}
+
+/// The tags that a release lacks, or the tag that blocks it.
+fn describe_plan(row: &ReleaseRow, promotion: &Promotion) -> Option<String> {
+    let list_tags = |actions: &[TagAction]| {
+        let tags = promotion.tags.iter().filter(|tag| actions.contains(&tag.action));
+        join_with_conjunction(&tags.map(|tag| format!("`{}`", tag.name)).collect::<Vec<_>>(), "and")
+    };
+    let has_action = |action| promotion.tags.iter().any(|tag| tag.is_immutable && tag.action == action);
+
+    match row.state {
+        ReleaseState::Ready
+            if has_action(TagAction::Unchanged) && !list_tags(&[TagAction::Moved]).is_empty() =>
+        {
+            Some(format!(
+                "✗ lacks {}, although it is the newest release. To make a rollback last, withdraw this release",
+                list_tags(&[TagAction::Created, TagAction::Moved])
+            ))
+        }
+        ReleaseState::Ready => Some(format!("lacks {}", list_tags(&[TagAction::Created, TagAction::Moved]))),
+        ReleaseState::Released if promotion.command.is_some() || has_action(TagAction::Refused) => {
+            Some(format!("lacks {}", list_tags(&[TagAction::Created, TagAction::Moved, TagAction::Refused])))
+        }
+        _ => None,
+    }
+}
+
+/// The sentences below the table of a repository.
+fn describe_repository(report: &StatusReport, status: &RepositoryStatus) -> Vec<String> {
+    let releases = status.rows.iter().filter(|row| row.state != ReleaseState::Other);
+
+    let mut lines = Vec::new();
+    if let Some(error) = &status.error {
+        lines.push(format!("✗ unreadable: {}", error.to_string_with_causes()));
+    } else if !status.exists {
+        lines.push(
+            "the registry has no such repository; if it has releases, check its name and the login"
+                .to_owned(),
+        );
+    } else if releases.clone().next().is_none() && status.pull_limit.is_none() {
+        lines.push("no releases and no candidates".to_owned());
+    } else if report.new_policy.is_some() {
+        let changed = status.rows.iter().filter(|row| row.change.is_some()).count();
+        let compared = releases.filter(|row| row.error.is_none()).count();
+        lines.push(format!(
+            "the new policy changes the result for {changed} of {}",
+            format_count(compared, "release")
+        ));
+    }
+
+    lines.extend(describe_other_images(status));
+    lines.extend(describe_left_out(status));
+    lines
+}
+
+/// One line for the images of other jobs, and for the versions from before the first vote.
+fn describe_other_images(status: &RepositoryStatus) -> Option<String> {
+    let others = status.rows.iter().filter(|row| row.state == ReleaseState::Other);
+    let (versions, of_other_jobs): (Vec<_>, Vec<_>) =
+        others.partition(|row| row.release_tags().next().is_some());
+    let tag_count =
+        status.left_out.other_tags + of_other_jobs.iter().map(|row| row.tags.len()).sum::<usize>();
+
+    let mut parts = Vec::new();
+    if tag_count > 0 {
+        parts.push(format_count(tag_count, "other tag"));
+    }
+    if !versions.is_empty() {
+        parts.push(format!("{} without votes", format_count(versions.len(), "version")));
+    }
+    (!parts.is_empty()).then(|| format!("not shown: {}", parts.join(", ")))
+}
+
+fn describe_left_out(status: &RepositoryStatus) -> Option<String> {
+    let LeftOut { releases, candidates, tags, .. } = status.left_out;
+    let counts = [(releases, "older release"), (candidates, "candidate"), (tags, "tag")];
+    let left_out: Vec<String> = counts
+        .into_iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, noun)| format_count(count, noun))
+        .collect();
+
+    let advice = match status.pull_limit {
+        Some(_) => {
+            format!("{} limits pulls, and the rest is reserved for a release", status.repository.host())
+        }
+        None => "`--all` shows everything".to_owned(),
+    };
+    (!left_out.is_empty()).then(|| format!("left out: {}; {advice}", join_with_conjunction(&left_out, "and")))
+}
+
+fn format_duration(duration: SignedDuration) -> String {
+    match duration.as_hours() {
+        ..2 => format!("{} min", duration.as_mins().max(0)),
+        hours @ 2..48 => format!("{hours} h"),
+        hours => format!("{} d", hours / 24),
+    }
+}

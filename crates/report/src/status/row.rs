@@ -1,0 +1,224 @@
+//! One release or candidate in the report of `status`.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::{PlatformRow, Refusal, TagKind, Verdict, VerdictOutcome};
+
+use crate::promote::TagAction;
+use crate::verdict::{describe_refusal, describe_repairs};
+
+/// One commit of one index.
+#[derive(Default)]
+pub struct ReleaseRow {
+    /// `None` if the tag could not be resolved.
+    pub digest: Option<Digest>,
+    pub platform_images: Vec<Digest>,
+    pub state: ReleaseState,
+    pub version: Option<ReleaseVersion>,
+    pub commit: Option<CommitHash>,
+    /// The sequence of the votes, or else the commit time in the index.
+    pub sequence: Option<u64>,
+    pub tags: Vec<RowTag>,
+    pub votes: Vec<PlatformRow>,
+    /// The environment whose quorum `votes` shows.
+    pub environment: Option<String>,
+    /// Whether a builder has signed anything about the image, whether it counts or not.
+    pub has_votes: bool,
+    pub can_reach_quorum: bool,
+    /// Why the release is not approved, or why `promote` refuses its tags.
+    pub refusal: Option<RefusalSummary>,
+    /// Why the row is unreadable.
+    pub error: Option<Error>,
+    /// The plan of `promote`, if it approves the release.
+    pub promotion: Option<Promotion>,
+    pub ending_waiver: Option<EndingWaiver>,
+    pub change: Option<ApprovalChange>,
+    pub keep: KeepList,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum ReleaseState {
+    Released,
+    /// `promote` would write a tag.
+    Ready,
+    /// A candidate that lacks votes.
+    Waiting,
+    /// An approved candidate to which `promote` would move no tag.
+    Superseded,
+    /// An image that has a release tag, and lacks votes.
+    Unapproved,
+    Disputed,
+    Withdrawn,
+    Refused,
+    Unreadable,
+    /// Neither a release nor a candidate, such as the image of another job.
+    #[default]
+    Other,
+}
+
+pub struct RowTag {
+    pub name: Tag,
+    /// The rule of a release tag. `None` for a candidate tag.
+    pub kind: Option<TagKind>,
+    /// Why the image is not approved under this tag.
+    pub refusal: Option<RefusalSummary>,
+    /// Whether the release has the quorum of this tag, and only lacks the higher one that `verify` requires.
+    pub is_for_lower_environment: bool,
+}
+
+/// The result of a dry run of `promote`.
+pub struct Promotion {
+    pub image: Reference,
+    pub tags: Vec<PlannedTag>,
+    pub is_refused: bool,
+    /// Why a release log does not take the release.
+    pub log_refusal: Option<Refusal>,
+    /// A command that writes a tag. If the plan is refused, it has options that get past the blocking tags.
+    pub command: Option<String>,
+    /// A command that moves the blocking tags back from a newer release that is not approved.
+    pub rollback_command: Option<String>,
+}
+
+pub struct PlannedTag {
+    pub name: Tag,
+    pub is_immutable: bool,
+    pub action: TagAction,
+    pub refusal: Option<(Reason, String)>,
+}
+
+/// A waiver after whose end a statement about the image counts again.
+pub struct EndingWaiver {
+    pub builder: String,
+    pub until: Timestamp,
+}
+
+/// Why a verdict is no approval.
+#[derive(Clone)]
+pub struct RefusalSummary {
+    pub reason: Option<Reason>,
+    pub detail: String,
+    pub lacks_votes: bool,
+    /// The lines of a policy that may remove the cause, with their explanation.
+    pub repairs: String,
+}
+
+/// The effect of a new policy on a row, with the refusal of the policy that does not approve it.
+pub enum ApprovalChange {
+    Loses(RefusalSummary),
+    Gains(RefusalSummary),
+}
+
+/// The manifests and tags that a release needs.
+#[derive(Clone, Default)]
+pub struct KeepList {
+    pub digests: BTreeSet<Digest>,
+    pub tags: BTreeSet<Tag>,
+    pub is_complete: bool,
+}
+
+impl ReleaseRow {
+    pub fn release_tags(&self) -> impl Iterator<Item = &RowTag> {
+        self.tags.iter().filter(|tag| tag.kind.is_some())
+    }
+
+    pub fn has_approved_tag(&self) -> bool {
+        self.error.is_none() && self.tags.iter().any(RowTag::is_approved_release_tag)
+    }
+
+    pub fn candidate_tag(&self) -> Option<&Tag> {
+        self.tags.iter().find(|tag| tag.kind.is_none()).map(|tag| &tag.name)
+    }
+
+    /// The reason for the state, if the state needs one.
+    pub(super) fn detail(&self) -> Option<String> {
+        match (&self.error, self.state) {
+            (Some(error), _) => Some(error.to_string_with_causes()),
+            (None, ReleaseState::Superseded) => Some("no tag of the policy would move to it".to_owned()),
+            (None, _) => self.refusal.as_ref().map(|refusal| refusal.detail.clone()),
+        }
+    }
+}
+
+impl ReleaseState {
+    pub(super) fn code(self) -> &'static str {
+        match self {
+            Self::Released => "released",
+            Self::Ready => "ready",
+            Self::Waiting => "waiting",
+            Self::Superseded => "superseded",
+            Self::Unapproved => "unapproved",
+            Self::Disputed => "disputed",
+            Self::Withdrawn => "withdrawn",
+            Self::Refused => "refused",
+            Self::Unreadable => "unreadable",
+            Self::Other => "other",
+        }
+    }
+}
+
+impl RowTag {
+    pub fn new(name: Tag, kind: Option<TagKind>, refusal: Option<RefusalSummary>) -> Self {
+        Self { name, kind, refusal, is_for_lower_environment: false }
+    }
+
+    pub fn is_approved_release_tag(&self) -> bool {
+        self.kind.is_some() && self.refusal.is_none()
+    }
+
+    /// Whether it is a release tag that must not name this image.
+    pub fn is_alarm(&self) -> bool {
+        self.kind.is_some() && self.refusal.is_some() && !self.is_for_lower_environment
+    }
+}
+
+impl Promotion {
+    /// Whether the plan has a write, even if another tag blocks it.
+    pub fn wants_to_write(&self) -> bool {
+        self.tags.iter().any(|tag| matches!(tag.action, TagAction::Created | TagAction::Moved))
+    }
+
+    /// A tag that a rule forbids to move. An immutable one is the most severe.
+    pub fn find_blocking_tag(&self) -> Option<&PlannedTag> {
+        self.tags.iter().filter(|tag| tag.action == TagAction::Refused).min_by_key(|tag| !tag.is_immutable)
+    }
+
+    /// Why a refused plan is refused.
+    pub fn summarize_refusal(&self) -> RefusalSummary {
+        let of_log = self.log_refusal.clone().map(|Refusal { reason, detail }| (reason, detail));
+        let (reason, detail) = match of_log.or_else(|| self.find_blocking_tag()?.refusal.clone()) {
+            Some((reason, detail)) => (Some(reason), format!("{reason}: {detail}")),
+            None => (None, "its candidate tag has a version, but its votes name no git tag".to_owned()),
+        };
+        RefusalSummary { reason, detail, lacks_votes: false, repairs: String::new() }
+    }
+}
+
+impl RefusalSummary {
+    pub fn of(verdict: &Verdict) -> Option<Self> {
+        if verdict.approval().is_some() {
+            return None;
+        }
+
+        let of_image = verdict.refusals.iter().map(|refusal| refusal.reason);
+        let of_votes = verdict.platforms.iter().flat_map(|row| &row.cells).filter_map(|cell| cell.reason);
+        Some(Self {
+            reason: of_image.chain(of_votes).next(),
+            detail: describe_refusal(verdict),
+            lacks_votes: matches!(verdict.outcome, VerdictOutcome::Short),
+            repairs: describe_repairs(verdict),
+        })
+    }
+}
+
+impl KeepList {
+    pub fn extend(&mut self, other: &Self) {
+        self.digests.extend(&other.digests);
+        self.tags.extend(other.tags.iter().cloned());
+    }
+}

@@ -1,0 +1,354 @@
+//! A verdict in words, for `verify`, `promote`, `pack` and `audit`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_types::reason::Reason;
+pub use quorate_types::reason::VerdictNoteCode;
+use quorate_types::text::to_printable_line;
+use quorate_verify::anchor::ReleaseLogEntry;
+use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
+use quorate_verify::policy::decision::repairs::PolicyRepair;
+use quorate_verify::policy::{
+    BuilderCell, Candidate, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus,
+};
+
+use crate::split::PlatformDifferences;
+use crate::style::{ReportHeadline, ResultTone, join_with_conjunction};
+
+/// The media type of `verify`'s JSON document.
+pub const MEDIA_TYPE: &str = "application/vnd.quorate.verify.v1+json";
+/// The media type of the JSON document on several images.
+pub const LIST_MEDIA_TYPE: &str = "application/vnd.quorate.verify-list.v1+json";
+
+/// The result of `verify` for one image.
+#[derive(Debug, Clone)]
+pub struct VerifiedImage {
+    /// The verdict.
+    pub verdict: Verdict,
+    /// The tag that was resolved to the image, if the image was named by a tag.
+    pub tag: Option<Tag>,
+    /// Limits of this check.
+    pub notes: Vec<VerdictNoteCode>,
+    /// With `--explain-split`: what differs between the images of the builders.
+    pub split: Option<Vec<PlatformDifferences>>,
+    /// The entry of the image in each release log of the policy.
+    pub anchors: Vec<ReleaseLogEntry>,
+    /// The images in the index, each with its configuration, as far as they could be read.
+    pub holds: BTreeMap<Digest, Digest>,
+    /// The permission to run the image, if the votes, the release logs and the contracts approve it.
+    #[doc(hidden)]
+    pub release: Option<CheckedRelease>,
+}
+
+impl VerifiedImage {
+    /// The result for an image that is named by digest. It adds the notes that follow from the image and the logs.
+    pub fn new(
+        policy: &Policy,
+        candidate: &Candidate,
+        logs: ReleaseLogCheck,
+        mut notes: Vec<VerdictNoteCode>,
+    ) -> Self {
+        let release = logs.to_checked_release(policy);
+        let ReleaseLogCheck { verdict, entries, unreachable_logs, .. } = logs;
+        if candidate.is_single() {
+            notes.push(VerdictNoteCode::Single);
+        }
+        if !unreachable_logs.is_empty() {
+            notes.push(VerdictNoteCode::LogMissed);
+        }
+
+        Self {
+            verdict,
+            tag: None,
+            notes,
+            split: None,
+            anchors: entries,
+            holds: candidate.config_digests(),
+            release,
+        }
+    }
+}
+
+/// An image as the user named it, and its result.
+pub type ImageVerifyResult = (Reference, Result<VerifiedImage, Error>);
+
+/// How severe a result is. A refusal is more severe than an error, because trying again does not help.
+fn result_severity(result: &Result<VerifiedImage, Error>) -> u8 {
+    match result {
+        Ok(verified) if verified.verdict.approval().is_some() => 0,
+        Err(error) if matches!(error.kind(), ErrorKind::Undecided | ErrorKind::Interrupted) => 1,
+        Err(error) if error.kind() == ErrorKind::Request => 2,
+        _ => 3,
+    }
+}
+
+/// The most severe result; the first of several equal ones.
+pub fn find_most_severe_result(results: &[ImageVerifyResult]) -> Option<&ImageVerifyResult> {
+    results.iter().rev().max_by_key(|(_, result)| result_severity(result))
+}
+
+/// The version of the release, for the end of a line. Empty if the votes state none.
+pub fn format_version_suffix(verdict: &Verdict) -> String {
+    verdict.version.as_ref().map(|version| format!(" (version {version})")).unwrap_or_default()
+}
+
+pub(crate) fn format_vote_count(row: &PlatformRow) -> String {
+    format!("{} ({} needed)", row.have, row.need)
+}
+
+/// The result of the verdict in words.
+pub(crate) fn verdict_headline(verdict: &Verdict) -> ReportHeadline {
+    match (&verdict.outcome, refusal_reason_and_hint(verdict)) {
+        (VerdictOutcome::Short, Some((why, _))) => {
+            ReportHeadline::new(ResultTone::Pending, format!("refused: {why}"))
+        }
+        (VerdictOutcome::Dissent | VerdictOutcome::Equivocation, Some((why, _))) => {
+            ReportHeadline::new(ResultTone::Bad, format!("refused: {why}"))
+        }
+        (VerdictOutcome::Refused, _) => ReportHeadline::new(ResultTone::Bad, "refused"),
+        _ => ReportHeadline::new(ResultTone::Good, "approved"),
+    }
+}
+
+/// The missing votes of all platforms, in one line.
+pub fn describe_missing_votes(verdict: &Verdict) -> String {
+    let mut gaps: Vec<(MissingVotesText, Vec<String>)> = Vec::new();
+    for row in &verdict.platforms {
+        let Some(gap) = find_missing_votes(verdict, row) else { continue };
+        let platform = row.platform.to_string();
+        match gaps.iter_mut().find(|(known, _)| *known == gap) {
+            Some((_, platforms)) => platforms.push(platform),
+            None => gaps.push((gap, vec![platform])),
+        }
+    }
+
+    if gaps.is_empty() {
+        return "the policy requires a vote from every builder".to_owned();
+    }
+
+    let platform_count = verdict.platforms.len();
+    let mut sentences = Vec::new();
+    for (MissingVotesText { before_platform, after_platform }, platforms) in &gaps {
+        let is_all = platforms.len() == platform_count && platform_count > 1;
+        let place = if is_all { "each platform".to_owned() } else { join_with_conjunction(platforms, "and") };
+        sentences.push(format!("{before_platform} {place}{after_platform}"));
+    }
+    sentences.join("; ")
+}
+
+/// Why a release is not approved, in one line.
+pub fn describe_refusal(verdict: &Verdict) -> String {
+    let what = refusal_reason_and_hint(verdict).map_or("", |(what, _)| what);
+    match (verdict.refusals.first(), &verdict.outcome) {
+        (Some(refusal), _) => format!("{}: {}", refusal.reason, refusal.detail),
+        (None, VerdictOutcome::Short) => describe_missing_votes(verdict),
+        _ => describe_refusal_cause(verdict).map_or_else(|| what.to_owned(), |who| format!("{what}: {who}")),
+    }
+}
+
+/// The error of a release that is not approved, in one line; the report has the details.
+pub fn to_refusal_error(verdict: &Verdict) -> Option<Error> {
+    let (what, hint) = refusal_reason_and_hint(verdict)?;
+    let message = match (&verdict.outcome, describe_refusal_cause(verdict)) {
+        (VerdictOutcome::Short, _) => describe_missing_votes(verdict),
+        (_, Some(why)) => format!("{what} ({why})"),
+        (_, None) => what.to_owned(),
+    };
+
+    let repairs = describe_repairs(verdict);
+    let hint = if repairs.is_empty() { hint.to_owned() } else { format!("{hint}. {repairs}") };
+    Some(Error::refusal(message).hint(hint))
+}
+
+/// The changes of the policy that may get the release approved, with each field on its own line.
+pub(crate) fn describe_repairs(verdict: &Verdict) -> String {
+    let mut text = Vec::new();
+    for PolicyRepair { advice, lines } in &verdict.repairs {
+        text.push(if lines.is_empty() { advice.clone() } else { format!("{advice}:") });
+        text.extend(lines.iter().cloned());
+    }
+    text.join("\n")
+}
+
+/// Why a release is not approved, and the next step; `None` if it is approved.
+pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'static str)> {
+    const MISSING: &str = "votes are missing";
+    let rows = &verdict.platforms;
+    let has_rejected_vote =
+        |row: &PlatformRow| row.cells.iter().any(|cell| cell.status == VoteStatus::Rejected);
+
+    Some(match verdict.outcome {
+        VerdictOutcome::Met(_) => return None,
+        VerdictOutcome::Refused => {
+            let reason = verdict.refusals.first().map(|refusal| refusal.reason);
+            ("the image is refused", reason.map_or("", Reason::hint))
+        }
+        VerdictOutcome::Equivocation => (
+            "conflicting votes",
+            "find out why one builder signed two results for one build, before you trust it again",
+        ),
+        VerdictOutcome::Dissent if verdict.repairs.is_empty() && rows.iter().all(has_only_equal_images) => (
+            "a builder disagrees",
+            "the builders got equal images, and only the narHashes of their results differ, as with two archives of one image \
+             (see `quorate verify --explain-split`). To accept this, add this line to `[[image]]` in the policy:\n\
+             agree = \"image\"",
+        ),
+        VerdictOutcome::Dissent => (
+            "a builder disagrees",
+            "`quorate verify --explain-split` names the field, layer or file that differs",
+        ),
+        VerdictOutcome::Short if verdict.group.is_none() && rows.iter().any(has_rejected_vote) => {
+            (MISSING, FIX_VOTES_HINT)
+        }
+        VerdictOutcome::Short if verdict.group.is_none() => (
+            MISSING,
+            "no builder of the policy has voted for this image: check its name. If the registry is a cache or a mirror, \
+             `--evidence-from REPOSITORY` reads the votes in the original repository",
+        ),
+        VerdictOutcome::Short if rows.iter().any(|row| lacks_required_platform(verdict, row)) => {
+            (MISSING, "assemble an index with all platforms of the policy; more votes do not help")
+        }
+        VerdictOutcome::Short if rows.iter().all(|row| row.have >= row.need) => {
+            (MISSING, "the policy requires a vote from every builder: have the missing builders attest")
+        }
+        VerdictOutcome::Short => (MISSING, missing_votes_hint(verdict)),
+    })
+}
+
+/// Whether all builders that disagree about a platform got the same image as the others.
+fn has_only_equal_images(row: &PlatformRow) -> bool {
+    let configs: BTreeSet<Digest> =
+        row.cells.iter().filter_map(|cell| Some(cell.content?.config_digest)).collect();
+    let nar_hashes: BTreeSet<_> = row.cells.iter().filter_map(|cell| Some(cell.content?.nar_hash)).collect();
+    let mut dissents = row.cells.iter().filter(|cell| cell.status == VoteStatus::Dissent);
+    dissents
+        .all(|cell| cell.reason == Some(Reason::ContentDiffers) && configs.len() == 1 && nar_hashes.len() > 1)
+}
+
+const FIX_VOTES_HINT: &str = "fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and \
+                         the fix of each code in the report";
+
+/// A vote for another commit of the same image is not wrong: its builder has yet to vote for this commit.
+fn has_vote_to_fix(cell: &BuilderCell) -> bool {
+    cell.status == VoteStatus::Rejected && cell.reason != Some(Reason::CommitUnexpected)
+}
+
+/// How to get the missing votes.
+fn missing_votes_hint(verdict: &Verdict) -> &'static str {
+    let short = verdict.platforms.iter().filter(|row| row.have < row.need);
+    let rejected = |cell: &&BuilderCell| has_vote_to_fix(cell) && cell.able;
+    let reasons: BTreeSet<Reason> =
+        short.flat_map(|row| row.cells.iter().filter(rejected)).filter_map(|cell| cell.reason).collect();
+
+    if reasons.contains(&Reason::VersionMissing) {
+        "some builders have not voted for the git tag of this version: run `quorate attest` there with `--ref`"
+    } else if reasons.contains(&Reason::OtherGroup) {
+        "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy"
+    } else if reasons.is_empty() {
+        "have these builders attest this image, then try again"
+    } else {
+        FIX_VOTES_HINT
+    }
+}
+
+/// The cause in a word or two: the code of a refusal, or the builders that disagree.
+pub fn describe_refusal_cause(verdict: &Verdict) -> Option<String> {
+    if let Some(refusal) = verdict.refusals.first() {
+        return Some(refusal.reason.to_string());
+    }
+
+    let status = match verdict.outcome {
+        VerdictOutcome::Equivocation => VoteStatus::Equivocation,
+        _ => VoteStatus::Dissent,
+    };
+    let cells = verdict.platforms.iter().flat_map(|row| &row.cells).filter(|cell| cell.status == status);
+    let names: BTreeSet<String> = cells.map(|cell| to_printable_line(&cell.builder)).collect();
+    if names.is_empty() {
+        return None;
+    }
+
+    Some(Vec::from_iter(names).join(", "))
+}
+
+/// Whether the index lacks a platform that this release must have. It is refused as soon as it has enough votes.
+fn lacks_required_platform(verdict: &Verdict, row: &PlatformRow) -> bool {
+    row.digest.is_none() && matches!(verdict.outcome, VerdictOutcome::Short)
+}
+
+/// What a platform still needs. The name of the platform goes between both parts.
+#[derive(PartialEq, Eq)]
+pub(crate) struct MissingVotesText {
+    before_platform: String,
+    after_platform: String,
+}
+
+/// What a platform still needs, if more votes can help.
+pub(crate) fn find_missing_votes(verdict: &Verdict, row: &PlatformRow) -> Option<MissingVotesText> {
+    if lacks_required_platform(verdict, row) {
+        let before_platform = "the index lacks a platform that this release must have:".to_owned();
+        return Some(MissingVotesText { before_platform, after_platform: String::new() });
+    }
+    row.digest?;
+    if matches!(verdict.outcome, VerdictOutcome::Refused) {
+        return None;
+    }
+
+    if row.have < row.need {
+        return Some(describe_quorum_gap(verdict, row));
+    }
+
+    let silent: Vec<&BuilderCell> =
+        row.cells.iter().filter(|cell| cell.reason == Some(Reason::BuilderSilent)).collect();
+    if !matches!(verdict.outcome, VerdictOutcome::Short) || silent.is_empty() {
+        return None;
+    }
+
+    Some(MissingVotesText {
+        before_platform: "the policy requires a vote from every builder on".to_owned(),
+        after_platform: format!(": {}", join_with_conjunction(&list_builder_names(&silent), "and")),
+    })
+}
+
+/// Describes a platform with fewer votes than its quorum, and names the builders that can still vote.
+fn describe_quorum_gap(verdict: &Verdict, row: &PlatformRow) -> MissingVotesText {
+    let counted_operators: Vec<&str> = row
+        .cells
+        .iter()
+        .filter(|cell| cell.status == VoteStatus::Counted)
+        .map(|cell| cell.operator.as_str())
+        .collect();
+    let may_vote =
+        |cell: &&BuilderCell| cell.can_still_count() && !counted_operators.contains(&cell.operator.as_str());
+    let (rejected, silent): (Vec<&BuilderCell>, Vec<&BuilderCell>) = row
+        .cells
+        .iter()
+        .filter(may_vote)
+        .filter(|cell| matches!(cell.status, VoteStatus::Missing | VoteStatus::Waived | VoteStatus::Rejected))
+        .partition(|cell| has_vote_to_fix(cell));
+
+    let missing_count = row.need - row.have;
+    let (votes, each) = if missing_count == 1 { ("vote is", "") } else { ("votes are", "each ") };
+    let mut after_platform = match verdict.distinct_by.describe_extra_domains() {
+        Some(also) => format!(", {each}from another {also}"),
+        None => String::new(),
+    };
+    if !silent.is_empty() {
+        let _ = write!(after_platform, ": {}", join_with_conjunction(&list_builder_names(&silent), "or"));
+    }
+    if !rejected.is_empty() {
+        let rejected = rejected.iter().map(|cell| {
+            let reason = cell.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+            format!("{}{reason}", to_printable_line(&cell.builder))
+        });
+        let _ = write!(after_platform, "; rejected: {}", rejected.collect::<Vec<_>>().join(", "));
+    }
+
+    MissingVotesText { before_platform: format!("{missing_count} {votes} missing on"), after_platform }
+}
+
+fn list_builder_names(cells: &[&BuilderCell]) -> Vec<String> {
+    cells.iter().map(|cell| to_printable_line(&cell.builder)).collect()
+}

@@ -1,0 +1,269 @@
+//! Images in build results on disk, and the digests of their configurations.
+
+use std::fs::File;
+use std::io::{self, BufReader, Read as _};
+use std::path::{Path, PathBuf};
+use std::str::FromStr;
+
+use quorate_clients::registry::Registry;
+use quorate_image::choice::ImageSelectionError;
+use quorate_image::decompress::CompressionFormat;
+use quorate_image::nix::archive::ArchiveSelection;
+use quorate_image::nix::image;
+use quorate_image::place::{ArchiveFormat, ArchiveReference, ImageSelector, LAYOUT_SCHEME, LayoutReference};
+use quorate_image::{ImageStore, choice};
+use quorate_system::files;
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest, NixSystem};
+
+use crate::archive::{self, ImageReadError};
+use crate::layers::{self, LayerCheck, LayerCheckDepth};
+use crate::layout::{ImageLayout, skopeo_dir_hint};
+
+/// Bytes read at a time.
+const READ_SIZE: usize = 1 << 18;
+/// The first block of a tar archive is enough to recognise the type of a file.
+const FORMAT_PROBE_BYTES: u64 = 512;
+pub(crate) const SUPPORTED_FORMATS: &str = "the image JSON of nix2container, an OCI layout, or an archive of docker or of a layout \
+                                (plain, gzip or zstd)";
+const TAR_MAGIC_FIELD: std::ops::Range<usize> = 257..262;
+
+/// The location of a build result.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum BuildOutput {
+    /// A path. The type is recognised from the content.
+    Path(PathBuf),
+    /// An image in an OCI layout.
+    Layout(LayoutReference),
+    /// An image in an archive.
+    Archive(ArchiveReference),
+}
+
+impl FromStr for BuildOutput {
+    type Err = String;
+
+    /// Parses `oci:PATH`, `oci:PATH:NAME` and `oci:PATH@DIGEST`. `docker-archive:` and `oci-archive:` have
+    /// the same forms. Other text is a path.
+    fn from_str(text: &str) -> Result<Self, String> {
+        if let Some(folder) = text.strip_prefix("dir:") {
+            Err(format!(
+                "a `dir:` folder is not read; `skopeo copy dir:{folder} oci:{folder}-oci` makes a layout of it"
+            ))
+        } else if text.starts_with(LAYOUT_SCHEME) {
+            text.parse().map(Self::Layout)
+        } else if ArchiveFormat::from_scheme_prefix(text).is_some() {
+            text.parse().map(Self::Archive)
+        } else {
+            Ok(Self::Path(text.into()))
+        }
+    }
+}
+
+impl std::fmt::Display for BuildOutput {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self {
+            Self::Path(path) => path.display().fmt(f),
+            Self::Layout(reference) => reference.fmt(f),
+            Self::Archive(reference) => reference.fmt(f),
+        }
+    }
+}
+
+/// The type of a build result, recognised from its first bytes.
+pub(crate) enum BuildOutputFormat {
+    ImageJson,
+    Archive(CompressionFormat),
+    Layout,
+    /// A script, such as one that prints an image.
+    Script,
+    Other,
+}
+
+impl BuildOutput {
+    /// The path of the build result.
+    pub fn path(&self) -> &Path {
+        match self {
+            Self::Path(path) => path,
+            Self::Layout(reference) => &reference.path,
+            Self::Archive(reference) => &reference.path,
+        }
+    }
+
+    /// Selects the image in a build result with several.
+    pub(crate) fn image_selector(&self, system: Option<NixSystem>) -> ArchiveSelection {
+        let (kind, entry) = match self {
+            Self::Path(_) => (None, ImageSelector::Only),
+            Self::Layout(reference) => (Some(ArchiveFormat::Layout), reference.entry.clone()),
+            Self::Archive(reference) => (Some(reference.kind), reference.entry.clone()),
+        };
+        ArchiveSelection { kind, entry, system }
+    }
+
+    /// The type of the build result. A folder is always treated as a layout if the user gave a prefix such as
+    /// `oci:`.
+    pub(crate) fn detect_format(&self) -> io::Result<BuildOutputFormat> {
+        match (self, detect_path_format(self.path())?) {
+            (Self::Layout(_) | Self::Archive(_), BuildOutputFormat::Other) if self.path().is_dir() => {
+                Ok(BuildOutputFormat::Layout)
+            }
+            (_, detected) => Ok(detected),
+        }
+    }
+
+    /// Computes the digest of the configuration of the image for `system`. `None` if the path has no known
+    /// image format.
+    ///
+    /// # Errors
+    /// When the image is malformed, its layers do not match the configuration, or it is for another platform.
+    pub async fn config_digest(
+        &self,
+        registry: &Registry,
+        system: NixSystem,
+    ) -> Result<Option<Digest>, Error> {
+        let Some(config) = self.read_config(registry, Some(system)).await? else { return Ok(None) };
+
+        if !config.matches_platform(&system.platform()) {
+            return Err(Error::invalid_request(format!(
+                "the image in `{self}` is for {}, and `--system {system}` is {}",
+                config.platform,
+                system.platform()
+            )));
+        }
+
+        Ok(Some(config.digest))
+    }
+
+    /// Reads the configuration of the image, or of the image for `system` if there are several.
+    ///
+    /// # Errors
+    /// When the image is malformed, its layers do not match the configuration, or it is not clear which image
+    /// is meant.
+    pub async fn read_config(
+        &self,
+        registry: &Registry,
+        system: Option<NixSystem>,
+    ) -> Result<Option<ImageConfig>, Error> {
+        let malformed = |error: ImageReadError| {
+            Error::invalid_request(format!("the image in `{self}` cannot be used"))
+                .caused_by(error)
+                .hint(format!("it must be {SUPPORTED_FORMATS}"))
+        };
+
+        let selector = self.image_selector(system);
+        Ok(Some(match self.detect_format().map_err(|error| malformed(error.into()))? {
+            BuildOutputFormat::ImageJson => files::read_file(self.path())
+                .map_err(Into::into)
+                .and_then(|bytes| image::derive_image_config(&bytes).map_err(Into::into))
+                .map_err(malformed)?,
+            BuildOutputFormat::Archive(packing) => {
+                let archived = open_buffered(self.path())
+                    .and_then(|file| archive::read_image_archive(file, packing, &selector, None));
+                archived.map_err(malformed)?.config
+            }
+            BuildOutputFormat::Layout => read_image_in_layout(registry, self.path(), &selector).await?.1,
+            BuildOutputFormat::Script | BuildOutputFormat::Other => return Ok(None),
+        }))
+    }
+
+    /// Whether the build result is a script, such as the result of `streamLayeredImage`.
+    pub fn is_image_script(&self) -> bool {
+        matches!(self.detect_format(), Ok(BuildOutputFormat::Script))
+    }
+
+    /// Whether the build result is the image JSON of nix2container.
+    pub fn is_image_json(&self) -> bool {
+        matches!(self.detect_format(), Ok(BuildOutputFormat::ImageJson))
+    }
+
+    /// The error for a path in which [`BuildOutput::config_digest`] found no image.
+    pub fn unknown_format_error(&self) -> Error {
+        let error = Error::invalid_request(format!("`{self}` contains no image with a known format"));
+        if let Some(hint) = skopeo_dir_hint(self.path()) {
+            return error.hint(hint);
+        }
+        if self.is_image_script() {
+            return error.hint(
+                "it is a program: if it prints an image, write its output to a file and name that with `--built-image`",
+            );
+        }
+        error.hint(format!(
+            "`--built-image` accepts {SUPPORTED_FORMATS}; `--config-digest` accepts a digest that you computed yourself"
+        ))
+    }
+}
+
+fn detect_path_format(path: &Path) -> io::Result<BuildOutputFormat> {
+    let metadata = std::fs::metadata(path)?;
+    if metadata.is_dir() {
+        return Ok(if path.join("oci-layout").exists() {
+            BuildOutputFormat::Layout
+        } else {
+            BuildOutputFormat::Other
+        });
+    }
+    if !metadata.is_file() {
+        return Ok(BuildOutputFormat::Other);
+    }
+
+    let mut head = Vec::new();
+    File::open(path)?.take(FORMAT_PROBE_BYTES).read_to_end(&mut head)?;
+
+    Ok(match (CompressionFormat::detect(&head), head.as_slice()) {
+        (CompressionFormat::Uncompressed, [b'#', b'!', ..]) => BuildOutputFormat::Script,
+        (CompressionFormat::Uncompressed, [b'{', ..]) => BuildOutputFormat::ImageJson,
+        (CompressionFormat::Uncompressed, head) if head.get(TAR_MAGIC_FIELD) != Some(b"ustar") => {
+            BuildOutputFormat::Other
+        }
+        (compression, _) => BuildOutputFormat::Archive(compression),
+    })
+}
+
+pub(crate) fn open_buffered(path: &Path) -> Result<BufReader<File>, ImageReadError> {
+    Ok(BufReader::with_capacity(READ_SIZE, File::open(path)?))
+}
+
+/// The wanted image in a layout, and its configuration. The layers match the configuration.
+pub(crate) async fn read_image_in_layout(
+    registry: &Registry,
+    folder: &Path,
+    selector: &ArchiveSelection,
+) -> Result<(Manifest, ImageConfig), Error> {
+    let layout = ImageLayout::open(folder)?;
+    let malformed = |error: &dyn std::fmt::Display| {
+        Error::invalid_request(format!("the image `{layout}{}` cannot be used: {error}", selector.entry))
+    };
+
+    let listed = layout.matching_entries(&selector.entry)?;
+    if listed.is_empty() {
+        return Err(malformed(&"the layout does not have it").hint(layout.naming_hint()?));
+    }
+
+    let read_manifest = |named: &Descriptor| match layout.read_manifest(named.digest) {
+        Ok(found) => Ok(found.map(|raw| raw.bytes)),
+        Err(error) => Err(error.to_string_with_causes()),
+    };
+    let manifest = choice::select_image(&listed, selector.system, &read_manifest).map_err(|error| {
+        let is_ambiguous = matches!(error, ImageSelectionError::Several(_));
+        let error = malformed(&error);
+        if is_ambiguous {
+            return error.hint(format!(
+                "{}; `quorate assemble` copies all images of an index",
+                layout.naming_hint().unwrap_or_default()
+            ));
+        }
+        error
+    })?;
+
+    let config_descriptor = &manifest.config;
+    let bytes = layout.read_blob(config_descriptor.digest, ImageConfig::MAX_BYTES)?;
+    let bytes = bytes.ok_or_else(|| malformed(&ImageSelectionError::Absent(config_descriptor.digest)))?;
+    let config = ImageConfig::parse(&bytes).map_err(|error| malformed(&error))?;
+
+    let store = ImageStore::Layout(folder.to_owned());
+    match layers::check_layers(registry, &store, &manifest, &config, LayerCheckDepth::Bind).await? {
+        LayerCheck::Matches(_) => Ok((manifest, config)),
+        LayerCheck::Differs(mismatch) => {
+            Err(malformed(&format!("{} ({})", mismatch.detail, mismatch.reason)))
+        }
+    }
+}

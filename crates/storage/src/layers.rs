@@ -1,0 +1,331 @@
+//! Checks that the layers of an image are the layers that its configuration names.
+//!
+//! A layer whose digest equals its `diff_id` matches, whatever its media type is. A compressed layer is read
+//! completely: size and digest are verified, and the uncompressed content is hashed.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::io::{self, Write};
+
+use quorate_clients::registry::{Access, Registry};
+use quorate_image::ImageStore;
+use quorate_image::decompress::{CompressionFormat, Decompressor};
+use quorate_image::hashing::HashingWriter;
+use quorate_system::progress;
+use quorate_types::error::Error;
+use quorate_types::oci::layer::{ElfMachine, ElfMachineScanner};
+use quorate_types::oci::tar::TarError;
+use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest, media_type};
+use quorate_types::reason::BuildMismatchCode;
+use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::task::JoinSet;
+
+use crate::images;
+use crate::layer_cache::LayerCache;
+
+/// The beginnings of annotations with which lazy pullers find files without reading the whole layer. They refer to
+/// a table of contents that `quorate` does not verify.
+const TABLE_OF_CONTENTS_ANNOTATIONS: [&str; 3] = [
+    "containerd.io/snapshot/stargz/toc.digest",
+    "io.github.containers.zstd-chunked.",
+    "io.containers.zstd-chunked.",
+];
+/// The type that buildx gives to layers of zstd in an image of Docker's types. No specification has it.
+const DOCKER_ZSTD_MEDIA_TYPE: &str = "application/vnd.docker.image.rootfs.diff.tar.zstd";
+
+/// A layer that does not match the configuration.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LayerMismatch {
+    /// The stable reason code.
+    pub reason: &'static str,
+    /// The layer, the expected and the actual value.
+    pub detail: String,
+    /// What to do next.
+    pub hint: &'static str,
+}
+
+impl LayerMismatch {
+    fn new(kind: BuildMismatchCode, detail: String) -> Self {
+        Self { reason: kind.code(), detail, hint: kind.hint() }
+    }
+}
+
+/// The compression of a layer with this media type (image-spec, `layer.md`). Docker has no type for zstd.
+fn compression_of_media_type(media_type: &str) -> Option<CompressionFormat> {
+    match media_type {
+        media_type::LAYER | "application/vnd.docker.image.rootfs.diff.tar" => {
+            Some(CompressionFormat::Uncompressed)
+        }
+        media_type::LAYER_GZIP | "application/vnd.docker.image.rootfs.diff.tar.gzip" => {
+            Some(CompressionFormat::Gzip)
+        }
+        media_type::LAYER_ZSTD => Some(CompressionFormat::Zstd),
+        _ => None,
+    }
+}
+
+/// Limits the number of zstd layers that are decoded at a time, for all images together. Each may need a
+/// large window in memory.
+static ZSTD_DECODERS: Semaphore = Semaphore::const_new(2);
+
+/// Waits for permission to decode a zstd layer.
+///
+/// # Errors
+/// Never, because the semaphore is not closed.
+pub(crate) async fn acquire_zstd_permit() -> Result<SemaphorePermit<'static>, Error> {
+    ZSTD_DECODERS.acquire().await.map_err(|error| Error::undecided("cannot decode a layer").caused_by(error))
+}
+
+/// Which layers are read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LayerCheckDepth {
+    /// Only the layers that must be read to compare them with the configuration.
+    Bind,
+    /// All layers. It also finds the machine types of the programs in them.
+    Read,
+}
+
+/// The machine types of the programs in some layers, each with the path of one program.
+pub type ProgramsByMachine = BTreeMap<ElfMachine, String>;
+
+/// The result of comparing layers with the configuration.
+pub enum LayerCheck {
+    /// The layers match. The machine types are only found with [`LayerCheckDepth::Read`].
+    Matches(ProgramsByMachine),
+    /// The first layer that does not match.
+    Differs(LayerMismatch),
+}
+
+impl LayerCheck {
+    pub fn into_result(self) -> Result<ProgramsByMachine, LayerMismatch> {
+        match self {
+            Self::Matches(machines) => Ok(machines),
+            Self::Differs(mismatch) => Err(mismatch),
+        }
+    }
+}
+
+/// Compares all layers of `manifest` with the `diff_ids` of `config`, and returns the first mismatch.
+///
+/// With [`LayerCheckDepth::Read`], it also returns the machine types of the programs.
+///
+/// # Errors
+/// When a layer cannot be read.
+pub async fn check_layers(
+    registry: &Registry,
+    store: &ImageStore,
+    manifest: &Manifest,
+    config: &ImageConfig,
+    depth: LayerCheckDepth,
+) -> Result<LayerCheck, Error> {
+    check_layers_with_cache(registry, store, manifest, config, depth, &LayerCache::default()).await
+}
+
+/// Like [`check_layers`], but only checks that a layer exists if the cache has its content. Adds the other layers to the cache.
+pub async fn check_layers_with_cache(
+    registry: &Registry,
+    store: &ImageStore,
+    manifest: &Manifest,
+    config: &ImageConfig,
+    depth: LayerCheckDepth,
+    cache: &LayerCache,
+) -> Result<LayerCheck, Error> {
+    if manifest.layers.len() != config.diff_ids.len() {
+        return Ok(LayerCheck::Differs(LayerMismatch::new(
+            BuildMismatchCode::LayersDiffer,
+            format!(
+                "the manifest has {} layers, the configuration {} diff_ids",
+                manifest.layers.len(),
+                config.diff_ids.len()
+            ),
+        )));
+    }
+
+    // Decoding needs the CPU, so each layer has its own task. Dropping the set ends them.
+    let mut tasks = JoinSet::new();
+    for (layer_index, (layer, diff_id)) in manifest.layers.iter().zip(&config.diff_ids).enumerate() {
+        let registry = registry.clone();
+        let store = store.clone();
+        let layer = layer.clone();
+        let diff_id = *diff_id;
+        let cache = cache.clone();
+        tasks.spawn(async move {
+            let _work = progress::CHECKING.add_work(layer.size);
+            (layer_index, check_layer(&registry, &store, &layer, diff_id, depth, &cache).await)
+        });
+    }
+
+    let mut checked = BTreeMap::new();
+    while let Some(joined) = tasks.join_next().await {
+        let (layer_index, found) = joined.map_err(|_| Error::undecided("interrupted"))?;
+        checked.insert(layer_index, found?);
+    }
+
+    let mut machines = ProgramsByMachine::new();
+    // In the order of the layers, so the result does not depend on which task ends first.
+    for check in checked.into_values() {
+        match check {
+            LayerCheck::Matches(found) => {
+                for (machine, program) in found {
+                    machines.entry(machine).or_insert(program);
+                }
+            }
+            LayerCheck::Differs(_) => return Ok(check),
+        }
+    }
+
+    Ok(LayerCheck::Matches(machines))
+}
+
+/// Determines how to read a layer with this descriptor and `diff_id`.
+///
+/// # Errors
+/// When the descriptor is not allowed for any content, or cannot match the `diff_id`.
+pub(crate) fn check_layer_descriptor(
+    layer: &Descriptor,
+    diff_id: Digest,
+) -> Result<CompressionFormat, LayerMismatch> {
+    if layer.has_urls {
+        return Err(layer_mismatch(
+            layer,
+            diff_id,
+            BuildMismatchCode::LayerUrls,
+            "sends readers to other addresses (`urls`)",
+        ));
+    }
+
+    let is_table = |key: &&String| TABLE_OF_CONTENTS_ANNOTATIONS.iter().any(|table| key.starts_with(table));
+    if let Some(table) = layer.annotations.keys().find(is_table) {
+        let why = format!("has the annotation `{table}`, which lazy pullers would trust");
+        return Err(layer_mismatch(layer, diff_id, BuildMismatchCode::LayerTable, why));
+    }
+
+    // The digest proves that the layer is not compressed. skopeo states gzip for a plain layer that the
+    // registry already had.
+    if layer.digest == diff_id && media_type::is_layer(&layer.media_type) {
+        return Ok(CompressionFormat::Uncompressed);
+    }
+
+    match compression_of_media_type(&layer.media_type) {
+        Some(CompressionFormat::Uncompressed) => Err(layer_mismatch(
+            layer,
+            diff_id,
+            BuildMismatchCode::LayerDiffers,
+            "is not compressed, and has another digest",
+        )),
+        Some(compression) => Ok(compression),
+        None if layer.media_type == DOCKER_ZSTD_MEDIA_TYPE => {
+            let why =
+                format!("is of type `{DOCKER_ZSTD_MEDIA_TYPE}`, and Docker's images have no layers of zstd");
+            let hint = "let buildx write the types of OCI: `--output type=image,oci-mediatypes=true,…`";
+            Err(LayerMismatch { hint, ..layer_mismatch(layer, diff_id, BuildMismatchCode::LayerType, why) })
+        }
+        None => {
+            let why = format!("is of type `{}`, which cannot be compared", layer.media_type);
+            Err(layer_mismatch(layer, diff_id, BuildMismatchCode::LayerType, why))
+        }
+    }
+}
+
+fn layer_mismatch(
+    layer: &Descriptor,
+    diff_id: Digest,
+    kind: BuildMismatchCode,
+    why: impl fmt::Display,
+) -> LayerMismatch {
+    LayerMismatch::new(kind, format!("the layer {} of diff_id {diff_id} {why}", layer.digest))
+}
+
+async fn check_layer(
+    registry: &Registry,
+    store: &ImageStore,
+    layer: &Descriptor,
+    diff_id: Digest,
+    depth: LayerCheckDepth,
+    cache: &LayerCache,
+) -> Result<LayerCheck, Error> {
+    let differs = |kind, why: String| Ok(LayerCheck::Differs(layer_mismatch(layer, diff_id, kind, why)));
+
+    let compression = match check_layer_descriptor(layer, diff_id) {
+        Ok(CompressionFormat::Uncompressed) if depth == LayerCheckDepth::Bind => {
+            return Ok(LayerCheck::Matches(ProgramsByMachine::new()));
+        }
+        Ok(compression) => compression,
+        Err(mismatch) => return Ok(LayerCheck::Differs(mismatch)),
+    };
+
+    if let ImageStore::Repository(repository) = store
+        && depth == LayerCheckDepth::Bind
+        && cache.is_checked(layer, compression, diff_id)
+        && registry.has_blob_with_access(repository, layer.digest, Access::Pull).await?
+    {
+        return Ok(LayerCheck::Matches(ProgramsByMachine::new()));
+    }
+
+    let _permit =
+        if compression == CompressionFormat::Zstd { Some(acquire_zstd_permit().await?) } else { None };
+    let new_writer = move || {
+        let programs = ProgramScanner(Ok((depth == LayerCheckDepth::Read).then(ElfMachineScanner::default)));
+        Ok(Decompressor::new(compression, HashingWriter::new(programs)))
+    };
+    let Some(streamed) = images::stream_blob_into(registry, store, layer, new_writer).await? else {
+        return differs(BuildMismatchCode::LayerAbsent, "is absent".to_owned());
+    };
+
+    let length = streamed.hash.length();
+    // A blob that a registry cut off is no fault of the image. Of a blob that is too long, only a part was read.
+    if streamed.hash.digest() != layer.digest && length <= layer.size {
+        return Err(Error::undecided(format!(
+            "`{store}` returned other content for the layer {}",
+            layer.digest
+        ))
+        .hint("do not trust this registry or proxy until the cause is known"));
+    }
+    if length != layer.size {
+        return differs(
+            BuildMismatchCode::LayerMalformed,
+            format!("has {length} bytes, its descriptor states {}", layer.size),
+        );
+    }
+
+    match streamed.writer.and_then(Decompressor::finish) {
+        Err(error) => differs(
+            BuildMismatchCode::LayerMalformed,
+            format!("is not valid {}: {error}", compression.name()),
+        ),
+        Ok(content) if content.digest() != diff_id => {
+            differs(BuildMismatchCode::LayerDiffers, format!("contains {}", content.digest()))
+        }
+        Ok(content) => {
+            cache.record_checked(layer, compression, diff_id, content.length());
+            match content.into_inner().finish() {
+                Err(error) => differs(BuildMismatchCode::LayerMalformed, format!("is {error}")),
+                Ok(machines) => Ok(LayerCheck::Matches(machines)),
+            }
+        }
+    }
+}
+
+/// Looks for programs in a layer, if that is wanted. A malformed archive does not stop the hashing.
+struct ProgramScanner(Result<Option<ElfMachineScanner>, TarError>);
+
+impl ProgramScanner {
+    fn finish(self) -> Result<ProgramsByMachine, TarError> {
+        self.0?.map_or_else(|| Ok(ProgramsByMachine::new()), ElfMachineScanner::finish)
+    }
+}
+
+impl Write for ProgramScanner {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if let Ok(Some(programs)) = &mut self.0
+            && let Err(error) = programs.feed(bytes)
+        {
+            self.0 = Err(error);
+        }
+        Ok(bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,344 @@
+//! Reads the image of a build for pushing: its manifest, and the source of each blob.
+
+use std::io::{self, BufWriter, PipeReader, Read, Write};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use quorate_clients::registry::Registry;
+use quorate_image::decompress::CompressionFormat;
+use quorate_image::nix::archive::{ArchiveSelection, ArchivedImage};
+use quorate_image::nix::image;
+use quorate_image::nix::image::NixLayerSource;
+use quorate_system::files;
+use quorate_system::process::{keep_only_variables, new_command, start_program};
+use quorate_types::error::Error;
+use quorate_types::oci::{Descriptor, ImageConfig, Manifest, NixSystem, media_type};
+use tempfile::{NamedTempFile, TempPath};
+use tokio::process::Child;
+
+use crate::archive::ImageReadError;
+use crate::blob_source::{BlobSource, OutgoingBlob, StoredBlobs};
+use crate::build_output::{self, BuildOutput, BuildOutputFormat};
+use crate::layout::{ImageLayout, skopeo_dir_hint};
+use crate::{archive, store_layer};
+
+/// The only variables that are passed to a program that prints an image, in addition to `PATH`.
+const PASSED_VARIABLES: [&str; 2] = ["HOME", "TMPDIR"];
+
+/// An image that is ready to be pushed.
+#[derive(Clone)]
+pub struct OutgoingImage {
+    /// The manifest to push.
+    pub manifest: Manifest,
+    /// The configuration of the image.
+    pub config: ImageConfig,
+    /// The layers, followed by the configuration.
+    pub(crate) blobs: Vec<OutgoingBlob>,
+    /// The uncompressed blobs, if layers were compressed here.
+    pub(crate) uncompressed_blobs: Vec<OutgoingBlob>,
+    /// The result of the uploads during the compression.
+    pub(crate) stored_blobs: Option<StoredBlobs>,
+    /// Whether the manifest was created here. A manifest of the build is pushed unchanged.
+    pub made: bool,
+    /// The scratch file with the content of an archive. Blobs are read from it.
+    pub(crate) _scratch: Option<Arc<TempPath>>,
+}
+
+/// How an image is prepared.
+#[derive(Debug, Clone)]
+pub struct PrepareOptions {
+    /// The folder that contains `/nix/store`.
+    pub store_root: PathBuf,
+    /// Whether layers are compressed with gzip.
+    pub gzip: bool,
+    /// Whether a program that prints an image is run.
+    pub run: bool,
+    /// The system of the image, if the build has several.
+    pub system: Option<NixSystem>,
+}
+
+impl OutgoingImage {
+    /// Reads an image from a build result.
+    ///
+    /// # Errors
+    /// When the build has no valid image, or a layer does not have the digest in the image.
+    pub async fn from_build_output(
+        registry: &Registry,
+        source: &BuildOutput,
+        options: &PrepareOptions,
+    ) -> Result<Self, Error> {
+        let path = source.path().to_owned();
+        let output_format =
+            source.detect_format().map_err(|error| unusable_image_error(source, error.into()))?;
+        let selector = source.image_selector(options.system);
+
+        if matches!(output_format, BuildOutputFormat::Layout) {
+            if options.gzip {
+                return Err(not_compressible_error(source));
+            }
+            return Self::from_layout(registry, &path, &selector).await;
+        }
+
+        // The program is killed if this future is dropped.
+        let (mut program, program_output) = match output_format {
+            BuildOutputFormat::Script if options.run => {
+                let (program, program_output) =
+                    start_image_stream(&path).map_err(|error| unusable_image_error(source, error.into()))?;
+                (Some(program), Some(program_output))
+            }
+            BuildOutputFormat::Script => {
+                return Err(Error::invalid_request(format!("`{}` is a program", path.display())).hint(
+                    "if it prints an image, as the result of `streamLayeredImage` does, run it with `--run`",
+                ));
+            }
+            _ => (None, None),
+        };
+
+        let settings = options.clone();
+        let from = source.clone();
+        let read_task = tokio::task::spawn_blocking(move || {
+            let outgoing = match program_output {
+                Some(printed) => from_unpacked_archive(printed, CompressionFormat::Uncompressed, &selector),
+                None => from_file(&path, &output_format, &selector, &settings.store_root),
+            };
+            let outgoing = outgoing.map_err(|error| unusable_image_error(&from, error))?;
+            if settings.gzip && !outgoing.made { Err(not_compressible_error(&from)) } else { Ok(outgoing) }
+        });
+        let outgoing = read_task.await.map_err(|_| Error::undecided("interrupted"))??;
+
+        if let Some(program) = &mut program {
+            let status = program.wait().await.map_err(|error| unusable_image_error(source, error.into()))?;
+            if !status.success() {
+                return Err(unusable_image_error(source, format!("the program failed: {status}").into()));
+            }
+        }
+
+        if options.gzip { outgoing.compress_with_gzip(None).await } else { Ok(outgoing) }
+    }
+
+    async fn from_layout(
+        registry: &Registry,
+        folder: &Path,
+        selector: &ArchiveSelection,
+    ) -> Result<Self, Error> {
+        let (manifest, config) = build_output::read_image_in_layout(registry, folder, selector).await?;
+
+        let folder = folder.join("blobs/sha256");
+        let blobs = manifest.layers.iter().chain([&manifest.config]);
+        let blobs = blobs.map(|blob| OutgoingBlob {
+            descriptor: blob.clone(),
+            source: BlobSource::FileRange(folder.join(blob.digest.to_hex()), 0),
+        });
+
+        Ok(Self {
+            blobs: blobs.collect(),
+            uncompressed_blobs: Vec::new(),
+            stored_blobs: None,
+            manifest,
+            config,
+            made: false,
+            _scratch: None,
+        })
+    }
+
+    /// Writes a layer in the form of the manifest. The first layer has the number 0.
+    ///
+    /// # Errors
+    /// When the layer does not exist, or does not have the digest in the image.
+    pub fn write_layer(&self, layer_index: usize, output: &mut impl Write) -> Result<(), Error> {
+        let layer = self
+            .blobs
+            .get(layer_index)
+            .ok_or_else(|| Error::invalid_request(format!("the image has no layer {}", layer_index + 1)))?;
+        layer.write_verified(output)
+    }
+
+    /// The configuration, unchanged.
+    ///
+    /// # Errors
+    /// When the configuration does not have the digest in the image.
+    pub fn config_bytes(&self) -> Result<Vec<u8>, Error> {
+        let mut bytes = Vec::new();
+        // The configuration follows the layers.
+        self.write_layer(self.manifest.layers.len(), &mut bytes)?;
+        Ok(bytes)
+    }
+}
+
+fn from_file(
+    path: &Path,
+    format: &BuildOutputFormat,
+    selector: &ArchiveSelection,
+    store_root: &Path,
+) -> Result<OutgoingImage, ImageReadError> {
+    match format {
+        BuildOutputFormat::ImageJson => from_nix2container(path, store_root),
+        BuildOutputFormat::Archive(CompressionFormat::Uncompressed) => {
+            let archived = archive::scan_uncompressed_archive(path, selector)?;
+            from_archive(archived, path, None)
+        }
+        BuildOutputFormat::Archive(packing) => {
+            let file = build_output::open_buffered(path)?;
+            from_unpacked_archive(file, *packing, selector)
+        }
+        BuildOutputFormat::Script | BuildOutputFormat::Layout | BuildOutputFormat::Other => {
+            Err("it is not a known image format".into())
+        }
+    }
+}
+
+/// Reads the image JSON of nix2container.
+fn from_nix2container(path: &Path, root: &Path) -> Result<OutgoingImage, ImageReadError> {
+    let parsed = image::parse_nix_image(&files::read_file(path)?)?;
+
+    let mut blobs = Vec::new();
+    for layer in parsed.layers {
+        let (source, size) = match layer.content {
+            NixLayerSource::Paths(paths) => {
+                let size = layer.size.ok_or_else(|| format!("the layer {} has no size", layer.digest))?;
+                (BlobSource::StorePaths(paths.into(), root.to_owned()), size)
+            }
+            NixLayerSource::File(file) => {
+                let file = store_layer::path_under_root(root, Path::new(&file));
+                let metadata =
+                    std::fs::metadata(&file).map_err(|error| format!("{}: {error}", file.display()))?;
+                if !metadata.is_file() {
+                    return Err(format!("{} is not a file", file.display()).into());
+                }
+                (BlobSource::FileRange(file, 0), layer.size.unwrap_or(metadata.len()))
+            }
+        };
+
+        let descriptor =
+            Descriptor { digest: layer.digest, size, ..Descriptor::from_content(&layer.media_type, b"") };
+        blobs.push(OutgoingBlob { descriptor, source });
+    }
+
+    with_new_manifest(parsed.config, parsed.config_bytes, blobs, None)
+}
+
+/// Writes the image of an image JSON as an OCI layout, with at most `max_bytes` in its blobs.
+pub fn export_nix2container_image(
+    json: &Path,
+    store_root: &Path,
+    layout: &Path,
+    max_bytes: u64,
+) -> Result<(), ImageReadError> {
+    let image = from_nix2container(json, store_root)?;
+    let layout = ImageLayout::create(layout)?;
+
+    let mut room = max_bytes;
+    for blob in &image.blobs {
+        layout.write_blob_with(blob.descriptor.digest, |file| {
+            let mut output = BufWriter::new(LimitedWriter { output: file, room: &mut room });
+            blob.write_verified(&mut output).map_err(io::Error::other)?;
+            output.flush()
+        })?;
+    }
+
+    layout.write_blob(image.manifest.bytes())?;
+    Ok(layout.add_to_index(&image.manifest.descriptor(), None)?)
+}
+
+/// Fails when more than `room` bytes are written. The sizes in an image JSON may be wrong.
+struct LimitedWriter<'a, W> {
+    output: W,
+    room: &'a mut u64,
+}
+
+impl<W: Write> Write for LimitedWriter<'_, W> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        *self.room = self.room.checked_sub(bytes.len() as u64).ok_or(io::ErrorKind::StorageFull)?;
+        self.output.write_all(bytes).map(|()| bytes.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.output.flush()
+    }
+}
+
+/// Unpacks an archive to a scratch file. This is for archives that are compressed or cannot be read twice.
+fn from_unpacked_archive(
+    from: impl Read,
+    packing: CompressionFormat,
+    selector: &ArchiveSelection,
+) -> Result<OutgoingImage, ImageReadError> {
+    let scratch = NamedTempFile::new()?;
+    let found = archive::read_image_archive(from, packing, selector, Some(scratch.as_file()))?;
+    let archive_path = scratch.path().to_owned();
+    from_archive(found, &archive_path, Some(scratch.into_temp_path()))
+}
+
+/// Prepares an image from an uncompressed archive at `archive_path`.
+fn from_archive(
+    archived: ArchivedImage,
+    archive_path: &Path,
+    scratch: Option<TempPath>,
+) -> Result<OutgoingImage, ImageReadError> {
+    let blobs = archived.layers.into_iter().map(|layer| {
+        let descriptor = Descriptor {
+            digest: layer.digest,
+            size: layer.size,
+            ..Descriptor::from_content(layer.media_type, b"")
+        };
+        OutgoingBlob {
+            descriptor,
+            source: BlobSource::Archived(archive_path.to_owned(), layer.offset, layer.crc),
+        }
+    });
+
+    let with_own_manifest =
+        with_new_manifest(archived.config, archived.config_bytes, blobs.collect(), scratch)?;
+    Ok(match archived.manifest {
+        Some(manifest) => OutgoingImage { manifest, made: false, ..with_own_manifest },
+        None => with_own_manifest,
+    })
+}
+
+/// Starts a program that prints a docker-archive, such as the result of `streamLayeredImage`. It gets only a
+/// few variables, because others may contain credentials.
+fn start_image_stream(path: &Path) -> io::Result<(Child, PipeReader)> {
+    let (printed, output) = io::pipe()?;
+    // A relative name without a slash would be searched in `PATH`.
+    let mut program = new_command(std::path::absolute(path)?);
+    keep_only_variables(&mut program, |name| PASSED_VARIABLES.contains(&name));
+    Ok((start_program(program.stdout(output))?, printed))
+}
+
+/// Creates the manifest for an image whose build has none.
+fn with_new_manifest(
+    config: ImageConfig,
+    config_bytes: Vec<u8>,
+    mut blobs: Vec<OutgoingBlob>,
+    scratch: Option<TempPath>,
+) -> Result<OutgoingImage, ImageReadError> {
+    let descriptor = Descriptor::from_content(media_type::CONFIG, &config_bytes);
+    let layers = blobs.iter().map(|layer| layer.descriptor.clone()).collect();
+    let manifest = Manifest::new_image(descriptor.clone(), layers)?;
+
+    blobs.push(OutgoingBlob { descriptor, source: BlobSource::Bytes(config_bytes.into()) });
+    Ok(OutgoingImage {
+        manifest,
+        config,
+        blobs,
+        uncompressed_blobs: Vec::new(),
+        stored_blobs: None,
+        made: true,
+        _scratch: scratch.map(Arc::new),
+    })
+}
+
+pub fn not_compressible_error(source: &BuildOutput) -> Error {
+    Error::invalid_request(format!("`{source}` has a manifest of its own, and cannot be compressed"))
+        .hint("leave out `--compress`")
+}
+
+fn unusable_image_error(source: &BuildOutput, why: ImageReadError) -> Error {
+    let hint = skopeo_dir_hint(source.path()).unwrap_or_else(|| {
+        format!(
+            "it must be {}; for a program that prints an image, use `--run`",
+            build_output::SUPPORTED_FORMATS
+        )
+    });
+    Error::invalid_request(format!("the image in `{source}` cannot be used")).caused_by(why).hint(hint)
+}

@@ -1,0 +1,293 @@
+//! The checkout that a build was made from, as git reports it.
+//!
+//! This module runs `git`, because a parser of `.git` would get worktrees, submodules, replaced objects and
+//! ownership wrong. It uses no shell, and a timeout.
+
+use std::io;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use quorate_verify::attestation::CommitHash;
+
+use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
+
+/// A `git` process that takes longer is killed.
+const GIT_TIMEOUT: Duration = Duration::from_secs(20);
+/// The most bytes read from the output of `git`.
+const MAX_GIT_OUTPUT_BYTES: usize = 64 * 1024;
+/// The arguments of `git` that list changed tracked files, each as `XY PATH`.
+const LIST_CHANGES_ARGUMENTS: [&str; 4] =
+    ["status", "--porcelain", "--untracked-files=no", "--ignore-submodules=untracked"];
+
+/// The checkout that contains the current folder.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GitCheckout {
+    /// The commit that is checked out.
+    pub head: CommitHash,
+    /// Whether tracked files differ from the commit.
+    pub changed: bool,
+    /// The current branch as a full ref; `None` if no branch is checked out.
+    pub git_ref: Option<String>,
+    /// The URL of the remote `origin`.
+    pub origin: Option<String>,
+}
+
+/// The checkout that contains the current folder; `None` outside a checkout, or if `git` is not installed.
+///
+/// # Errors
+/// The reason as text, when `git` fails.
+pub async fn find_current_checkout() -> Result<Option<GitCheckout>, String> {
+    if !is_in_checkout().await? {
+        return Ok(None);
+    }
+
+    let head = read_git_line(&["rev-parse", "--verify", "HEAD^{commit}"]).await?;
+    let status = run_git(&LIST_CHANGES_ARGUMENTS).await?;
+    if !status.is_success {
+        return Err(status.describe_failure());
+    }
+
+    Ok(Some(GitCheckout {
+        head: head
+            .parse()
+            .map_err(|error: quorate_verify::attestation::predicate::CommitHashError| error.to_string())?,
+        changed: !status.stdout.is_empty(),
+        git_ref: find_git_line(&["symbolic-ref", "--quiet", "HEAD"]).await?,
+        origin: find_origin_url().await?,
+    }))
+}
+
+/// The commit that is checked out in the current folder, if git reports one.
+pub async fn find_head_commit() -> Option<CommitHash> {
+    read_git_line(&["rev-parse", "--verify", "HEAD^{commit}"]).await.ok()?.parse().ok()
+}
+
+/// The commit that a full ref names in the current checkout, if it has this ref.
+pub async fn find_commit_of_ref(git_ref: &str) -> Option<CommitHash> {
+    if !git_ref.starts_with("refs/") {
+        return None;
+    }
+    read_git_line(&["rev-parse", "--verify", &format!("{git_ref}^{{commit}}")]).await.ok()?.parse().ok()
+}
+
+/// The full names of the git tags of `commit`, if it is checked out.
+pub async fn list_tags_of_head(commit: &CommitHash) -> Vec<String> {
+    if find_head_commit().await.as_ref() != Some(commit) {
+        return Vec::new();
+    }
+
+    let listed = run_git(&["for-each-ref", "--points-at=HEAD", "--format=%(refname)", "refs/tags"]).await;
+    listed.map(|listed| listed.stdout).unwrap_or_default().lines().map(str::to_owned).collect()
+}
+
+/// The tracked files that differ from the commit, for messages. Empty if `git` fails.
+pub(super) async fn list_changed_files() -> Vec<String> {
+    let text = run_git(&LIST_CHANGES_ARGUMENTS).await.map(|status| status.stdout).unwrap_or_default();
+    text.lines().filter_map(|line| line.get(3..)).map(str::to_owned).collect()
+}
+
+/// The relative path to the top folder of the current checkout, such as `../`. It is empty in the top folder.
+///
+/// `None` outside a checkout, or if `git` is not installed. The checkout may have no commit yet.
+///
+/// # Errors
+/// The reason as text, when `git` fails.
+pub async fn find_checkout_root() -> Result<Option<PathBuf>, String> {
+    if !is_in_checkout().await? {
+        return Ok(None);
+    }
+
+    let relative = run_git(&["rev-parse", "--show-cdup"]).await?;
+    if relative.is_success {
+        Ok(Some(relative.stdout.trim_end_matches(['\r', '\n']).into()))
+    } else {
+        Err(relative.describe_failure())
+    }
+}
+
+/// The URL of the remote `origin`.
+///
+/// # Errors
+/// The reason as text, when `git` fails.
+pub async fn find_origin_url() -> Result<Option<String>, String> {
+    find_git_line(&["config", "--get", "remote.origin.url"]).await
+}
+
+/// The URL of the remote `origin` and the commit of the checkout in `folder`, if the remote has this commit.
+pub async fn find_pushed_head(folder: &Path) -> Option<(String, String)> {
+    let folder = folder.to_str()?;
+    let line =
+        async |arguments: &[&str]| read_git_line(&[&["-C", folder][..], arguments].concat()).await.ok();
+    let url = line(&["config", "--get", "remote.origin.url"]).await?;
+    let commit = line(&["rev-parse", "--verify", "HEAD^{commit}"]).await?;
+
+    let remotes = ["for-each-ref", "--count=1", "--contains", &commit, "refs/remotes/origin"];
+    line(&remotes).await.map(|_| (url, commit))
+}
+
+/// The commit that a tag without an annotation names in another repository.
+pub async fn fetch_remote_tag_commit(url: &str, tag: &str) -> Option<CommitHash> {
+    read_git_line(&["ls-remote", "--", url, &format!("refs/tags/{tag}")])
+        .await
+        .ok()?
+        .split('\t')
+        .next()?
+        .parse()
+        .ok()
+}
+
+/// The only line that matches `pattern` in a file of another repository.
+pub async fn grep_remote_file(url: &str, commit: &CommitHash, file: &str, pattern: &str) -> Option<String> {
+    let folder = tempfile::tempdir().ok()?;
+    let repository = format!("--git-dir={}", folder.path().to_str()?);
+    run_git(&[&repository, "init", "--quiet", "--bare"]).await.ok()?;
+    run_git(&[&repository, "fetch", "--quiet", "--depth=1", "--", url, commit.as_str()]).await.ok()?;
+
+    let plain = ["-h", "--no-line-number", "--no-column", "--no-color"];
+    read_git_line(
+        &[&[&repository, "grep"][..], &plain, &["-e", pattern, commit.as_str(), "--", file]].concat(),
+    )
+    .await
+    .ok()
+}
+
+/// The git tags of the checkout, newest first. None if git does not list them.
+pub async fn list_git_tags() -> Vec<String> {
+    // The last sort key takes precedence.
+    let newest_first = ["for-each-ref", "--sort=-version:refname", "--sort=-creatordate", "--count=100"];
+    let listed = run_git(&[&newest_first[..], &["--format=%(refname:strip=2)", "refs/tags"]].concat()).await;
+    let text = listed.map(|listed| listed.stdout).unwrap_or_default();
+    text.lines().map(str::to_owned).collect()
+}
+
+/// Those of the `paths` below `top` that git ignores.
+pub async fn list_ignored_paths(top: &Path, paths: &[&str]) -> Vec<String> {
+    list_git_lines(top, &[&["check-ignore", "--"], paths].concat()).await
+}
+
+/// Whether one of the `paths` has the attribute `export-ignore`.
+pub async fn is_left_out_of_archives(top: &Path, paths: &[&str]) -> bool {
+    let lines = list_git_lines(top, &[&["check-attr", "export-ignore", "--"], paths].concat()).await;
+    lines.iter().any(|line| line.ends_with(": set"))
+}
+
+/// The output of git in the folder `top`, for advice. Empty if git fails.
+async fn list_git_lines(top: &Path, arguments: &[&str]) -> Vec<String> {
+    let output = run_git(&[&["-C", &top.to_string_lossy()], arguments].concat()).await;
+    output.map(|output| output.stdout).unwrap_or_default().lines().map(str::to_owned).collect()
+}
+
+/// Whether the current folder is in a checkout; `false` if `git` is not installed.
+async fn is_in_checkout() -> Result<bool, String> {
+    let Some(inside) = try_run_git(&["rev-parse", "--is-inside-work-tree"]).await? else { return Ok(false) };
+    if !inside.is_success {
+        // For other errors, such as a checkout that belongs to another user, the answer is unknown.
+        return if inside.stderr.contains("not a git repository") {
+            Ok(false)
+        } else {
+            Err(inside.describe_failure())
+        };
+    }
+
+    Ok(inside.single_line()? == "true")
+}
+
+/// The committer time of a commit, in seconds since 1970; `None` if git does not have the commit.
+///
+/// # Errors
+/// The reason as text, when `git` fails.
+pub async fn find_committer_time(commit: &CommitHash) -> Result<Option<u64>, String> {
+    let commit = format!("{commit}^{{commit}}");
+    let Some(output) =
+        try_run_git(&["show", "--no-patch", "--format=%ct", "--end-of-options", &commit]).await?
+    else {
+        return Ok(None);
+    };
+    if !output.is_success {
+        return if output.is_owned_by_another_user() { Err(output.describe_failure()) } else { Ok(None) };
+    }
+
+    output.single_line()?.parse().map(Some).map_err(|_| "`git show` printed no time".to_owned())
+}
+
+/// What `git` printed, and whether it succeeded.
+struct GitOutput {
+    is_success: bool,
+    stdout: String,
+    stderr: String,
+}
+
+impl GitOutput {
+    fn single_line(&self) -> Result<String, String> {
+        match self.stdout.trim_end_matches(['\r', '\n']) {
+            line if !line.is_empty() && !line.contains('\n') => Ok(line.to_owned()),
+            _ => Err("`git` did not print one line".to_owned()),
+        }
+    }
+
+    /// Whether git refused the checkout because it belongs to another user, as with a folder mounted into a
+    /// container.
+    fn is_owned_by_another_user(&self) -> bool {
+        self.stderr.contains("dubious ownership")
+    }
+
+    /// The reason of a failure: the first line that `git` printed on stderr.
+    fn describe_failure(&self) -> String {
+        const MAX_CHARS: usize = 300;
+
+        if self.is_owned_by_another_user() {
+            return "the checkout belongs to another user, and git reads it only after `git config --global \
+                    --add safe.directory \"$PWD\"` in its top folder"
+                .to_owned();
+        }
+
+        let first_line: String =
+            self.stderr.lines().next().unwrap_or_default().chars().take(MAX_CHARS).collect();
+        format!("`git` failed: {first_line}")
+    }
+}
+
+async fn run_git(arguments: &[&str]) -> Result<GitOutput, String> {
+    try_run_git(arguments).await?.ok_or_else(|| "`git` is not installed any more".to_owned())
+}
+
+async fn find_git_line(arguments: &[&str]) -> Result<Option<String>, String> {
+    let output = run_git(arguments).await?;
+    if output.is_success { output.single_line().map(Some) } else { Ok(None) }
+}
+
+async fn read_git_line(arguments: &[&str]) -> Result<String, String> {
+    let output = run_git(arguments).await?;
+    if output.is_success { output.single_line() } else { Err(output.describe_failure()) }
+}
+
+/// Runs `git`; `None` if it is not installed.
+async fn try_run_git(arguments: &[&str]) -> Result<Option<GitOutput>, String> {
+    let mut git = new_command("git");
+    // No pager, no file system monitor, no signature checks, no replaced commits.
+    git.args(["--no-optional-locks", "--no-replace-objects", "--no-pager"])
+        .args(["-c", "core.fsmonitor=false", "-c", "log.showSignature=false"])
+        .args(arguments)
+        .env("LC_ALL", "C")
+        .env("GIT_TERMINAL_PROMPT", "0")
+        .env("GIT_NO_LAZY_FETCH", "1")
+        .stderr(Stdio::piped());
+
+    let mut stdout = Vec::new();
+    let run = ProgramRun::new(&mut git, GIT_TIMEOUT)
+        .stream_output(|chunk| append_up_to(MAX_GIT_OUTPUT_BYTES, &mut stdout, chunk));
+    let (is_success, stderr) = match run.await {
+        Ok(output) => (output.status.success(), output.stderr),
+        // Longer output is cut off. It is enough to know that there are changes.
+        Err(ProgramError::TooMuchOutput(_)) => (true, Vec::new()),
+        Err(ProgramError::NotStarted(error)) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(format!("`git` {error}")),
+    };
+
+    Ok(Some(GitOutput {
+        is_success,
+        stdout: String::from_utf8_lossy(&stdout).into_owned(),
+        stderr: String::from_utf8_lossy(&stderr).into_owned(),
+    }))
+}

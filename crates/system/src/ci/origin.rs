@@ -1,0 +1,315 @@
+//! The origin of a build: commit, release order, source repository and git ref.
+//!
+//! Missing values come from the CI job and the checkout. Each is only used if it is at the commit that was
+//! built. Otherwise a job that rebuilds a foreign commit would record its own repository.
+
+use quorate_types::error::Error;
+use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::{CommitHash, to_source_uri};
+
+use super::git::{self, GitCheckout};
+
+/// The parts of a build's origin that the user gave.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct GivenBuildOrigin {
+    /// The commit that was built.
+    pub commit: Option<CommitHash>,
+    /// The release order.
+    pub sequence: Option<u64>,
+    /// The repository that was built.
+    pub source_uri: Option<String>,
+    /// The git ref that was built.
+    pub git_ref: Option<String>,
+}
+
+/// The origin of a build.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BuildOrigin {
+    /// The commit that was built.
+    pub commit: CommitHash,
+    /// The release order.
+    pub sequence: u64,
+    /// The repository that was built.
+    pub source_uri: Option<String>,
+    /// The git ref that was built.
+    pub git_ref: Option<String>,
+    /// Messages that tell which value was taken from where.
+    pub notes: Vec<String>,
+}
+
+/// The origin of a build, as the variables of a CI job describe it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct CiJob {
+    system: &'static str,
+    commit: Option<CommitHash>,
+    source_uri: Option<String>,
+    git_ref: Option<String>,
+}
+
+/// Completes the origin from the CI job and the current checkout. Without `infer`, only the given values are
+/// used.
+///
+/// # Errors
+/// - The commit or the release order is neither given nor found.
+/// - The commit is not given, and the job and the checkout have different commits, or the checkout has
+///   changes.
+pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Result<BuildOrigin, Error> {
+    let is_complete = given.commit.is_some()
+        && given.sequence.is_some()
+        && given.source_uri.is_some()
+        && given.git_ref.as_ref().is_some_and(|git_ref| git_ref.starts_with("refs/"));
+    let needs_lookup = infer && !is_complete;
+
+    let job = if needs_lookup { detect_ci_job(read_variable) } else { None };
+    let checkout = if needs_lookup { git::find_current_checkout().await } else { Ok(None) };
+    let mut notes = Vec::new();
+
+    let commit = if let Some(commit) = given.commit {
+        commit
+    } else {
+        let checkout = checkout.as_ref().map_err(|why| {
+            Error::undecided("git cannot read the current checkout")
+                .caused_by(why.clone())
+                .hint("give the commit that was built: `--commit`")
+        })?;
+        if given.sequence.is_none()
+            && checkout.is_none()
+            && job.as_ref().is_none_or(|job| job.commit.is_none())
+        {
+            return Err(Error::invalid_request("`--sequence` and `--commit` must be given").hint(
+"run `quorate` in the checkout that was built, or in its CI job. Otherwise add `--ref` with the git tag of a \
+                 release, and the output of this command:\n\
+                 git show --no-patch --format='--commit %H --sequence %ct' HEAD"));
+        }
+
+        let (commit, taken_from) = derive_built_commit(job.as_ref(), checkout.as_ref()).await?;
+        notes.push(format!("commit {commit}, from {taken_from}"));
+        commit
+    };
+
+    let sequence = if let Some(sequence) = given.sequence {
+        sequence
+    } else {
+        let sequence = derive_sequence(&commit, needs_lookup).await?;
+        notes.push(format!("sequence {sequence}, the committer time of the commit"));
+        sequence
+    };
+
+    // A job or a checkout of another commit says nothing about this build.
+    let job = job.filter(|job| job.commit.as_ref() == Some(&commit));
+    let checkout = match checkout {
+        Ok(checkout) => checkout.filter(|checkout| checkout.head == commit),
+        Err(why) => {
+            notes.push(format!("nothing was taken from the checkout: {why}"));
+            None
+        }
+    };
+    if checkout.as_ref().is_some_and(|checkout| checkout.changed) {
+        notes.push("the checkout has changes that are not in the commit: were they built?".to_owned());
+    }
+
+    let mut derive_field = |field: &str, from_job: Option<String>, from_git: Option<String>| {
+        let system = job.as_ref().map_or("", |job| job.system);
+        let (value, taken_from) = from_job
+            .map(|value| (value, system))
+            .or_else(|| from_git.map(|value| (value, "the checkout")))?;
+        notes.push(format!("{field} {value}, from {taken_from}"));
+        Some(value)
+    };
+
+    let job_uri = job.as_ref().and_then(|job| job.source_uri.clone());
+    let remote_uri = checkout.as_ref().and_then(|c| c.origin.as_deref()).and_then(to_source_uri);
+    let source_uri = given.source_uri.or_else(|| derive_field("source", job_uri, remote_uri));
+
+    let checkout_ref = checkout.and_then(|checkout| checkout.git_ref);
+    let job_ref = job.as_ref().and_then(|job| job.git_ref.clone());
+    // A branch can be named like a version. The job or the checkout knows which kind a short name has.
+    let built_ref = job_ref.as_ref().or(checkout_ref.as_ref());
+    let built_name = built_ref
+        .and_then(|full| full.strip_prefix("refs/heads/").or_else(|| full.strip_prefix("refs/tags/")));
+    let needs_full_ref = given.git_ref.is_none() || given.git_ref.as_deref() == built_name;
+    let git_ref = if needs_full_ref { derive_field("ref", job_ref, checkout_ref) } else { given.git_ref };
+
+    Ok(BuildOrigin { commit, sequence, source_uri, git_ref, notes })
+}
+
+/// Whether this process is a CI job for a git ref.
+pub fn has_job_ref() -> bool {
+    detect_ci_job(read_variable).is_some_and(|job| job.git_ref.is_some())
+}
+
+fn read_variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+async fn derive_sequence(commit: &CommitHash, may_use_git: bool) -> Result<u64, Error> {
+    let time = if may_use_git { git::find_committer_time(commit).await } else { Ok(None) };
+    let time = time.map_err(|why| {
+        Error::undecided(format!("git cannot read the time of the commit {commit}"))
+            .caused_by(why)
+            .hint("give the release order: `--sequence`")
+    })?;
+
+    time.ok_or_else(|| {
+        Error::invalid_request("`--sequence` must be given")
+            .hint("the usual value is the output of `git show --no-patch --format=%ct COMMIT`")
+    })
+}
+
+/// The commit that was built. The job and the checkout must agree, and the checkout must not have changes.
+async fn derive_built_commit(
+    job: Option<&CiJob>,
+    checkout: Option<&GitCheckout>,
+) -> Result<(CommitHash, String), Error> {
+    let job_commit = job.and_then(|job| job.commit.as_ref().map(|commit| (commit, job.system)));
+    match (job_commit, checkout) {
+        (Some((commit, system)), Some(checkout)) if *commit != checkout.head => Err(Error::invalid_request(
+            format!("the {system} job is for {commit}, but {} is checked out", checkout.head),
+        )
+        .hint("name the commit that was built with `--commit`")),
+        (_, Some(checkout)) if checkout.changed => {
+            let head = &checkout.head;
+            let files = describe_changed_files().await;
+            Err(Error::invalid_request(format!("the checkout has changes that are not in {head}: {files}")).hint(
+                "undo or commit them, and build again; if the build was not made from them, give `--commit`",
+            ))
+        }
+        (Some((commit, system)), Some(_)) => Ok((commit.clone(), format!("{system} and the checkout"))),
+        (Some((commit, system)), None) => Ok((commit.clone(), system.to_owned())),
+        (None, Some(checkout)) => Ok((checkout.head.clone(), "the checkout".to_owned())),
+        (None, None) => Err(Error::invalid_request("`--commit` must be given")
+            .hint("or run `quorate` in the checkout that was built, or in its CI job")),
+    }
+}
+
+/// The first changed files of the checkout, as a list for an error message.
+async fn describe_changed_files() -> String {
+    const MAX_LISTED: usize = 5;
+    let files = git::list_changed_files().await;
+    let listed: Vec<String> =
+        files.iter().take(MAX_LISTED).map(|file| format!("`{}`", to_printable_line(file))).collect();
+    listed.join(", ") + if files.len() > MAX_LISTED { " and more" } else { "" }
+}
+
+/// The CI job to which the variables belong; `None` if they belong to two CI systems.
+fn detect_ci_job(variable: impl Fn(&str) -> Option<String>) -> Option<CiJob> {
+    let is_true = |name: &str| variable(name).is_some_and(|value| value == "true");
+    let full_ref = |prefix: &str, name: &str| variable(name).map(|value| format!("{prefix}{value}"));
+
+    let system =
+        match (is_true("GITHUB_ACTIONS"), is_true("GITLAB_CI"), is_true("BUILDKITE"), is_true("CIRCLECI")) {
+            (true, false, false, false) if variable("FORGEJO_ACTIONS").is_some() => "Forgejo Actions",
+            (true, false, false, false) if variable("GITEA_ACTIONS").is_some() => "Gitea Actions",
+            (true, false, false, false) => "GitHub Actions",
+            (false, true, false, false) => "GitLab CI",
+            (false, false, true, false) => "Buildkite",
+            (false, false, false, true) => "CircleCI",
+            _ => return None,
+        };
+
+    let (commit_variable, repository, git_ref) = match system {
+        "GitLab CI" => (
+            "CI_COMMIT_SHA",
+            variable("CI_PROJECT_URL"),
+            full_ref("refs/tags/", "CI_COMMIT_TAG")
+                .or_else(|| variable("CI_MERGE_REQUEST_REF_PATH"))
+                .or_else(|| full_ref("refs/heads/", "CI_COMMIT_BRANCH")),
+        ),
+        "Buildkite" => (
+            "BUILDKITE_COMMIT",
+            variable("BUILDKITE_REPO"),
+            // The branch of a pull request may belong to a fork.
+            full_ref("refs/tags/", "BUILDKITE_TAG").or_else(|| {
+                full_ref("refs/heads/", "BUILDKITE_BRANCH")
+                    .filter(|_| variable("BUILDKITE_PULL_REQUEST").is_none_or(|number| number == "false"))
+            }),
+        ),
+        "CircleCI" => (
+            "CIRCLE_SHA1",
+            variable("CIRCLE_REPOSITORY_URL"),
+            full_ref("refs/tags/", "CIRCLE_TAG").or_else(|| {
+                full_ref("refs/heads/", "CIRCLE_BRANCH").filter(|_| variable("CIRCLE_PULL_REQUEST").is_none())
+            }),
+        ),
+        // Forgejo and Gitea set GitHub's variables too.
+        _ => (
+            "GITHUB_SHA",
+            variable("GITHUB_SERVER_URL")
+                .zip(variable("GITHUB_REPOSITORY"))
+                .map(|(server, name)| format!("{server}/{name}")),
+            variable("GITHUB_REF"),
+        ),
+    };
+
+    Some(CiJob {
+        system,
+        commit: variable(commit_variable).and_then(|commit| commit.parse().ok()),
+        source_uri: repository.as_deref().and_then(to_source_uri),
+        git_ref: git_ref.filter(|name| name.starts_with("refs/")),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const COMMIT: &str = "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
+
+    fn detect_job_from(variables: &[(&str, &str)]) -> Option<CiJob> {
+        detect_ci_job(|name| variables.iter().find(|(n, _)| *n == name).map(|(_, value)| (*value).to_owned()))
+    }
+
+    #[test]
+    fn each_ci_system_names_commit_source_and_ref() {
+        let github = [
+            ("GITHUB_ACTIONS", "true"),
+            ("GITHUB_SHA", COMMIT),
+            ("GITHUB_SERVER_URL", "https://github.com"),
+            ("GITHUB_REPOSITORY", "acme/app"),
+            ("GITHUB_REF", "refs/heads/main"),
+        ];
+        let gitlab = [
+            ("GITLAB_CI", "true"),
+            ("CI_COMMIT_SHA", COMMIT),
+            ("CI_PROJECT_URL", "https://github.com/acme/app"),
+            ("CI_COMMIT_BRANCH", "main"),
+        ];
+        let buildkite = [
+            ("BUILDKITE", "true"),
+            ("BUILDKITE_COMMIT", COMMIT),
+            ("BUILDKITE_REPO", "git@github.com:acme/app.git"),
+            ("BUILDKITE_BRANCH", "main"),
+            ("BUILDKITE_PULL_REQUEST", "false"),
+        ];
+        let circle = [
+            ("CIRCLECI", "true"),
+            ("CIRCLE_SHA1", COMMIT),
+            ("CIRCLE_REPOSITORY_URL", "git@github.com:acme/app.git"),
+            ("CIRCLE_BRANCH", "main"),
+        ];
+        let forgejo = [&github[..], &[("FORGEJO_ACTIONS", "true")]].concat();
+        for (variables, system) in [
+            (&github[..], "GitHub Actions"),
+            (&gitlab, "GitLab CI"),
+            (&buildkite, "Buildkite"),
+            (&circle, "CircleCI"),
+            (&forgejo, "Forgejo Actions"),
+        ] {
+            let expected = CiJob {
+                system,
+                commit: Some(COMMIT.parse().unwrap()),
+                source_uri: Some("git+https://github.com/acme/app".to_owned()),
+                git_ref: Some("refs/heads/main".to_owned()),
+            };
+            assert_eq!(detect_job_from(variables), Some(expected));
+        }
+        assert_eq!(detect_job_from(&[&github[..], &circle].concat()), None, "two jobs at once");
+        assert_eq!(detect_job_from(&[("GITHUB_SHA", COMMIT)]), None, "no job");
+        let fork = [&buildkite[..4], &[("BUILDKITE_PULL_REQUEST", "7")]].concat();
+        assert_eq!(detect_job_from(&fork).unwrap().git_ref, None, "a pull request");
+        let head = [("BUILDKITE", "true"), ("BUILDKITE_COMMIT", "HEAD")];
+        assert_eq!(detect_job_from(&head).unwrap().commit, None, "not a commit");
+        let tag = [&gitlab[..], &[("CI_COMMIT_TAG", "v1")]].concat();
+        assert_eq!(detect_job_from(&tag).unwrap().git_ref.as_deref(), Some("refs/tags/v1"));
+    }
+}

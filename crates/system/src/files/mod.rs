@@ -1,0 +1,400 @@
+//! Files that the user names: policies, cluster files, bundles, proof packs and outputs.
+
+pub mod build_outputs;
+pub mod journal;
+pub mod manifests;
+pub mod new_files;
+
+use std::fs::File;
+use std::io::ErrorKind::{NotFound, PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
+use std::io::{Read as _, Write as _};
+#[cfg(unix)]
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use quorate_cluster::{ClusterSettings, EnforcementMode};
+use quorate_types::error::Error;
+use quorate_types::limits::{MAX_VOTE_FILES, MAX_VOTE_FILES_BYTES};
+use quorate_types::oci::pack::ImageParts;
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::{BundleRejection, bundle};
+use quorate_verify::policy::{Policy, PolicyError};
+use tempfile::NamedTempFile;
+
+/// Larger files are refused: 4 MiB.
+const MAX_FILE_BYTES: u64 = 4 << 20;
+
+/// Reads a file.
+///
+/// # Errors
+/// When it cannot be read, or is larger than 4 MiB.
+pub fn read_file(path: &Path) -> std::io::Result<Vec<u8>> {
+    read_within_limit(File::open(path)?)
+}
+
+/// Reads stdin.
+///
+/// # Errors
+/// When stdin cannot be read, or is larger than 4 MiB.
+pub fn read_stdin() -> std::io::Result<Vec<u8>> {
+    read_within_limit(std::io::stdin().lock())
+}
+
+fn read_within_limit(reader: impl std::io::Read) -> std::io::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    reader.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_FILE_BYTES {
+        return Err(std::io::Error::new(std::io::ErrorKind::FileTooLarge, "the file is larger than 4 MiB"));
+    }
+    Ok(bytes)
+}
+
+/// The home folder of the user, with logins and certificates. systemd services such as containerd often run without `HOME`.
+pub fn home_folder() -> Option<PathBuf> {
+    std::env::home_dir().filter(|home| !home.as_os_str().is_empty())
+}
+
+/// The cache folder `name` of `quorate` (XDG base directory specification); `None` without a home folder.
+pub fn cache_folder(name: &str) -> Option<PathBuf> {
+    xdg_folder("XDG_CACHE_HOME", ".cache", name)
+}
+
+/// The state folder `name` of `quorate` (XDG base directory specification); `None` without a home folder.
+pub fn state_folder(name: &str) -> Option<PathBuf> {
+    xdg_folder("XDG_STATE_HOME", ".local/state", name)
+}
+
+fn xdg_folder(variable: &str, default_in_home: &str, name: &str) -> Option<PathBuf> {
+    let absolute = |name| std::env::var_os(name).map(PathBuf::from).filter(|path| path.is_absolute());
+    let base = absolute(variable).or_else(|| Some(absolute("HOME")?.join(default_in_home)))?;
+    Some(base.join("quorate").join(name))
+}
+
+/// `quorate.toml` in the current folder, if it exists. `verify` does not use it, because the author of a
+/// checkout controls it.
+pub fn find_default_policy() -> Option<PathBuf> {
+    Some(PathBuf::from("quorate.toml")).filter(|here| !is_absent(here))
+}
+
+/// Whether a file does not exist. A broken link, and any path behind one, counts as an existing file that
+/// cannot be read.
+pub fn is_absent(path: &Path) -> bool {
+    let is_missing = path.symlink_metadata().is_err_and(|error| error.kind() == NotFound);
+    let folder = path.parent().filter(|folder| *folder != Path::new(""));
+    is_missing && folder.is_none_or(|folder| folder.is_dir() || is_absent(folder))
+}
+
+/// Reads a policy. Its key files are relative to the folder of the policy.
+pub fn read_policy(path: &Path) -> Result<Policy, Error> {
+    read_policy_with_appendix(path, "")
+}
+
+/// Reads a policy as if its file ended with `appendix`.
+pub fn read_policy_with_appendix(path: &Path, appendix: &str) -> Result<Policy, Error> {
+    load_policy(path, appendix, |_, _| {})
+}
+
+/// Reads a policy. `on_file` receives the name and content of each file that the policy names.
+pub fn read_policy_and_files(path: &Path, on_file: impl FnMut(&str, &[u8])) -> Result<Policy, Error> {
+    load_policy(path, "", on_file)
+}
+
+fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])) -> Result<Policy, Error> {
+    let shown_path = path.display();
+    let bytes = read_file(path).map_err(|error| {
+        Error::invalid_request(format!("cannot read the policy `{shown_path}`"))
+            .caused_by(error)
+            .hint("name the policy with `--policy FILE`, or with the variable QUORATE_POLICY")
+    })?;
+    let text = String::from_utf8(bytes).map_err(|error| {
+        Error::invalid_request(format!("the policy `{shown_path}` is not UTF-8")).caused_by(error)
+    })?;
+
+    let own_lines = text.lines().count();
+    let text = text + appendix;
+    let folder = path.parent().unwrap_or(Path::new(""));
+    let read_named_file = |name: &str| {
+        let bytes = read_file(&folder.join(name)).map_err(|error| error.to_string())?;
+        on_file(name, &bytes);
+        Ok(bytes)
+    };
+
+    Policy::parse(&text, read_named_file).map_err(|mut error| {
+        // The added lines are not in the user's file.
+        if let PolicyError::Rule { line, .. } = &mut error {
+            *line = line.filter(|line| *line <= own_lines);
+        }
+        let hint = "correct the policy, then check it with `quorate policy check`";
+        Error::invalid_request(format!("the policy `{shown_path}` is refused")).caused_by(error).hint(hint)
+    })
+}
+
+/// Reads the file of a cluster that uses `policy`.
+pub fn read_cluster_config(path: &Path, policy: &Policy) -> Result<ClusterSettings, Error> {
+    read_cluster_file_with(path, |text| ClusterSettings::parse(text, policy))
+}
+
+/// Reads the mode for nodes from the file of a cluster.
+pub fn read_node_mode(path: &Path) -> Result<EnforcementMode, Error> {
+    read_cluster_file_with(path, ClusterSettings::parse_node_mode)
+}
+
+fn read_cluster_file_with<T>(
+    path: &Path,
+    parse: impl Fn(&str) -> Result<T, PolicyError>,
+) -> Result<T, Error> {
+    let shown_path = path.display();
+    let bytes = read_file(path).map_err(|error| {
+        Error::invalid_request(format!("cannot read the cluster's file `{shown_path}`")).caused_by(error)
+    })?;
+    let text = String::from_utf8(bytes).map_err(|error| {
+        Error::invalid_request(format!("the cluster's file `{shown_path}` is not UTF-8")).caused_by(error)
+    })?;
+
+    parse(&text).map_err(|error| {
+        Error::invalid_request(format!("the cluster's file `{shown_path}` is refused"))
+            .caused_by(error)
+            .hint(
+                "the file has `version = 1`, `mode`, `node` and `stale`, then `[[namespace]]` with `name` and `mode`, \
+                 `[[exempt]]` with `repository`, `reason`, `until` and `digest`, and `[[mirror]]` with `registry` and `location`",
+            )
+    })
+}
+
+/// Bundles that were read from files.
+#[derive(Debug, Clone, Default)]
+pub struct BundleFiles {
+    /// The content of the bundles. Nothing in it is verified.
+    pub bundles: Vec<Arc<[u8]>>,
+    /// Files that are larger than a bundle may be.
+    pub skipped: Vec<BundleRejection>,
+}
+
+/// Reads bundles from files, and from all `.json` files of folders.
+///
+/// # Errors
+/// When a file cannot be read, a folder has no bundle, or there are more than 200 bundles or 16 MiB.
+pub fn read_bundle_files(paths: &[PathBuf]) -> Result<BundleFiles, Error> {
+    let too_many = |what: &str| {
+        Error::invalid_request(format!("`--bundle` names more than {what}"))
+            .hint("name only the bundles of this image")
+    };
+
+    let mut files = Vec::new();
+    for path in paths {
+        if path.is_dir() {
+            files.extend(list_bundle_files(path)?);
+        } else {
+            files.push(path.clone());
+        }
+        if files.len() > MAX_VOTE_FILES {
+            return Err(too_many(&format!("{MAX_VOTE_FILES} bundles")));
+        }
+    }
+
+    let mut found = BundleFiles::default();
+    let mut bytes_read = 0;
+    for file in files {
+        let bytes = read_file(&file).map_err(|error| unreadable_error(&file, error))?;
+        if bytes.len() > bundle::MAX_BYTES {
+            let why = format!("`{}` has {} bytes", file.display(), bytes.len());
+            found.skipped.push(BundleRejection::from_unreadable_bytes(&bytes, (Reason::BundleTooLarge, why)));
+            continue;
+        }
+
+        bytes_read += bytes.len();
+        if bytes_read > MAX_VOTE_FILES_BYTES {
+            return Err(too_many(&format!("{} MiB of bundles", MAX_VOTE_FILES_BYTES >> 20)));
+        }
+        found.bundles.push(bytes.into());
+    }
+
+    Ok(found)
+}
+
+/// The `.json` files of a folder. It stops early if there are too many.
+fn list_bundle_files(path: &Path) -> Result<Vec<PathBuf>, Error> {
+    let mut files = Vec::new();
+    for entry in std::fs::read_dir(path).map_err(|error| unreadable_error(path, error))? {
+        let file = entry.map_err(|error| unreadable_error(path, error))?.path();
+        if file.extension().is_some_and(|extension| extension.eq_ignore_ascii_case("json")) {
+            files.push(file);
+        }
+        if files.len() > MAX_VOTE_FILES {
+            break;
+        }
+    }
+
+    if files.is_empty() {
+        return Err(Error::invalid_request(format!("`{}` has no bundle", path.display()))
+            .hint("bundles are files whose names end in `.json`"));
+    }
+
+    files.sort();
+    Ok(files)
+}
+
+fn unreadable_error(path: &Path, error: std::io::Error) -> Error {
+    Error::invalid_request(format!("cannot read `{}`", path.display())).caused_by(error)
+}
+
+/// Reads an offline bundle (proof pack).
+///
+/// # Errors
+/// When the file cannot be read, or is not a valid proof pack.
+pub fn read_pack(path: &Path) -> Result<ImageParts, Error> {
+    let shown_path = path.display();
+    let bytes = read_file(path).map_err(|error| {
+        Error::invalid_request(format!("cannot read the proof pack `{shown_path}`")).caused_by(error)
+    })?;
+
+    ImageParts::from_offline_bundle(bytes).map_err(|error| {
+        let reason = error.reason();
+        Error::invalid_request(format!("`{shown_path}` is not a valid proof pack ({reason})"))
+            .caused_by(error)
+            .hint("create one with `quorate pack`")
+    })
+}
+
+/// Creates a file. With `is_secret`, only its owner can read it.
+///
+/// # Errors
+/// When the file exists already, or cannot be written.
+pub fn write_new_file(path: &Path, bytes: &[u8], is_secret: bool) -> std::io::Result<()> {
+    let mut options = std::fs::OpenOptions::new();
+    options.write(true).create_new(true);
+    #[cfg(unix)]
+    {
+        use std::os::unix::fs::OpenOptionsExt as _;
+        options.mode(if is_secret { 0o600 } else { 0o644 });
+    }
+    #[cfg(not(unix))]
+    let _ = is_secret;
+
+    let mut file = options.open(path)?;
+    file.write_all(bytes)?;
+    file.sync_all()
+}
+
+/// Writes a file, or replaces it atomically. A replaced file keeps its owner, its mode, and links to it.
+///
+/// Pipes, devices and standard streams are written directly. So are files that cannot be replaced.
+///
+/// # Errors
+/// When the file cannot be written.
+pub fn write_file(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
+    let Some(replaceable) = find_replaceable_path(path) else { return std::fs::write(path, bytes) };
+    match replace_atomically(&replaceable, |file| file.write_all(bytes)) {
+        // The folder may belong to another user, or only this file may be mounted into a container.
+        Err(error) if matches!(error.kind(), PermissionDenied | ReadOnlyFilesystem | ResourceBusy) => {
+            std::fs::write(path, bytes)
+        }
+        done => done,
+    }
+}
+
+/// The path to replace, with all links resolved; `None` if the path must be written directly.
+fn find_replaceable_path(path: &Path) -> Option<PathBuf> {
+    if path.starts_with("/dev") || path.starts_with("/proc") {
+        return None;
+    }
+
+    match std::fs::canonicalize(path) {
+        Ok(file) => file.is_file().then_some(file),
+        // A link to a file that does not exist yet.
+        Err(_) if path.is_symlink() => None,
+        Err(_) => Some(path.to_owned()),
+    }
+}
+
+/// Writes a temporary file next to `path`, then renames it to `path`.
+pub fn replace_atomically(
+    path: &Path,
+    write_content: impl FnOnce(&mut File) -> std::io::Result<()>,
+) -> std::io::Result<()> {
+    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
+    let mut temporary = create_temporary_file_in(folder.unwrap_or(Path::new(".")))?;
+    if let Ok(existing) = std::fs::metadata(path) {
+        #[cfg(unix)]
+        std::os::unix::fs::fchown(temporary.as_file(), Some(existing.uid()), Some(existing.gid()))?;
+        temporary.as_file().set_permissions(existing.permissions())?;
+    }
+
+    write_content(temporary.as_file_mut())?;
+    temporary.as_file().sync_all()?;
+    temporary.persist(path)?;
+    Ok(())
+}
+
+/// A temporary file with the permissions that the umask allows. It is deleted unless it is renamed.
+fn create_temporary_file_in(folder: &Path) -> std::io::Result<NamedTempFile> {
+    let mut builder = tempfile::Builder::new();
+    #[cfg(unix)]
+    builder.permissions(std::fs::Permissions::from_mode(0o666));
+    builder.prefix(".part-").tempfile_in(folder)
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_broken_link_is_not_absent() {
+        let folder = tempfile::tempdir().unwrap();
+        let at = |name: &str| folder.path().join(name);
+        std::os::unix::fs::symlink("nowhere", at("link")).unwrap();
+        std::fs::create_dir(at("there")).unwrap();
+        std::os::unix::fs::symlink("there", at("other")).unwrap();
+        for name in ["link", "link/a.toml", "link/more/a.toml", "there"] {
+            assert!(!is_absent(&at(name)), "{name}");
+        }
+        for name in ["a.toml", "there/a.toml", "other/a.toml", "missing/more/a.toml"] {
+            assert!(is_absent(&at(name)), "{name}");
+        }
+        assert!(is_absent(Path::new("a-file-that-is-not-here")));
+    }
+
+    #[test]
+    fn a_file_is_replaced_and_no_temporary_file_is_left() {
+        let folder = tempfile::tempdir().unwrap();
+        let at = |name: &str| folder.path().join(name);
+        let listed = || std::fs::read_dir(folder.path()).unwrap().count();
+        std::fs::write(at("report.html"), "before").unwrap();
+        std::os::unix::fs::symlink(at("report.html"), at("link")).unwrap();
+        // A process that has the file open still reads the old content.
+        let mut open = File::open(at("report.html")).unwrap();
+        write_file(&at("link"), b"after").unwrap();
+        let mut seen = String::new();
+        open.read_to_string(&mut seen).unwrap();
+        assert_eq!(
+            (seen.as_str(), std::fs::read(at("report.html")).unwrap().as_slice()),
+            ("before", &b"after"[..])
+        );
+        assert!(at("link").is_symlink());
+        write_file(&at("new"), b"new").unwrap();
+        assert_eq!(listed(), 3);
+        // The mode is that of any new file.
+        std::fs::write(at("plain"), "").unwrap();
+        let mode = |name: &str| std::fs::metadata(at(name)).unwrap().permissions().mode() & 0o777;
+        assert_eq!(mode("new"), mode("plain"));
+        std::fs::remove_file(at("plain")).unwrap();
+        std::fs::set_permissions(at("new"), std::fs::Permissions::from_mode(0o600)).unwrap();
+        write_file(&at("new"), b"new").unwrap();
+        assert_eq!(mode("new"), 0o600);
+        // A file is created behind a broken link.
+        std::os::unix::fs::symlink(at("later"), at("early")).unwrap();
+        write_file(&at("early"), b"late").unwrap();
+        assert!(at("early").is_symlink());
+        assert_eq!(std::fs::read(at("later")).unwrap(), b"late");
+        std::fs::remove_file(at("early")).unwrap();
+        std::fs::remove_file(at("later")).unwrap();
+
+        let failed = replace_atomically(&at("new"), |_| Err(std::io::Error::other("no space")));
+        assert_eq!(failed.unwrap_err().to_string(), "no space");
+        assert_eq!((std::fs::read(at("new")).unwrap().as_slice(), listed()), (&b"new"[..], 3));
+        assert!(write_file(&at("absent/new"), b"").is_err());
+        write_file(Path::new("/dev/null"), b"gone").unwrap();
+        assert!(!std::fs::metadata("/dev/null").unwrap().is_file());
+    }
+}

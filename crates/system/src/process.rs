@@ -1,0 +1,297 @@
+//! Runs other programs. A program never outlives the future that waits for it.
+//!
+//! [`new_command`] and [`keep_only_variables`] prepare a command, and [`ProgramRun`] runs it within its limits.
+
+use std::ffi::OsStr;
+use std::io;
+use std::process::{ExitStatus, Output, Stdio};
+use std::time::Duration;
+
+use quorate_types::text::to_printable_line;
+use rustix::process::{Pid, Signal, kill_process_group};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::process::{Child, Command};
+
+/// The first descriptor after stdin, stdout and stderr.
+const FIRST_OTHER_DESCRIPTOR: i32 = 3;
+/// Later bytes on stderr are dropped.
+const MAX_STDERR_BYTES: usize = 64 << 10;
+/// The most bytes of one read from a pipe.
+const CHUNK_BYTES: usize = 64 << 10;
+/// A shell script that runs its arguments with umask 022.
+pub const UMASK_SCRIPT: &str = "umask 022 && exec \"$0\" \"$@\"";
+/// The programs whose arguments `quorate` chooses. The arguments of others, such as login plugins, are not logged.
+const PROGRAMS_WITH_OWN_ARGUMENTS: [&str; 4] = ["git", "nix", "nix-store", "bwrap"];
+
+/// Why a program has no result. An exit code other than 0 is a result. The message continues the name of the program.
+#[derive(Debug, thiserror::Error)]
+pub enum ProgramError {
+    #[error("could not be started: {0}")]
+    NotStarted(io::Error),
+    #[error("did not complete: {0}")]
+    Broken(io::Error),
+    #[error("printed more than {0} bytes")]
+    TooMuchOutput(usize),
+    #[error("took longer than {} s", .0.as_secs())]
+    Timeout(Duration),
+}
+
+/// A command without a shell and without input. It inherits the variables, stdout and stderr of this process.
+#[expect(clippy::disallowed_methods, reason = "each command begins here")]
+pub fn new_command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
+    command.stdin(Stdio::null());
+    command
+}
+
+/// Removes all variables of this process from a command, except `PATH` and the `should_keep` ones.
+pub fn keep_only_variables(command: &mut Command, should_keep: impl Fn(&str) -> bool) {
+    let is_kept = |name: &str| name == "PATH" || should_keep(name);
+    command.env_clear().envs(std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_kept)));
+}
+
+/// Keeps all later programs from inheriting open files, such as a login that this process reads from `/dev/fd/3`.
+pub fn hide_open_files_from_children() {
+    close_fds::set_fds_cloexec_threadsafe(FIRST_OTHER_DESCRIPTOR, &[]);
+}
+
+/// One run of a command.
+#[must_use]
+pub struct ProgramRun<'a> {
+    command: &'a mut Command,
+    input: &'a [u8],
+    time_limit: Option<Duration>,
+    has_own_group: bool,
+}
+
+impl<'a> ProgramRun<'a> {
+    /// A run that is killed after `time_limit`.
+    pub fn new(command: &'a mut Command, time_limit: Duration) -> Self {
+        Self { time_limit: Some(time_limit), ..Self::until_dropped(command) }
+    }
+
+    /// A run that is part of a larger step, whose time limit drops it.
+    pub fn until_dropped(command: &'a mut Command) -> Self {
+        Self { command, input: &[], time_limit: None, has_own_group: false }
+    }
+
+    /// Writes `input` to stdin, and closes it. The program need not read it.
+    pub fn with_input(self, input: &'a [u8]) -> Self {
+        self.command.stdin(Stdio::piped());
+        Self { input, ..self }
+    }
+
+    /// Also kills the children of the program when the run ends. The program cannot read from the terminal then.
+    pub fn in_own_group(self) -> Self {
+        self.command.process_group(0);
+        Self { has_own_group: true, ..self }
+    }
+
+    /// Runs the program, and returns its stdout. If stderr is a pipe, the result has its beginning.
+    pub async fn capture_output(self, max_bytes: usize) -> Result<Output, ProgramError> {
+        let mut stdout = Vec::new();
+        let output = self.stream_output(|chunk| append_up_to(max_bytes, &mut stdout, chunk)).await?;
+        Ok(Output { stdout, ..output })
+    }
+
+    /// Like [`Self::capture_output`], but passes stdout to `consume`. An error of `consume` ends the run.
+    pub async fn stream_output(
+        self,
+        consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
+    ) -> Result<Output, ProgramError> {
+        self.command.stdout(Stdio::piped());
+        self.run_to_end(consume).await
+    }
+
+    /// Runs the program with the stdout and stderr of its command.
+    pub async fn wait_for_exit(self) -> Result<ExitStatus, ProgramError> {
+        Ok(self.run_to_end(|_| Ok(())).await?.status)
+    }
+
+    async fn run_to_end(
+        self,
+        consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
+    ) -> Result<Output, ProgramError> {
+        let mut child = start_program(self.command).map_err(ProgramError::NotStarted)?;
+        let _group = self.has_own_group.then(|| ProcessGroup::led_by(&child));
+
+        let work = serve_pipes_until_exit(&mut child, self.input, consume);
+        match self.time_limit {
+            Some(limit) => {
+                tokio::time::timeout(limit, work).await.map_err(|_| ProgramError::Timeout(limit))?
+            }
+            None => work.await,
+        }
+    }
+}
+
+/// Starts a program whose output another thread reads. Dropping the result kills the program.
+pub fn start_program(command: &mut Command) -> io::Result<Child> {
+    tracing::debug!("starting {}", describe_command(command));
+    #[expect(clippy::disallowed_methods, reason = "each program is started here")]
+    command.kill_on_drop(true).spawn()
+}
+
+/// A command for the log, without the parts that may be secret.
+fn describe_command(command: &Command) -> String {
+    let command = command.as_std();
+    let words: Vec<_> = std::iter::once(command.get_program())
+        .chain(command.get_args())
+        .map(OsStr::to_string_lossy)
+        .collect();
+    let words = match words.as_slice() {
+        [_, _, script, rest @ ..] if script == UMASK_SCRIPT => rest,
+        all => all,
+    };
+    let [program, arguments @ ..] = words else { return String::new() };
+
+    let mut line = to_printable_line(program);
+    let name = program.rsplit('/').next().unwrap_or_default();
+    if PROGRAMS_WITH_OWN_ARGUMENTS.contains(&name) {
+        for argument in arguments {
+            // This leaves out scripts, the values of settings, and addresses with a login or a query.
+            let is_plain = argument.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:+*^{}#".contains(c));
+            line.push(' ');
+            line.push_str(if is_plain { argument } else { "…" });
+        }
+    }
+    line
+}
+
+/// Appends as much of `chunk` as fits into `max_bytes`. It is an error if bytes are left over.
+pub fn append_up_to(max_bytes: usize, buffer: &mut Vec<u8>, chunk: &[u8]) -> Result<(), ProgramError> {
+    let room = max_bytes.saturating_sub(buffer.len());
+    buffer.extend_from_slice(chunk.get(..room).unwrap_or(chunk));
+    if chunk.len() > room { Err(ProgramError::TooMuchOutput(max_bytes)) } else { Ok(()) }
+}
+
+/// Serves all pipes of a program at the same time, so that a full pipe never blocks it.
+async fn serve_pipes_until_exit(
+    child: &mut Child,
+    input: &[u8],
+    consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
+) -> Result<Output, ProgramError> {
+    let stdin = child.stdin.take();
+    let stdout = child.stdout.take();
+    let stderr = child.stderr.take();
+
+    let write_input = async {
+        if let Some(mut stdin) = stdin {
+            let _ = stdin.write_all(input).await;
+        }
+        Ok(())
+    };
+    let mut messages = Vec::new();
+    let read_messages =
+        read_chunks(stderr, |chunk| append_up_to(MAX_STDERR_BYTES, &mut messages, chunk).or(Ok(())));
+    let exit = async { child.wait().await.map_err(ProgramError::Broken) };
+
+    let ((), (), (), status) =
+        tokio::try_join!(write_input, read_chunks(stdout, consume), read_messages, exit)?;
+    Ok(Output { status, stdout: Vec::new(), stderr: messages })
+}
+
+async fn read_chunks(
+    pipe: Option<impl AsyncRead + Unpin>,
+    mut consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
+) -> Result<(), ProgramError> {
+    let Some(mut pipe) = pipe else { return Ok(()) };
+
+    let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+    while pipe.read_buf(&mut chunk).await.map_err(ProgramError::Broken)? > 0 {
+        consume(&chunk)?;
+        chunk.clear();
+    }
+    Ok(())
+}
+
+/// Kills a program and its children when it is dropped.
+struct ProcessGroup(Option<Pid>);
+
+impl ProcessGroup {
+    fn led_by(child: &Child) -> Self {
+        Self(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)))
+    }
+}
+
+impl Drop for ProcessGroup {
+    fn drop(&mut self) {
+        if let Some(group) = self.0 {
+            let _ = kill_process_group(group, Signal::KILL);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const LONG_ENOUGH: Duration = Duration::from_secs(300);
+
+    fn shell_command(script: &str) -> Command {
+        let mut shell = new_command("sh");
+        shell.args(["-c", script]).stderr(Stdio::piped());
+        shell
+    }
+
+    #[test]
+    fn the_log_has_no_secret_arguments() {
+        let arguments = [
+            "-c",
+            UMASK_SCRIPT,
+            "git",
+            "-c",
+            "token=secret",
+            "fetch",
+            "https://me:secret@host/app",
+            "refs/tags/*",
+        ];
+        assert_eq!(describe_command(new_command("/bin/sh").args(arguments)), "git -c … fetch … refs/tags/*");
+        assert_eq!(describe_command(new_command("kubelogin").args(["--password", "secret"])), "kubelogin");
+    }
+
+    #[tokio::test]
+    async fn input_and_output_may_be_larger_than_a_pipe() {
+        let (input, mut cat) =
+            (vec![b'x'; 1 << 20], shell_command("head -c 1000000 /dev/zero >&2; cat; exit 7"));
+        let output =
+            ProgramRun::new(&mut cat, LONG_ENOUGH).with_input(&input).capture_output(input.len()).await;
+        let output = output.unwrap();
+        assert_eq!((output.status.code(), output.stderr.len()), (Some(7), MAX_STDERR_BYTES));
+        assert!(output.stdout == input);
+        let mut deaf = shell_command("exit 0");
+        assert!(
+            ProgramRun::new(&mut deaf, LONG_ENOUGH)
+                .with_input(&input)
+                .wait_for_exit()
+                .await
+                .unwrap()
+                .success()
+        );
+    }
+
+    #[tokio::test]
+    async fn limits_end_a_program() {
+        let endless = ProgramRun::new(&mut shell_command("while :; do echo y; done"), LONG_ENOUGH)
+            .capture_output(10)
+            .await;
+        assert!(matches!(endless, Err(ProgramError::TooMuchOutput(10))), "{endless:?}");
+        let slow =
+            ProgramRun::new(&mut shell_command("exec sleep 600"), Duration::ZERO).wait_for_exit().await;
+        assert!(matches!(slow, Err(ProgramError::Timeout(_))), "{slow:?}");
+        let absent = ProgramRun::new(&mut new_command("/no/program"), LONG_ENOUGH).wait_for_exit().await;
+        assert!(matches!(absent, Err(ProgramError::NotStarted(_))), "{absent:?}");
+    }
+
+    #[tokio::test]
+    async fn children_end_with_a_program_in_its_own_group() {
+        let (reader, writer) = io::pipe().unwrap();
+        let mut parent = shell_command("(sleep 300; echo survived) 2>&- &");
+        parent.stdout(writer);
+        assert!(
+            ProgramRun::until_dropped(&mut parent).in_own_group().wait_for_exit().await.unwrap().success()
+        );
+        drop(parent);
+        assert_eq!(io::read_to_string(reader).unwrap(), "");
+    }
+}
