@@ -21,8 +21,8 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_verify::policy::ContractRule;
 
 use super::log_cache::{ClusterLogSource, ReleaseLogCache};
-use super::refresh::{ImageUsage, UsedImages};
 use super::rules::{AdmissionRules, digest_in};
+use super::used_images::{ImageUsage, UsedImages};
 use super::vote_cache::{
     CachedImage, ImageVotes, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache,
 };

@@ -20,6 +20,7 @@ mod shared_read;
 pub(crate) mod syslog;
 mod tuf_archive;
 pub(crate) mod twins;
+mod used_images;
 mod vote_cache;
 pub(crate) mod vote_import;
 pub(crate) mod vote_store;

@@ -176,11 +176,11 @@ pub mod registry {
     pub mod tag_writer {
         pub use quorate_clients::registry::tag_writer::{
             CandidateTag, RollbackResult as Restored, TagRollback as Restore,
-            is_attachment_tag as is_of_evidence, remove_candidate_tag as remove_candidate,
-            write_approved_tag as write_approved,
+            is_attachment_tag as is_of_evidence,
         };
+        pub use quorate_clients::released::write_approved;
 
-        pub use crate::compat::wrappers::write_candidates;
+        pub use crate::compat::wrappers::{remove_candidate_tag as remove_candidate, write_candidates};
     }
 }
 

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use quorate_clients::http::service::ServiceClient;
-use quorate_clients::registry::Registry;
-use quorate_clients::registry::tag_writer::{CandidateTag, write_candidate_tags};
+use quorate_clients::registry::tag_writer::{CandidateTag, TagRemover, write_candidate_tags};
+use quorate_clients::registry::{Registry, UntagResult};
 use quorate_clients::sigstore::log::{
     EntryVerifier, LogSubmission, RekorLog, submit_envelope, submit_hashedrekord,
 };
@@ -74,6 +74,16 @@ fn into_new_entry(logged: LogSubmission) -> Option<TransparencyLogEntry> {
         LogSubmission::Entry(entry) => Some(*entry),
         LogSubmission::AlreadyLogged(_) => None,
     }
+}
+
+/// Removes a candidate tag if it names `digest`. The manifest stays.
+pub async fn remove_candidate_tag(
+    registry: &Registry,
+    repository: &Repository,
+    tag: &CandidateTag,
+    digest: Digest,
+) -> Result<UntagResult, Error> {
+    TagRemover::new(registry, repository).remove_candidate_tag(tag, digest).await
 }
 
 /// Adds candidate tags to a new image or index. The results are in the order of the tags.

@@ -15,7 +15,8 @@ pub mod http;
 pub mod kubernetes;
 pub mod notify;
 pub mod registry;
-mod released;
+#[doc(hidden)]
+pub mod released;
 pub mod sigstore;
 
 use quorate_types::error::Error;

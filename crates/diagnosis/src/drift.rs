@@ -2,20 +2,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use jiff::Timestamp;
-use quorate_types::oci::Digest;
-
+use crate::build_stage::{BuildStage, ImageInstruction};
 use crate::content::{FileFacts, SHADOW_PATH};
-use crate::difference::cut_long_value;
 use crate::dockerfile::{DockerfileInstruction, parse_instructions};
+use crate::drift_warning::{DriftContext, DriftWarning, LATE_SHADOW_DAY};
 use crate::entries::REMOVE_SHADOW_DAYS;
-use crate::fix::{FixAction, MAX_LINE_BYTES, SuggestedFix, is_safe_word};
+use crate::fix::{FixAction, SuggestedFix, is_safe_word};
 use crate::installers::check_installer;
 use crate::listing::LayerListing;
 use crate::shell::COMMAND_PREFIX_WORDS;
 
 const SECONDS_PER_DAY: u64 = 86_400;
-const LATE_SHADOW_DAY: &str = "late-shadow-day";
 const MAX_WARNINGS: usize = 100;
 /// The longest name of an image after its arguments were replaced.
 const MAX_IMAGE_BYTES: usize = 1_000;
@@ -26,48 +23,6 @@ const UBUNTU_SIGNS: [&str; 5] = ["ubuntu", "focal", "jammy", "noble", "temurin"]
 /// Commands that check a download, or that select a commit.
 const VERIFYING_COMMANDS: [&str; 6] =
     ["sha256sum", "sha512sum", "shasum", "--verify", "checkout", "--revision"];
-
-/// What is known about a build besides its Dockerfile.
-#[derive(Debug, Default)]
-pub struct DriftContext<'a> {
-    /// Files of the project, such as `requirements.txt` and `package-lock.json`, by their names.
-    pub files: BTreeMap<String, String>,
-    /// The stage that is built, if it is not the last one.
-    pub target: Option<&'a str>,
-    /// A day whose snapshot of Debian is complete.
-    pub snapshot_day: Timestamp,
-}
-
-/// An input that will change without a commit.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DriftWarning {
-    /// One of [`Self::CODES`].
-    pub code: &'static str,
-    /// The line of the Dockerfile, from 1. `None` for a warning about the image.
-    pub line_number: Option<usize>,
-    /// What will change.
-    pub detail: String,
-    /// The line that fixes the input.
-    pub fix: SuggestedFix,
-    /// The image whose digest the fix lacks, with its registry and tag.
-    pub unpinned_image: Option<String>,
-}
-
-impl DriftWarning {
-    /// The kinds of warnings.
-    pub const CODES: [&str; 5] =
-        ["unpinned-base", "unpinned-packages", "unpinned-go", "unpinned-download", LATE_SHADOW_DAY];
-
-    /// Puts the current digest of [`Self::unpinned_image`] into the fix.
-    pub fn insert_digest(&mut self, digest: Digest) {
-        self.fix.line = self.fix.line.replace("sha256:DIGEST", &digest.to_string());
-        self.unpinned_image = None;
-    }
-
-    pub(super) fn new(code: &'static str, detail: &str, fix: SuggestedFix) -> Self {
-        Self { code, line_number: None, detail: cut_long_value(detail), fix, unpinned_image: None }
-    }
-}
 
 /// Finds the inputs of a Dockerfile that have no fixed version. Stages that the image does not use are skipped.
 pub fn find_drifting_inputs(dockerfile: &str, context: &DriftContext<'_>) -> Vec<DriftWarning> {
@@ -101,52 +56,6 @@ pub fn check_shadow_day(layers: &LayerListing, time: u64) -> Option<DriftWarning
 fn warn_about_shadow_day(detail: &str) -> DriftWarning {
     let (action, line) = REMOVE_SHADOW_DAYS;
     DriftWarning::new(LATE_SHADOW_DAY, detail, SuggestedFix::new(action, line))
-}
-
-/// An instruction that names an image, without this name.
-#[derive(Debug, Default)]
-pub(super) struct ImageInstruction {
-    /// The text before and after the name. `None` if the instruction is too long for a fix.
-    around: Option<(String, String)>,
-}
-
-impl ImageInstruction {
-    /// `name` must be a slice of the instruction's arguments, which can contain its text several times.
-    fn new(instruction: &DockerfileInstruction, name: &str) -> Self {
-        let DockerfileInstruction { keyword, arguments, .. } = instruction;
-        let at = name.as_ptr().addr() - arguments.as_ptr().addr();
-        let around = (arguments.len() <= MAX_LINE_BYTES)
-            .then(|| (format!("{keyword} {}", &arguments[..at]), arguments[at + name.len()..].to_owned()));
-        Self { around }
-    }
-
-    /// The instruction with a digest after this image.
-    pub(super) fn replace_image(&self, image: &str) -> SuggestedFix {
-        match &self.around {
-            Some((before, after)) => {
-                SuggestedFix::new(FixAction::ReplaceFrom, format!("{before}{image}@sha256:DIGEST{after}"))
-            }
-            None => SuggestedFix::new(FixAction::PinVersion, format!("{image}@sha256:DIGEST")),
-        }
-    }
-}
-
-/// What the instructions of a stage have set so far.
-#[derive(Debug, Default)]
-#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
-pub(super) struct BuildStage {
-    pub(super) from: ImageInstruction,
-    pub(super) has_snapshot: bool,
-    pub(super) is_ubuntu: bool,
-    has_epoch: bool,
-    has_fixed_go: bool,
-    /// The stage in `FROM`.
-    parent: Option<usize>,
-    /// The stages whose files it uses.
-    sources: BTreeSet<usize>,
-    /// Whether a variable selects one of the earlier stages.
-    may_use_any_stage: bool,
-    warnings: Vec<DriftWarning>,
 }
 
 struct DockerfileScan<'a> {

@@ -5,7 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::drift::{BuildStage, DriftContext, DriftWarning};
+use crate::build_stage::BuildStage;
+use crate::drift_warning::{DriftContext, DriftWarning};
 use crate::fix::{FixAction, MAX_LINE_BYTES, SuggestedFix, is_plain_argument, is_safe_word};
 
 /// Tools that have no dependencies, so that a version is enough.

@@ -20,10 +20,12 @@
 // No I/O and no clock: see `crates/clippy.toml`.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods, clippy::disallowed_types))]
 
+mod build_stage;
 mod content;
 pub mod difference;
 pub mod dockerfile;
 mod drift;
+mod drift_warning;
 mod entries;
 mod fields;
 mod fix;
@@ -46,7 +48,8 @@ mod timeless;
 
 use std::ops::Range;
 
-pub use drift::{DriftContext, DriftWarning, check_shadow_day, find_drifting_inputs};
+pub use drift::{check_shadow_day, find_drifting_inputs};
+pub use drift_warning::{DriftContext, DriftWarning};
 pub use fix::{FixAction, SuggestedFix};
 use groups::{CauseFinding, GroupCollector};
 pub use groups::{CauseGroup, DifferingEntry};

@@ -21,7 +21,6 @@
 #![allow(missing_docs, reason = "the crate is internal, and a comment must not only repeat a name")]
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
-pub mod branch_pattern;
 mod build_log;
 mod checkout;
 pub mod committed_files;
@@ -37,7 +36,6 @@ mod programs;
 mod requirements;
 pub mod sandbox;
 pub mod signer_keys;
-mod signers_file;
 pub mod source_check;
 mod source_signature;
 pub mod state;

@@ -8,12 +8,12 @@ use std::path::{Path, PathBuf};
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::text::{decode_byte_order_mark, to_printable_line};
+use quorate_verify::signers_file::{SignerEntry, SignerEntryKind, read_signers_file};
 use tempfile::TempDir;
 use tokio::process::Command;
 
 use crate::programs::{command_with_umask, run_for_text};
 use crate::requirements::require_program;
-use crate::signers_file::{SignerEntry, SignerEntryKind, read_signers_file};
 use crate::unwritable_path_error;
 
 const ALLOWED_SIGNERS_FILE: &str = "allowed_signers";

@@ -1,8 +1,8 @@
 //! `--signed-by` and `--on-branch`: the checks of a release's source, before it is built or signed.
 
 use quorate_types::error::Error;
+use quorate_verify::branch_pattern::{BranchPattern, StarReach};
 
-use crate::branch_pattern::{BranchPattern, StarReach};
 use crate::job::RebuildJob;
 use crate::mirror::{GitMirror, GitRef};
 use crate::programs::run_for_text;

@@ -10,11 +10,13 @@
 
 pub mod anchor;
 pub mod attestation;
+pub mod branch_pattern;
 pub mod checked_release;
 pub mod gathered_image;
 pub mod monitor;
 pub mod offline;
 pub mod policy;
 mod released;
+pub mod signers_file;
 pub mod tlog;
 pub mod unread_votes;

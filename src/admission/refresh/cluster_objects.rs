@@ -17,8 +17,8 @@ use quorate_types::oci::image_name::ImageName;
 use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 
-use super::used_images::{ImageUsage, ListedUse, MAX_USED_NAMES, StartedPod, UsedImages};
 use crate::admission::rules::{AdmissionRules, digest_in};
+use crate::admission::used_images::{ImageUsage, ListedUse, MAX_USED_NAMES, StartedPod, UsedImages};
 
 /// The workloads with a Pod template, as API group and resource.
 const WORKLOAD_RESOURCES: [(&str, &str); 8] = [

@@ -5,7 +5,6 @@
 //! another replica has refreshed. Each replica judges all running images, by the kept votes.
 
 mod cluster_objects;
-mod used_images;
 
 use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
@@ -23,10 +22,9 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-pub(super) use self::used_images::{ImageUsage, UsedImages};
-use self::used_images::{Judgement, StartedPod, UsedImage};
 use super::admit::{AdmissionGuard, ImageDecision};
 use super::rules::AdmissionRules;
+use super::used_images::{ImageUsage, Judgement, StartedPod, UsedImage};
 use super::vote_cache::{CachedImage, READ_TIMEOUT, RulesGeneration, is_access_failure};
 use crate::terminal::Printer;
 

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use quorate_rebuild::branch_pattern::BranchPattern;
 use quorate_rebuild::signer_keys::SignerKeys;
 use quorate_rebuild::source_check::SourceRequirements;
 use quorate_types::error::Error;
+use quorate_verify::branch_pattern::BranchPattern;
 use quorate_verify::policy::Policy;
 
 use crate::cli::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_path};

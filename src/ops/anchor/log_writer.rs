@@ -13,6 +13,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use quorate_clients::http::service::ServiceClient;
 use quorate_clients::registry::Registry;
+use quorate_clients::registry::tag_writer::AttachmentTag;
 use quorate_clients::sigstore::signer::KeyPair;
 use quorate_clients::sigstore::witness::{WitnessResponse, request_cosignature};
 use quorate_system::clock;
@@ -345,7 +346,8 @@ impl<'a> ReleaseLogWriter<'a> {
         })?;
 
         let TagOrDigest::Tag(tag) = &location.target else { return Ok(()) };
-        let stored = self.registry.push_tagged_artifact(&location.repository, tag, &manifest, parts).await;
+        let tag = AttachmentTag::new(tag)?;
+        let stored = self.registry.push_attachment(&location.repository, tag, &manifest, parts).await;
         stored.map_err(|error| write_error(error.into()))
     }
 }

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join, try_join_all};
 use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::registry::tag_writer::AttachmentTag;
 use quorate_clients::registry::{Referrers, Registry};
 use quorate_image::ImageStore;
 use quorate_image::attachment::{Attachment, AttachmentError, ReferrerBudget, to_referrer_descriptor};
@@ -192,6 +193,7 @@ impl AttachmentDestination<'_> {
             (existing, AttachmentAction::Present)
         } else {
             self.write_blobs_and_manifest(source, attachment).await.map_err(to_obstacle)?;
+            let tag = AttachmentTag::new(tag).map_err(to_obstacle)?;
             (
                 self.registry.create_cosign_tag(to, tag, manifest).await.map_err(to_obstacle)?,
                 AttachmentAction::Copied,

@@ -286,8 +286,7 @@ impl TagWrite {
             return;
         }
 
-        let rollback =
-            TagRollback::new(self.target.approval.repository(), self.tag(), old, self.target_digest());
+        let rollback = TagRollback::for_approval(&self.target.approval, self.tag(), old);
         self.state = match rollback.roll_back(registry).await {
             Err(_) => TagWriteState::Sent { is_acknowledged, seen: ReadBack::Unreadable },
             Ok(RollbackResult::Back) => TagWriteState::Restored,

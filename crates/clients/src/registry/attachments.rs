@@ -10,6 +10,7 @@ use super::Registry;
 use super::error::RegistryError;
 use super::manifest::TagPutRequest;
 use super::referrers::Referrers;
+use super::tag_writer::AttachmentTag;
 
 impl Registry {
     /// Lists the referrers of `subject` from the referrers API and from the referrers tag, each once. A registry with
@@ -58,9 +59,10 @@ impl Registry {
     pub async fn create_cosign_tag(
         &self,
         repository: &Repository,
-        tag: &Tag,
+        tag: AttachmentTag<'_>,
         manifest: &Manifest,
     ) -> Result<Digest, RegistryError> {
+        let tag = tag.tag();
         if let Some(existing) = self.fetch_current_digest(&repository.at_tag(tag.clone())).await? {
             return Ok(existing);
         }

@@ -10,10 +10,11 @@ use quorate_types::reason::RegistryCode;
 use quorate_types::text::is_hidden_char;
 use reqwest::StatusCode;
 
-use super::transport::LEADS_TO_ANOTHER_HOST;
 use crate::http::retry::{self, RetryAdvice};
 use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem};
 use crate::http::{ClientSetupError, TLS_SETUP_HINT};
+
+pub(super) const LEADS_TO_ANOTHER_HOST: &str = "it leads to another host";
 
 /// Longer messages of a server are cut off.
 const MAX_MESSAGE_CHARS: usize = 300;

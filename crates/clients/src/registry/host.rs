@@ -6,15 +6,13 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use quorate_system::sync::lock;
-use quorate_types::oci::Digest;
+use quorate_types::oci::{Digest, Repository, Tag};
 use reqwest::header::HeaderMap;
 use url::Url;
 
 use super::challenge::AuthChallenge;
 use super::concurrency::RequestQueue;
 use super::error::RegistryError;
-use super::late_content::ConfirmedContent;
-use super::tag_list::CheckedTagList;
 use crate::credentials::{FoundLogin, Secret};
 use crate::http::{ConnectionRoute, HttpClient};
 
@@ -91,6 +89,18 @@ pub(super) struct RegistryHost {
     /// The secrets that were sent to this registry. They are removed from its messages.
     secrets: Mutex<Vec<Secret>>,
     pub(super) confirmed: ConfirmedContent,
+}
+
+/// The blobs and manifests that a registry has accepted or returned in this run, by the path of their repository. A value is
+/// the time of the write, if this run has written the content.
+#[derive(Default)]
+pub(super) struct ConfirmedContent(pub(super) Mutex<HashMap<(String, Digest), Option<Instant>>>);
+
+/// A list of tags that was read to check a 404.
+pub(super) struct CheckedTagList {
+    pub(super) repository: Repository,
+    pub(super) requested_at: Instant,
+    pub(super) tags: BTreeSet<Tag>,
 }
 
 impl RegistryHost {

@@ -3,8 +3,6 @@
 //! Replicas and object stores can lag behind (GHCR: <https://github.com/docker/build-push-action/issues/271>).
 //! Without a confirmation, "unknown" is final, so that a mistake fails at once.
 
-use std::collections::HashMap;
-use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use quorate_system::sync::lock;
@@ -20,11 +18,6 @@ use super::manifest::is_unknown_blob;
 use super::transport::{RegistryRequest, RegistryResponse};
 use super::write_record::{NEW_IMAGE_LIFETIME, WriteRecord};
 use crate::http::retry::RetryAdvice;
-
-/// The blobs and manifests that a registry has accepted or returned in this run, by the path of their repository. A value is
-/// the time of the write, if this run has written the content.
-#[derive(Default)]
-pub(super) struct ConfirmedContent(Mutex<HashMap<(String, Digest), Option<Instant>>>);
 
 /// A request for a blob or a manifest.
 struct ContentRequest<'a> {

@@ -13,10 +13,10 @@ use reqwest::Method;
 
 use super::Registry;
 use super::absence::{AbsenceProof, Presence};
-use super::error::{ErrorResponse, RegistryError, RequestLine};
+use super::error::{ErrorResponse, LEADS_TO_ANOTHER_HOST, RegistryError, RequestLine};
 use super::host::{Access, RegistryHost};
 use super::transport::{
-    FollowRedirects, LEADS_TO_ANOTHER_HOST, RegistryRequest, RegistryResponse, RequestPayload, format_origin,
+    FollowRedirects, RegistryRequest, RegistryResponse, RequestPayload, format_origin,
     unexpected_status_error,
 };
 
@@ -290,7 +290,7 @@ impl Registry {
 
     /// Sets a tag. After a failure, the tag is read before the next attempt: the write may have succeeded, or
     /// another client may have written.
-    pub(crate) async fn put_tag(
+    pub(super) async fn put_tag(
         &self,
         repository: &Repository,
         tag: &Tag,

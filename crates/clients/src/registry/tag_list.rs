@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::Registry;
 use super::absence::Presence;
 use super::error::RegistryError;
-use super::host::{Access, RegistryHost};
+use super::host::{Access, CheckedTagList, RegistryHost};
 use super::pages::Pagination;
 use super::transport::{FollowRedirects, RegistryRequest};
 
@@ -31,13 +31,6 @@ const NOTE_TIMEOUT: Duration = Duration::from_secs(2);
 #[serde(expecting = "an object with `tags`")]
 struct RawTagPage {
     tags: Option<Vec<String>>,
-}
-
-/// A list of tags that was read to check a 404.
-pub(super) struct CheckedTagList {
-    repository: Repository,
-    requested_at: Instant,
-    tags: BTreeSet<Tag>,
 }
 
 impl Registry {

@@ -1,4 +1,11 @@
-//! Writes tags. No other module does, and each write needs a permission of its own type.
+//! The permissions to write a tag. The requests that write tags are private to the registry client, so each write of
+//! another crate needs one of these:
+//!
+//! | tag | permission |
+//! |---|---|
+//! | of a release | [`ReleaseTagWrite`], with an [`Approval`]; [`TagRollback`] undoes such a write |
+//! | of a candidate | [`CandidateTag`] |
+//! | `sha256-…` | [`AttachmentTag`] |
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -24,6 +31,10 @@ pub struct CandidateTag {
     /// created but not moved.
     is_version: bool,
 }
+
+/// Permission to write a tag that stores votes, a release log or another artifact. No image has such a tag.
+#[derive(Debug, Clone, Copy)]
+pub struct AttachmentTag<'a>(&'a Tag);
 
 /// Permission to restore the previous image of a tag.
 #[derive(Debug, Clone)]
@@ -73,6 +84,23 @@ impl CandidateTag {
     /// The tag.
     pub fn tag(&self) -> &Tag {
         &self.tag
+    }
+}
+
+impl<'a> AttachmentTag<'a> {
+    /// Accepts only a tag that begins with `sha256-`.
+    pub fn new(tag: &'a Tag) -> Result<Self, RegistryError> {
+        if is_attachment_tag(tag) {
+            Ok(Self(tag))
+        } else {
+            Err(RegistryError::Setup(format!(
+                "the tag `{tag}` may name an image, so it cannot store an artifact"
+            )))
+        }
+    }
+
+    pub(super) fn tag(self) -> &'a Tag {
+        self.0
     }
 }
 
@@ -201,17 +229,8 @@ async fn write_tag(
     }
 }
 
-/// Removes a candidate tag if it names `digest`. The manifest stays.
-pub async fn remove_candidate_tag(
-    registry: &Registry,
-    repository: &Repository,
-    tag: &CandidateTag,
-    digest: Digest,
-) -> Result<UntagResult, Error> {
-    TagRemover::new(registry, repository).remove_candidate_tag(tag, digest).await
-}
-
 impl TagRemover<'_> {
+    /// Removes a candidate tag if it names `digest`. The manifest stays.
     pub async fn remove_candidate_tag(
         &self,
         tag: &CandidateTag,
@@ -251,9 +270,7 @@ pub async fn write_release_tag(
 
 /// Moves `tag` from `before` to the approved image. It writes exactly the bytes that were approved. An
 /// interrupt stops retries.
-///
-/// An approval only covers the votes. If the policy has release logs, the caller must check them.
-pub async fn write_approved_tag(
+pub(crate) async fn write_approved_tag(
     registry: &Registry,
     approval: &Approval,
     tag: &Tag,
@@ -276,8 +293,17 @@ pub async fn write_approved_tag(
 }
 
 impl TagRollback {
-    /// Records the image that the tag names now. Call this before the tag is moved to `written`.
-    pub fn new(repository: &Repository, tag: &Tag, previous: Arc<RawManifest>, written: Digest) -> Self {
+    /// Records the image that the tag names now. Call this before the tag is moved to the approved image.
+    pub fn for_approval(approval: &Approval, tag: &Tag, previous: Arc<RawManifest>) -> Self {
+        Self::without_approval(approval.repository(), tag, previous, approval.digest())
+    }
+
+    pub(crate) fn without_approval(
+        repository: &Repository,
+        tag: &Tag,
+        previous: Arc<RawManifest>,
+        written: Digest,
+    ) -> Self {
         Self { repository: repository.clone(), tag: tag.clone(), previous, written }
     }
 
@@ -311,5 +337,19 @@ impl TagRollback {
         } else {
             RollbackResult::Elsewhere(current)
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_artifact_cannot_take_the_tag_of_an_image() {
+        let is_accepted = |tag: &str| AttachmentTag::new(&tag.parse().unwrap()).is_ok();
+
+        assert!(is_accepted(&format!("sha256-{}.sig", Digest::of(b"image").to_hex())));
+        assert!(!is_accepted("latest"));
+        assert!(!is_accepted("1.4.2"));
     }
 }

@@ -8,6 +8,7 @@ use quorate_types::oci::{Digest, Manifest, Reference, Repository, Tag};
 use super::Registry;
 use super::error::{RegistryError, RequestLine};
 use super::host::Access;
+use super::tag_writer::AttachmentTag;
 use crate::http::retry::RetryPolicy;
 
 impl Registry {
@@ -76,7 +77,17 @@ impl Registry {
     }
 
     /// Uploads a manifest and its `parts`, and sets the tag.
-    pub async fn push_tagged_artifact(
+    pub async fn push_attachment(
+        &self,
+        repository: &Repository,
+        tag: AttachmentTag<'_>,
+        manifest: &Manifest,
+        parts: Vec<Vec<u8>>,
+    ) -> Result<(), RegistryError> {
+        self.push_under_any_tag(repository, tag.tag(), manifest, parts).await
+    }
+
+    pub(crate) async fn push_under_any_tag(
         &self,
         repository: &Repository,
         tag: &Tag,
@@ -99,7 +110,7 @@ impl Registry {
         manifest: &Manifest,
     ) -> Result<Tag, RegistryError> {
         let parts = manifest.layers.iter().filter_map(|part| part.data.clone());
-        self.push_tagged_artifact(repository, &tag, manifest, parts.collect()).await?;
+        self.push_attachment(repository, AttachmentTag::new(&tag)?, manifest, parts.collect()).await?;
 
         let reference = repository.at_tag(tag.clone());
         let mut delays = RetryPolicy::REGISTRY.delays();

@@ -19,7 +19,7 @@ use url::Url;
 
 use super::Registry;
 use super::absence::{Presence, judge_presence, needs_confirmation};
-use super::error::{ErrorResponse, RegistryError, RequestLine, sanitize_server_text};
+use super::error::{ErrorResponse, LEADS_TO_ANOTHER_HOST, RegistryError, RequestLine, sanitize_server_text};
 use super::host::{Access, RegistryHost};
 pub(super) use super::payload::RequestPayload;
 use crate::http::address::NetworkScope;
@@ -37,8 +37,6 @@ const MAX_WAIT_FOR_FIRST_REQUEST: Duration = Duration::from_secs(3);
 const SMALL_BODY_BYTES: u64 = 64 * 1024;
 /// The memory for all larger response bodies together, in MiB.
 pub(super) const BODY_MEMORY_MIB: usize = 8;
-
-pub(super) const LEADS_TO_ANOTHER_HOST: &str = "it leads to another host";
 
 /// Where redirects may lead. Other hosts never get credentials.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -5,3 +5,6 @@ mod credentials;
 mod http;
 mod registry;
 mod sigstore;
+mod tag_writes;
+
+pub use tag_writes::write_approved;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_types::error::Error;
-use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository, Slot, Tag};
+use quorate_types::oci::{Descriptor, Digest, Reference, Repository, Slot, Tag};
 
 use crate::registry::tag_writer::{RollbackResult, TagRollback};
 use crate::registry::{
@@ -153,17 +153,6 @@ impl Registry {
     /// The released name of [`Self::fetch_tagged_artifact`].
     pub async fn kept(&self, reference: &Reference) -> Result<Option<Vec<u8>>, RegistryError> {
         self.fetch_tagged_artifact(reference).await
-    }
-
-    /// The released name of [`Self::push_tagged_artifact`].
-    pub async fn keep_as(
-        &self,
-        repository: &Repository,
-        tag: &Tag,
-        manifest: &Manifest,
-        parts: Vec<Vec<u8>>,
-    ) -> Result<(), RegistryError> {
-        self.push_tagged_artifact(repository, tag, manifest, parts).await
     }
 
     /// The released name of [`Self::list_tags`].

@@ -2,13 +2,13 @@
 
 use quorate_diagnosis::shell::ShellWord;
 
-use super::job::{CiJobReader, DockerfileOptions, ImagePush, PushedTagKind, parse_docker_repository};
+use super::job::{
+    CiJobReader, DockerfileOptions, ImagePush, METADATA_ACTION_TAG, PushedTagKind, parse_docker_repository,
+};
 use super::old_build::ExistingBuild;
 use super::variables::{SAMPLE_VERSION, UNKNOWN_TEXT};
 use super::yaml::{YamlNode, contains_any_ignoring_case};
 
-/// The tag in the outputs of docker/metadata-action. The lines of its rules are listed instead of the lines that use them.
-pub(super) const METADATA_ACTION_TAG: &str = "from-metadata";
 /// Further images and tag rules of docker/metadata-action are not read.
 const MAX_METADATA_IMAGES: usize = 10;
 const MAX_TAG_RULES: usize = 50;

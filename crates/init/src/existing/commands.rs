@@ -3,10 +3,11 @@
 use quorate_diagnosis::shell::{COMMAND_PREFIX_WORDS, ShellWord, split_commands, variable_name_length};
 use quorate_types::oci::NixSystem;
 
-use super::job::{CiJobReader, DockerfileOptions, is_plain_constant};
+use super::job::{CiJobReader, DockerfileOptions};
 use super::old_build::ExistingBuild;
 use super::tool_arguments::ToolArguments;
 use super::variables::UNKNOWN_TEXT;
+use super::variables::is_plain_constant;
 use crate::FlakeOutputs;
 
 /// Programs whose arguments are only text.

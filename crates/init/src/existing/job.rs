@@ -5,14 +5,17 @@ use std::collections::BTreeMap;
 use quorate_diagnosis::shell::ShellWord;
 use quorate_types::oci::{NixSystem, Platform, Repository, Tag};
 
-use super::actions::METADATA_ACTION_TAG;
 use super::extras::{JobExtra, find_description};
 use super::file_line::FileLine;
 use super::old_build::{DockerfileBuild, ExistingBuild};
-use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT};
+use super::variables::{
+    JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT, is_plain_constant,
+};
 use super::yaml::{YamlNode, contains_any_ignoring_case};
 use crate::ReleaseBranch;
 
+/// The tag in the outputs of docker/metadata-action. The lines of its rules are listed instead of the lines that use them.
+pub(super) const METADATA_ACTION_TAG: &str = "from-metadata";
 /// Further pushes, builds and platforms of a job are ignored.
 pub(super) const MAX_FINDINGS: usize = 200;
 
@@ -281,14 +284,6 @@ impl<'a> CiJobReader<'a> {
             }
         }
     }
-}
-
-/// Whether a value is equal in all runs, and has no character that a shell or a CI service interprets.
-pub(super) fn is_plain_constant(value: &str) -> bool {
-    let is_plain = value.chars().all(|c| c.is_ascii_alphanumeric() || "._/=:@+-".contains(c));
-    let is_sample =
-        contains_any_ignoring_case(value, &[SAMPLE_VERSION, SAMPLE_COMMIT]) || value.ends_with("=date");
-    is_plain && !is_sample && !value.is_empty() && !value.starts_with('-')
 }
 
 /// Removes `./` and a final `/` from a path.

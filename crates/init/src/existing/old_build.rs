@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::job::is_plain_constant;
+use super::variables::is_plain_constant;
 use crate::FlakeOutputs;
 
 /// How a CI job builds an image.

@@ -10,6 +10,8 @@ use std::rc::Rc;
 use quorate_diagnosis::shell::{variable_name_length, variable_reference_length};
 use quorate_types::glob::Glob;
 
+use super::yaml::contains_any_ignoring_case;
+
 /// Stands for any text in a value.
 pub(super) const UNKNOWN_TEXT: &str = "\u{fffd}";
 /// The version in values. No real project has it.
@@ -218,4 +220,12 @@ fn apply_shell_operator(value: &str, operator: &str) -> Option<String> {
     };
 
     Some(kept.unwrap_or(value).to_owned())
+}
+
+/// Whether a value is equal in all runs, and has no character that a shell or a CI service interprets.
+pub(super) fn is_plain_constant(value: &str) -> bool {
+    let is_plain = value.chars().all(|c| c.is_ascii_alphanumeric() || "._/=:@+-".contains(c));
+    let is_sample =
+        contains_any_ignoring_case(value, &[SAMPLE_VERSION, SAMPLE_COMMIT]) || value.ends_with("=date");
+    is_plain && !is_sample && !value.is_empty() && !value.starts_with('-')
 }

@@ -19,7 +19,8 @@ use quorate_cluster::object::parse_objects;
 
 use super::*;
 use crate::admission::admit::AdmissionGuard;
-use crate::admission::refresh::{ImageRefresher, ImageUsage};
+use crate::admission::refresh::ImageRefresher;
+use crate::admission::used_images::ImageUsage;
 use crate::terminal::{ColorChoice, Printer};
 
 const SEEDS: u8 = 3;

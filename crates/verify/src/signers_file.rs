@@ -11,14 +11,14 @@ const SSH_KEY_PREFIX: &str = "AAAA";
 
 /// A line with an SSH key, or an `OpenPGP` block.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct SignerEntry {
+pub struct SignerEntry {
     /// The number of its first line.
-    pub(crate) line: usize,
-    pub(crate) kind: SignerEntryKind,
+    pub line: usize,
+    pub kind: SignerEntryKind,
 }
 
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum SignerEntryKind {
+pub enum SignerEntryKind {
     /// A line for git's allowed signers file.
     Ssh(String),
     ExpiredSsh {
@@ -30,7 +30,7 @@ pub(crate) enum SignerEntryKind {
 }
 
 /// The entries of a file, or why it is no file of keys.
-pub(crate) fn read_signers_file(text: &str, now: Timestamp) -> Result<Vec<SignerEntry>, String> {
+pub fn read_signers_file(text: &str, now: Timestamp) -> Result<Vec<SignerEntry>, String> {
     if text.contains("PRIVATE KEY") {
         return Err("it has a private key".to_owned());
     }

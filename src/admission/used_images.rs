@@ -10,15 +10,15 @@ use quorate_system::sync::lock;
 use quorate_types::oci::Digest;
 use quorate_types::oci::image_name::ImageName;
 
-use crate::admission::vote_cache::RulesGeneration;
-use crate::admission::vote_store::VoteFolder;
+use super::vote_cache::RulesGeneration;
+use super::vote_store::VoteFolder;
 
 /// The most names that are refreshed: a tag and a digest for each image of a full store.
 pub(super) const MAX_USED_NAMES: usize = 20_000;
 
 /// Whether Pods run an image. If several apply, the later one counts.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(in crate::admission) enum ImageUsage {
+pub(super) enum ImageUsage {
     /// Only a template or a request has the name.
     #[default]
     Idle,
@@ -98,7 +98,7 @@ impl UsedImage {
 
 /// The entries are boxed, because half of a table can be empty.
 #[derive(Default)]
-pub(in crate::admission) struct UsedImages(Mutex<HashMap<ImageName, Box<UsedImage>>>);
+pub(super) struct UsedImages(Mutex<HashMap<ImageName, Box<UsedImage>>>);
 
 impl UsedImages {
     pub(super) fn lock(&self) -> MutexGuard<'_, HashMap<ImageName, Box<UsedImage>>> {
@@ -106,7 +106,7 @@ impl UsedImages {
     }
 
     /// Records that a request has the name.
-    pub(in crate::admission) fn record_use(&self, name: &ImageName, usage: ImageUsage) {
+    pub(super) fn record_use(&self, name: &ImageName, usage: ImageUsage) {
         let mut images = self.lock();
         if images.len() < MAX_USED_NAMES || images.contains_key(name) {
             let image = images.entry(name.clone()).or_insert_with(|| Box::new(UsedImage::new()));
@@ -155,14 +155,14 @@ impl UsedImages {
     }
 
     /// The number of running images that are refused.
-    pub(in crate::admission) fn count_refused(&self) -> usize {
+    pub(super) fn count_refused(&self) -> usize {
         let images = self.lock();
         let refused = images.iter().filter(|(_, image)| image.find_refusal().is_some());
         refused.map(|(name, _)| &name.reference).collect::<HashSet<_>>().len()
     }
 
     /// The longest time for which no replica has got an answer about an image with kept votes.
-    pub(in crate::admission) fn find_oldest_refresh_age(&self, folder: &VoteFolder) -> Duration {
+    pub(super) fn find_oldest_refresh_age(&self, folder: &VoteFolder) -> Duration {
         let images = self.lock();
         let ages = images.iter().filter_map(|(name, image)| {
             let last_read = folder.last_read(&name.reference).filter(|time| *time > Timestamp::UNIX_EPOCH)?;

@@ -11,14 +11,14 @@ pub struct BranchPattern(String);
 
 /// Whether a single `*` matches a slash. `**` always does.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum StarReach {
+pub enum StarReach {
     UpToSlash,
     AcrossSlashes,
 }
 
 impl StarReach {
     /// The meaning of `*` in the protection rules of a source.
-    pub(crate) fn of_source(source_uri: Option<&str>) -> Self {
+    pub fn of_source(source_uri: Option<&str>) -> Self {
         if source_uri.is_some_and(|uri| uri.starts_with(GITLAB_SOURCE_PREFIX)) {
             Self::AcrossSlashes
         } else {
@@ -32,7 +32,7 @@ impl BranchPattern {
         Self(pattern.strip_prefix("refs/heads/").unwrap_or(pattern).to_owned())
     }
 
-    pub(crate) fn matches(&self, branch: &str, reach: StarReach) -> bool {
+    pub fn matches(&self, branch: &str, reach: StarReach) -> bool {
         let branch = branch.as_bytes();
         let mut pattern = self.0.bytes().peekable();
 
