@@ -2,7 +2,8 @@
 //!
 //! # Verify an image
 //!
-//! [`Verifier`] makes the check of `quorate verify`. For other tasks, run the program with `--output json`.
+//! [`Verifier`] makes the check of `quorate verify`. Its errors are [`quorate::error::Error`](quorate_core::error::Error).
+//! For other tasks, run the program with `--output json`.
 //!
 //! ```no_run
 //! use quorate::Verifier;
@@ -20,8 +21,8 @@
 //!
 //! # Stability
 //!
-//! [`Verifier`] and the items that versions up to 0.2.0 documented keep working. This list does not grow. Crates such as
-//! `quorate-verify` are internal.
+//! [`Verifier`] and the items that versions up to 0.3.0 documented keep working. These pages do not show the earlier items.
+//! Crates such as `quorate-verify` are internal.
 //!
 //! # Glossary
 //!
@@ -29,33 +30,33 @@
 //! |---|---|
 //! | builder | an entry of the policy, recognized by its key or certificate |
 //! | operator | the organisation behind one or more builders |
-//! | bundle | a signed statement with the proofs of its time, as bytes ([`attestation::Bundle`]) |
-//! | attestation | a statement whose signature, log entry and time are verified ([`attestation::Attestation`]) |
+//! | bundle | a signed statement with the proofs of its time, as bytes (`Bundle`) |
+//! | attestation | a statement whose signature, log entry and time are verified (`Attestation`) |
 //! | vote | an attestation of a builder of the policy. It is counted, or rejected with a reason |
 //! | group | all votes on one build: same commit, sequence, source and target |
 //! | quorum | how many operators must agree, for every platform |
 //! | dissent | a signed rejection of a build, or another result of the same build |
-//! | verdict | the decision about an image ([`policy::Verdict`]) |
-//! | approval | what an approved verdict holds, and what moving a tag requires ([`policy::Approval`]) |
+//! | verdict | the decision about an image (`Verdict`) |
+//! | approval | what an approved verdict holds, and what moving a tag requires (`Approval`) |
 //! | candidate | an image index that no release tag names yet |
 //! | sequence | the order of releases: by default, the time of the commit |
-//! | slot | a tag of a builder's own for votes, for registries without the referrers API ([`oci::Slot`]) |
-//! | release log | a witnessed log of releases, `[[anchor]]` in the policy ([`anchor::ReleaseLog`]) |
+//! | slot | a tag of a builder's own for votes, for registries without the referrers API (`Slot`) |
+//! | release log | a witnessed log of releases, `[[anchor]]` in the policy (`ReleaseLog`) |
 //! | offline bundle | the manifests and votes of an image in one file, written by `quorate pack` |
 //! | release page | one HTML file that verifies an offline bundle in a browser (`crates/page`) |
 
-// With `anchor-evm`, the proof that the refresh of the webhook is `Send` exceeds the default of 128.
-#![recursion_limit = "256"]
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 #[cfg(feature = "cli")]
 mod admission;
 #[cfg(feature = "cli")]
+#[doc(hidden)]
 pub mod cli;
 mod compat;
 #[cfg(all(test, feature = "cli"))]
 mod generated;
 #[cfg(feature = "cli")]
+#[doc(hidden)]
 pub mod ops;
 #[cfg(feature = "cli")]
 mod terminal;
@@ -63,9 +64,11 @@ mod terminal;
 mod verifier;
 
 #[cfg(feature = "cli")]
+#[doc(hidden)]
 pub use compat::{edge, webhook};
 #[doc(hidden)]
 pub use compat::{page, report};
+#[doc(hidden)]
 pub use quorate_core::{
     anchor, attestation, cluster, error, monitor, nix, oci, policy, project, reason, tlog,
 };

@@ -9,6 +9,7 @@ use std::sync::Mutex;
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use quorate_clients::registry::Registry;
 use quorate_cluster::review::DecidedImage;
@@ -318,7 +319,8 @@ impl AdmissionGuard {
             kept_proofs,
         };
 
-        let check = check_release_logs(&logs, policy, tag_to_check, verdict);
+        // Without a boxed future, the proof that the callers are `Send` exceeds the recursion limit of the compiler.
+        let check = check_release_logs(&logs, policy, tag_to_check, verdict).boxed();
         let too_late = "the checks of `[[anchor]]` in the policy took too long; the next request may succeed";
         tokio::time::timeout_at(deadline, check).await.unwrap_or_else(|_| Err(Error::undecided(too_late)))
     }

@@ -8,6 +8,39 @@ pub(crate) mod root {
     pub use crate::ops::contract_votes as counted;
 }
 
+pub(crate) mod attest {
+    use quorate_clients::registry::Registry;
+    use quorate_report::attest::AttestOutcome;
+    use quorate_types::error::Error;
+    use quorate_verify::attestation::NamedTrusts;
+    use quorate_verify::policy::Policy;
+
+    pub use self::attest_builds as run;
+    use crate::ops::attest::{AttestRequest, attest_under_policy};
+    use crate::ops::sign::SigningSetup;
+
+    /// Attests the builds, if all of them match the pushed image. `warn` gets warnings before votes are attached.
+    ///
+    /// # Errors
+    /// If the request is wrong, or if the image, a signing service or the registry fails.
+    pub async fn attest_builds(
+        registry: &Registry,
+        signing: &SigningSetup<'_>,
+        request: &AttestRequest,
+        warn: impl Fn(&str),
+    ) -> Result<Vec<AttestOutcome>, Error> {
+        attest_under_policy(
+            registry,
+            signing,
+            request,
+            None,
+            async |_: &Policy| Ok(NamedTrusts::default()),
+            warn,
+        )
+        .await
+    }
+}
+
 pub(crate) mod pack {
     use quorate_clients::registry::Registry;
     use quorate_report::pack::PackReport;

@@ -67,12 +67,24 @@ pub mod html {
 }
 
 pub mod init {
-    use quorate_init::{ExistingCiJobs, LatestTagState, ProjectSettings, SubmodulesAndLfsFiles};
+    use std::path::Path;
+
+    use quorate_init::{
+        ExistingCiJobs, GeneratedFile, LatestTagState, ProjectSettings, SubmodulesAndLfsFiles,
+    };
     use quorate_report::init::{ForgeChanges, InitAdvice};
     pub use quorate_report::init::{
         MEDIA_TYPE, render_file_previews, render_file_previews as shown, render_init_json,
-        render_init_json as json, render_init_text, render_init_text as text,
+        render_init_json as json,
     };
+
+    pub use self::render_init_text as text;
+
+    /// The files, a line each, as they are named from the current folder.
+    pub fn render_init_text(top: &Path, files: &[GeneratedFile]) -> String {
+        let files = files.iter().map(|file| top.join(file.path).display().to_string());
+        files.collect::<Vec<_>>().join("\n")
+    }
 
     /// The next steps of a project that released no images before.
     pub fn next(project: &ProjectSettings) -> String {

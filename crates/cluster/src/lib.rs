@@ -46,7 +46,8 @@ pub mod object;
 pub mod pin;
 pub mod pod_forecast;
 pub mod provider;
-mod released;
+#[doc(hidden)]
+pub mod released;
 pub mod review;
 pub mod upgrade;
 pub mod yaml;

@@ -169,14 +169,6 @@ pub fn parse_objects(text: &str) -> Result<KubernetesObjects, KubernetesObjectEr
     require_no_skipped_documents(parse_objects_and_list_skipped(text, false)?)
 }
 
-/// Like [`parse_objects`], but also finds the byte range of each image in JSON.
-///
-/// # Errors
-/// See [`parse_objects`].
-pub fn parse_objects_with_spans(text: &str) -> Result<KubernetesObjects, KubernetesObjectError> {
-    require_no_skipped_documents(parse_objects_and_list_skipped(text, true)?)
-}
-
 /// An error if a document was skipped.
 pub fn require_no_skipped_documents(
     (objects, skipped): (KubernetesObjects, Vec<usize>),
@@ -517,6 +509,7 @@ mod tests {
     use std::fmt::Write as _;
 
     use super::*;
+    use crate::released::parse_objects_with_spans;
 
     /// Each object with the images that it uses: `kind namespace/name: role image…`.
     fn summarize_workloads(text: &str) -> Vec<String> {

@@ -10,6 +10,9 @@ use crate::containerd::{ContainerdConfig, ImageVerifierFile};
 use crate::file::{ClusterSettings, EnforcementMode, Exemption};
 use crate::kept::KeptVotes;
 use crate::object::ImageUse;
+use crate::object::{
+    KubernetesObjectError, KubernetesObjects, parse_objects_and_list_skipped, require_no_skipped_documents,
+};
 use crate::pin::{ImagePins, PinError};
 use crate::provider::ProviderRequest;
 use crate::review::{AdmissionEffect, AdmissionResponse, DecidedImage};
@@ -150,4 +153,12 @@ impl AdmissionResponse {
             if kind == "Pod" { AdmissionEffect::StartsContainers } else { AdmissionEffect::Harmless };
         Self::for_validation(mode, &effect, policy, all)
     }
+}
+
+/// Like [`parse_objects`](crate::object::parse_objects), but also finds the byte range of each image in JSON.
+///
+/// # Errors
+/// If the text is malformed, or a document was skipped.
+pub fn parse_objects_with_spans(text: &str) -> Result<KubernetesObjects, KubernetesObjectError> {
+    require_no_skipped_documents(parse_objects_and_list_skipped(text, true)?)
 }

@@ -76,14 +76,16 @@ pub mod name {
 pub mod object {
     pub use quorate_cluster::object::{
         ImageRole, ImageUse, KubernetesObjectError, KubernetesObjects, RunningImageId, Workload,
-        parse_objects, parse_objects_with_spans,
+        parse_objects,
     };
     #[doc(hidden)]
     pub use quorate_cluster::object::{
         ImageRole as Role, ImageUse as Use, KubernetesObjectError as ObjectError,
         KubernetesObjects as Objects, RunningImageId as Running, parse_objects as objects,
-        parse_objects_with_spans as objects_in_place,
     };
+    pub use quorate_cluster::released::parse_objects_with_spans;
+    #[doc(hidden)]
+    pub use quorate_cluster::released::parse_objects_with_spans as objects_in_place;
 }
 
 /// Appends digests to the image names in a manifest. All other bytes stay unchanged.

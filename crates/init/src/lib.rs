@@ -604,11 +604,6 @@ impl ProjectSettings {
         self.workflow_source.is_none()
     }
 
-    /// The secrets that the jobs need, with descriptions.
-    pub fn required_secrets(&self) -> Vec<&'static str> {
-        list_required_secrets(self).into_iter().map(|(_, description)| description).collect()
-    }
-
     /// The policy and the release workflow.
     pub fn generate_files(&self) -> [GeneratedFile; 2] {
         [

@@ -1,6 +1,6 @@
 //! The released names of methods that have another name today. Rust requires them in the crate of their type.
 
-use crate::{Forge, ForgeRepository, GeneratedFile, ProjectSettings, WorkflowSource};
+use crate::{Forge, ForgeRepository, GeneratedFile, ProjectSettings, WorkflowSource, list_required_secrets};
 
 #[doc(hidden)]
 impl ForgeRepository {
@@ -38,6 +38,11 @@ impl ProjectSettings {
     /// The released name of [`Self::repository`].
     pub fn home(&self) -> &ForgeRepository {
         self.repository()
+    }
+
+    /// The secrets that the jobs need, with descriptions.
+    pub fn required_secrets(&self) -> Vec<&'static str> {
+        list_required_secrets(self).into_iter().map(|(_, description)| description).collect()
     }
 
     /// The released name of [`Self::required_secrets`].

@@ -196,11 +196,11 @@ pub fn objects(bytes: &[u8]) -> bool {
     let _ = AdmissionRequest::parse(bytes);
     let _ = select_context(&[KubeconfigFile { path: "config".into(), text: text.to_owned() }], None);
     let _ = ProviderRequest::parse(bytes);
-    let Ok(before) = object::parse_objects_with_spans(text) else { return false };
+    let Ok(before) = quorate_cluster::released::parse_objects_with_spans(text) else { return false };
     let (mut pins, digest) = (ImagePins::default(), Digest::of(bytes));
     before.workloads.iter().flat_map(|one| &one.uses).for_each(|one| pins.add(one, digest));
     if let Ok(pinned) = pins.apply_to(text) {
-        let mut after = object::parse_objects_with_spans(&pinned).unwrap();
+        let mut after = quorate_cluster::released::parse_objects_with_spans(&pinned).unwrap();
         assert_eq!(before.workloads.len(), after.workloads.len());
         for (before, after) in before.workloads.iter().zip(&mut after.workloads) {
             for (before, after) in before.uses.iter().zip(&after.uses) {

@@ -20,7 +20,6 @@ pub(crate) mod assemble {
 pub(crate) mod attest {
     pub use crate::ops::attest::{
         AttachBundleRequest as Signed, AttestRequest as Request, attach_signed_bundle as attach_signed,
-        attest_builds as run,
     };
     pub use crate::ops::sign::{slot_for_builder, slot_for_builder as slot_of};
 }

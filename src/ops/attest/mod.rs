@@ -38,7 +38,7 @@ pub use self::signed_bundle::{AttachBundleRequest, attach_signed_bundle};
 use super::image_parts::fetch_required_manifest;
 use super::sign::{BundleTarget, SigningSetup, attach_bundle};
 #[doc(hidden)]
-pub use crate::compat::renamed::ops::attest::*;
+pub use crate::compat::{ops::attest::*, renamed::ops::attest::*};
 
 /// The builds to attest, and where their votes go.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
@@ -88,19 +88,7 @@ enum VotePreparation {
 
 /// Attests the builds, if all of them match the pushed image. `warn` gets warnings before votes are attached.
 ///
-/// # Errors
-/// If the request is wrong, or if the image, a signing service or the registry fails.
-pub async fn attest_builds(
-    registry: &Registry,
-    signing: &SigningSetup<'_>,
-    request: &AttestRequest,
-    warn: impl Fn(&str),
-) -> Result<Vec<AttestOutcome>, Error> {
-    attest_under_policy(registry, signing, request, None, async |_: &Policy| Ok(NamedTrusts::default()), warn)
-        .await
-}
-
-/// Like [`attest_builds`]. It also applies the waivers of `policy`, and warns if the policy will not count a vote.
+/// It applies the waivers of `policy`, and warns if the policy will not count a vote.
 /// After a move, the votes get the repository and source that the existing votes name. `load_trusts` returns the trusts of
 /// the policy, which verify these votes.
 pub(crate) async fn attest_under_policy(

@@ -17,6 +17,7 @@ use config_location::AuthConfigLocation;
 use quorate_types::oci::Repository;
 pub use secret::{Login, Secret};
 pub use source::CredentialSource;
+pub(crate) use source::CredentialSourceKind;
 
 /// The result of a search for credentials.
 #[derive(Debug, Clone)]

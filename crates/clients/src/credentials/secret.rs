@@ -41,7 +41,7 @@ pub enum Login {
 }
 
 impl Login {
-    pub(super) fn password(user: &str, password: Secret) -> Self {
+    pub fn password(user: &str, password: Secret) -> Self {
         Self::Password { user: trim_secret(user).to_owned(), password: password.into_trimmed() }
     }
 

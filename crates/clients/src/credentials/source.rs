@@ -12,12 +12,12 @@ use super::secret::{Login, Secret, trim_secret};
 pub struct CredentialSource {
     /// The host as in image references. `None` means the only registry of the run, or Google's registries for
     /// gcloud.
-    host: Option<String>,
-    kind: CredentialSourceKind,
+    pub(crate) host: Option<String>,
+    pub(crate) kind: CredentialSourceKind,
 }
 
 #[derive(Debug, Clone)]
-enum CredentialSourceKind {
+pub(crate) enum CredentialSourceKind {
     Given(Login),
     /// The current access token of gcloud.
     Gcloud,
@@ -38,12 +38,6 @@ pub(super) enum HostMatch {
 }
 
 impl CredentialSource {
-    /// A user and password for `host`, which is written as in image references.
-    pub fn from_login(host: &str, user: &str, password: Secret) -> Self {
-        let login = Login::password(user, password);
-        Self { host: Some(host.to_owned()), kind: CredentialSourceKind::Given(login) }
-    }
-
     /// Reads credentials from an environment variable, `[HOST=]VAR`.
     ///
     /// Its value is `user:password`, or `:TOKEN` for an identity (refresh) token.

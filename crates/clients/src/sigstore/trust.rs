@@ -218,21 +218,6 @@ impl TrustedRootLoader {
         Ok(self.load_files(source, false, note).await?.trusted_root)
     }
 
-    /// Loads a trusted root, and the `SigningConfig` that is published with it, if there is one.
-    ///
-    /// # Errors
-    /// As [`load`](Self::load).
-    pub async fn load_with_signing_config(
-        &self,
-        source: &TrustedRootLocation,
-        note: impl Fn(&str),
-    ) -> Result<(SigstoreTrust, Option<Vec<u8>>), Error> {
-        let trust_files = self.load_files(source, true, &note).await?;
-        let trust =
-            trust_files.to_trust(TransparencyRequirement::default(), &LogOperators::default(), note)?;
-        Ok((trust, trust_files.signing_config))
-    }
-
     pub async fn load_files(
         &self,
         source: &TrustedRootLocation,

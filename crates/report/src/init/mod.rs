@@ -23,12 +23,6 @@ use crate::style::TextStyle;
 /// The media type of `init`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.init.v1+json";
 
-/// The files, a line each, as they are named from the current folder.
-pub fn render_init_text(top: &Path, files: &[GeneratedFile]) -> String {
-    let files = files.iter().map(|file| top.join(file.path).display().to_string());
-    files.collect::<Vec<_>>().join("\n")
-}
-
 /// The folder of the copied actions for a file in it, and else the path itself.
 fn shorten_copy_path(path: &str) -> &str {
     [".github/quorate/", ".forgejo/quorate/"]

@@ -10,18 +10,18 @@ use crate::attestation::{
     AcceptedSigner, BuildContent, NamedTrusts, PublicKey, Signer, SigstoreTrust, Statement,
     VerificationSummary, VerifierId,
 };
-use crate::policy::Approval;
 use crate::policy::decision::candidate::{Candidate, Refusal};
 use crate::policy::decision::verdict::{BuilderCell, Verdict};
 use crate::policy::decision::vote::VoteGroup;
 use crate::policy::model::builder::{
     Builder, BuilderCredential, IndependenceDomain, IndependenceDomains, Revocation, ValidityPeriod,
 };
-use crate::policy::model::tag::{BuildFilter, ReleaseOrder, RequiredQuorum, TagKind};
+use crate::policy::model::tag::{BuildFilter, ReleaseOrder, RequiredQuorum, TagKind, TagMismatch};
 use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
 use crate::policy::model::{AgreementLevel, ContractRule, ImageRule, Policy, ReleaseLogRule, Waiver};
 use crate::policy::plan::moves::{CurrentTagTarget, TagMove};
 use crate::policy::question::VerdictPurpose;
+use crate::policy::{Approval, TagSearchScope};
 
 #[doc(hidden)]
 impl Approval {
@@ -55,6 +55,12 @@ impl Approval {
         self.permitted_tag_kind(tag)
     }
 
+    /// The builds that `tag` takes, if this release is none of them.
+    pub fn find_excluding_filter(&self, tag: &Tag) -> Option<&BuildFilter> {
+        let rule = self.rule_for_tag(tag)?;
+        matches!(self.position_for_tag(tag), Err(TagMismatch::BuildFilter)).then_some(&rule.feed)
+    }
+
     /// The released name of [`Self::find_excluding_filter`].
     pub fn is_not_fed(&self, tag: &Tag) -> Option<&BuildFilter> {
         self.find_excluding_filter(tag)
@@ -63,6 +69,12 @@ impl Approval {
     /// The released name of [`Self::release_tags`].
     pub fn tags(&self) -> Vec<Tag> {
         self.release_tags()
+    }
+
+    /// The `listed` tags whose names contain a higher version than this release, and that may name a release
+    /// that `tag` takes. The highest version comes first.
+    pub fn tags_with_higher_version(&self, tag: &Tag, listed: &BTreeSet<Tag>) -> Vec<Tag> {
+        self.possibly_newer_tags(tag, listed, TagSearchScope::HigherVersions)
     }
 
     /// The released name of [`Self::tags_with_higher_version`].
@@ -363,6 +375,11 @@ impl GitTagTemplate {
 
 #[doc(hidden)]
 impl VoteGroup {
+    /// Whether a statement is about this build.
+    pub fn contains_statement(&self, statement: &Statement) -> bool {
+        *self == Self::from_statement(statement)
+    }
+
     /// The released name of [`Self::contains_statement`].
     pub fn is_of(&self, statement: &Statement) -> bool {
         self.contains_statement(statement)

@@ -16,6 +16,11 @@ impl SignedCheckpoint {
         self.tree_size()
     }
 
+    /// Whether both are checkpoints of the same tree, whatever their signatures.
+    pub fn has_same_body(&self, other: &Self) -> bool {
+        self.checkpoint().signed_data() == other.checkpoint().signed_data()
+    }
+
     /// The released name of [`Self::has_same_body`].
     pub fn says_what(&self, other: &Self) -> bool {
         self.has_same_body(other)

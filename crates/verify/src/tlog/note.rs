@@ -51,11 +51,6 @@ impl SignedCheckpoint {
         self.checkpoint.tree_size()
     }
 
-    /// Whether both are checkpoints of the same tree, whatever their signatures.
-    pub fn has_same_body(&self, other: &Self) -> bool {
-        self.checkpoint.signed_data() == other.checkpoint.signed_data()
-    }
-
     /// Adds the cosignature in a witness's response. Other lines of the response are ignored. `None` if there
     /// is no valid cosignature of `witness`.
     pub fn with_cosignature(&self, witness: &Witness, response: &str) -> Option<Self> {

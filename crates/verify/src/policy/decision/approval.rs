@@ -11,9 +11,7 @@ use super::ownership::derive_version_tags;
 use super::release::{Release, ReleasePosition};
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
-use crate::policy::model::tag::{
-    BuildFilter, ReleaseOrder, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule,
-};
+use crate::policy::model::tag::{ReleaseOrder, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule};
 use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
 
 /// Permission to move the tags of the policy to one digest. Only [`decide`](crate::policy::decide()) creates it.
@@ -106,7 +104,7 @@ impl Approval {
         self
     }
 
-    fn rule_for_tag(&self, tag: &Tag) -> Option<&TagRule> {
+    pub(crate) fn rule_for_tag(&self, tag: &Tag) -> Option<&TagRule> {
         Some(&self.release.confirmed.facts_for_tag(tag)?.rule)
     }
 
@@ -149,7 +147,7 @@ impl Approval {
     }
 
     /// The position of the release among the releases that `tag` accepts.
-    pub(super) fn position_for_tag(&self, tag: &Tag) -> Result<ReleasePosition<'_>, TagMismatch> {
+    pub(crate) fn position_for_tag(&self, tag: &Tag) -> Result<ReleasePosition<'_>, TagMismatch> {
         self.release_for_tag(tag).confirmed.position_for_tag(tag)
     }
 
@@ -212,12 +210,6 @@ impl Approval {
         (is_accepted && rule.bar.quorum <= self.required_quorum.quorum).then_some(rule.kind)
     }
 
-    /// The builds that `tag` takes, if this release is none of them.
-    pub fn find_excluding_filter(&self, tag: &Tag) -> Option<&BuildFilter> {
-        let rule = self.rule_for_tag(tag)?;
-        matches!(self.position_for_tag(tag), Err(TagMismatch::BuildFilter)).then_some(&rule.feed)
-    }
-
     /// The tags that the policy gives this release without being asked: those with a fixed name, and those
     /// named by one of its versions.
     pub fn release_tags(&self) -> Vec<Tag> {
@@ -242,12 +234,6 @@ impl Approval {
         }
         commits.remove(self.commit());
         commits
-    }
-
-    /// The `listed` tags whose names contain a higher version than this release, and that may name a release
-    /// that `tag` takes. The highest version comes first.
-    pub fn tags_with_higher_version(&self, tag: &Tag, listed: &BTreeSet<Tag>) -> Vec<Tag> {
-        self.possibly_newer_tags(tag, listed, TagSearchScope::HigherVersions)
     }
 
     /// The `listed` tags that may name a newer release that `tag` takes. The highest version comes first.

@@ -89,11 +89,6 @@ impl VoteGroup {
     pub fn is_same_release(&self, statement: &Statement) -> bool {
         self.without_addresses() == Self::from_statement(statement).without_addresses()
     }
-
-    /// Whether a statement is about this build.
-    pub fn contains_statement(&self, statement: &Statement) -> bool {
-        *self == Self::from_statement(statement)
-    }
 }
 
 impl fmt::Display for VoteGroup {
