@@ -9,6 +9,7 @@
 
 mod diagnosis;
 mod names;
+mod rebuild;
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -39,6 +40,7 @@ use quorate_verify::attestation::{
 use quorate_verify::monitor::{MonitorState, SignatureRecord, entry, gossip};
 use quorate_verify::policy::Policy;
 use quorate_verify::tlog::{InclusionProof, LogPolicy, SignedCheckpoint, tiles};
+pub use rebuild::{branch_pattern, signers_file};
 
 const KEY: &str = include_str!("../../data/builder.pub");
 const TRUSTED_ROOT: &[u8] = include_bytes!("../../data/trusted_root.json");

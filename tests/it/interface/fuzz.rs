@@ -11,7 +11,8 @@ use quorate_fuzz_checks as targets;
 
 type Target = fn(&[u8]) -> bool;
 
-const TARGETS: [(&str, Target); 20] = [
+const TARGETS: [(&str, Target); 22] = [
+    ("branch_pattern", targets::branch_pattern),
     ("bundle", targets::bundle),
     ("certificate", targets::certificate),
     ("cluster_file", targets::cluster_file),
@@ -30,12 +31,13 @@ const TARGETS: [(&str, Target); 20] = [
     ("objects", targets::objects),
     ("policy", targets::policy),
     ("provenance", targets::provenance),
+    ("signers_file", targets::signers_file),
     ("statement", targets::statement),
     ("version", targets::version),
 ];
 
 /// The targets that have only seeds. `fuzz/README.md` describes how to add a corpus.
-const WITHOUT_CORPUS: [&str; 2] = ["cluster_file", "version"];
+const WITHOUT_CORPUS: [&str; 4] = ["branch_pattern", "cluster_file", "signers_file", "version"];
 
 fn targets_with_corpus() -> impl Iterator<Item = (&'static str, Target)> {
     TARGETS.into_iter().filter(|(name, _)| !WITHOUT_CORPUS.contains(name))
