@@ -1,11 +1,14 @@
 //! The plan of `promote` for a release, and the command that advances it. A command is only suggested if its own dry run
 //! writes a tag.
 
+use std::collections::BTreeSet;
+
 use quorate_report::promote::{PromoteReport, PromotionOutcome, TagAction, TagReport};
 use quorate_report::status::{PlannedTag, Promotion};
 use quorate_types::error::Error;
 use quorate_types::reason::Reason;
 use quorate_verify::anchor::release::ReleaseRecord;
+use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::{Refusal, TagKind, Verdict};
 
 use super::StatusRun;
@@ -36,7 +39,9 @@ impl StatusRun<'_> {
             return Some(Err(error.clone()));
         }
 
-        let (log_key_option, log_refusal) = match self.read_log_state(&report.verdict).await {
+        let other_commits = approval.other_commits_for(report.tags.iter().map(|tag| &tag.tag));
+        let commits: Vec<_> = other_commits.into_keys().chain([approval.commit()]).collect();
+        let (log_key_option, log_refusal) = match self.read_log_state(&report.verdict, &commits).await {
             Ok(LogState::Logged) => ("", None),
             Ok(LogState::Unlogged) => (self.format_log_key_option(approval.repository()), None),
             Ok(LogState::Refused(refusal)) => ("", Some(refusal)),
@@ -74,8 +79,9 @@ impl StatusRun<'_> {
         Some(Ok(promotion))
     }
 
-    /// `promote` checks the release logs after its plan, when it adds the release to them.
-    async fn read_log_state(&self, verdict: &Verdict) -> Result<LogState, Error> {
+    /// `promote` checks the release logs after its plan, when it adds an entry for each of these `commits`. Without
+    /// its own entry, a commit that shares its image with an earlier release could be rolled back unnoticed.
+    async fn read_log_state(&self, verdict: &Verdict, commits: &[&CommitHash]) -> Result<LogState, Error> {
         let context = &self.context;
         let source = RegistryLogSource::new(context);
 
@@ -99,7 +105,14 @@ impl StatusRun<'_> {
                     format!("the log `{}` has another result of the same build as entry {other}", rule.key());
                 return Ok(LogState::Refused(Refusal { reason: Reason::AnchorContradiction, detail }));
             }
-            if log.find_index(verdict.digest, &collect_repository_names(context.policy, verdict)).is_none() {
+
+            let names = collect_repository_names(context.policy, verdict);
+            let entries = log.releases().iter();
+            let logged: BTreeSet<_> = entries
+                .filter(|entry| entry.contains_image(verdict.digest) && entry.has_name_in(&names))
+                .map(ReleaseRecord::commit)
+                .collect();
+            if !commits.iter().all(|commit| logged.contains(commit)) {
                 state = LogState::Unlogged;
             }
         }

@@ -10,8 +10,8 @@ use super::model::TagRules;
 use super::player::play_history;
 use super::promises::Promise;
 use super::steps::{
-    Action, BUILDERS, Build, Checker, Content, History, PLATFORMS, PolicyEdit, PromoteOption, Promotion,
-    PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
+    Action, AfterStatus, BUILDERS, Build, Checker, Content, History, PLATFORMS, PolicyEdit, PromoteOption,
+    Promotion, PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
 };
 
 fn build_of(commit: u64, git_ref: &str, content: Content) -> Build {
@@ -325,4 +325,17 @@ fn untag_loses_nothing_on_any_registry() {
         let setup = Setup { tag_rules: TagRules::InitWithBranch, registry, ..simple_setup() };
         assert_keeps_all_promises(&History { setup, steps });
     }
+}
+
+/// The log has the image already, but only as the first release.
+#[test]
+fn the_next_command_logs_a_second_release_of_the_same_image() {
+    let [first, second] = [build_of(0, "refs/tags/v1.4.3", 'A'), build_of(1, "refs/tags/v1.5.1", 'A')];
+    let steps = [
+        run_jobs(first, [vote_by(0, first), promote_candidate(first)]),
+        run_jobs(second, [vote_by(0, second), Action::Status(AfterStatus::RunNextCommand)]),
+    ];
+
+    let setup = Setup { tag_rules: TagRules::Init, has_release_log: true, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps: steps.concat() });
 }
