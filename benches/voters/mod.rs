@@ -14,7 +14,7 @@ use quorate::policy::Policy;
 use quorate_bed::client;
 use quorate_bed::image::Image;
 use quorate_support::{COMMIT, SOURCE};
-use quorate_types::oci::index::CREATED_ANNOTATION;
+use quorate_types::oci::annotation;
 use quorate_types::oci::media_type;
 use quorate_verify::attestation::envelope;
 
@@ -97,7 +97,7 @@ impl Voters {
             children.push(child);
         }
         let time = shared_content.map(|_| jiff::Timestamp::from_second(number.into()).unwrap());
-        let annotations = time.map(|time| (CREATED_ANNOTATION.to_owned(), time.to_string()));
+        let annotations = time.map(|time| (annotation::CREATED.to_owned(), time.to_string()));
         let index = ImageIndex::assemble(children, annotations.into_iter().collect()).unwrap();
         let (bytes, digest) = (index.bytes().to_vec(), Digest::of(index.bytes()));
         let put = move || {

@@ -10,6 +10,7 @@ use quorate_report::inspect::{
 };
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_INDEX_MANIFESTS;
+use quorate_types::oci::annotation;
 use quorate_types::oci::{
     Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Reference, Repository, Slot, TagOrDigest,
     media_type,
@@ -23,9 +24,6 @@ use super::image_parts::{
 };
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::inspect::*;
-
-/// The annotation in which image tools write the commit.
-const REVISION_ANNOTATION: &str = "org.opencontainers.image.revision";
 
 /// An image to inspect.
 #[derive(Debug)]
@@ -226,8 +224,8 @@ impl ImageInspector<'_> {
                 platform: config.platform.to_string(),
                 revision: config
                     .labels
-                    .get(REVISION_ANNOTATION)
-                    .or(manifest.annotations.get(REVISION_ANNOTATION))
+                    .get(annotation::REVISION)
+                    .or(manifest.annotations.get(annotation::REVISION))
                     .cloned(),
                 layers: manifest.layers.len(),
                 size: manifest.layers.iter().map(|layer| layer.size).fold(0, u64::saturating_add),

@@ -18,6 +18,7 @@ use quorate_clients::sigstore::{log, tsa};
 use quorate_report::attest::AttachedBundleReport;
 use quorate_system::clock;
 use quorate_types::error::Error;
+use quorate_types::oci::annotation;
 use quorate_types::oci::{Descriptor, Digest, Repository, Slot, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::bundle::Bundle;
@@ -347,7 +348,7 @@ pub(crate) fn annotate_bundle(predicate_type: &str, time: Option<Timestamp>) -> 
     ]);
     if let Some(time) = time {
         let time = time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
-        annotations.insert("org.opencontainers.image.created".to_owned(), time);
+        annotations.insert(annotation::CREATED.to_owned(), time);
     }
     annotations
 }

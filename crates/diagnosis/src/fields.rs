@@ -2,12 +2,13 @@
 
 use jiff::Timestamp;
 use quorate_types::oci::Digest;
+use quorate_types::oci::annotation;
 use serde_json::{Map, Value};
 
 use crate::difference::visit_differing_fields;
 use crate::fix::{FixAction, SuggestedFix, is_safe_word};
 use crate::groups::{CauseFinding, DifferingEntry, GroupCollector};
-use crate::history::{BASE_DIGEST, BASE_NAME, BUILDAH_LABEL, BuildTool, BuiltImage, ImagePair};
+use crate::history::{BUILDAH_LABEL, BuildTool, BuiltImage, ImagePair};
 use crate::layer_origin::LayerOrigin;
 use crate::table::{COMMIT_DATE, DifferenceCause};
 
@@ -133,7 +134,7 @@ fn select_compared_fields(pair: &ImagePair<'_>, side: usize, has_other_tools: bo
 }
 
 fn describe_base(image: &BuiltImage<'_>) -> String {
-    match (image.annotation(BASE_NAME), image.annotation(BASE_DIGEST)) {
+    match (image.annotation(annotation::BASE_NAME), image.annotation(annotation::BASE_DIGEST)) {
         (Some(name), Some(digest)) => format!("{name}, {digest}"),
         (None, Some(digest)) => digest.to_owned(),
         (_, None) => {
@@ -145,9 +146,11 @@ fn describe_base(image: &BuiltImage<'_>) -> String {
 
 fn find_base_fix(pair: &ImagePair<'_>) -> CauseFinding {
     let image = pair.images[0];
-    let name =
-        image.annotation(BASE_NAME).and_then(|name| name.split('@').next()).filter(|name| is_safe_word(name));
-    let digest = image.annotation(BASE_DIGEST).and_then(|digest| digest.parse::<Digest>().ok());
+    let name = image
+        .annotation(annotation::BASE_NAME)
+        .and_then(|name| name.split('@').next())
+        .filter(|name| is_safe_word(name));
+    let digest = image.annotation(annotation::BASE_DIGEST).and_then(|digest| digest.parse::<Digest>().ok());
     let digest = digest.map_or_else(|| "sha256:DIGEST".to_owned(), |digest| digest.to_string());
 
     let line = format!("FROM {}@{digest}", name.unwrap_or("IMAGE"));
@@ -173,7 +176,7 @@ fn classify_label(field_path: &str, ours: &Value, theirs: &Value) -> Option<Caus
 
     if name == BUILDAH_LABEL {
         Some(CauseFinding::from_cause(DifferenceCause::BuildTool))
-    } else if name == BASE_DIGEST || name == BASE_NAME {
+    } else if name == annotation::BASE_DIGEST || name == annotation::BASE_NAME {
         Some(CauseFinding::with_lines(DifferenceCause::BaseImage, &[]))
     } else if is_timestamp(ours) && is_timestamp(theirs) {
         Some(CauseFinding::with_lines(DifferenceCause::ImageTimes, &[COMMIT_DATE]))

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 
 use jiff::{SignedDuration, Timestamp};
+use quorate_types::oci::annotation;
 use quorate_types::oci::{Digest, Manifest};
 use serde_json::Value;
 
 use crate::layer_origin::{LayerNumber, LayerOrigin};
 
-pub(super) const BASE_DIGEST: &str = "org.opencontainers.image.base.digest";
-pub(super) const BASE_NAME: &str = "org.opencontainers.image.base.name";
 pub(super) const BUILDAH_LABEL: &str = "io.buildah.version";
 /// If a build has no fixed time, steps that are this much older than the image belong to its base image.
 const BASE_STEP_AGE: SignedDuration = SignedDuration::from_hours(24);
@@ -183,7 +182,7 @@ impl<'a> ImagePair<'a> {
         let [our_steps, their_steps] =
             [0, 1].map(|side| self.images[side].history().get(..self.base_steps[side]));
 
-        match (ours.annotation(BASE_DIGEST), theirs.annotation(BASE_DIGEST)) {
+        match (ours.annotation(annotation::BASE_DIGEST), theirs.annotation(annotation::BASE_DIGEST)) {
             (Some(one), Some(other)) => {
                 one != other && (our_steps != their_steps || first_other.is_some_and(|at| at < layers.max(1)))
             }

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_types::oci::annotation;
 use quorate_types::oci::index::IndexError;
 use quorate_types::oci::manifest::ManifestError;
 use quorate_types::oci::{Descriptor, Digest, ImageIndex, Manifest, NixSystem, Platform, media_type};
@@ -10,7 +11,7 @@ use quorate_types::oci::{Descriptor, Digest, ImageIndex, Manifest, NixSystem, Pl
 use crate::place::ImageSelector;
 
 /// The annotation with the name of an `index.json` entry (image-spec, `annotations.md`).
-pub const REF_NAME: &str = "org.opencontainers.image.ref.name";
+pub const REF_NAME: &str = annotation::REF_NAME;
 /// The annotation with the full name. containerd and docker only write the tag into [`REF_NAME`].
 const FULL_NAME_ANNOTATION: &str = "io.containerd.image.name";
 /// The maximum number of images that are read.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_types::oci::annotation;
 use quorate_types::oci::index::IndexError;
 use quorate_types::oci::layer::ElfMachine;
 use quorate_types::oci::{
@@ -14,8 +15,6 @@ use crate::attachment::BUILDKIT_REFERENCE_TYPE;
 use crate::handover::StatedImageProperties;
 use crate::{Annotations, ImageLocation};
 
-/// The label or manifest annotation that names the source commit (image-spec, `annotations.md`).
-const REVISION_ANNOTATION: &str = "org.opencontainers.image.revision";
 /// The most indexes around an index inside a source.
 const MAX_INDEX_NESTING: usize = 4;
 /// How much of an input a message repeats.
@@ -251,7 +250,7 @@ impl SourceImage {
 
         let platform = resolve_image_platform(location, stated, &config)?;
         let find_revision =
-            |annotations: &BTreeMap<String, String>| annotations.get(REVISION_ANNOTATION).cloned();
+            |annotations: &BTreeMap<String, String>| annotations.get(annotation::REVISION).cloned();
         Ok(Self {
             place: location.clone(),
             descriptor: Descriptor {
@@ -467,7 +466,7 @@ fn check_same_commit(images: &[SourceImage], commit: Option<&str>) -> Result<(),
     if let Some(commit) = commit {
         for image in images {
             if image.revisions.is_empty() {
-                let why = format_args!("does not name its commit (`{REVISION_ANNOTATION}`)");
+                let why = format_args!("does not name its commit (`{}`)", annotation::REVISION);
                 return refuse_source(ImageFaultCode::RevisionMissing, &image.place, why);
             }
             if let Some(other) = image.revisions.iter().find(|revision| *revision != commit) {

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use quorate_image::attachment::{PREDICATE_TYPE_ANNOTATION, find_attested_image};
+use quorate_types::oci::annotation;
 use quorate_types::oci::{Descriptor, Digest, Repository};
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
@@ -21,7 +22,7 @@ use crate::style::{
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.inspect.v1+json";
 
 /// The annotation of an entry in [`ManifestNode::others`] with the tag under which cosign stored it.
-pub const COSIGN_TAG_ANNOTATION: &str = "org.opencontainers.image.ref.name";
+pub const COSIGN_TAG_ANNOTATION: &str = annotation::REF_NAME;
 
 /// An image as the registry has it.
 #[derive(Debug)]

@@ -20,7 +20,7 @@ use quorate_report::to_pretty_json;
 use quorate_system::files;
 use quorate_system::files::build_outputs;
 use quorate_types::error::{Error, ErrorKind};
-use quorate_types::oci::index::CREATED_ANNOTATION;
+use quorate_types::oci::annotation;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Platform, Reference, Repository, Tag, TagOrDigest, media_type};
 use quorate_verify::attestation::CommitHash;
@@ -431,7 +431,7 @@ impl AssembleArgs {
 
         if let Some(time) = self.commit_time {
             annotations
-                .add_to_index(CREATED_ANNOTATION, time.to_string())
+                .add_to_index(annotation::CREATED, time.to_string())
                 .map_err(invalid_annotation_error)?;
         }
         Ok(annotations)

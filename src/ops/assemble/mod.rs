@@ -13,7 +13,7 @@ use quorate_report::assemble::{AssembleOutcome, AssembledIndex};
 use quorate_storage::layout::ImageLayout;
 use quorate_storage::{images, layers};
 use quorate_types::error::Error;
-use quorate_types::oci::index::CREATED_ANNOTATION;
+use quorate_types::oci::annotation;
 use quorate_types::oci::{ImageIndex, Tag, media_type};
 
 use self::sources::{AssembleInputs, MAX_SOURCE_IMAGES, read_sources};
@@ -170,7 +170,7 @@ async fn write_index_with_fallback(
         {
             // The ready workflows always pass a time, and a manifest list cannot contain it.
             let mut annotations = assembled.index.annotations.clone();
-            if annotations.remove(CREATED_ANNOTATION).is_some() {
+            if annotations.remove(annotation::CREATED).is_some() {
                 assembled
                     .warnings
                     .push("a Docker manifest list has no creation time, so the time is left out".to_owned());

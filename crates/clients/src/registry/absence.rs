@@ -4,6 +4,7 @@
 //! (<https://github.com/traefik/traefik/issues/5332>). Taken for "there is nothing", it would hide a dissent, or free an
 //! immutable tag.
 
+use oci_client::errors::OciErrorCode;
 use quorate_types::limits::MAX_MANIFEST_BYTES;
 use quorate_types::oci::Reference;
 use reqwest::header::{HeaderName, WWW_AUTHENTICATE};
@@ -11,6 +12,7 @@ use reqwest::{Method, StatusCode};
 
 use super::Registry;
 use super::error::RegistryError;
+use super::error_document::means_unknown_object;
 use super::host::{Access, RegistryHost};
 use super::manifest::ACCEPTED_MANIFEST_TYPES;
 use super::transport::{
@@ -50,8 +52,7 @@ pub(super) fn judge_presence(request: &RegistryRequest, response: &RegistryRespo
     let is_registry_error = if request.method == Method::HEAD {
         has_header && response.content_type().as_deref() == Some("application/json")
     } else {
-        response.error_codes().iter().any(|code| means_absence(code))
-            || (request.is_optional_api && has_header)
+        response.error_codes().iter().any(means_absence) || (request.is_optional_api && has_header)
     };
 
     match (is_registry_error, response.is_from_other_host) {
@@ -63,8 +64,8 @@ pub(super) fn judge_presence(request: &RegistryRequest, response: &RegistryRespo
 
 /// Whether registries use this error code with a 404 (distribution-spec, "Error Codes"). `NOT_FOUND` is Harbor's
 /// (<https://github.com/goharbor/harbor/blob/096ec11417ca/src/lib/errors/const.go>).
-fn means_absence(code: &str) -> bool {
-    code.ends_with("_UNKNOWN") || matches!(code, "UNSUPPORTED" | "NOT_FOUND")
+fn means_absence(code: &OciErrorCode) -> bool {
+    means_unknown_object(code) || matches!(code, OciErrorCode::Unsupported | OciErrorCode::NotFound)
 }
 
 /// Whether a response is a 404 that only further requests can prove.

@@ -4,12 +4,14 @@ use std::error::Error as StdError;
 use std::fmt;
 use std::time::Duration;
 
+use oci_client::errors::OciErrorCode;
 use quorate_types::oci::Digest;
 use quorate_types::oci::reference::is_loopback_host;
 use quorate_types::reason::RegistryCode;
 use quorate_types::text::is_hidden_char;
 use reqwest::StatusCode;
 
+use super::error_document::find_error_codes;
 use crate::http::retry::{self, RetryAdvice};
 use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem};
 use crate::http::{ClientSetupError, TLS_SETUP_HINT};
@@ -47,12 +49,18 @@ pub struct ErrorResponse {
 }
 
 impl ErrorResponse {
+    /// The error codes of the response. The fields of this released struct are fixed, so its text carries the codes.
+    pub(super) fn codes(&self) -> impl Iterator<Item = OciErrorCode> {
+        find_error_codes(&self.text)
+    }
+
     /// Whether the message means that the tag is immutable. It knows the texts of ECR, Harbor, Quay,
     /// Artifactory and Artifact Registry. The specification has no code for this case. ECR returns `TAG_INVALID`,
     /// even for the same image (<https://github.com/moby/buildkit/issues/3776>).
     pub(super) fn is_immutable_tag(&self) -> bool {
         let text = self.text.to_ascii_lowercase();
-        ["immutab", "tag_invalid", "overwrit"].iter().any(|word| text.contains(word))
+        self.codes().any(|code| code == OciErrorCode::TagInvalid)
+            || ["immutab", "overwrit"].iter().any(|word| text.contains(word))
     }
 }
 

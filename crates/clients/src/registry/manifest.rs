@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Instant;
 
 use bytes::Bytes;
+use oci_client::errors::OciErrorCode;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::sync::lock;
 use quorate_types::limits::MAX_MANIFEST_BYTES;
@@ -439,7 +440,10 @@ pub(super) fn parse_digest_header(
 /// the same blob, distribution does not know it, even if it had it before. For this race in its Azure driver, see
 /// <https://github.com/distribution/distribution/issues/2077>.
 pub(super) fn is_unknown_blob(error: &RegistryError) -> bool {
-    matches!(error, RegistryError::Refused { reply, .. } if ["BLOB_UNKNOWN", "MANIFEST_UNKNOWN"].iter().any(|code| reply.text.contains(code)))
+    use OciErrorCode::{BlobUnknown, ManifestBlobUnknown, ManifestUnknown};
+
+    let RegistryError::Refused { reply, .. } = error else { return false };
+    reply.codes().any(|code| matches!(code, BlobUnknown | ManifestBlobUnknown | ManifestUnknown))
 }
 
 #[cfg(test)]

@@ -29,6 +29,7 @@ mod challenge;
 mod concurrency;
 mod downloads;
 mod error;
+mod error_document;
 mod host;
 mod known_manifests;
 mod late_content;

@@ -1,5 +1,6 @@
 //! The referrers API (distribution-spec, "Listing Referrers").
 
+use oci_client::errors::OciErrorCode;
 use quorate_system::sync::lock;
 use quorate_types::limits::{MAX_MANIFEST_BYTES, MAX_REFERRERS};
 use quorate_types::oci::json::{JsonShape, parse_strict};
@@ -127,7 +128,10 @@ fn means_no_referrers_api(response: &RegistryResponse) -> bool {
 
 /// Whether the registry has only reported that the subject or its repository is absent. It may list other subjects.
 fn is_about_subject(response: &RegistryResponse) -> bool {
-    response.error_codes().iter().any(|code| matches!(code.as_str(), "NAME_UNKNOWN" | "MANIFEST_UNKNOWN"))
+    response
+        .error_codes()
+        .iter()
+        .any(|code| matches!(code, OciErrorCode::NameUnknown | OciErrorCode::ManifestUnknown))
 }
 
 /// The entries of an index.

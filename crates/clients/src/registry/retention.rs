@@ -9,6 +9,7 @@ use quorate_types::oci::{Digest, Repository};
 use super::Registry;
 use super::challenge::AuthChallenge;
 use super::error::RegistryError;
+use super::error_document::means_unknown_object;
 use super::host::Authentication;
 
 impl Registry {
@@ -26,7 +27,7 @@ impl Registry {
 
         // A registry that takes no manifest twice stores manifests by digest.
         let is_duplicate = match &error {
-            RegistryError::Refused { reply, .. } => !reply.text.contains("_UNKNOWN"),
+            RegistryError::Refused { reply, .. } => !reply.codes().any(|code| means_unknown_object(&code)),
             RegistryError::Denied { reply, .. } => reply.is_immutable_tag(),
             _ => false,
         };

@@ -7,6 +7,7 @@ use tokio::sync::OnceCell;
 
 use super::Registry;
 use super::error::{ErrorResponse, RegistryError};
+use super::error_document::means_unknown_object;
 use super::host::Access;
 use super::transport::RegistryRequest;
 use super::untag_probe::SafeTagRemoval;
@@ -136,8 +137,7 @@ impl Registry {
             let request_line = request.request_line(&host);
             let response = self.send(&host, RegistryRequest { may_retry: true, ..request }).await?;
 
-            let is_absent = response.status == 404
-                && response.error_codes().iter().any(|code| code.ends_with("_UNKNOWN"));
+            let is_absent = response.status == 404 && response.error_codes().iter().any(means_unknown_object);
             if response.status.is_success() || is_absent {
                 return Ok(());
             }

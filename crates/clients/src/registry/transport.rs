@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use bytes::Bytes;
+use oci_client::errors::OciErrorCode;
 use quorate_system::progress;
 use quorate_system::sync::lock;
 use reqwest::header::{
@@ -13,13 +14,13 @@ use reqwest::header::{
     HeaderMap, HeaderValue, LOCATION,
 };
 use reqwest::{Method, RequestBuilder, StatusCode, Version};
-use serde_json::Value;
 use tokio::sync::mpsc;
 use url::Url;
 
 use super::Registry;
 use super::absence::{Presence, judge_presence, needs_confirmation};
 use super::error::{ErrorResponse, LEADS_TO_ANOTHER_HOST, RegistryError, RequestLine, sanitize_server_text};
+use super::error_document::{describe_error_document, parse_error_codes};
 use super::host::{Access, RegistryHost};
 pub(super) use super::payload::RequestPayload;
 use crate::http::address::NetworkScope;
@@ -203,9 +204,8 @@ impl RegistryResponse {
     }
 
     /// The codes in the error document, if the body is one (distribution-spec, "Error Codes").
-    pub(super) fn error_codes(&self) -> Vec<String> {
-        let errors = serde_json::from_slice::<RawErrorList>(&self.body).map(|list| list.errors);
-        errors.unwrap_or_default().into_iter().map(|error| error.code).collect()
+    pub(super) fn error_codes(&self) -> Vec<OciErrorCode> {
+        parse_error_codes(&self.body)
     }
 
     /// Whether the response reports a rate limit. GHCR uses 403 for its secondary rate limit
@@ -672,46 +672,13 @@ pub(super) fn format_origin(url: &Url) -> String {
     }
 }
 
-#[derive(serde::Deserialize)]
-struct RawErrorList {
-    errors: Vec<RawErrorEntry>,
-}
-
-#[derive(serde::Deserialize)]
-struct RawErrorEntry {
-    #[serde(default)]
-    code: String,
-    #[serde(default)]
-    message: String,
-    #[serde(default)]
-    detail: Value,
-}
-
-impl RawErrorEntry {
-    /// The code, the message and the detail in one text. A detail that the message contains is left out.
-    fn describe(&self) -> String {
-        // `detail` can be a text, an object with a message, or any other JSON.
-        let detail = match self.detail.get("message").unwrap_or(&self.detail) {
-            Value::String(text) => text.trim().to_owned(),
-            Value::Null => String::new(),
-            Value::Array(items) if items.is_empty() => String::new(),
-            Value::Object(fields) if fields.is_empty() => String::new(),
-            other => other.to_string(),
-        };
-        let detail = if self.message.contains(&detail) { "" } else { &detail };
-
-        let parts = [self.code.as_str(), &self.message, detail];
-        parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ")
-    }
-}
-
 /// The error message in a response, prepared for display.
 pub(super) fn parse_error_response(host: &RegistryHost, response: &RegistryResponse) -> ErrorResponse {
-    let text = match serde_json::from_slice::<RawErrorList>(&response.body) {
-        Ok(list) => list.errors.iter().take(3).map(RawErrorEntry::describe).collect::<Vec<_>>().join("; "),
+    let text = match describe_error_document(&response.body) {
+        Some(description) => description,
         // An HTML page is not shown.
-        Err(_) if response.is_html() => String::new(),
-        Err(_) => String::from_utf8_lossy(&response.body).into_owned(),
+        None if response.is_html() => String::new(),
+        None => String::from_utf8_lossy(&response.body).into_owned(),
     };
     ErrorResponse { status: response.status.as_u16(), text: sanitize_server_text(&host.redact_secrets(text)) }
 }

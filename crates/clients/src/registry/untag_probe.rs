@@ -4,6 +4,7 @@
 //! The probe uses an empty artifact, so that it cannot delete a release.
 
 use futures_util::future::join_all;
+use quorate_types::oci::annotation;
 use quorate_types::oci::{Digest, Repository, Tag, media_type};
 use ring::rand::{SystemRandom, generate};
 use serde_json::json;
@@ -88,7 +89,7 @@ fn build_probe_manifest(tag: &Tag) -> Vec<u8> {
         "artifactType": "application/vnd.quorate.probe.v1",
         "config": empty,
         "layers": [empty],
-        "annotations": {"org.opencontainers.image.title": tag.as_str()},
+        "annotations": {annotation::TITLE: tag.as_str()},
     });
     manifest.to_string().into_bytes()
 }

@@ -6,6 +6,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use oci_client::errors::OciErrorCode;
 use quorate_types::oci::{Digest, Repository};
 use reqwest::header::LOCATION;
 use reqwest::{Method, StatusCode};
@@ -129,7 +130,7 @@ impl Registry {
                 // Another replica may not know the session that the registry has just begun
                 // (<https://github.com/deis/registry/issues/84>).
                 Err(RegistryError::Refused { asked, reply })
-                    if reply.text.contains("BLOB_UPLOAD_UNKNOWN") =>
+                    if reply.codes().any(|code| code == OciErrorCode::BlobUploadUnknown) =>
                 {
                     RegistryError::Refused { asked, reply }
                 }

@@ -1,9 +1,11 @@
 //! What an old job does in addition to building and pushing, such as using a cache.
 
+use quorate_types::oci::annotation;
+
 use super::yaml::{YamlNode, contains_any_ignoring_case};
 
 /// The label and the annotation that registries show on the page of an image.
-pub(crate) const DESCRIPTION_KEY: &str = "org.opencontainers.image.description";
+pub(crate) const DESCRIPTION_KEY: &str = annotation::DESCRIPTION;
 /// GHCR shows no longer description.
 const MAX_DESCRIPTION_CHARS: usize = 512;
 

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use oci_spec::image as spec;
 use serde::{Deserialize, Serialize};
 
 use super::descriptor::{self, DescriptorError, RawDescriptor};
@@ -29,9 +30,6 @@ pub struct ImageIndex {
     /// The annotations of the index itself.
     pub annotations: BTreeMap<String, String>,
 }
-
-/// The annotation of an index that contains the time of its commit.
-pub const CREATED_ANNOTATION: &str = "org.opencontainers.image.created";
 
 /// Why an index is invalid, or cannot be assembled.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -195,7 +193,33 @@ impl ImageIndex {
         };
 
         let bytes = serde_json::to_vec(&raw).map_err(|error| IndexError::Malformed(error.to_string()))?;
-        Ok(Self { digest: Digest::of(&bytes), bytes, media_type: raw.media_type, manifests, annotations })
+        let index =
+            Self { digest: Digest::of(&bytes), bytes, media_type: raw.media_type, manifests, annotations };
+        index.check_with_second_reader()?;
+        Ok(index)
+    }
+
+    /// Reads the bytes back with `oci-spec`. A fault that our writer and our reader share would otherwise be published
+    /// under a tag that cannot change.
+    fn check_with_second_reader(&self) -> Result<(), IndexError> {
+        let read: spec::ImageIndex =
+            serde_json::from_slice(&self.bytes).map_err(|error| IndexError::Malformed(error.to_string()))?;
+
+        let is_same = read.media_type().as_ref().is_some_and(|kind| kind.as_ref() == self.media_type)
+            && read
+                .annotations()
+                .iter()
+                .flatten()
+                .collect::<BTreeMap<_, _>>()
+                .into_iter()
+                .eq(&self.annotations)
+            && read.manifests().len() == self.manifests.len()
+            && read.manifests().iter().zip(&self.manifests).all(|(read, child)| is_same_child(read, child));
+        if is_same {
+            Ok(())
+        } else {
+            Err(IndexError::Malformed("another reader finds other content in it".to_owned()))
+        }
     }
 
     /// The original bytes.
@@ -212,6 +236,21 @@ impl ImageIndex {
     pub fn descriptor(&self) -> Descriptor {
         Descriptor::from_content(&self.media_type, &self.bytes)
     }
+}
+
+/// Whether `oci-spec` has read the fields by which a client selects and fetches a child.
+fn is_same_child(read: &spec::Descriptor, child: &Descriptor) -> bool {
+    let read_platform = read.platform().as_ref().map(|platform| {
+        (platform.os().clone(), platform.architecture().clone(), platform.variant().as_deref())
+    });
+    let platform = child.platform.as_ref().map(|platform| {
+        (spec::Os::from(platform.os()), spec::Arch::from(platform.architecture()), platform.variant())
+    });
+
+    read.media_type().as_ref() == child.media_type
+        && read.digest().as_ref() == child.digest.to_string()
+        && read.size() == child.size
+        && read_platform == platform
 }
 
 #[cfg(test)]
@@ -239,6 +278,30 @@ mod tests {
             String::from_utf8(one.bytes().to_vec()).unwrap(),
             r#"{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[{"mediaType":"application/vnd.oci.image.manifest.v1+json","digest":"sha256:ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb","size":1,"platform":{"architecture":"amd64","os":"linux"}},{"mediaType":"application/vnd.oci.image.manifest.v1+json","digest":"sha256:3e23e8160039594a33894f6564e1b1348bbd7a0088d42c4acb73eeaed59c009d","size":1,"platform":{"architecture":"arm64","os":"linux"}}],"annotations":{"a":"1","b":"2","c":"3"}}"#
         );
+    }
+
+    #[test]
+    fn the_second_reader_notices_each_difference() {
+        let platforms = ["linux/386", "linux/arm/v7", "linux/ppc64le", "linux/riscv64", "freebsd/amd64"];
+        let children = platforms.map(|platform| child_descriptor(platform, platform));
+        let index = ImageIndex::assemble(children.into(), sample_annotations()).unwrap();
+        let text = String::from_utf8(index.bytes().to_vec()).unwrap();
+
+        let digest = index.manifests[0].digest.to_string();
+        for (old, new) in [
+            ("image.index", "image.other"),
+            ("image.manifest", "image.other"),
+            (digest.as_str(), Digest::of(b"other").to_string().as_str()),
+            ("\"size\":", "\"size\":1"),
+            ("\"os\":\"linux", "\"os\":\"windows"),
+            ("riscv64", "s390x"),
+            ("v7", "v6"),
+            ("\"1\"", "\"9\""),
+            ("\"manifests\"", "\"images\""),
+        ] {
+            let changed = ImageIndex { bytes: text.replacen(old, new, 1).into_bytes(), ..index.clone() };
+            assert!(matches!(changed.check_with_second_reader(), Err(IndexError::Malformed(_))), "{old}");
+        }
     }
 
     #[test]

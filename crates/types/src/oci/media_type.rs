@@ -1,4 +1,6 @@
 //! Media types that `quorate` writes or reads, and the detection of missing ones.
+//!
+//! `oci-spec` has its media types only as an enum, whose texts cannot be the values of constants. So a test compares them.
 
 use serde::Deserialize;
 use serde::de::IgnoredAny;
@@ -112,7 +114,25 @@ pub fn detect_media_type(bytes: &[u8]) -> Result<String, MediaTypeError> {
 
 #[cfg(test)]
 mod tests {
+    use oci_spec::image::{MediaType, ToDockerV2S2 as _};
+
     use super::*;
+
+    #[test]
+    fn the_names_are_those_of_oci_spec() {
+        for (theirs, name, docker_name) in [
+            (MediaType::ImageIndex, INDEX, Some(DOCKER_INDEX)),
+            (MediaType::ImageManifest, MANIFEST, Some(DOCKER_MANIFEST)),
+            (MediaType::ImageConfig, CONFIG, Some(DOCKER_CONFIG)),
+            (MediaType::EmptyJSON, EMPTY, None),
+            (MediaType::ImageLayer, LAYER, None),
+            (MediaType::ImageLayerGzip, LAYER_GZIP, None),
+            (MediaType::ImageLayerZstd, LAYER_ZSTD, None),
+        ] {
+            assert_eq!(theirs.as_ref(), name);
+            assert!(docker_name.is_none_or(|name| theirs.to_docker_v2s2() == Ok(name)), "{name}");
+        }
+    }
 
     #[test]
     fn the_type_follows_from_the_fields_of_a_document() {

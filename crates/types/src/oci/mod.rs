@@ -4,6 +4,7 @@
 //! default host or tag. Documents keep their original bytes, so that exactly the bytes that were judged are
 //! written.
 
+pub mod annotation;
 pub mod descriptor;
 pub mod digest;
 pub mod image_name;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use quorate_types::oci::index::CREATED_ANNOTATION;
+use quorate_types::oci::annotation;
 use quorate_types::oci::{
     Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Platform, Repository, Tag, media_type,
 };
@@ -155,7 +155,7 @@ impl Candidate {
     #[doc(hidden)]
     pub fn commit_time(&self) -> Option<u64> {
         let Ok(CandidateRoot::Index(index)) = &self.root else { return None };
-        let time: Timestamp = index.annotations.get(CREATED_ANNOTATION)?.parse().ok()?;
+        let time: Timestamp = index.annotations.get(annotation::CREATED)?.parse().ok()?;
         time.as_second().try_into().ok()
     }
 

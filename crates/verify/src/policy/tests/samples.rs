@@ -2,7 +2,7 @@
 
 use data_encoding::BASE64;
 use jiff::Timestamp;
-use quorate_types::oci::index::CREATED_ANNOTATION;
+use quorate_types::oci::annotation;
 use quorate_types::oci::{Digest, media_type};
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
 
@@ -115,7 +115,7 @@ impl SampleImage {
         entry["platform"] = platform_json("linux/amd64");
         let mut index: serde_json::Value = serde_json::from_slice(&index_bytes(&[entry])).unwrap();
         if let Some(time) = time {
-            index["annotations"][CREATED_ANNOTATION] =
+            index["annotations"][annotation::CREATED] =
                 Timestamp::from_second(time.try_into().unwrap()).unwrap().to_string().into();
         }
         let mut candidate = Candidate::from_manifest_bytes(
