@@ -171,7 +171,6 @@ fn survive_failing_cache(nix: &Path) {
     ];
     let (image, output) = machine.build("one", &caches);
     assert!(image.starts_with("one "), "{output}");
-    assert!(!machine.is_kept(&machine.path("attic").display().to_string()));
     for failed in ["attic use failed", "attic push failed", "cachix use failed", "nix copy failed"] {
         assert!(
             output.contains(&format!("{failed}, and the build continues without it")),

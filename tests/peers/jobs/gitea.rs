@@ -283,8 +283,10 @@ impl WorkflowRun<'_> {
     #[track_caller]
     pub(crate) fn wait_for_jobs(&self, prefix: &str) {
         let jobs = self.list_jobs();
-        for name in jobs.iter().filter_map(|job| job["name"].as_str()).filter(|name| name.starts_with(prefix))
-        {
+        let names = jobs.iter().filter_map(|job| job["name"].as_str());
+        let names: Vec<_> = names.filter(|name| name.starts_with(prefix)).collect();
+        assert!(!names.is_empty(), "no job begins with `{prefix}`: {jobs:?}");
+        for name in names {
             self.wait_for_job(name, "success");
         }
     }

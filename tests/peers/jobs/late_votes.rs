@@ -187,7 +187,9 @@ impl<'a> Project<'a> {
             start_pending(Image::Main, version);
             self.attest(Image::Main, result);
         }
-        assert!(!run(Image::Main, Trigger::Bot("v1.2.0")).has_passed);
+        let disputed = run(Image::Main, Trigger::Bot("v1.2.0"));
+        assert!(!disputed.has_passed, "{}", disputed.log);
+        assert_contains(&disputed.log, "a builder disagrees");
 
         let scheduled = run(Image::Main, Trigger::Schedule);
         assert!(!scheduled.has_passed, "{}", scheduled.log);

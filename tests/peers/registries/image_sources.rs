@@ -197,7 +197,8 @@ fn mount_between_repositories(program: &Path, start: StartRegistry) {
     assert_eq!(lines(&["POST http"]), 4, "{printed}");
     assert_eq!(lines(&["PUT http", "/blobs/"]), 0, "{printed}");
     for BuiltImage { image, .. } in &builds {
-        assert_eq!(lines(&["method=GET", &image.layer_digest]), 0, "{printed}");
+        assert_ne!(lines(&["GET http", &image.config_digest]), 0, "{printed}");
+        assert_eq!(lines(&["GET http", &image.layer_digest]), 0, "{printed}");
     }
 }
 
