@@ -12,7 +12,7 @@ declare -rA GROUP_TOOLS=(
         unit-tests merkle-vectors"
     [lints]='shellcheck mypy pyflakes3 npm'
     [histories]='docker-registry'
-    [peers]="golang npm docker-registry olareg distribution gitea skopeo crane regctl oras manifest-tool buildah buildx
+    [peers]="golang npm docker-registry olareg zot distribution gitea skopeo crane regctl oras manifest-tool buildah buildx
         $SIGSTORE_SERVERS cosign kyverno aics-witness aics-tlog log-entries image-spec python-sigstore node node-sigstore
         nix nix2container musl-gcc bwrap just mandoc runc newuidmap vault"
     [forge]='golang npm docker-registry gitea gitea-runner act node forge-modules workflow-parser zizmor check-jsonschema

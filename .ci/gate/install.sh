@@ -191,6 +191,10 @@ install_peer() {
         compile_go "$1" "tests/peers/$1" .
         provide_peer "$1" "$made/$1"
         ;;
+    zot)
+        compile_go "$1" "tests/peers/$1" zotregistry.dev/zot/cmd/zot
+        provide_peer "$1" "$made/$1"
+        ;;
     base-images) install_base_images ;;
     python-sigstore)
         install_python_packages "$1" "$SIGSTORE/requirements.txt"

@@ -11,11 +11,12 @@ use serde_json::{Value, json};
 use super::assemblers::{START_OPEN_REGISTRY, StartRegistry, assemble, push_builds};
 
 /// Each registry is the source once, and the target once.
-const REGISTRY_PAIRS: [(Peer, StartRegistry, Peer, StartRegistry); 4] = [
+const REGISTRY_PAIRS: [(Peer, StartRegistry, Peer, StartRegistry); 5] = [
     (Peer::DockerRegistry, START_OPEN_REGISTRY, Peer::Gitea, RealRegistry::start_gitea),
     (Peer::Gitea, RealRegistry::start_gitea, Peer::Distribution, START_OPEN_REGISTRY),
     (Peer::Distribution, START_OPEN_REGISTRY, Peer::Olareg, RealRegistry::start_olareg),
-    (Peer::Olareg, RealRegistry::start_olareg, Peer::DockerRegistry, START_OPEN_REGISTRY),
+    (Peer::Olareg, RealRegistry::start_olareg, Peer::Zot, RealRegistry::start_zot),
+    (Peer::Zot, RealRegistry::start_zot, Peer::DockerRegistry, START_OPEN_REGISTRY),
 ];
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {

@@ -26,8 +26,9 @@ const LAYER_ZSTD: &str = "application/vnd.oci.image.layer.v1.tar+zstd";
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let needs = [Peer::DockerRegistry, Peer::Skopeo];
     let keep = ["--preserve-digests"];
-    let untag: [(Peer, StartRegistry, &str); 4] = [
+    let untag: [(Peer, StartRegistry, &str); 5] = [
         (Peer::Olareg, RealRegistry::start_olareg, "removed"),
+        (Peer::Zot, RealRegistry::start_zot, "removed"),
         (Peer::Distribution, START_OPEN_REGISTRY, "removed"),
         (Peer::Gitea, RealRegistry::start_gitea, "removed"),
         // distribution 2.8 can only delete manifests, not tags.
@@ -42,6 +43,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let jobs = vec![
         peers.trial("main_job_on_olareg", [Peer::Olareg, Peer::Skopeo], move |[registry, skopeo]| {
             run_whole_release(&RealRegistry::start_olareg(registry), skopeo, &keep, LAYER);
+        }),
+        peers.trial("main_job_on_zot", [Peer::Zot, Peer::Skopeo], move |[registry, skopeo]| {
+            run_whole_release(&RealRegistry::start_zot(registry), skopeo, &keep, LAYER);
         }),
         peers.trial("main_job_on_docker_registry", needs, move |[registry, skopeo]| {
             run_whole_release(
@@ -242,11 +246,12 @@ fn tags_of_single_images(registry: &RealRegistry, skopeo: &Path, becomes: &str) 
     }
     let met = project.run_json(0, &["promote", &candidate, "--tag", "latest", "--untag", &singles.join(",")]);
     assert_eq!(moved_tags(&met), ["latest"]);
-    for (tag, untagged) in singles.iter().zip(met["untagged"].as_array().unwrap()) {
+    for (position, tag) in singles.iter().enumerate() {
+        let untagged = &met["untagged"][position];
         assert_eq!((&untagged["tag"], &untagged["action"]), (&json!(tag), &json!(becomes)), "{met:#}");
     }
     let tags = skopeo.list_tags(&project.repository());
-    assert_eq!(singles.iter().all(|tag| tags.contains(tag)), becomes == "kept", "{tags:?}");
+    assert_eq!(singles.each_ref().map(|tag| tags.contains(tag)), [becomes == "kept"; 2], "{tags:?}");
     for (_, _, build) in &builds {
         let image = format!("{}@{}", project.repository(), build.image.manifest_digest);
         assert_eq!(skopeo.fetch_manifest(&image), build.image.manifest);

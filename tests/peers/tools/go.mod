@@ -7,7 +7,6 @@ go 1.26.8
 // `ct-log`, `image-spec` and `log-entries` are folders of this module. Some programs were not available (403 from the
 // module proxy), and others take their place:
 //   - `log-entries` for rekor-monitor, with the same libraries
-//   - olareg for zot, as the registry with the referrers API
 //   - `ct-log`, which runs Trillian (RFC 6962), for the tiled certificate logs tesseract, sunlight and itko
 //
 // conda-forge has cosign 3.0.4, whose log entries rekor-tiles 2.3 refuses, and oras 1.2.3, which creates no indexes.

@@ -27,6 +27,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("two_years::with_the_referrers_api", [Peer::Olareg], |[program]| {
             play_two_years(|| RealRegistry::start_olareg(program));
         }),
+        peers.trial("two_years::on_zot", [Peer::Zot], |[program]| {
+            play_two_years(|| RealRegistry::start_zot(program));
+        }),
     ]
 }
 

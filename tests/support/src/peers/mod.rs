@@ -27,8 +27,9 @@ pub enum Peer {
     Gitea,
     /// Runs the jobs of Gitea Actions.
     GiteaRunner,
-    /// A registry with the referrers API.
+    /// Registries with the referrers API.
     Olareg,
+    Zot,
     /// Clients of registries.
     Skopeo,
     /// That of go-containerregistry.
@@ -164,6 +165,7 @@ impl Peer {
         Self::Gitea,
         Self::GiteaRunner,
         Self::Olareg,
+        Self::Zot,
         Self::Skopeo,
         Self::Crane,
         Self::Regctl,
@@ -242,6 +244,7 @@ impl Peer {
             Self::Gitea => "gitea",
             Self::GiteaRunner => "gitea-runner",
             Self::Olareg => "olareg",
+            Self::Zot => "zot",
             Self::Skopeo => "skopeo",
             Self::Crane => "crane",
             Self::Regctl => "regctl",

@@ -132,6 +132,25 @@ impl RealRegistry {
         })
     }
 
+    /// zot, which has the referrers API.
+    pub fn start_zot(program: &Path) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let address = free_address();
+        let config = json!({
+            "storage": { "rootDirectory": folder.path().join("storage") },
+            "http": { "address": "127.0.0.1", "port": address.port().to_string() },
+            "log": { "level": "warn" },
+        });
+        let config_file = folder.path().join("config.json");
+        fs::write(&config_file, config.to_string()).unwrap();
+
+        let mut command = Command::new(program);
+        command.arg("serve").arg(config_file);
+        Self::start_process(folder, &mut command, |_| {
+            TcpStream::connect(address).ok().map(|_| address.to_string())
+        })
+    }
+
     /// That of Gitea, which has no referrers API. Only its one user, the administrator, may write to it.
     pub fn start_gitea(program: &Path) -> Self {
         let folder = tempfile::tempdir().unwrap();
