@@ -50,13 +50,13 @@
 #[cfg(feature = "cli")]
 mod admission;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
+#[cfg_attr(not(internal_docs), doc(hidden))]
 pub mod cli;
 mod compat;
 #[cfg(all(test, feature = "cli"))]
 mod generated;
 #[cfg(feature = "cli")]
-#[doc(hidden)]
+#[cfg_attr(not(internal_docs), doc(hidden))]
 pub mod ops;
 #[cfg(feature = "cli")]
 mod terminal;

@@ -65,7 +65,8 @@ run_lints() {
     stage clippy-peers with_kept_crates cargo clippy --test peers -- -D warnings
     stage clippy-contract with_kept_crates cargo clippy --features anchor-evm --test contract -- -D warnings
     stage fuzz with_kept_crates check_fuzz_targets
-    stage doc with_kept_crates env RUSTDOCFLAGS='-D warnings' cargo doc --no-deps --document-private-items
+    stage doc with_kept_crates env RUSTDOCFLAGS='-D warnings --cfg internal_docs' \
+        cargo doc --no-deps --document-private-items
     stage typescript .ci/page lint
     stage python check_python
     stage deny check_licenses
