@@ -41,7 +41,7 @@ impl StatusRun<'_> {
     pub(super) async fn list_kept_objects(&self, repositories: &mut [ReadRepository<'_>]) {
         let images: Vec<(Repository, Images)> = repositories
             .iter()
-            .map(|read| (read.status.repository.clone(), list_images(&read.status)))
+            .map(|read| (read.status.repository.clone(), list_tagged_images(read)))
             .collect();
 
         for ReadRepository { status, tags } in repositories.iter_mut() {
@@ -51,7 +51,10 @@ impl StatusRun<'_> {
             }
 
             let related = images.iter().filter(|(other, _)| self.are_related(tags.repository, other));
-            let mut further: Images = related.flat_map(|(_, images)| images.clone()).collect();
+            let mut further = Images::new();
+            for (digest, platform_images) in related.flat_map(|(_, images)| images) {
+                further.entry(*digest).or_default().extend(platform_images);
+            }
             for digest in tags.by_digest.keys().chain(&self.list_logged_images(status).await) {
                 further.entry(*digest).or_default();
             }
@@ -156,6 +159,15 @@ impl StatusRun<'_> {
 fn list_images(status: &RepositoryStatus) -> Images {
     let read = status.rows.iter().filter(|row| row.error.is_none());
     read.filter_map(|row| Some((row.digest?, row.platform_images.clone()))).collect()
+}
+
+/// The images of the rows, and those of all other tags. `verify` also judges the image of a single platform.
+fn list_tagged_images(ReadRepository { status, tags }: &ReadRepository<'_>) -> Images {
+    let mut images = list_images(status);
+    for digest in tags.by_digest.keys() {
+        images.entry(*digest).or_default();
+    }
+    images
 }
 
 /// Adds a row for each image of which the repository has something that no row lists. An example is the dissent about

@@ -122,6 +122,23 @@ fn the_origin_keeps_the_dissent_about_a_copy() {
 }
 
 #[test]
+fn the_origin_keeps_the_dissent_about_the_copy_of_one_platform() {
+    let env = start_with_quorum_of_two();
+    add_production(&env);
+    let copied = approve(&env, "1.0.0", "10");
+    copied.images[0].push(&env.host(), "acme/prod", "git-10-amd64").unwrap();
+    dissent(&env, &copied, "1.0.0", "10");
+    move_tag_by_hand(&env, &approve(&env, "1.1.0", "20").digest, "git-10", "");
+    env.push("git-10-amd64", "amd64", "git-20");
+
+    let report = run_status(&env, 0, &["--all"]);
+    assert_eq!(report["complete"], true);
+    let votes = list_votes(&env, &copied);
+    assert_eq!(votes.len(), 3);
+    assert!(votes.iter().all(|vote| is_kept(find_repository(&report, "acme/app"), &json!(vote))));
+}
+
+#[test]
 fn votes_in_another_repository_are_kept_or_named_as_a_gap() {
     let env = TestEnv::start();
     let votes = format!("{}/acme/votes", env.host());
