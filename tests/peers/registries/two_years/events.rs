@@ -188,11 +188,8 @@ fn clean_up(project: &mut Project<'_>) {
     let (kept, given_up): (Vec<_>, Vec<_>) = project.list_rows().into_iter().partition(|row| {
         row["state"] == "released" || investigated.is_some_and(|version| row["version"] == version)
     });
-    for digest in given_up.iter().flat_map(list_kept_digests) {
-        if kept.iter().all(|row| !list_kept_digests(row).contains(digest)) {
-            project.delete_manifest(digest);
-        }
-    }
+    let is_unused = |digest: &&Value| kept.iter().all(|row| !list_kept_digests(row).contains(digest));
+    project.delete_manifests(given_up.iter().flat_map(list_kept_digests).filter(is_unused));
 
     project.disputes.truncate(1);
     assert_eq!(project.list_rows().len(), kept.len());
@@ -212,9 +209,7 @@ fn lose_votes(project: &mut Project<'_>) {
         .collect();
     let rows = project.list_rows();
     let row = rows.iter().find(|row| row["version"] == *project.newest().version).unwrap();
-    for digest in list_kept_digests(row).iter().filter(|digest| !images.contains(digest)) {
-        project.delete_manifest(digest);
-    }
+    project.delete_manifests(list_kept_digests(row).iter().filter(|digest| !images.contains(digest)));
     project.verify("latest").exits(1);
 
     project.run(&find_in_guide("quorate attest IMAGE --bundle").replace("IMAGE", &image)).exits(0);

@@ -244,9 +244,16 @@ impl<'a> Project<'a> {
         status["repositories"][0]["releases"].as_array().unwrap().clone()
     }
 
-    pub(super) fn delete_manifest(&self, digest: &Value) {
-        let path = format!("/v2/acme/app/manifests/{}", digest.as_str().unwrap());
-        let status = client::send(self.host, "DELETE", &path, &[], b"").unwrap().status;
-        assert!(matches!(status, 202 | 404), "{path}: {status}");
+    /// zot refuses to delete a manifest while an index has it, so a refused deletion is repeated after the others.
+    pub(super) fn delete_manifests<'d>(&self, digests: impl Iterator<Item = &'d Value>) {
+        let delete = |digest: &Value| {
+            let path = format!("/v2/acme/app/manifests/{}", digest.as_str().unwrap());
+            client::send(self.host, "DELETE", &path, &[], b"").unwrap().status
+        };
+
+        let refused: Vec<_> = digests.filter(|digest| !matches!(delete(digest), 202 | 404)).collect();
+        for digest in refused {
+            assert!(matches!(delete(digest), 202 | 404), "{digest}");
+        }
     }
 }
