@@ -99,6 +99,7 @@ impl AdmissionWebhook {
             request.effect = request.effect.restrict_to_pods();
         }
 
+        // Only `/validate` judges templates, so `/mutate` would wait for a list of Pods in vain.
         if phase == AdmissionPhase::Validate {
             self.learn_from_replaced_pods(&mut request, time_limit / 4).await;
         }

@@ -181,7 +181,7 @@ impl VoteFolder {
                 }
                 // This file is only an error for its own image, when it is read.
                 Err(error) if error.kind() != std::io::ErrorKind::InvalidData => {}
-                // The file is incomplete, or of an unknown version.
+                // The file is incomplete, of an unknown version, or has a name under which no read would find it.
                 _ => fs::remove_file(&file).map_err(storage_error)?,
             }
         }

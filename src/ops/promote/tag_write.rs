@@ -380,6 +380,7 @@ impl TagWrite {
 
     fn explain_refusal(&self, Refusal { reason, detail }: &Refusal) -> (Reason, String) {
         match &self.unapproved_before {
+            // Other refusals do not come from the votes on that image, so its cause would suggest the wrong fix.
             Some(image) if *reason == Reason::TagUnverified => {
                 (*reason, format!("{detail} ({})", image.cause))
             }

@@ -156,6 +156,7 @@ impl CurrentTagTarget {
     /// What `tag` names, given the verdict on the image that it names now.
     pub fn from_verdict(verdict: &Verdict, tag: &Tag) -> Self {
         let digest = verdict.digest;
+        // A withdrawn release has no approval either, but must not block its tag as an unknown image does.
         if verdict.is_withdrawn() {
             return Self::Withdrawn { digest };
         }
