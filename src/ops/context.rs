@@ -12,7 +12,7 @@ use quorate_image::ImageStore;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
-use quorate_types::oci::{Digest, Repository, Slot};
+use quorate_types::oci::{Digest, Repository, Slot, Tag};
 use quorate_verify::attestation::{BundleRejection, NamedTrusts};
 use quorate_verify::policy::decision::promotion::{CommitHints, decide_promotion};
 use quorate_verify::policy::{
@@ -169,6 +169,28 @@ impl<'a> JudgingContext<'a> {
     ) -> Result<JudgedImage, Error> {
         let (mut parts, skipped) = self.fetch_image_parts(location, image).await?;
         self.judge_parts(location, &mut parts, &skipped, BTreeMap::new(), expected).await
+    }
+
+    /// The votes on an image that `tag` could name as its release, without their bundles.
+    pub(crate) async fn fetch_votes_for_tag(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+        image: RawManifest,
+    ) -> Result<GatheredImage, Error> {
+        let digest = image.digest;
+        let expected = ReleaseExpectations::for_tagged_release(tag);
+        let gather = Box::pin(async {
+            self.fetch_and_judge(repository.into(), image, &expected).await.map(|judged| judged.gathered)
+        });
+
+        let (candidate, evidence) = match self.shared_checks {
+            Some(checks) => {
+                checks.gather_once(&self.registry, &repository.at_tag(tag.clone()), digest, gather).await?
+            }
+            None => gather.await.map(|gathered| (gathered.candidate, gathered.evidence))?,
+        };
+        Ok(GatheredImage { candidate, evidence, verified_bundles: Vec::new() })
     }
 
     /// Fetches an image and its votes, without the repositories in `names`, for a caller that approves nothing.

@@ -1,13 +1,16 @@
 //! The results of checks that many verdicts of one run need, under one policy.
 
-use std::sync::Mutex;
+use std::sync::{Arc, Mutex};
 
+use quorate_clients::registry::Registry;
 use quorate_system::recently_used::RecentlyUsed;
 use quorate_system::sync::lock;
-use quorate_types::oci::Digest;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Reference};
 use quorate_verify::attestation::BundleRejection;
+use quorate_verify::policy::{Candidate, ImageEvidence};
 
-use super::image_parts::AnyAttestation;
+use super::image_parts::{AnyAttestation, GatheredImage};
 use super::log_check::RunLogCache;
 
 /// After this many bytes of other bundles were used, a bundle may be verified again.
@@ -15,15 +18,21 @@ const GENERATION_BYTES: usize = 4 << 20;
 
 type BundleResult = Result<AnyAttestation, Box<BundleRejection>>;
 
-/// Verified bundles and release logs. They are only valid for the policy and the trusted roots that they were checked with.
+/// Verified bundles, images and release logs. They are only valid for one policy and its trusted roots.
 pub(crate) struct SharedChecks {
     bundles: Mutex<RecentlyUsed<Digest, BundleResult>>,
+    /// The key is the hash of the image's name with its tag and digest.
+    tagged_images: Mutex<RecentlyUsed<Digest, Arc<(Candidate, ImageEvidence)>>>,
     pub(crate) logs: RunLogCache,
 }
 
 impl SharedChecks {
     pub(crate) fn new() -> Self {
-        Self { bundles: Mutex::new(RecentlyUsed::new(GENERATION_BYTES)), logs: RunLogCache::default() }
+        Self {
+            bundles: Mutex::new(RecentlyUsed::new(GENERATION_BYTES)),
+            tagged_images: Mutex::new(RecentlyUsed::new(GENERATION_BYTES)),
+            logs: RunLogCache::default(),
+        }
     }
 
     /// The earlier result for a bundle, or else the result of `verify`.
@@ -36,5 +45,27 @@ impl SharedChecks {
         let result = verify();
         lock(&self.bundles).insert(digest, result.clone(), bundle.len());
         result
+    }
+
+    /// The earlier result for the image `digest` as a release for `tag`, or else the result of `gather`. The plan of each
+    /// release may read all newer releases. `gather` must be the only user of the memory of `registry`.
+    pub(super) async fn gather_once(
+        &self,
+        registry: &Registry,
+        tag: &Reference,
+        digest: Digest,
+        gather: impl Future<Output = Result<GatheredImage, Error>>,
+    ) -> Result<(Candidate, ImageEvidence), Error> {
+        let key = Digest::of(format!("{tag}@{digest}").as_bytes());
+        if let Some(earlier) = lock(&self.tagged_images).get(key) {
+            return Ok((*earlier).clone());
+        }
+
+        let GatheredImage { candidate, evidence, verified_bundles } = gather.await?;
+        // The votes in the repositories of `names` are read with another memory limit.
+        let vote_bytes: usize = verified_bundles.iter().map(|vote| vote.bundle_bytes.len()).sum();
+        let size = registry.read_bytes() + vote_bytes;
+        lock(&self.tagged_images).insert(key, Arc::new((candidate.clone(), evidence.clone())), size);
+        Ok((candidate, evidence))
     }
 }

@@ -19,7 +19,7 @@ use quorate_verify::policy::{
 };
 
 use super::{ApprovedImage, PromotionRun};
-use crate::ops::context::{JudgedImage, JudgingContext};
+use crate::ops::context::JudgingContext;
 use crate::ops::image_parts::GatheredImage;
 use crate::ops::log_check::{RegistryLogSource, check_release_logs};
 
@@ -191,11 +191,9 @@ impl NewerReleaseSearch<'_> {
             }
 
             let expected = ReleaseExpectations::for_tagged_release(tag);
-            let read = || context.fetch_and_judge(repository.into(), image.clone(), &expected);
+            let read = || context.fetch_votes_for_tag(repository, tag, image.clone());
             // No tag can move to a blocked image.
-            let Ok(JudgedImage { mut gathered, .. }) =
-                self.promotion.read_unless_blocked(rival, read).await?
-            else {
+            let Ok(mut gathered) = self.promotion.read_unless_blocked(rival, read).await? else {
                 is_unapproved_by_digest.insert(digest, true);
                 return Ok(RivalImage::Unapproved);
             };

@@ -232,7 +232,7 @@ impl Registry {
         self.remember_manifest(&fetched);
         self.cache_manifest(reference, &fetched);
         if let Some(snapshot) = &self.snapshot {
-            snapshot.remember_manifest(&fetched);
+            snapshot.remember_manifest(&fetched).await;
         }
         Ok(Some(fetched))
     }

@@ -246,6 +246,11 @@ impl Registry {
         self.held_bytes.bytes.load(Ordering::Relaxed) > self.held_bytes.max
     }
 
+    /// The bytes that this client has read, and that count towards its memory limit.
+    pub fn read_bytes(&self) -> usize {
+        usize::try_from(self.held_bytes.bytes.load(Ordering::Relaxed)).unwrap_or(usize::MAX)
+    }
+
     /// Counts bytes that the caller may hold.
     fn count_held_bytes(&self, bytes: &[u8]) -> Result<(), RegistryError> {
         let length = bytes.len() as u64;

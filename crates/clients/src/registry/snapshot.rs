@@ -37,7 +37,7 @@ pub(super) struct RegistrySnapshot {
     /// Whether the repository has a blob.
     blobs: Answers<BlobRequest, bool>,
     content: Mutex<RecentlyUsed<Digest, Arc<[u8]>>>,
-    folder: Option<ManifestFolder>,
+    folder: Option<Arc<ManifestFolder>>,
     /// The registries whose rate limit has outlasted the wait. They get no further requests.
     lasting_rate_limits: Mutex<HashMap<String, RegistryError>>,
     pub(super) spare_pulls: SparePulls,
@@ -89,7 +89,7 @@ impl Registry {
             manifests: Answers::new(),
             blobs: Answers::new(),
             content: Mutex::new(RecentlyUsed::new(GENERATION_BYTES)),
-            folder: folder.map(ManifestFolder::new),
+            folder: folder.map(|path| Arc::new(ManifestFolder::new(path))),
             lasting_rate_limits: Mutex::default(),
             spare_pulls: SparePulls::default(),
         };
@@ -214,10 +214,12 @@ impl RegistrySnapshot {
     }
 
     /// Keeps a downloaded manifest for this run and for later runs.
-    pub(super) fn remember_manifest(&self, fetched: &FetchedManifest) {
-        self.remember_content(fetched.digest, &fetched.bytes);
-        if let Some(folder) = &self.folder {
-            folder.write(fetched.digest, &fetched.bytes);
+    pub(super) async fn remember_manifest(&self, fetched: &FetchedManifest) {
+        let digest = fetched.digest;
+        let bytes = self.remember_content(digest, &fetched.bytes);
+        if let Some(folder) = self.folder.clone() {
+            // All reads of a run share one task, which a write to the disk would hold up.
+            let _ = tokio::task::spawn_blocking(move || folder.write(digest, &bytes)).await;
         }
     }
 
