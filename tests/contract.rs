@@ -406,7 +406,8 @@ fn require_agreeing_endpoints(tools: &Path) {
     let policy = fs::read_to_string(env.path("quorate.toml")).unwrap();
 
     env.quorate(&["pack", &release.reference, "--out", "pack.json"]).exits(0);
-    let verify_offline = || env.quorate(&["verify", &release.reference, "--pack", "pack.json"]);
+    let by_digest = format!("{}@{}", env.repository(), release.digest);
+    let verify_offline = || env.quorate(&["verify", &by_digest, "--pack", "pack.json"]);
     verify_offline().exits(3).fails_with("without a network");
     env.write("quorate.toml", policy.replace("max_age", "unreachable = \"pass\"\nmax_age"));
     verify_offline().exits(0);
