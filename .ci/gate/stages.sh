@@ -3,6 +3,9 @@
 
 readonly CONTRACT=examples/contract
 readonly SOME_PASSED='[1-9][0-9]* passed'
+readonly MAX_PROGRAM_BYTES=20000000
+# About two screens.
+readonly MAX_QUICKSTART_LINES=100
 # For builds that run few tests. There, optimising our own crates takes longer than it saves.
 readonly UNOPTIMISED=(--config=profile.dev.package.quorate-{types,verify,bed}.opt-level=0)
 # Tests with peers wait for their servers most of the time.
@@ -28,9 +31,16 @@ check_scripts() {
         tests/peers/causes/build tests/peers/cluster/{cluster,cluster-node,control-plane}
 }
 
-# The picture in the README shows what the program prints today.
+# check_at_most LIMIT COUNT WHAT
+check_at_most() {
+    echo "$2 $3; the limit is $1"
+    (($2 <= $1))
+}
+
+# The story of the quickstart is short, and the picture in the README shows what the program prints today.
 check_picture() {
-    cargo run --quiet --example quickstart -- --picture "$scratch/refusal.svg" >/dev/null
+    cargo run --quiet --example quickstart -- --picture "$scratch/refusal.svg" >"$scratch/story"
+    check_at_most "$MAX_QUICKSTART_LINES" "$(wc -l <"$scratch/story")" 'lines in the quickstart'
     diff docs/pictures/refusal.svg "$scratch/refusal.svg"
 }
 
@@ -148,19 +158,23 @@ release_with() {
     grep -q '^All steps went as they should' "$scratch/released"
 }
 
+# build_static_program FOLDER ARCHITECTURE
+build_static_program() {
+    rustup target add "$2-unknown-linux-musl"
+    .ci/dist archive "$1" "$2-unknown-linux-musl"
+    check_at_most "$MAX_PROGRAM_BYTES" "$(wc -c <"$1/quorate-$2")" 'bytes in the program'
+}
+
 # The static program for this machine releases an image.
 release_with_static_program() {
-    rustup target add "$(uname -m)-unknown-linux-musl"
-    .ci/dist archive "$scratch/static"
+    build_static_program "$scratch/static" "$(uname -m)"
     release_with "$scratch/static/quorate-$(uname -m)"
 }
 
 # The static program for arm64, in an emulator, releases an image on servers of this machine.
 release_on_arm64() {
-    local target=aarch64-unknown-linux-musl
-    rustup target add "$target"
     export "CARGO_TARGET_AARCH64_UNKNOWN_LINUX_MUSL_RUNNER=qemu-aarch64-static"
-    .ci/dist archive "$scratch/arm64" "$target"
+    build_static_program "$scratch/arm64" aarch64
     printf '#!/bin/sh\nexec qemu-aarch64-static %q "$@"\n' "$scratch/arm64/quorate-aarch64" >"$scratch/quorate"
     chmod +x "$scratch/quorate"
     release_with "$scratch/quorate"
