@@ -39,7 +39,7 @@ check_at_most() {
 
 # The story of the quickstart is short, and the picture in the README shows what the program prints today.
 check_picture() {
-    cargo run --quiet --example quickstart -- --picture "$scratch/refusal.svg" >"$scratch/story"
+    cargo --quiet quickstart --picture "$scratch/refusal.svg" >"$scratch/story"
     check_at_most "$MAX_QUICKSTART_LINES" "$(wc -l <"$scratch/story")" 'lines in the quickstart'
     diff docs/pictures/refusal.svg "$scratch/refusal.svg"
 }
@@ -154,7 +154,7 @@ make_packages() {
 
 # release_with PROGRAM
 release_with() {
-    cargo run --example quickstart -- --program "$1" | tee "$scratch/released"
+    cargo quickstart --program "$1" | tee "$scratch/released"
     grep -q '^All steps went as they should' "$scratch/released"
 }
 

@@ -1,6 +1,6 @@
 //! Two releases against servers inside this process. The builders agree on the first release, and disagree on the second.
 //!
-//! Run it with `cargo run --example quickstart`. Options follow after `--`:
+//! Run it with `cargo quickstart`. Its options are:
 //!
 //! - `--verbose` shows all commands with their whole output.
 //! - `--keep` leaves the servers running, and prepares the trial of `docs/examples.md`.
@@ -129,7 +129,7 @@ fn create_keys(project: &Project) {
         print_service_variables(project.bed);
         print!("\n$ cat quorate.toml\n{}", project.format_policy());
     } else {
-        println!("This is a short form. For all commands with their whole output, add `-- --verbose`.");
+        println!("This is a short form. For all commands and their output, run `cargo quickstart --verbose`.");
     }
     for builder in ["github", "garnix", "basement"] {
         project.shell.run(0, &format!("key generate {builder}.key"), &[]);
