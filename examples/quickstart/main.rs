@@ -129,7 +129,9 @@ fn create_keys(project: &Project) {
         print_service_variables(project.bed);
         print!("\n$ cat quorate.toml\n{}", project.format_policy());
     } else {
-        println!("This is a short form. For all commands and their output, run `cargo quickstart --verbose`.");
+        println!(
+            "This is a short form. For all commands and their output, run `cargo quickstart --verbose`."
+        );
     }
     for builder in ["github", "garnix", "basement"] {
         project.shell.run(0, &format!("key generate {builder}.key"), &[]);

@@ -6,7 +6,7 @@ use quorate_support::ProgramOutput;
 use quorate_support::waiting::poll_until;
 use serde_json::{Value, json};
 
-use super::complete_cluster::{Cluster, MISSING_VOTE, REPOSITORY, Release, pod_spec};
+use super::complete_cluster::{Cluster, MISSING_VOTE, REPLICAS, REPOSITORY, Release, pod_spec};
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 const ENFORCE_IN_SHOP: &str = "version = 1\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n";
@@ -128,7 +128,9 @@ fn assert_mirror_replaces_registry(cluster: &Cluster, install: &str) {
         "{install} --set upgradeCheck=warn,hostNetwork=true,replicas=1,statusPort=9090"
     ));
     cluster.wait_for_rollout("quorate", "quorate");
-    poll_until("the end of the old replicas", || cluster.list_replicas() == ["10.200.0.11:8443"]);
+    // A replica that is ending still answers on the connections of the API server, and knows no mirror.
+    poll_until("the end of the old replicas", || cluster.list(REPLICAS).len() == 1);
+    assert_eq!(cluster.list_replicas(), ["10.200.0.11:8443"]);
 
     cluster.run_script("ip address del 10.200.0.2/24 dev lan");
     cluster.assert_runs("mirrored", &approved.named(format!("{REPOSITORY}:approved")));
