@@ -792,7 +792,10 @@ fn separate_build_and_signing(act: &Path) {
     // In another run, the build ignores its system.
     fs::remove_dir_all(checkout.path("artifacts/build")).unwrap();
     checkout.variables.push(("SYSTEM", ARM64.1.into()));
-    checkout.run("separate.yml").exits(1).logs("the image is for linux/amd64, and `--system aarch64-linux`");
+    checkout
+        .run("separate.yml")
+        .exits(1)
+        .logs("the image is for linux/amd64, and `--platform` is linux/arm64");
     assert_eq!(checkout.env.bed.log.size(), 1);
 
     fs::remove_file(checkout.path("seen/env")).unwrap();

@@ -72,7 +72,7 @@ fn release_on_gitea([gitea, modules, runner, node, bwrap, buildkit, cosign, skop
     let agreed = project.push_version("1.1.0");
     project.cast_second_vote(&agreed, "1.1.0", OwnRepository);
     project.finish_release(&agreed, "1.1.0", OwnRepository);
-    run_successfully(&mut project.find_printed_command("--evidence-from"));
+    run_successfully(&mut project.find_printed_command("--votes-from"));
     project.assert_tags([("latest", "1.1.0"), ("1", "1.1.0"), ("1.0", "1.0.0")]);
     project.verify_record(cosign);
 

@@ -174,7 +174,7 @@ impl<'a> ForgeProject<'a> {
         let mut verify = self.quorate(&["verify", &self.image(tag), "--output=json"]);
         verify.args(["--policy=quorate.toml", "--trusted-root=trusted_root.json"]);
         verify.args(
-            (votes == VotesIn::OwnRepository).then(|| format!("--evidence-from={}", self.votes_repository())),
+            (votes == VotesIn::OwnRepository).then(|| format!("--votes-from={}", self.votes_repository())),
         );
         ProgramOutput::from_command(&mut verify)
     }
@@ -255,7 +255,7 @@ impl<'a> ForgeProject<'a> {
     /// Runs the printed command of the second builder, until its votes for an image tag count on all platforms.
     pub(crate) fn run_second_builder(&self, tag: &str, votes: VotesIn) {
         run_git(&self.home.path().join(SECOND_ACCOUNT).join("app"), &["pull", "--quiet"]);
-        let text = if votes == VotesIn::OwnRepository { "--attach-to" } else { "rebuild --policy" };
+        let text = if votes == VotesIn::OwnRepository { "--votes-to" } else { "rebuild --policy" };
         let log = self.home.path().join("rebuild.log");
         let mut rebuild = self.as_second_builder(self.find_printed_command(text));
         let _running = ServerProcess::start(&mut rebuild, &log, |_| Some(()));

@@ -453,6 +453,6 @@ fn release_on_buildkite(project: &mut PrintedProject<'_>) {
         run("nix build --out-link", system);
         run("--builder buildkite", system);
     }
-    run("--from-tags", AMD64.1);
+    run("quorate assemble", AMD64.1);
     project.quorate("verify", "acme/app:1.4.2").exits(0);
 }
