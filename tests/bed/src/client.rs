@@ -23,7 +23,7 @@ impl Response {
 }
 
 /// Sends a request to `host`, and reads the whole response. An incomplete body is an error, and so is a
-/// response that takes more than ten seconds.
+/// response that takes more than two minutes.
 pub fn send(
     host: &str,
     method: &str,
@@ -45,7 +45,9 @@ pub fn send(
     stream.write_all(&[head.as_bytes(), body].concat())?;
     let mut received = Vec::new();
     stream.read_to_end(&mut received)?;
-    parse_response(&received, method == "HEAD")
+    parse_response(&received, method == "HEAD").map_err(|error| {
+        Error::new(error.kind(), format!("{method} {path}: {error} ({} bytes)", received.len()))
+    })
 }
 
 /// Sends a GET request, optionally with an `Accept` header.

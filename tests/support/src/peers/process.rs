@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
-use std::{env, fs};
+use std::{env, fs, io};
 
 /// After this, a server is not going to start, even on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(300);
@@ -19,8 +19,15 @@ const PORT_COUNT: u32 = 20_000;
 /// of a server that another program has stopped.
 const PORTS_PER_PROCESS: u32 = 1009;
 
+/// A failed test prints this many lines of each server's log.
+const LOG_LINES: usize = 15;
+
 /// A program that runs until this is dropped.
-pub struct ServerProcess(Child);
+pub struct ServerProcess {
+    child: Child,
+    /// It is open, because its folder may be removed first.
+    log: fs::File,
+}
 
 impl ServerProcess {
     /// Starts the program and waits until `ready` finds what it looks for, in what the program has
@@ -28,14 +35,14 @@ impl ServerProcess {
     pub fn start<T>(command: &mut Command, log: &Path, ready: impl Fn(&str) -> Option<T>) -> (Self, T) {
         let file = fs::File::create(log).unwrap();
         command.stdin(Stdio::null()).stdout(file.try_clone().unwrap()).stderr(file);
-        let mut process = Self(command.spawn().unwrap());
+        let mut process = Self { child: command.spawn().unwrap(), log: fs::File::open(log).unwrap() };
         let deadline = Instant::now() + START_TIMEOUT;
         loop {
             let output = fs::read_to_string(log).unwrap();
             if let Some(found) = ready(&output) {
                 return (process, found);
             }
-            let ended = process.0.try_wait().unwrap();
+            let ended = process.child.try_wait().unwrap();
             assert!(
                 ended.is_none() && Instant::now() < deadline,
                 "{command:?} does not start ({ended:?}):\n{output}"
@@ -46,15 +53,22 @@ impl ServerProcess {
 
     /// Sends it a signal: `STOP` freezes it, `CONT` lets it go on.
     pub fn send_signal(&self, name: &str) {
-        let sent = Command::new("kill").arg(format!("-{name}")).arg(self.0.id().to_string()).status();
+        let sent = Command::new("kill").arg(format!("-{name}")).arg(self.child.id().to_string()).status();
         assert!(sent.unwrap().success(), "kill -{name}");
     }
 }
 
 impl Drop for ServerProcess {
     fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
+        let _ = self.child.kill();
+        let _ = self.child.wait();
+
+        if std::thread::panicking() {
+            let log = io::read_to_string(&self.log).unwrap_or_default();
+            let lines: Vec<&str> = log.lines().collect();
+            let end = &lines[lines.len().saturating_sub(LOG_LINES)..];
+            eprintln!("== the end of a server's log\n{}", end.join("\n"));
+        }
     }
 }
 
