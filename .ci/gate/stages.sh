@@ -129,6 +129,7 @@ with_contract() {
     QUORATE_CONTRACT_TOOLS="$made/node_modules" \
         expect_result "$SOME_PASSED; 0 failed; 0 ignored" test_with_contract_feature --test contract
     expect_result '2 passed' test_with_contract_feature --test it -- released::stored_files_open released::the_command_line
+    expect_result "$SOME_PASSED" test_with_contract_feature --package quorate-verify --lib contract::
 }
 
 build_site() {

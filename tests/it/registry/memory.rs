@@ -13,8 +13,8 @@ use quorate_bed::{Registry, RegistryOptions};
 use quorate_support::{AMD64, ProgramOutput, TestEnv};
 use serde_json::json;
 
-/// The limit in kB: 100 MB less the largest size of a published program (`.ci/dist`). The file of this
-/// unoptimised program does not count, because it is larger and the kernel can drop its pages.
+/// The limit in kB: 100 MB less the largest size of a published program (`.ci/gate/stages.sh`). The file of
+/// this unoptimised program does not count, because it is larger and the kernel can drop its pages.
 const MAX_MEMORY_KB: u64 = 78_000;
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const MIB: usize = 1024 * 1024;

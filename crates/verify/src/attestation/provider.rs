@@ -69,6 +69,7 @@ impl CryptoProvider for RingProvider {
             HashAlgorithm::Sha2256 => &digest::SHA256,
             HashAlgorithm::Sha2384 => &digest::SHA384,
             HashAlgorithm::Sha2512 => &digest::SHA512,
+            // A defence: a later `sigstore-types` may have more algorithms.
             other => return Err(Error::UnsupportedAlgorithm(format!("{other} is not supported"))),
         };
         Ok(Box::new(RingHashContext(Context::new(algorithm))))

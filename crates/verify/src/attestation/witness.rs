@@ -403,6 +403,7 @@ mod tests {
         for (bad, why) in [
             (String::new(), WitnessError::Malformed),
             (NAME.to_owned(), WitnessError::Malformed),
+            (format!("{NAME}+00000000+"), WitnessError::Malformed),
             (good.replacen('+', " ", 1), WitnessError::Malformed),
             (good.replace(NAME, ""), WitnessError::Malformed),
             (good.replace(NAME, "witness test"), WitnessError::Malformed),

@@ -42,6 +42,16 @@ fn a_log_needs_its_type_and_the_signature_of_its_key() {
 }
 
 #[test]
+fn a_log_has_only_records_and_checkpoints() {
+    let mut layers = list_layers(&sign_log(&SampleLog::new("owner"), &["a"]));
+    assert_eq!(parse_layers(media_type::LOG, layers.clone()), Ok(1));
+
+    layers.push(Descriptor { media_type: media_type::BUNDLE.to_owned(), ..layers[0].clone() });
+    let unknown = ReleaseLogError::Malformed("a layer has an unknown media type");
+    assert_eq!(parse_layers(media_type::LOG, layers), Err(unknown));
+}
+
+#[test]
 fn the_records_must_be_those_of_each_checkpoint() {
     let layers = |images: &[&str]| {
         <[Descriptor; 2]>::try_from(list_layers(&sign_log(&SampleLog::new("owner"), images))).unwrap()

@@ -106,3 +106,42 @@ fn parse_contract_address(table: &str, text: &str) -> Result<[u8; 20], PolicyErr
     let decoded = data_encoding::HEXLOWER.decode(hex.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
     decoded.ok_or_else(|| table_error(table, format!("address: {text:?} is not `0x` and 40 hex digits")))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// How many of three endpoints must agree, or the error.
+    fn parse_agree(agree: Option<usize>) -> Result<usize, String> {
+        let fields = RawContractFields {
+            address: Some("07".repeat(20)),
+            chain: Some(1),
+            quorum: Some(2),
+            rpc: Some(["a", "b", "c"].map(|host| format!("https://{host}.example")).into()),
+            agree,
+        };
+        let rule = fields.parse("anchor", SignedDuration::from_hours(1), false, RepositoryScope(Vec::new()));
+        rule.map(|rule| rule.agree).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn only_a_build_with_the_feature_accepts_a_contract() {
+        let result = parse_agree(None);
+        if cfg!(feature = "anchor-evm") {
+            assert_eq!(result, Ok(2));
+        } else {
+            assert!(result.unwrap_err().contains("--features anchor-evm"));
+        }
+    }
+
+    #[test]
+    #[cfg(feature = "anchor-evm")]
+    fn between_one_and_all_endpoints_must_agree() {
+        for agree in [1, 3] {
+            assert_eq!(parse_agree(Some(agree)), Ok(agree));
+        }
+        for agree in [0, 4] {
+            assert!(parse_agree(Some(agree)).unwrap_err().contains("must be between 1 and"));
+        }
+    }
+}
