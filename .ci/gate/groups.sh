@@ -78,8 +78,11 @@ run_group_default() {
     check_readme_commands "${commands[@]}"
 
     start_installing
-    stage quickstart as_a_newcomer "${commands[1]}"
+    # The quickstart shares no build with the tests, so it compiles while they wait.
+    beside quickstart-build with_low_priority as_a_newcomer 'cargo build --profile quickstart --example quickstart'
     stage tests as_a_newcomer "${commands[3]}"
+    joined quickstart-build
+    stage quickstart as_a_newcomer "${commands[1]}"
     stage picture check_picture
 
     # These tests mostly wait for retries.

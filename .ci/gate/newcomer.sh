@@ -67,7 +67,7 @@ check_readme_commands() {
 
 # Runs a command of the README with only the programs that the README lists: as_a_newcomer COMMAND
 as_a_newcomer() {
-    local programs="$scratch/programs" rust name place
+    local programs="$scratch/$current_stage.programs" rust name place
     rust="$(rustc --print sysroot)/bin"
     mkdir -p "$programs" "$scratch/home"
     ln -sf "$rust"/{cargo,rustc,rustdoc} "$programs"
@@ -78,10 +78,10 @@ as_a_newcomer() {
         fi
         ln -sf "$place" "$programs"
     done
-    sha256sum Cargo.lock >"$scratch/lock"
+    sha256sum Cargo.lock >"$scratch/$current_stage.lock"
     echo "\$ $1"
     env -u HISTORY_SEEDS -u QUORATE_VECTORS -u QUORATE_BED -u QUORATE_BED_REQUIRE \
         CARGO_HOME="${CARGO_HOME:-$HOME/.cargo}" HOME="$scratch/home" PATH="$programs" sh -c "$1"
     # It is committed and complete.
-    sha256sum --check --quiet "$scratch/lock"
+    sha256sum --check --quiet "$scratch/$current_stage.lock"
 }
