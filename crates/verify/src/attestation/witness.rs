@@ -435,6 +435,12 @@ mod tests {
         }
     }
 
+    #[test]
+    fn a_log_is_shown_by_its_name() {
+        let log: LogKey = format_verifier_key(NAME, LOG_KEY_TYPE, &base_point(), None).parse().unwrap();
+        assert_eq!(log.to_string(), NAME);
+    }
+
     /// A policy may list such a witness, but it never counts.
     #[test]
     fn witnesses_with_ml_dsa_keys_never_count() {
