@@ -3,13 +3,13 @@
 use quorate_types::error::{Error, ErrorKind};
 
 use crate::checkout::MissingSubmodules;
-use crate::nix::store_location_error;
+use crate::nix::LocationEffect;
 
 /// Why a finished build may differ from the build of an honest builder.
 pub enum BuildCaveat {
     MissingSubmodules(MissingSubmodules),
-    /// The flake reads its own path, which this machine's Nix has changed.
-    StoreLocation,
+    /// This machine's Nix has changed the path of the flake.
+    StoreLocation(LocationEffect),
 }
 
 impl BuildCaveat {
@@ -17,15 +17,15 @@ impl BuildCaveat {
     pub fn explain_difference(&self) -> Option<Error> {
         match self {
             Self::MissingSubmodules(missing) => missing.explain("the image differs"),
-            Self::StoreLocation => {
-                Some(store_location_error(ErrorKind::Undecided, "the image cannot be compared"))
+            Self::StoreLocation(effect) => {
+                Some(effect.to_error(ErrorKind::Undecided, "the image cannot be compared"))
             }
         }
     }
 
     /// The error for two builds of `--check` that differ. Both builds lack the same submodules, but have their own stores.
     pub fn explain_unstable_check(&self) -> Option<Error> {
-        matches!(self, Self::StoreLocation)
-            .then(|| store_location_error(ErrorKind::Request, "the two builds cannot be compared"))
+        let Self::StoreLocation(effect) = self else { return None };
+        Some(effect.to_error(ErrorKind::Request, "the two builds cannot be compared"))
     }
 }

@@ -5,6 +5,7 @@
 //! flake_build     runs `nix build`
 //! flake_image     makes an image of the output
 //! folder          the store and the caches of Nix, below the state folder
+//! command         starts Nix without secrets
 //! store           runs Nix on one store, with only the allowed caches
 //! changed_paths   finds a build that has written to its inputs
 //! sandbox_paths   the emulators of the machine, for a build in another store
@@ -14,6 +15,7 @@
 //! ```
 
 mod changed_paths;
+mod command;
 mod flake_build;
 mod flake_image;
 mod folder;
@@ -26,7 +28,7 @@ mod store_location;
 
 pub use recipe::FlakeRecipe;
 use serde::{Deserialize, Serialize};
-pub(crate) use store_location::store_location_error;
+pub(crate) use store_location::LocationEffect;
 
 pub const NIXOS_CACHE: &str = "https://cache.nixos.org/";
 const NIXOS_CACHE_KEY: &str = "cache.nixos.org-1:6NCHdD59X431o0gWypbMrAURkbJ16ZPMQFGspcDShjY=";

@@ -9,13 +9,14 @@ use quorate_types::oci::NixSystem;
 use tokio::sync::OnceCell;
 
 use super::changed_paths::{is_unchecked, mark_as_unchecked, remove_store_if_changed};
+use super::command::{nix_command_without_store, store_directory};
 use super::flake_build::FlakeBuild;
 use super::flake_image::collect_image;
 use super::folder::NixFolder;
 use super::sandbox_paths::SandboxPaths;
-use super::store::{NixStore, StoreKind, nix_command_without_store, store_directory};
+use super::store::{NixStore, StoreKind};
 use super::store_choice::StoreChoice;
-use super::store_location::{depends_on_store_location, store_location_error, try_mounted_store};
+use super::store_location::{find_location_effect, try_mounted_store};
 use super::{AllowedCaches, NO_FLAKE_HINT};
 use crate::caveat::BuildCaveat;
 use crate::machine::{BuildAttempt, BuildOrder};
@@ -191,16 +192,18 @@ async fn build_image(
         None
     };
     let build = FlakeBuild::new(mounted.as_ref().unwrap_or(store), installable, order, folder).await?;
-    let reads_location = choice.shows_location
-        && mounted.is_none()
-        && depends_on_store_location(&build, &folder.scratch_folder().join("location")).await;
+    let effect = if choice.shows_location && mounted.is_none() {
+        find_location_effect(&build, &folder.scratch_folder().join("location")).await
+    } else {
+        None
+    };
 
-    let output = build.run().await.map_err(|error| match (reads_location, order.job) {
-        (false, _) => error,
+    let output = build.run().await.map_err(|error| match (effect, order.job) {
+        (None, _) => error,
         // A job is only retried with growing pauses if it is undecided.
-        (true, Some(_)) => store_location_error(ErrorKind::Undecided, "the build failed"),
-        (true, None) => store_location_error(ErrorKind::Request, "the build failed"),
+        (Some(effect), Some(_)) => effect.to_error(ErrorKind::Undecided, "the build failed"),
+        (Some(effect), None) => effect.to_error(ErrorKind::Request, "the build failed"),
     })?;
     collect_image(store, Path::new(&output), order, folder).await?;
-    Ok(reads_location.then_some(BuildCaveat::StoreLocation))
+    Ok(effect.map(BuildCaveat::StoreLocation))
 }

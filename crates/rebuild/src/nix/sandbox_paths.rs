@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::store::{command_without_secrets, store_directory};
+use super::command::{command_without_secrets, store_directory};
 use crate::programs::run_for_text;
 
 /// On NixOS, the kernel starts the emulators in this folder.

@@ -6,21 +6,20 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use quorate_system::files;
-use quorate_system::process::keep_only_variables;
 use quorate_types::error::Error;
 use serde::Deserialize;
 use tokio::process::Command;
 
 use super::AllowedCaches;
+use super::command::{FEATURE_OPTIONS, command_without_secrets, store_directory};
 use super::folder::NixFolder;
 use super::sandbox_paths::SandboxPaths;
-use crate::machine_view::{BindMount, command_with_view};
-use crate::programs::{NETWORK_VARIABLES, command_with_umask, run_for_text};
+use crate::machine_view::BindMount;
+use crate::programs::run_for_text;
 use crate::sandbox::Sandbox;
 
 /// Keeps the arguments of a program below the limit of the kernel.
 pub(super) const PATHS_PER_CALL: usize = 1_000;
-const FEATURE_OPTIONS: [&str; 2] = ["--extra-experimental-features", "nix-command flakes"];
 const OWN_STORE_SETTINGS: [(&str, &str); 6] = [
     ("sandbox", "true"),
     ("sandbox-fallback", "false"),
@@ -239,12 +238,6 @@ fn parse_path_info(json: &str) -> Option<BTreeMap<String, StorePathInfo>> {
     })
 }
 
-/// The folder with which all store paths begin.
-pub(super) fn store_directory() -> PathBuf {
-    let named = std::env::var_os("NIX_STORE_DIR").or_else(|| std::env::var_os("NIX_STORE"));
-    named.map_or_else(|| PathBuf::from("/nix/store"), PathBuf::from)
-}
-
 fn path_below(root: &Path, path: &Path) -> PathBuf {
     root.join(path.strip_prefix("/").unwrap_or(path))
 }
@@ -264,33 +257,6 @@ fn encode_parameter(path: &Path) -> String {
         }
     }
     encoded
-}
-
-/// The program `nix`, with the settings of the machine.
-pub(super) fn nix_command_without_store(sandbox: Option<&Sandbox>) -> Command {
-    let mut nix = command_without_secrets("nix", sandbox, &[]);
-    nix.args(FEATURE_OPTIONS);
-    nix
-}
-
-/// Nix evaluates a flake outside of its sandbox, and copies each local file that the flake fetches to the store. A derivation
-/// can read variables of Nix through `impureEnvVars`.
-pub(super) fn command_without_secrets(
-    program: &str,
-    sandbox: Option<&Sandbox>,
-    mounts: &[BindMount],
-) -> Command {
-    let mut command = match (sandbox, mounts) {
-        (None, []) => command_with_umask(program),
-        _ => command_with_view(program, sandbox.map_or(&[], |sandbox| &sandbox.secrets), mounts),
-    };
-    keep_only_variables(&mut command, |name| {
-        name.starts_with("NIX_")
-            || name.starts_with("XDG_")
-            || ["HOME", "TMPDIR"].contains(&name)
-            || NETWORK_VARIABLES.contains(&name)
-    });
-    command
 }
 
 #[cfg(test)]

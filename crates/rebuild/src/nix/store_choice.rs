@@ -7,8 +7,9 @@ use quorate_system::clock;
 use quorate_types::error::Error;
 
 use super::changed_paths::read_change_time;
+use super::command::nix_command_without_store;
 use super::sandbox_paths::SandboxPaths;
-use super::store::{NixStore, StoreKind, nix_command_without_store};
+use super::store::{NixStore, StoreKind};
 use super::store_location::shows_store_location;
 use crate::programs::run_for_text;
 use crate::requirements::describe_noexec_fix;

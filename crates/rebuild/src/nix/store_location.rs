@@ -14,11 +14,13 @@ use super::folder::NixFolder;
 use super::store::{NixStore, format_store_uri};
 use crate::machine::BuildOrder;
 use crate::output::BuildFolder;
-use crate::programs::run_for_text;
+use crate::programs::{run_for_messages, run_for_text};
 use crate::unwritable_path_error;
 
 /// Prints the folder that the evaluation takes for the store.
 const PRINT_LOCATION: &str = r#"toString (import (builtins.toFile "location" "./."))"#;
+/// Nix names this option when it refuses an import from a derivation.
+const IMPORT_OPTION: &str = "allow-import-from-derivation";
 
 /// Whether this version of Nix shows a flake where the files of the store really are.
 pub(super) async fn shows_store_location(store: &NixStore<'_>) -> Result<bool, Error> {
@@ -46,29 +48,48 @@ pub(super) async fn try_mounted_store<'a>(
     Ok(run_for_text(&mut evaluate).await.is_ok().then_some(mounted))
 }
 
-/// Whether the location of the store changes the derivation of a build.
-///
-/// The flake is evaluated in two empty stores below `scratch`. Both have the same paths, and only the first has its files at
-/// these paths. A flake that imports from a derivation cannot be evaluated there, and counts as unchanged.
-pub(super) async fn depends_on_store_location(build: &FlakeBuild<'_>, scratch: &Path) -> bool {
+/// How the location of the store affects a flake.
+#[derive(Clone, Copy)]
+pub enum LocationEffect {
+    /// The flake reads its own path, and gets another derivation.
+    Certain,
+    /// The flake imports from a derivation, so the effect cannot be tested.
+    Possible,
+}
+
+/// Evaluates the flake in two empty stores below `scratch`. Both have the same paths, and only the first has its files at
+/// these paths. `None` if the location does not change the derivation.
+pub(super) async fn find_location_effect(build: &FlakeBuild<'_>, scratch: &Path) -> Option<LocationEffect> {
     let store = NixStore { folder: NixFolder::below(scratch), earlier_store: None, ..build.store().clone() };
     let build = build.in_store(&store);
     let place = scratch.join("usual/store");
-    let evaluate_in = async |name: &str| {
+    let evaluate_in = |name: &str| {
         let root = scratch.join(name);
         let mut evaluate = build.derivation_command();
         evaluate.env("NIX_STORE_DIR", &place);
         evaluate.args(["--option", "store", &format_store_uri(&root, &root.join("store"))]);
-        run_for_text(evaluate.args(["--option", "allow-import-from-derivation", "false"])).await.ok()
+        // No cache has the paths of these stores, so an import would have to build the compilers first.
+        evaluate.args(["--option", IMPORT_OPTION, "false"]);
+        evaluate
     };
 
-    let Some(usual) = evaluate_in("usual").await else { return false };
-    evaluate_in("moved").await != Some(usual)
+    let Ok(usual) = run_for_text(&mut evaluate_in("usual")).await else {
+        let failure = run_for_messages(&mut evaluate_in("usual")).await.ok()?;
+        return failure.messages.contains(IMPORT_OPTION).then_some(LocationEffect::Possible);
+    };
+    let moved = run_for_text(&mut evaluate_in("moved")).await.ok();
+    (moved != Some(usual)).then_some(LocationEffect::Certain)
 }
 
-/// The error for a flake that depends on the location of the store. `fault` tells what has happened.
-pub(crate) fn store_location_error(kind: ErrorKind, fault: &str) -> Error {
-    Error::new(kind, format!("{fault}, and this flake needs Nix 2.27 or later under `rebuild`"))
-        .caused_by("the flake reads its own path, which earlier versions change in the store of `rebuild`")
-        .hint("upgrade Nix on this machine")
+impl LocationEffect {
+    /// `fault` tells what has happened.
+    pub(crate) fn to_error(self, kind: ErrorKind, fault: &str) -> Error {
+        let (needs, cause) = match self {
+            Self::Certain => ("needs", "the flake reads its own path"),
+            Self::Possible => ("may need", "the flake imports from a derivation, and may read its own path"),
+        };
+        Error::new(kind, format!("{fault}, and this flake {needs} Nix 2.27 or later under `rebuild`"))
+            .caused_by(format!("{cause}, which earlier versions change in the store of `rebuild`"))
+            .hint("upgrade Nix on this machine")
+    }
 }

@@ -15,7 +15,10 @@ const CONTAINS_ITS_PATH: &str = r#"app = image "echo ${toString ./.} >program";"
 /// All stores of `rebuild` give the same image, but not the image of `nix build`.
 const BRANCHES_ON_ITS_PATH: &str =
     r#"app = image "echo ${builtins.toJSON (dirOf (toString ./.) == builtins.storeDir)} >program";"#;
-const NEEDED_VERSION: &str = "needs Nix 2.27 or later";
+/// The same, in a flake that only evaluates after a build.
+const IMPORTS_AND_BRANCHES: &str = r#"word = import (step "word" "echo '\"code\"' >$out");
+    app = image "echo ${word} ${builtins.toJSON (dirOf (toString ./.) == builtins.storeDir)} >program";"#;
+const NEEDED_VERSION: &str = "Nix 2.27 or later";
 
 pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
     let tests: [(&str, fn()); 4] = [
@@ -83,7 +86,7 @@ fn emulated_build() {
 
 fn unmounted_store() {
     for (packages, old_check_code) in
-        [(CHECKS_ITS_PATH, 2), (CONTAINS_ITS_PATH, 2), (BRANCHES_ON_ITS_PATH, 0)]
+        [(CHECKS_ITS_PATH, 2), (CONTAINS_ITS_PATH, 2), (BRANCHES_ON_ITS_PATH, 0), (IMPORTS_AND_BRANCHES, 0)]
     {
         let project = project_with_emulator();
         project.write_flake(packages);
