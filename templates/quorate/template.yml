@@ -803,8 +803,6 @@ quorate:promote:
         # version is skipped unless its git tag points to its commit.
         set -euo pipefail
 
-        # Without any counted vote, the policy does not fit the job itself, and no later vote would repair that.
-        readonly IS_PENDING='.verdict == "short" and .version != null and all(.platforms[]; .have > 0)'
         readonly ROWS='[.repositories[]?.releases[]] | reverse'
         readonly MESSAGES='.[].job | select(.detail != null)
             | (if .action == "fail" then "error" else "warning" end) as $level
@@ -819,7 +817,7 @@ quorate:promote:
 
         is_pending() {
             { quorate promote --dry-run --output=json "--expect-commit=$2" -- "$1" 2>/dev/null || :; } |
-                jq --exit-status --null-input "input | $IS_PENDING" >/dev/null
+                jq --exit-status --null-input 'input.pending' >/dev/null
         }
 
         # The login is in no argument and in no file.
@@ -832,9 +830,6 @@ quorate:promote:
         # Sets `rows`, oldest first, and the exit code `status`: read_plan REPOSITORY PREFIX
         read_plan() {
             local git_tags='' report
-            if [[ $(quorate status --help) != *--scheduled-job* ]]; then
-                fail 2 'the scheduled job needs quorate 0.5.0 or later' 'update quorate on the runner, or in the job image'
-            fi
             if [ -n "${LATE_VOTES_REMOTE-}" ] && ! git_tags="$(list_git_tags)"; then
                 fail 3 'cannot list the git tags, so no version is released' 'check that the job can read the git repository'
             fi
@@ -866,6 +861,9 @@ quorate:promote:
         }
 
         command -v jq >/dev/null || fail 2 'late versions need jq' 'install jq on the runner, or in the job image'
+        if [[ $(quorate status --help) != *--scheduled-job* ]]; then
+            fail 2 'late versions need quorate 0.5.0 or later' 'update quorate on the runner, or in the job image'
+        fi
 
         # A workflow cannot leave out a variable, and `quorate` refuses an empty one.
         for name in QUORATE_{ADOPT,ANCHOR,CREDS_ENV,EVIDENCE_FROM,PROMOTE_TAG,TRUSTED_ROOT}; do

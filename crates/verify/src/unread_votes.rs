@@ -75,6 +75,14 @@ pub fn lacks_votes(verdict: &Verdict) -> bool {
     matches!(verdict.outcome, VerdictOutcome::Short) || verdict.is_refused_for_its_tag()
 }
 
+/// Whether a version only waits for the votes of other builders. If a platform has no counted vote, the policy does not fit
+/// the release job itself, and no later vote would repair that.
+pub fn is_pending(verdict: &Verdict) -> bool {
+    matches!(verdict.outcome, VerdictOutcome::Short)
+        && verdict.version.is_some()
+        && verdict.platforms.iter().all(|platform| platform.have > 0)
+}
+
 fn is_final_refusal(verdict: &Verdict) -> bool {
     verdict.approval().is_none() && !lacks_votes(verdict)
 }

@@ -1,5 +1,6 @@
 //! The result of `promote` as JSON.
 
+use quorate_verify::unread_votes::is_pending;
 use serde_json::Value;
 
 use super::{MEDIA_TYPE, PromoteReport, PromotionRecordOutcome, TagRemoval, TagReport, UntagReport};
@@ -13,6 +14,8 @@ json_types! {
         #[serde(flatten)]
         verdict: VerdictJson<'a>,
         outcome: &'static str as Words(&["moved", "unchanged", "refused", "undecided"]),
+        /// Whether the version only waits for the votes of other builders. Each of its platforms has a counted vote.
+        pending: bool as AddedLater,
         dry_run: bool,
         tags: Vec<TagJson<'a>>,
         untagged: Vec<UntaggedJson<'a>>,
@@ -71,6 +74,7 @@ pub fn render_promote_json(report: &PromoteReport) -> Value {
     let body = PromoteJson {
         verdict: to_verdict_json(&report.verdict),
         outcome: report.outcome().as_str(),
+        pending: is_pending(&report.verdict),
         dry_run: report.dry_run,
         tags: report.tags.iter().map(to_tag_json).collect(),
         untagged: untagged.collect(),

@@ -173,7 +173,7 @@ impl ScheduledJob {
         };
 
         let behind = list_names(&|tag| {
-            tag.change != TagChange::Create && release.has_released(release.version_of(tag))
+            tag.change != TagChange::Create && release.is_version_released(release.version_of(tag))
         });
         if !behind.is_empty() {
             JobStep::Fail(FailureCause::TagsBehind(behind))
@@ -199,7 +199,7 @@ impl ScheduledJob {
         match tag.change {
             TagChange::Keep => false,
             TagChange::Create | TagChange::Advance => true,
-            TagChange::Replace(image) => !is_higher(image) || !release.has_released(version),
+            TagChange::Replace(image) => !is_higher(image) || !release.is_version_released(version),
             TagChange::Adopt(image) => !is_higher(image),
         }
     }
@@ -234,12 +234,13 @@ impl ScheduledJob {
 }
 
 impl JobRelease {
+    /// Whether the main version was promoted. A commit with several git tags has further versions.
     fn is_released(&self) -> bool {
-        self.has_released(&self.version)
+        self.is_version_released(&self.version)
     }
 
     /// Whether the release is approved, and this one of its versions was promoted.
-    fn has_released(&self, version: &ReleaseVersion) -> bool {
+    fn is_version_released(&self, version: &ReleaseVersion) -> bool {
         match &self.state {
             JobReleaseState::DisputedCandidate | JobReleaseState::DisputedRelease => false,
             JobReleaseState::Released => true,
