@@ -26,6 +26,7 @@ mod json;
 pub mod key;
 pub mod man;
 pub mod markdown;
+mod missing_votes;
 pub mod monitor;
 pub mod nar_hash;
 pub mod node;

@@ -9,9 +9,9 @@ use quorate_verify::policy::{
     Builder, BuilderCell, PlatformRow, Policy, TransparencyLevel, Verdict, VoteStatus,
 };
 
+use crate::missing_votes::find_missing_votes;
 use crate::printed_command::{PrintedCommand, UserOptions};
 use crate::style::text_columns;
-use crate::verdict::find_missing_votes;
 
 /// How a builder of the policy signs.
 #[derive(Debug, Clone, Default)]
