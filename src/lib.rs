@@ -56,6 +56,8 @@ mod compat;
 #[cfg(all(test, feature = "cli"))]
 mod generated;
 #[cfg(feature = "cli")]
+mod judge;
+#[cfg(feature = "cli")]
 #[cfg_attr(not(internal_docs), doc(hidden))]
 pub mod ops;
 #[cfg(feature = "cli")]

@@ -17,7 +17,7 @@ use quorate_types::oci::{Reference, Repository};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 
-use crate::ops::log_check::RunLogCache;
+use crate::judge::shared_checks::RunLogCache;
 use crate::ops::verify::{ImageCheck, VerifyRequest, VerifySource, check_images, verify_image};
 
 /// The time limit for one image.

@@ -30,8 +30,8 @@ use super::vote_cache::{
     CachedImage, ImageVotes, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache,
 };
 use super::vote_store::VoteFolder;
-use crate::ops::answer::{answer_from_error, describe_verdict};
-use crate::ops::log_check::{ReleaseLogCheck, check_release_logs};
+use crate::judge::answer::{answer_from_error, describe_verdict};
+use crate::judge::log_check::{ReleaseLogCheck, check_release_logs};
 
 /// The answer for one image.
 pub(crate) struct ImageDecision {

@@ -18,7 +18,6 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 
 use super::read_option_file;
-use super::reload::ServerCertificateFiles;
 use super::server::ServerIdentity;
 
 /// Ten years.
@@ -198,6 +197,42 @@ pub(crate) fn is_issued_by(certificate: &[u8], authority: &[u8]) -> bool {
 
 fn unix_time_now() -> UnixTime {
     UnixTime::since_unix_epoch(Duration::from_secs(clock::now().as_second().unsigned_abs()))
+}
+
+/// The files with the certificate of the server and its key.
+#[derive(Clone, Copy)]
+pub(crate) struct ServerCertificateFiles<'a> {
+    pub(crate) certificate: &'a Path,
+    pub(crate) key: &'a Path,
+}
+
+/// The certificate of the server with its chain, and its key. Both are PEM.
+#[derive(PartialEq, Eq)]
+pub(super) struct ServerCertificate {
+    pub(super) chain: Vec<u8>,
+    pub(super) key: Vec<u8>,
+}
+
+impl ServerCertificateFiles<'_> {
+    /// Reads both files. cert-manager writes the authority into a third file.
+    pub(super) fn read(self) -> Result<ServerCertificate, Error> {
+        let mut chain = read_option_file(self.certificate)?;
+        let key = read_option_file(self.key)?;
+
+        let authority = files::read_file(&self.certificate.with_file_name("ca.crt")).unwrap_or_default();
+        if is_issued_by(&chain, &authority) && !chain.ends_with(&authority) {
+            chain.extend([b"\n", &*authority].concat());
+        }
+
+        Ok(ServerCertificate { chain, key })
+    }
+}
+
+impl ServerCertificate {
+    /// When the certificate expires, as Unix time.
+    pub(super) fn expiry_unix_time(&self) -> i64 {
+        chain_expiry(&self.chain).map_or(0, Timestamp::as_second)
+    }
 }
 
 /// Checks that the webhook can start with a certificate, and that the API server accepts it for `server_name`. Returns a

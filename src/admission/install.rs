@@ -10,13 +10,13 @@ use quorate_cluster::{ClusterSettings, EnforcementMode, ImageCoverage, find_imag
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, TagOrDigest};
+use quorate_verify::monitor::repositories::require_searchable_rules;
 use quorate_verify::policy::Policy;
 use quorate_verify::policy::advice::list_load_warnings;
 use url::Url;
 
 use super::certificate::certificate_expiry;
 use super::read_option_file;
-use crate::ops::monitor::require_searchable_rules;
 
 /// The default port of the webhook's Pods.
 pub(crate) const DEFAULT_WEBHOOK_PORT: u16 = 8443;

@@ -7,7 +7,7 @@ use quorate_verify::anchor::log::verify_release_proof;
 use quorate_verify::policy::{Policy, ReleaseLogRule, Verdict};
 use quorate_verify::tlog::InclusionProof;
 
-use crate::ops::log_check::{
+use crate::judge::log_check::{
     collect_log_proofs, collect_repository_names, fetch_release_log, parse_log_proofs,
 };
 

@@ -21,8 +21,8 @@ use quorate_verify::tlog::InclusionProof;
 use super::shared_read::SharedRead;
 use super::vote_cache::{READ_TIMEOUT, RulesGeneration, VoteCache, is_access_failure};
 #[cfg(feature = "anchor-evm")]
-use crate::ops::contract_votes::ContractAnswer;
-use crate::ops::log_check::{ReleaseLogProblem, ReleaseLogSource, fetch_release_log};
+use crate::judge::contract_check::{ContractAnswer, query_contract};
+use crate::judge::log_check::{ReleaseLogProblem, ReleaseLogSource, fetch_release_log};
 
 /// After this, a request waits until the log is read again.
 const LOG_MAX_AGE: Duration = Duration::from_secs(60);
@@ -201,7 +201,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
 
         let time_limit = self.deadline.saturating_duration_since(tokio::time::Instant::now());
         let registry = self.votes.client(&self.generation.rules, time_limit);
-        let answer = crate::ops::contract_votes::query_contract(&registry, policy, contract, verdict).await?;
+        let answer = query_contract(&registry, policy, contract, verdict).await?;
 
         if matches!(answer, ContractAnswer::Counted) {
             // A contract never removes a release.

@@ -1,21 +1,19 @@
 //! Applies changed settings, logins and certificates to a running webhook.
 
 use std::convert::Infallible;
-use std::path::Path;
 use std::time::{Duration, Instant};
 
-use jiff::Timestamp;
 use quorate_cluster::event::{EventReason, EventTarget};
 use quorate_cluster::install::CERTIFICATE_SECRET_NAME;
 use quorate_report::webhook as report;
-use quorate_system::{clock, files};
+use quorate_system::clock;
 use quorate_types::error::Error;
 
-use super::certificate::{self, chain_expiry, describe_near_expiry};
+use super::certificate::{ServerCertificate, ServerCertificateFiles, describe_near_expiry};
 use super::rules_loader::AdmissionRulesLoader;
 use super::server::ServerIdentity;
-use super::{AdmissionWebhook, EVENT_SOURCE, read_option_file};
-use crate::ops::answer_from_error;
+use super::{AdmissionWebhook, EVENT_SOURCE};
+use crate::judge::answer::answer_from_error;
 use crate::terminal::Printer;
 
 /// How often the policy, the cluster's file and the certificate are read.
@@ -24,42 +22,6 @@ const FILE_RELOAD_INTERVAL: Duration = Duration::from_secs(5);
 const LOGIN_RELOAD_INTERVAL: Duration = Duration::from_secs(60);
 /// How often the near expiry of the certificate is announced. Kubernetes deletes an Event after an hour.
 const EXPIRY_WARNING_INTERVAL: Duration = Duration::from_secs(30 * 60);
-
-/// The files with the certificate of the server and its key.
-#[derive(Clone, Copy)]
-pub(crate) struct ServerCertificateFiles<'a> {
-    pub(crate) certificate: &'a Path,
-    pub(crate) key: &'a Path,
-}
-
-/// The certificate of the server with its chain, and its key. Both are PEM.
-#[derive(PartialEq, Eq)]
-pub(super) struct ServerCertificate {
-    pub(super) chain: Vec<u8>,
-    pub(super) key: Vec<u8>,
-}
-
-impl ServerCertificateFiles<'_> {
-    /// Reads both files. cert-manager writes the authority into a third file.
-    pub(super) fn read(self) -> Result<ServerCertificate, Error> {
-        let mut chain = read_option_file(self.certificate)?;
-        let key = read_option_file(self.key)?;
-
-        let authority = files::read_file(&self.certificate.with_file_name("ca.crt")).unwrap_or_default();
-        if certificate::is_issued_by(&chain, &authority) && !chain.ends_with(&authority) {
-            chain.extend([b"\n", &*authority].concat());
-        }
-
-        Ok(ServerCertificate { chain, key })
-    }
-}
-
-impl ServerCertificate {
-    /// When the certificate expires, as Unix time.
-    pub(super) fn expiry_unix_time(&self) -> i64 {
-        chain_expiry(&self.chain).map_or(0, Timestamp::as_second)
-    }
-}
 
 /// Applies changed files to a running webhook.
 pub(super) struct WebhookReloader<'a> {

@@ -14,9 +14,11 @@ use quorate_types::error::Error;
 use tokio::sync::oneshot;
 
 use super::admit::AdmissionGuard;
-use super::api_store::{KubernetesVoteStore, VoteStoreSync};
+use super::api_store::KubernetesVoteStore;
+use super::api_store::sync::VoteStoreSync;
+use super::certificate::ServerCertificateFiles;
 use super::refresh::ImageRefresher;
-use super::reload::{ServerCertificateFiles, WebhookReloader};
+use super::reload::WebhookReloader;
 use super::rules_loader::{AdmissionRulesLoader, AdmissionRulesSource};
 use super::server::{HttpServer, RequestHandler, ServerIdentity};
 use super::tuf_archive::TufCacheArchive;

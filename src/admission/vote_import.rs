@@ -13,8 +13,8 @@ use quorate_verify::policy::{VerdictPurpose, decide};
 use super::rules::AdmissionRules;
 use super::vote_store::{NewVotes, VoteFolder, VoteOrigin};
 use super::votes_to_keep::{has_dissent_or_conflict, select_votes_to_keep};
-use crate::ops::image_parts::{GatheredImage, VerifiedBundle, verify_image_parts};
-use crate::ops::requirements::build_requirements;
+use crate::judge::image_parts::{GatheredImage, VerifiedBundle, verify_image_parts};
+use crate::judge::requirements::build_requirements;
 
 /// A time that is further in the future is ignored. It would keep old votes usable for too long.
 const MAX_CLOCK_SKEW: SignedDuration = SignedDuration::from_mins(5);

@@ -10,7 +10,7 @@ use quorate_verify::attestation::predicate::DISSENT_V1;
 use quorate_verify::attestation::{BuildContent, Signer};
 use quorate_verify::policy::{Verdict, VoteStatus};
 
-use crate::ops::image_parts::{AnyAttestation, VerifiedBundle};
+use crate::judge::image_parts::{AnyAttestation, VerifiedBundle};
 
 /// Space for the digest, size and media type of each part in a file.
 const BYTES_PER_PART: usize = 300;

@@ -31,9 +31,9 @@ use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
 use crate::admission::api_store::audit_dissents::store_audit_dissents;
+use crate::judge::context::{JudgingContext, VotePurpose};
 use crate::ops::audit::cluster_pods::ClusterPods;
 use crate::ops::audit::{AuditRules, audit_workloads};
-use crate::ops::context::JudgingContext;
 use crate::ops::verify::{VerifyRequest, VerifySource};
 
 /// Check the images of a cluster or of manifests
@@ -317,8 +317,13 @@ impl AuditArgs {
         if let Some(pods) = pods
             && let Some(namespace) = &self.pods.vote_store
         {
-            let context =
-                JudgingContext::new(&registry.with_mirrors(cluster), policy, &trusts, &evidence_from);
+            let context = JudgingContext::new(
+                &registry.with_mirrors(cluster),
+                policy,
+                &trusts,
+                &evidence_from,
+                VotePurpose::Check,
+            );
             for failure in store_audit_dissents(&context, &pods.client, namespace, &audit).await {
                 session.warn(&failure);
             }

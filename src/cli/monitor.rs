@@ -14,6 +14,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::text::decode_byte_order_mark;
 use quorate_verify::attestation::MonitoredLog;
+use quorate_verify::monitor::repositories::require_searchable_rules;
 use quorate_verify::monitor::{MonitorState, SignatureRecord, gossip};
 use url::Url;
 
@@ -29,7 +30,7 @@ use super::value_parsers::{
     NAME_SEPARATORS, PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration,
     parse_image_name, parse_path,
 };
-use crate::ops::monitor::{MonitorRequest, monitor_logs, require_searchable_rules};
+use crate::ops::monitor::{MonitorRequest, monitor_logs};
 
 /// Watch the logs for votes that no release explains
 ///

@@ -11,7 +11,7 @@ use super::help::HelpPage;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::parse_image_name;
-use crate::ops::fetch_required_manifest;
+use crate::judge::image_parts::fetch_required_manifest;
 
 /// Print the digest of an image
 ///

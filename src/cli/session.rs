@@ -26,9 +26,6 @@ use super::typed_command::TypedCommand;
 use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_timeout};
 use crate::terminal::{ColorChoice, Printer};
 
-/// The highest value of `--timeout`, in seconds.
-pub(super) const MAX_TIMEOUT_SECONDS: u64 = 24 * 60 * 60;
-
 /// Options of every command.
 #[derive(Args)]
 #[command(next_help_heading = "Options of every command")]

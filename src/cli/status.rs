@@ -27,8 +27,8 @@ use super::scheduled_job::ScheduledJobArgs;
 use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
 use super::value_parsers::parse_image_name;
-use crate::ops::SharedChecks;
-use crate::ops::context::JudgingContext;
+use crate::judge::context::{JudgingContext, VotePurpose};
+use crate::judge::shared_checks::SharedChecks;
 use crate::ops::status::{StatusRun, ends_soon};
 
 /// Show the releases and candidates of repositories
@@ -94,7 +94,8 @@ impl CliCommand for StatusArgs {
         let snapshot = &registry.with_snapshot(files::cache_folder("manifests"));
         let (checks, new_checks) = (SharedChecks::new(), SharedChecks::new());
         let to_context = |policy, trusts, checks| {
-            JudgingContext::new(snapshot, policy, trusts, &evidence_from).with_shared_checks(checks)
+            JudgingContext::new(snapshot, policy, trusts, &evidence_from, VotePurpose::Check)
+                .with_shared_checks(checks)
         };
         let run = StatusRun {
             context: to_context(&policy, &trusts, &checks),

@@ -14,8 +14,6 @@ use quorate_types::oci::Platform;
 use quorate_types::oci::platform::PlatformError;
 use quorate_verify::policy::TransparencyLevel;
 
-use super::session::MAX_TIMEOUT_SECONDS;
-
 /// The separators of a list of names, such as hosts, tags and platforms.
 pub(super) const NAME_SEPARATORS: &str = ", \t\r\n";
 /// The separators of a list of paths, which can contain spaces.
@@ -96,6 +94,8 @@ impl FromStr for PlatformArg {
     }
 }
 
+/// The highest value of `--timeout`, in seconds.
+pub(super) const MAX_TIMEOUT_SECONDS: u64 = 24 * 60 * 60;
 /// The longest time that a command waits or runs.
 const MAX_OPTION_DURATION: Duration = Duration::from_secs(MAX_TIMEOUT_SECONDS);
 

@@ -73,7 +73,7 @@ pub(crate) mod verify {
     use quorate_verify::attestation::NamedTrusts;
     use quorate_verify::policy::Policy;
 
-    use crate::ops::log_check::RunLogCache;
+    use crate::judge::shared_checks::RunLogCache;
     use crate::ops::verify::{ImageCheck, VerifyRequest, check_images, verify_image};
 
     /// Judges an image.

@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::{try_join, try_join_all, try_join3};
-use quorate_clients::registry::{CollectedBundles, RawManifest, Referrers, Registry};
+use quorate_clients::registry::{
+    CollectedBundles, RawManifest, Referrers, Registry, UnlistedVotes, VoteSearch,
+};
 use quorate_image::attachment::list_cosign_tags;
 use quorate_report::inspect::{
     BundleVerification, COSIGN_TAG_ANNOTATION, ImageSummary, InspectReport, InspectedBundle, ManifestNode,
@@ -19,11 +21,11 @@ use quorate_verify::attestation::{Bundle, BundleRejection, NamedTrusts};
 use quorate_verify::policy::Policy;
 use tokio::sync::OnceCell;
 
-use super::image_parts::{
-    VOTE_PREDICATE_TYPES, accepted_predicate_types, fetch_required_manifest, verify_any_bundle,
-};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::inspect::*;
+use crate::judge::image_parts::{
+    VOTE_PREDICATE_TYPES, accepted_predicate_types, fetch_required_manifest, verify_any_bundle,
+};
 
 /// An image to inspect.
 #[derive(Debug)]
@@ -296,7 +298,9 @@ impl ImageInspector<'_> {
                 self.slots.get_or_try_init(|| self.registry.list_slots(self.repository)).await?.as_slice()
             }
         };
-        Ok(self.registry.collect_listed_bundles(self.repository, digest, listed, slots, &types).await?)
+        let search =
+            VoteSearch { repository: self.repository, subject: digest, slots, predicate_types: &types };
+        Ok(self.registry.read_votes_with_referrers(search, listed, UnlistedVotes::Skip).await?)
     }
 
     fn check_bundles(&self, collected: CollectedBundles) -> Vec<InspectedBundle> {

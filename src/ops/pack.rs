@@ -15,13 +15,13 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::{CommitHash, NamedTrusts};
 use quorate_verify::policy::{Policy, RequiredQuorum, VerdictOutcome, VerdictPurpose};
 
-use super::context::JudgingContext;
-use super::image_parts::{fetch_required_manifest, verify_bundle_signer};
-use super::log_check::{RegistryLogSource, ReleaseLogCheck, check_release_logs};
-use super::requirements::{build_requirements, refuse_quorum_below_policy};
 pub use crate::compat::ops::pack::*;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::pack::*;
+use crate::judge::context::{JudgingContext, VotePurpose};
+use crate::judge::image_parts::{fetch_required_manifest, verify_bundle_signer};
+use crate::judge::log_check::{RegistryLogSource, ReleaseLogCheck, check_release_logs};
+use crate::judge::requirements::{build_requirements, refuse_quorum_below_policy};
 
 /// An offline bundle to make.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ pub(crate) async fn pack_image(
     let expected = expected.with_tag_of(&name);
 
     let context =
-        &JudgingContext::new(registry, policy, trusts, &request.evidence_from).with_unlisted_votes();
+        &JudgingContext::new(registry, policy, trusts, &request.evidence_from, VotePurpose::LastingResult);
     let image = fetch_required_manifest(registry, &request.image).await?;
     let (mut parts, mut skipped) = context.fetch_image_parts(repository.into(), image).await?;
 

@@ -3,7 +3,7 @@
 //! No decision ever depends on such a record.
 
 use jiff::Timestamp;
-use quorate_clients::registry::CollectedBundles;
+use quorate_clients::registry::{CollectedBundles, UnlistedVotes, VoteSearch};
 use quorate_clients::sigstore::pending_bundle::PendingBundleFile;
 use quorate_report::promote::PromotionRecordOutcome;
 use quorate_system::clock;
@@ -17,10 +17,10 @@ use quorate_verify::attestation::{
 };
 use quorate_verify::policy::{Approval, Builder, Candidate, Policy};
 
-use super::context::JudgingContext;
 use super::sign::{BundleTarget, SigningSetup, attach_bundle, find_legacy_signatures, slot_for_builder};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::record::*;
+use crate::judge::context::JudgingContext;
 
 /// The slot of the record in registries without the referrers API.
 const RECORD_SLOT: &str = "record";
@@ -50,9 +50,6 @@ pub(super) async fn sign_and_attach_record(
         let subject = Descriptor::from_content(release.media_type(), release.bytes());
         let slot = slot_for_builder(RECORD_SLOT)?;
         let repository = approval.repository();
-        let collected = registry
-            .collect_bundles(repository, subject.digest, std::slice::from_ref(&slot), &[SUMMARY_V1])
-            .await?;
 
         let signing = &recording.signing;
         let signer = signing.signing_key(None).await?.to_signer_matcher();
@@ -65,18 +62,12 @@ pub(super) async fn sign_and_attach_record(
                 .filter_map(|bytes| VerifiedPromotionRecord::verify(bytes, &signer, signing.trust).ok());
             records.find(|record| record.summary.equals_ignoring_time(&summary))
         };
-        let existing = match find_equal_record(&collected) {
-            None => {
-                let slot = std::slice::from_ref(&slot);
-                find_equal_record(
-                    &registry
-                        .collect_unlisted_bundles(repository, subject.digest, slot, &[SUMMARY_V1])
-                        .await?,
-                )
-            }
-            listed => listed,
-        };
-        if let Some(record) = existing {
+        let slots = std::slice::from_ref(&slot);
+        let search =
+            VoteSearch { repository, subject: subject.digest, slots, predicate_types: &[SUMMARY_V1] };
+        let has_record = |found: &CollectedBundles| find_equal_record(found).is_some();
+        let collected = registry.read_votes(search, UnlistedVotes::ReadUnless(&has_record)).await?;
+        if let Some(record) = find_equal_record(&collected) {
             return Ok(PromotionRecordOutcome::Already { bundle: record.bundle, time: record.time });
         }
         if dry_run {

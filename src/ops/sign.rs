@@ -1,13 +1,14 @@
 //! The steps for every new statement: sign, timestamp, log, verify, and attach to the image.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join_all};
 use jiff::{SignedDuration, Timestamp};
 use quorate_clients::http::service::ServiceClient;
-use quorate_clients::registry::{BundleLocation, Registry, RegistryError, build_bundle_manifest};
+use quorate_clients::registry::{
+    BundleLocation, Registry, RegistryError, annotate_bundle, build_bundle_manifest,
+};
 use quorate_clients::sigstore::fulcio::{CertifiedKey, KeylessSigner};
 use quorate_clients::sigstore::log::{LogSubmission, RekorLog};
 use quorate_clients::sigstore::pending_bundle::PendingBundleFile;
@@ -18,7 +19,6 @@ use quorate_clients::sigstore::{log, tsa};
 use quorate_report::attest::AttachedBundleReport;
 use quorate_system::clock;
 use quorate_types::error::Error;
-use quorate_types::oci::annotation;
 use quorate_types::oci::{Descriptor, Digest, Repository, Slot, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::bundle::Bundle;
@@ -338,19 +338,6 @@ pub(super) struct BundleTarget<'a> {
     pub(super) subject: &'a Descriptor,
     pub(super) slot: &'a Slot,
     pub(super) has_referrers_api: bool,
-}
-
-/// The annotations of the manifest of a bundle.
-pub(crate) fn annotate_bundle(predicate_type: &str, time: Option<Timestamp>) -> BTreeMap<String, String> {
-    let mut annotations = BTreeMap::from([
-        ("dev.sigstore.bundle.content".to_owned(), "dsse-envelope".to_owned()),
-        ("dev.sigstore.bundle.predicateType".to_owned(), predicate_type.to_owned()),
-    ]);
-    if let Some(time) = time {
-        let time = time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
-        annotations.insert(annotation::CREATED.to_owned(), time);
-    }
-    annotations
 }
 
 /// Attaches a bundle to its image.

@@ -4,15 +4,16 @@ use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
 use jiff::Timestamp;
+use quorate_clients::registry::{CollectedBundles, UnlistedVotes, VoteSearch};
 use quorate_report::attest::AttachedBundleReport;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Slot};
 use quorate_verify::attestation::Signer;
 use quorate_verify::gathered_image::VerifiedBundle;
 
-use super::context::JudgingContext;
-use super::image_parts::{AnyAttestation, accepted_predicate_types, verify_bundle_signer};
 use super::sign::{BundleTarget, attach_uploaded_bundle, slot_for_builder};
+use crate::judge::context::JudgingContext;
+use crate::judge::image_parts::{AnyAttestation, accepted_predicate_types, verify_bundle_signer};
 
 /// The image of one platform, and the repository that gets its votes.
 #[derive(Clone, Copy)]
@@ -64,19 +65,21 @@ pub(super) async fn attach_missing_votes(
         let verified = bundles.iter().filter_map(|bytes| verify_bundle_signer(bytes, policy, trusts).ok());
         verified.map(|vote| VoteIdentity::of(&vote)).collect()
     };
+    let has_all = |found: &CollectedBundles| {
+        let known = identify_all(&found.bundles);
+        votes.iter().all(|vote| known.contains(&VoteIdentity::of(&vote.attestation)))
+    };
+
     let is_listed_as_empty_by_api = state == TargetImageState::CopiedWithoutVotes;
     let (has_referrers_api, mut known) = if is_listed_as_empty_by_api {
         (true, BTreeSet::new())
     } else {
-        let listed = registry.collect_bundles(repository, image, &slots, &types).await?;
-        (listed.by_api, identify_all(&listed.bundles))
+        let search = VoteSearch { repository, subject: image, slots: &slots, predicate_types: &types };
+        let is_existing = state == TargetImageState::Existing;
+        let unlisted = if is_existing { UnlistedVotes::ReadUnless(&has_all) } else { UnlistedVotes::Skip };
+        let found = registry.read_votes(search, unlisted).await?;
+        (found.by_api, identify_all(&found.bundles))
     };
-
-    let has_all = votes.iter().all(|vote| known.contains(&VoteIdentity::of(&vote.attestation)));
-    if state == TargetImageState::Existing && !has_all {
-        let unlisted = registry.collect_unlisted_bundles(repository, image, &slots, &types).await?;
-        known.extend(identify_all(&unlisted.bundles));
-    }
 
     let were_blobs_copied_with_image = state != TargetImageState::Existing;
     let mut uploads = Vec::new();

@@ -14,9 +14,9 @@ use quorate_types::oci::{
 };
 use quorate_verify::policy::model::version::ReleaseVersion;
 
-use super::image_parts::fetch_required_manifest;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::withdraw::*;
+use crate::judge::image_parts::fetch_required_manifest;
 
 /// The most version tags that are read to find the tags of an image.
 const MAX_VERSION_TAGS: usize = 16;

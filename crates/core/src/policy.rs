@@ -32,7 +32,7 @@ pub mod builder {
 /// The image that is judged: an index with the manifests and configurations of its children. If the rule has
 /// `single = true`, it can also be one manifest.
 pub mod candidate {
-    pub use quorate_verify::policy::decision::candidate::{Candidate, Refusal};
+    pub use quorate_verify::policy::{Candidate, Refusal};
 }
 
 /// Whether a statement would count together with a vote of another operator.

@@ -17,8 +17,8 @@ use super::entry::{MAX_DATA_BYTES, VoteStoreObject, image_entry_name};
 use crate::admission::vote_cache::READ_TIMEOUT;
 use crate::admission::vote_store::hash_reference;
 use crate::admission::votes_to_keep::{has_dissent_or_conflict, select_votes_to_keep};
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::fetch_required_manifest;
+use crate::judge::context::{JudgingContext, VotePurpose};
+use crate::judge::image_parts::fetch_required_manifest;
 
 /// How often a write is tried while replicas change the same entry.
 const WRITE_ATTEMPTS: usize = 4;
@@ -40,7 +40,7 @@ pub(crate) async fn store_audit_dissents(
     let mut notes = Vec::new();
     for image in disputed {
         for attempt in 1..=WRITE_ATTEMPTS {
-            let context = context.with_deadline(READ_TIMEOUT).with_unlisted_votes();
+            let context = context.with_deadline(READ_TIMEOUT).with_purpose(VotePurpose::LastingResult);
             match Box::pin(store_dissent(&context, client, &entries, &image)).await {
                 Ok(()) => {}
                 // A conflict: another client has written the entry since it was read.

@@ -3,13 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use quorate_clients::registry::{KnownManifests, RawManifest, Registry, build_bundle_manifest};
+use quorate_clients::registry::{
+    ContentStore, RawManifest, Registry, annotate_bundle, build_bundle_manifest,
+};
 use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
 use quorate_storage::images::missing_image_error;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
-use quorate_types::oci::pack::{ImagePart, ImageParts};
+use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Reference, Repository, media_type};
 use quorate_verify::policy::VerdictPurpose;
 
@@ -21,10 +23,9 @@ use crate::admission::rules::AdmissionRules;
 use crate::admission::vote_import::import_foreign_dissent;
 use crate::admission::vote_store::{NewVotes, VoteFileRevision, VoteOrigin};
 use crate::admission::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::verify_image_parts;
-use crate::ops::requirements::build_requirements;
-use crate::ops::sign::annotate_bundle;
+use crate::judge::context::{JudgingContext, VotePurpose};
+use crate::judge::image_parts::verify_image_parts;
+use crate::judge::requirements::build_requirements;
 
 impl VoteCache {
     /// Reads an image for a request.
@@ -84,7 +85,7 @@ impl VoteCache {
         };
 
         // The manifests of an image without votes are in no file.
-        let registry = registry.with_known_manifests(&self.known_manifests);
+        let registry = registry.with_manifest_store(&self.known_manifests);
         let (registry, index) = self.fetch_index(&registry, &generation.rules, &image).await?;
         Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index)).await
     }
@@ -122,7 +123,7 @@ impl VoteCache {
             && let Some(kept) = self.folder.read_votes(image)?
         {
             add_kept_manifests(&self.known_manifests, rules, kept);
-            registry = registry.with_known_manifests(&self.known_manifests);
+            registry = registry.with_manifest_store(&self.known_manifests);
         }
 
         match registry.fetch_manifest(image).await? {
@@ -151,7 +152,13 @@ impl VoteCache {
         let repository = &name.reference.repository;
         let by_digest = repository.at_digest(index.digest);
 
-        let context = JudgingContext::new(registry, &rules.policy, &rules.trusts, &rules.evidence_from);
+        let context = JudgingContext::new(
+            registry,
+            &rules.policy,
+            &rules.trusts,
+            &rules.evidence_from,
+            VotePurpose::Check,
+        );
         let fetched = context.fetch_image_parts(repository.into(), index.clone()).await;
         if fetched.as_ref().is_err_and(is_access_failure) {
             Box::pin(self.keep_readable_dissents(registry, rules, repository, &index)).await;
@@ -231,7 +238,8 @@ impl VoteCache {
         let none: &[Repository] = &[];
         let selections: Vec<_> = [none].into_iter().chain(rules.evidence_from.chunks(1)).collect();
         for others in selections {
-            let context = JudgingContext::new(registry, &rules.policy, &rules.trusts, others);
+            let context =
+                JudgingContext::new(registry, &rules.policy, &rules.trusts, others, VotePurpose::Check);
             let context = context.with_deadline(PROBE_TIMEOUT);
             let Ok((parts, _)) = context.fetch_image_parts(repository.into(), index.clone()).await else {
                 continue;
@@ -266,23 +274,20 @@ impl VoteCache {
 }
 
 /// Adds the manifests of a kept image and of its votes. The manifest of a vote is not kept, but follows from its bundle.
-fn add_kept_manifests(known: &KnownManifests, rules: &AdmissionRules, kept: KeptVotes) {
+fn add_kept_manifests(known: &ContentStore, rules: &AdmissionRules, kept: KeptVotes) {
     let gathered =
         verify_image_parts(&kept.about.repository, &kept.parts, Vec::new(), &rules.policy, &rules.trusts);
     for vote in gathered.verified_bundles {
         let time = vote.attestation.verified_time_range().map(|(first, _)| first);
         let annotations = annotate_bundle(vote.attestation.predicate_type(), time);
         if let Ok(manifest) = build_bundle_manifest(&vote.subject, &vote.bundle_bytes, annotations) {
-            known.insert(ImagePart {
-                media_type: media_type::MANIFEST.to_owned(),
-                bytes: manifest.bytes().to_vec(),
-            });
+            known.insert(manifest.bytes());
         }
     }
 
-    known.insert(kept.parts.root);
+    known.insert(&kept.parts.root.bytes);
     for child in kept.parts.children.into_values().filter(|child| media_type::is_manifest(&child.media_type))
     {
-        known.insert(child);
+        known.insert(&child.bytes);
     }
 }

@@ -15,7 +15,7 @@ use quorate_types::oci::{Reference, Tag, TagOrDigest};
 use super::VoteCache;
 use super::memory::{CachedImage, ReadCompleteness, RulesGeneration, VoteSource};
 use crate::admission::rules::AdmissionRules;
-use crate::ops::image_parts::verify_image_parts;
+use crate::judge::image_parts::verify_image_parts;
 
 impl VoteCache {
     /// The kept votes on an image, unless they are too old for an outage.

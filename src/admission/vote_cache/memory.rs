@@ -19,9 +19,9 @@ use quorate_verify::tlog::InclusionProof;
 use crate::admission::rules::AdmissionRules;
 use crate::admission::shared_read::SharedRead;
 use crate::admission::vote_store::hash_reference;
-use crate::ops::image_parts::GatheredImage;
-use crate::ops::log_check::collect_log_proofs;
-use crate::ops::requirements::build_requirements;
+use crate::judge::image_parts::GatheredImage;
+use crate::judge::log_check::collect_log_proofs;
+use crate::judge::requirements::build_requirements;
 
 /// Refresh a cached approval in the background after this.
 const APPROVAL_REFRESH_AFTER: Duration = Duration::from_secs(300);

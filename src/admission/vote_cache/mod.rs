@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use quorate_clients::registry::{KnownManifests, Registry};
+use quorate_clients::registry::{ContentStore, Registry};
 use quorate_system::clock;
 use quorate_system::sync::{lock, lock_for_reading, lock_for_writing};
 use quorate_types::error::Error;
@@ -58,7 +58,7 @@ pub(super) struct VoteCache {
     registry: RwLock<Registry>,
     /// The state of each registry, by its host. Only registries of the policy are read.
     registry_states: Mutex<HashMap<String, Arc<RegistryState>>>,
-    known_manifests: KnownManifests,
+    known_manifests: ContentStore,
     pub(super) folder: Arc<VoteFolder>,
     /// Why votes could not be kept, if that was not reported yet.
     storage_error: Mutex<Option<Error>>,
@@ -73,7 +73,7 @@ impl VoteCache {
         Arc::new(Self {
             registry: RwLock::new(registry),
             registry_states: Mutex::default(),
-            known_manifests: KnownManifests::default(),
+            known_manifests: ContentStore::for_service(),
             folder: Arc::new(folder),
             storage_error: Mutex::default(),
             tag_write: tokio::sync::Mutex::default(),

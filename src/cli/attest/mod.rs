@@ -31,6 +31,8 @@ use super::timeouts;
 use super::trust::TrustArgs;
 use super::value_parsers::parse_image_name;
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
+use crate::judge::context::{JudgingContext, VotePurpose};
+use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::attest::pushed_builds::PushedBuilds;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::{
@@ -38,8 +40,6 @@ use crate::ops::attest::{
     needs_contract_signature,
 };
 use crate::ops::compare::CompareSource;
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::sign::{SigningSetup, slot_for_builder};
 
 /// Vote for an image: sign the result of your own build
@@ -417,7 +417,7 @@ impl AttestArgs {
         let trusts = self.trust.load_policy_trusts(&policy, registry, session).await?;
 
         self.announce_access(registry, vote_repository)?;
-        let context = JudgingContext::new(registry, &policy, &trusts, &[]);
+        let context = JudgingContext::new(registry, &policy, &trusts, &[], VotePurpose::Check);
         restore_votes(&context, &self.image, vote_repository, parts, |text| session.warn(text)).await
     }
 

@@ -15,7 +15,7 @@ use clap::builder::BoolishValueParser;
 use futures_util::FutureExt as _;
 use machine::BuildMachineArgs;
 use quorate_clients::http::service::ServiceClient;
-use quorate_clients::registry::{Access, KnownManifests, Registry};
+use quorate_clients::registry::{Access, ContentStore, Registry};
 use quorate_clients::sigstore::signer::KeySource;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::machine::BuildMachine;
@@ -45,8 +45,8 @@ use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::value_parsers::{flatten_lists, parse_image_name};
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
+use crate::judge::context::{JudgingContext, VotePurpose};
 use crate::ops::attest;
-use crate::ops::context::JudgingContext;
 use crate::ops::rebuild::{
     RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, uncounted_vote_error,
 };
@@ -175,7 +175,7 @@ impl CliCommand for RebuildArgs {
         let mut folder = StateFolder::open(&path)?;
         // A service only retries in its first run.
         let mut retry = self.retry;
-        let known_manifests = self.service.every.map(|_| KnownManifests::default());
+        let known_manifests = self.service.every.map(|_| ContentStore::for_service());
         let run_once = async || {
             let run = Box::pin(self.run_once(
                 &mut folder,
@@ -234,13 +234,13 @@ impl RebuildArgs {
         &self,
         folder: &mut StateFolder,
         retry: bool,
-        known_manifests: Option<&KnownManifests>,
+        known_manifests: Option<&ContentStore>,
         session: &CommandSession,
     ) -> Result<(CommandOutput, String), Error> {
         let policy = if self.needs_policy() { Some(self.rules.read_given_policy(session)?) } else { None };
         let policy = policy.as_ref();
         let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
-        let registry = &known_manifests.map(|known| registry.with_known_manifests(known)).unwrap_or(registry);
+        let registry = &known_manifests.map(|known| registry.with_manifest_store(known)).unwrap_or(registry);
 
         let is_signing = self.build_only.is_none() && (self.key.is_some() || !self.dry_run);
         let key = if is_signing {
@@ -273,9 +273,9 @@ impl RebuildArgs {
         let rebuild = RebuildRun {
             registry,
             step_timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
-            context: policy
-                .zip(trusts.as_ref())
-                .map(|(policy, trusts)| JudgingContext::new(registry, policy, trusts, &vote_repositories)),
+            context: policy.zip(trusts.as_ref()).map(|(policy, trusts)| {
+                JudgingContext::new(registry, policy, trusts, &vote_repositories, VotePurpose::Check)
+            }),
             scope,
             source_requirements: self.source_checks.read_requirements(folder.path()).await?,
             voter: self.to_voter(builder, key)?,

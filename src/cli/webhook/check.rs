@@ -13,8 +13,8 @@ use quorate_report::webhook::{UpgradeCheckReport, UpgradeFindings};
 use quorate_system::files;
 use quorate_types::error::Error;
 
+use crate::admission::certificate::ServerCertificateFiles;
 use crate::admission::certificate::check_server_certificate;
-use crate::admission::reload::ServerCertificateFiles;
 use crate::cli::command::CommandOutput;
 use crate::cli::policy_args::PolicySourceArgs;
 use crate::cli::session::CommandSession;

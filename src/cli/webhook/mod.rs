@@ -20,14 +20,15 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS, POLICY_REQUIRED_HELP};
 use super::option_files::format_path;
 use super::policy_args::{PolicySourceArgs, check_evidence_from};
-use super::session::{CommandSession, MAX_TIMEOUT_SECONDS};
+use super::session::CommandSession;
 use super::signing::{parse_service_url, require_secure_url};
+use super::value_parsers::MAX_TIMEOUT_SECONDS;
 use super::value_parsers::{NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_image_name};
 use crate::admission::certificate;
+use crate::admission::certificate::ServerCertificateFiles;
 use crate::admission::install::{
     DEFAULT_WEBHOOK_PORT, WebhookInstallPlan, WebhookInstallRequest, plan_webhook_install,
 };
-use crate::admission::reload::ServerCertificateFiles;
 use crate::admission::rules_loader::{AdmissionRulesSource, WebhookSettings};
 use crate::admission::serve::{WebhookServeRequest, serve_webhook};
 

@@ -26,7 +26,7 @@ use quorate_verify::policy::{AgreementLevel, ReleaseLogRule};
 use quorate_verify::tlog::SignedCheckpoint;
 use quorate_verify::tlog::policy::PolicyWitness;
 
-use crate::ops::log_check::{ReleaseLogProblem, fetch_release_log, fetch_release_log_at};
+use crate::judge::log_check::{ReleaseLogProblem, fetch_release_log, fetch_release_log_at};
 
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Once enough witnesses have signed, the others have this much time.

@@ -26,17 +26,17 @@ use quorate_verify::policy::{AgreementLevel, Policy, ReleaseLogRule, Verdict, Ve
 use quorate_verify::tlog::InclusionProof;
 
 use self::log_writer::{LogWriteError, ReleaseLogWriter, WitnessConflict, find_release_index};
-use super::context::{JudgedImage, JudgingContext};
-use super::image_parts::fetch_required_manifest;
+#[doc(hidden)]
+pub use crate::compat::renamed::ops::anchor::*;
+use crate::judge::context::{JudgedImage, JudgingContext, VotePurpose};
+use crate::judge::image_parts::fetch_required_manifest;
 #[cfg(feature = "anchor-evm")]
-use super::log_check::check_contracts;
-use super::log_check::{
+use crate::judge::log_check::check_contracts;
+use crate::judge::log_check::{
     RegistryLogSource, ReleaseLogProblem, check_release_logs, collect_repository_names, fetch_release_log,
     parse_log_proof,
 };
-use super::requirements::build_requirements;
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::anchor::*;
+use crate::judge::requirements::build_requirements;
 
 /// After a witness conflict, the run gives up if the log has not grown for this long.
 const GIVE_UP_WITHOUT_PROGRESS: Duration = Duration::from_secs(20);
@@ -467,8 +467,7 @@ pub async fn submit_to_release_logs(
 ) -> Result<(Verdict, AnchorReport), Error> {
     // Tag rules may need more votes than the quorum, so the log records the highest quorum that the release meets.
     let hints = CommitHints::for_image(&image.clone().into());
-    let context = &JudgingContext::new(registry, policy, trusts, evidence_from)
-        .with_unlisted_votes()
+    let context = &JudgingContext::new(registry, policy, trusts, evidence_from, VotePurpose::LastingResult)
         .with_commit_hints(&hints);
     let expected = build_requirements(policy, &image.repository, None, None, VerdictPurpose::Verify)?;
 

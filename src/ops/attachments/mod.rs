@@ -21,8 +21,8 @@ use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Tag};
 use quorate_verify::attestation::summary::SUMMARY_V1;
 
 use self::search::{AttachmentSearch, FoundAttachment, is_quorate_artifact, to_obstacle};
-use super::context::JudgingContext;
-use super::image_parts::{GatheredImage, accepted_predicate_types};
+use crate::judge::context::JudgingContext;
+use crate::judge::image_parts::{GatheredImage, accepted_predicate_types};
 
 /// The most subjects, and the most attachments of one subject, that are written at a time.
 const MAX_CONCURRENT_WRITES: usize = 4;

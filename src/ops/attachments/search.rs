@@ -12,7 +12,7 @@ use quorate_storage::images;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Repository, media_type};
 
-use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
+use crate::judge::image_parts::VOTE_PREDICATE_TYPES;
 
 /// An attachment that can be copied, or the reason why it cannot.
 pub(super) type FoundAttachment = Result<Attachment, Box<AttachmentResult>>;

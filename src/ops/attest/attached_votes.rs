@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use futures_util::future::try_join3;
-use quorate_clients::registry::{CollectedBundles, Referrers, Registry};
+use futures_util::future::try_join;
+use quorate_clients::registry::{CollectedBundles, Referrers, Registry, UnlistedVotes, VoteSearch};
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Repository, Slot, media_type};
 
 use super::AttestRequest;
-use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
+use crate::judge::image_parts::VOTE_PREDICATE_TYPES;
 use crate::ops::sign::find_legacy_signatures;
 
 /// After this time, a dissent is signed without the votes that could not be read.
@@ -25,24 +25,16 @@ pub(super) async fn fetch_attached_votes(
     let referrers = registry.fetch_referrers(repository, image).await?;
     let lists_bundle = matches!(&referrers, Referrers::Listed(listed) if listed.iter().any(is_bundle));
 
-    let (mut votes, unlisted, mut warnings) = try_join3(
-        registry.collect_listed_bundles(repository, image, referrers, slots, &VOTE_PREDICATE_TYPES),
-        registry.collect_unlisted_bundles(repository, image, slots, &VOTE_PREDICATE_TYPES),
-        async {
+    let search = VoteSearch { repository, subject: image, slots, predicate_types: &VOTE_PREDICATE_TYPES };
+    let (votes, mut warnings) =
+        try_join(registry.read_votes_with_referrers(search, referrers, UnlistedVotes::Read), async {
             if lists_bundle {
                 Ok(Vec::new())
             } else {
                 find_legacy_signatures(registry, repository, image).await
             }
-        },
-    )
-    .await?;
-
-    for bundle in unlisted.bundles {
-        if !votes.bundles.contains(&bundle) {
-            votes.bundles.push(bundle);
-        }
-    }
+        })
+        .await?;
 
     if !votes.bundles.is_empty() || votes.others.iter().any(is_bundle) {
         warnings.clear();

@@ -12,8 +12,8 @@ use quorate_types::oci::{
 use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::{BuildContent, BuildPredicate};
 
+use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::compare::{CompareSource, compare_platform_images};
-use crate::ops::image_parts::fetch_required_manifest;
 
 /// The manifest for a system: a child of the index, or the image itself.
 pub(in crate::ops) async fn fetch_platform_manifest(

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
-use quorate_clients::registry::{CollectedBundles, Registry, RegistryError};
+use quorate_clients::registry::{CollectedBundles, Registry, RegistryError, UnlistedVotes, VoteSearch};
 use quorate_types::error::Error;
 use quorate_verify::attestation::{Bundle, NamedTrusts, Statement};
 use quorate_verify::policy::{ImageEvidence, ImageRule, Policy};
 
 use super::attached_votes::limit_wait_for_votes;
 use super::{AttestRequest, PreparedVote};
-use crate::ops::context::ORIGIN_TIMEOUT;
-use crate::ops::image_parts::{accepted_predicate_types, verify_any_bundle};
+use crate::judge::context::ORIGIN_TIMEOUT;
+use crate::judge::image_parts::{accepted_predicate_types, verify_any_bundle};
 
 /// Bundles that are not verified yet.
 pub(super) struct ExistingVotes {
@@ -86,18 +86,14 @@ async fn fetch_votes_of_other_builders(
     let repositories: BTreeSet<_> = names.chain([own]).collect();
     let (slots, types) = (&policy.slots(), &accepted_predicate_types(policy, own));
     let impatient = &registry.with_deadline(registry.time_left().min(ORIGIN_TIMEOUT));
+    let unlisted = if may_have_moved { UnlistedVotes::Read } else { UnlistedVotes::Skip };
 
     let reads = repositories.into_iter().flat_map(|repository| {
         let registry = if repository == own { registry } else { impatient };
         votes.iter().map(move |vote| async move {
-            let image = vote.subject.digest;
-            let mut found = registry.collect_bundles(repository, image, slots, types).await?;
-            if may_have_moved {
-                found.bundles.extend(
-                    registry.collect_unlisted_bundles(repository, image, slots, types).await?.bundles,
-                );
-            }
-            Ok(found)
+            let search =
+                VoteSearch { repository, subject: vote.subject.digest, slots, predicate_types: types };
+            registry.read_votes(search, unlisted).await
         })
     });
     join_all(reads.collect::<Vec<_>>()).await

@@ -42,10 +42,10 @@ use self::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, f
 use self::existing_votes::ExistingVotes;
 use self::new_bundle::{sign_and_store_vote, write_bundle_file};
 pub use self::signed_bundle::{AttachBundleRequest, attach_signed_bundle};
-use super::image_parts::fetch_required_manifest;
 use super::sign::{BundleTarget, SigningSetup, attach_bundle};
 #[doc(hidden)]
 pub use crate::compat::{ops::attest::*, renamed::ops::attest::*};
+use crate::judge::image_parts::fetch_required_manifest;
 
 /// The builds to attest, and where their votes go.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]

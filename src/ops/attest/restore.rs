@@ -10,8 +10,8 @@ use quorate_verify::attestation::bundle::Bundle;
 use quorate_verify::gathered_image::VerifiedBundle;
 
 use super::to_signed_vote_report;
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::{AnyAttestation, fetch_required_manifest, verify_image_parts};
+use crate::judge::context::JudgingContext;
+use crate::judge::image_parts::{AnyAttestation, fetch_required_manifest, verify_image_parts};
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
 
 /// Attaches the votes of an offline bundle that builders of the policy signed, unless `vote_repository` has them.

@@ -17,7 +17,7 @@ use super::build_check::{compare_build_with_image, fetch_platform_manifest};
 use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use super::room::count_platforms;
 use super::{PreparedVote, to_signed_vote_report};
-use crate::ops::image_parts::fetch_required_manifest;
+use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::sign::slot_for_builder;
 
 /// A bundle that was signed elsewhere and is to be attached.

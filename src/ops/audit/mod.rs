@@ -20,11 +20,11 @@ use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 
-use super::answer::{answer_from_error, describe_verdict};
 use super::parent_index::{find_parent_indexes, is_refused_as_platform_image};
 use super::verify::{self, ImageCheck, check_images};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::audit::*;
+use crate::judge::answer::{answer_from_error, describe_verdict};
 
 /// The time limit for one image.
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(60);

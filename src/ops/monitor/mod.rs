@@ -27,16 +27,15 @@ use quorate_verify::policy::Policy;
 use quorate_verify::policy::model::builder::Revocation;
 use quorate_verify::tlog::merkle;
 use quorate_verify::tlog::merkle::MerkleFrontier;
-pub(crate) use signatures::require_searchable_rules;
 use sigstore_merkle::verify_consistency_proof;
 use sigstore_types::Sha256Hash;
 use url::Url;
 
 use self::log_search::search_rekor_index;
 use self::signatures as audit_signatures;
-use super::context::JudgingContext;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::monitor::*;
+use crate::judge::context::{JudgingContext, VotePurpose};
 
 /// How many batches of entries are read concurrently.
 const MAX_CONCURRENT_READS: usize = 8;
@@ -91,7 +90,7 @@ pub async fn monitor_logs(
     evidence_from: &[Repository],
     request: &MonitorRequest,
 ) -> (MonitorState, MonitorReport) {
-    let context = &JudgingContext::new(registry, policy, trusts, evidence_from);
+    let context = &JudgingContext::new(registry, policy, trusts, evidence_from, VotePurpose::Check);
     let (monitored_logs, unsupported_logs) = context.trusts.monitored_logs();
     let service = ServiceClient::with_client(registry.http());
     let watch = Arc::new(BuilderWatchList::new(context.policy));

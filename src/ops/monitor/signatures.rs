@@ -4,20 +4,20 @@ use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
 use futures_util::future::{join_all, try_join_all};
-use quorate_clients::registry;
-use quorate_clients::registry::{Access, Registry, tag_writer};
+use quorate_clients::registry::{Access, Registry, UnlistedVotes, VoteSearch, tag_writer};
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_INDEX_MANIFESTS;
 use quorate_types::oci::{Digest, ImageIndex, Repository, Tag, TagOrDigest, media_type};
 use quorate_verify::attestation::envelope::pre_auth_encoding;
 use quorate_verify::attestation::{Bundle, Provenance, RawBundle};
+use quorate_verify::monitor::repositories::require_searchable_rules;
 use quorate_verify::monitor::{OpenSignature, SignedDigest};
 use quorate_verify::policy::consent::{AnyStatement, is_confirmed_by_other_operator};
 use quorate_verify::policy::{ImageEvidence, Policy};
 
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::{AnyAttestation, verify_any_bundle};
+use crate::judge::context::JudgingContext;
+use crate::judge::image_parts::{AnyAttestation, verify_any_bundle};
 
 const MAX_CONCURRENT_TAGS: usize = 16;
 /// After this many errors, the search stops: the registry is at fault.
@@ -95,23 +95,6 @@ pub(super) async fn remove_corroborated_signatures(
         missing.for_each(|open| open.looked = Some(now));
     }
     errors
-}
-
-/// Fails if no repository is known for a rule with `/*`. Any signature could then belong to one of its images.
-pub(crate) fn require_searchable_rules(policy: &Policy, named: &[Repository]) -> Result<(), Error> {
-    let rules = policy.image_rules();
-    let exact: Vec<Repository> = rules.iter().filter_map(|rule| rule.repository().parse().ok()).collect();
-
-    for rule in rules {
-        if !exact.iter().chain(named).any(|repository| rule.pattern().covers(repository)) {
-            let message = format!(
-                "`monitor` cannot find a stolen key, because the repositories below `{}` cannot be listed",
-                rule.repository()
-            );
-            return Err(Error::invalid_request(message).hint("name each of them with `--repository`"));
-        }
-    }
-    Ok(())
 }
 
 /// Searches the images of a repository until no signature is missing. Adds errors to `read_errors` and goes on.
@@ -195,14 +178,10 @@ async fn fetch_attached_bundles(
     let repositories = context.vote_repositories(image_repository);
     let context = &context.with_own_memory();
 
-    let found = repositories.into_iter().map(async |repository| {
-        let mut found = context.registry.collect_bundles(repository, image, &slots, &[]).await?;
-        if include_unlisted {
-            found.bundles.extend(
-                context.registry.collect_unlisted_bundles(repository, image, &slots, &[]).await?.bundles,
-            );
-        }
-        Ok::<_, registry::RegistryError>(found)
+    let unlisted = if include_unlisted { UnlistedVotes::Read } else { UnlistedVotes::Skip };
+    let found = repositories.into_iter().map(|repository| {
+        let search = VoteSearch { repository, subject: image, slots: &slots, predicate_types: &[] };
+        context.registry.read_votes(search, unlisted)
     });
 
     match try_join_all(found).await {

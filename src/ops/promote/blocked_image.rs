@@ -8,12 +8,10 @@ use quorate_clients::registry::RegistryError;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_types::reason::Reason;
-use quorate_verify::policy::plan::{TagStep, plan_tags};
+use quorate_verify::policy::plan::{CurrentTag, TagPlan, TagStep};
 use quorate_verify::policy::{Approval, TagKind};
 
 use super::PromotionRun;
-use super::current_tags::CurrentTags;
-use super::newer_release::RepositoryTagList;
 use crate::ops::withdraw::find_version_tags_of_images;
 
 /// The statuses with which registries block an image: Harbor has 412, and scanning proxies have 403.
@@ -47,17 +45,13 @@ impl PromotionRun<'_> {
     pub(super) async fn refuse_blocked_images(
         &self,
         approval: &Approval,
-        tags: &CurrentTags,
+        current: &[CurrentTag],
+        plan: &TagPlan,
+        listed: Option<&BTreeSet<Tag>>,
         blocks: BTreeMap<Digest, RegistryBlock>,
     ) -> Result<(), Error> {
-        if blocks.is_empty() {
-            return Ok(());
-        }
-
-        let current = tags.to_plan_input();
-        let steps = plan_tags(approval, &current, &BTreeMap::new(), &self.request.tag_options()).steps;
         let is_unverified = |step: &TagStep| matches!(step, TagStep::Refuse(refusal) if refusal.reason == Reason::TagUnverified);
-        let stuck: Vec<_> = (current.iter().zip(&steps))
+        let stuck: Vec<_> = (current.iter().zip(&plan.steps))
             .filter(|(_, step)| is_unverified(step))
             .filter_map(|(tag, _)| Some((tag, blocks.get_key_value(&tag.target.other_digest()?)?)))
             .collect();
@@ -78,7 +72,7 @@ impl PromotionRun<'_> {
 
         let release = match &first.higher_version_tag {
             Some(higher) => higher.to_string(),
-            None => self.name_blocked_release(approval, **digest, tags).await,
+            None => self.name_blocked_release(approval, **digest, current, listed).await,
         };
         let error = Error::undecided(format!(
             "no tag moved: `{}` names {release}, which the registry blocks",
@@ -118,13 +112,17 @@ impl PromotionRun<'_> {
     }
 
     /// The version tag of a blocked image, or else its digest.
-    async fn name_blocked_release(&self, approval: &Approval, digest: Digest, tags: &CurrentTags) -> String {
-        let Some(RepositoryTagList::Read(listed)) = &tags.tag_list else {
-            return digest.to_string();
-        };
+    async fn name_blocked_release(
+        &self,
+        approval: &Approval,
+        digest: Digest,
+        current: &[CurrentTag],
+        listed: Option<&BTreeSet<Tag>>,
+    ) -> String {
+        let Some(listed) = listed else { return digest.to_string() };
 
         let mut versions = listed.clone();
-        versions.retain(|tag| tags.tags.iter().all(|own| own.current.tag != *tag));
+        versions.retain(|tag| current.iter().all(|own| own.tag != *tag));
         let found = find_version_tags_of_images(
             &self.context.registry,
             approval.repository(),

@@ -14,8 +14,8 @@ use quorate_types::limits::MAX_INDEX_MANIFESTS;
 use quorate_types::oci::Descriptor;
 use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository};
 
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::{GatheredImage, VerifiedBundle};
+use crate::judge::context::JudgingContext;
+use crate::judge::image_parts::{GatheredImage, VerifiedBundle};
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
 
 /// The index and those of its manifests that the destination has.

@@ -1,49 +1,51 @@
-//! The second step of a promotion: reads the images that the tags name now, and the newer releases that should have them.
+//! The second step of a promotion: reads the images that the tags name now, and whatever else their plan needs.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures_util::future::{join, try_join_all};
 use quorate_clients::registry::{HeldManifests, RawManifest, RegistryError};
-use quorate_system::clock;
+use quorate_report::promote::UnapprovedImage;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
-use quorate_verify::policy::plan::{
-    CurrentTag, TagMoveOptions, TagStep, list_needed_searches, needs_higher_version_tag, plan_tags,
-    stays_on_newer_release,
-};
-use quorate_verify::policy::{Approval, ReleaseExpectations, TagKind, Verdict};
+use quorate_verify::policy::plan::newest_release::MAX_RIVAL_TAGS;
+use quorate_verify::policy::plan::planner::{PlanStep, TagPlanner};
+use quorate_verify::policy::plan::{CurrentTag, NewerReleaseResult, TagMoveOptions, TagPlan, plan_tags};
+use quorate_verify::policy::{Approval, TagKind};
 
 use super::blocked_image::RegistryBlock;
-use super::newer_release::{MAX_RIVAL_TAGS, NewerRelease, NewerReleaseSearch, RepositoryTagList};
-use super::version_tags::fetch_tag_digests;
+use super::newer_release::{NewerRelease, RepositoryTagList};
 use super::{ApprovedImage, PromotionRun};
-use crate::ops::image_parts::GatheredImage;
-use crate::ops::log_check::{RegistryLogSource, check_release_logs};
+use crate::judge::log_check::RegistryLogSource;
+use crate::judge::tagged_release::{PositionVotes, ReleasePosition, TagReader};
+use crate::judge::version_tags::fetch_tag_digests;
 
 /// A tag, and the image that it names before the promotion.
 pub(super) struct ImageUnderTag {
     pub(super) current: CurrentTag,
     pub(super) manifest: Option<Arc<RawManifest>>,
-    /// The verdict on this image, if the tag may move away from it.
-    pub(super) verdict: Option<Verdict>,
+    /// Set if the tag may move away from this image.
+    position: Option<ReleasePosition>,
 }
 
-/// The tags of a promotion, as the registry returned them.
-pub(super) struct CurrentTags {
+/// The tags of a promotion, with their plan.
+pub(super) struct PlannedTags {
     pub(super) tags: Vec<ImageUnderTag>,
+    pub(super) plan: TagPlan,
     /// All tags of the repository, if a step may need them.
     pub(super) tag_list: Option<RepositoryTagList>,
-    /// The newest valid release for each tag that needs a search. `None` if it is the promoted release.
-    pub(super) searches: BTreeMap<Tag, Result<Option<NewerRelease>, Error>>,
+    /// For each tag that should name a newer release than the promoted one: that release.
+    pub(super) newer_releases: BTreeMap<Tag, NewerRelease>,
+    /// Why a tag is unsettled.
+    pub(super) failed_search: Option<Error>,
 }
 
 /// The tags of a promotion and their images, before the images are judged.
 pub(super) struct FetchedTags {
     tags: Vec<FetchedTag>,
     /// The images that mutable tags name, except for the promoted image.
-    images: BTreeMap<Digest, Result<GatheredImage, RegistryBlock>>,
+    images: BTreeMap<Digest, Result<PositionVotes, RegistryBlock>>,
     tag_list: Option<RepositoryTagList>,
 }
 
@@ -56,10 +58,9 @@ struct FetchedTag {
 /// The tags of the request, if they were read during the verdict.
 pub(super) type EarlyTags = Option<Result<FetchedTags, Error>>;
 
-impl CurrentTags {
-    /// The input of the plan.
-    pub(super) fn to_plan_input(&self) -> Vec<CurrentTag> {
-        self.tags.iter().map(|tagged| tagged.current.clone()).collect()
+impl ImageUnderTag {
+    pub(super) fn explain_unapproved(&self) -> Option<UnapprovedImage> {
+        self.position.as_ref()?.explain_unapproved(&self.current)
     }
 }
 
@@ -73,58 +74,87 @@ impl PromotionRun<'_> {
         Some(self.fetch_tag_targets_and_tag_list(image.clone(), &self.named_tags).await)
     }
 
-    /// Reads the tags of the release, unless they were read `read_early`, and searches for newer releases.
-    pub(super) async fn read_tags(
+    /// Reads the tags of the release, unless they were `read_early`, and plans them.
+    pub(super) async fn read_and_plan_tags(
         &self,
         image: &ApprovedImage,
         read_early: EarlyTags,
-    ) -> Result<CurrentTags, Error> {
+    ) -> Result<PlannedTags, Error> {
         let mut fetched = match read_early {
             Some(tags) => tags?,
             None => self.fetch_tag_targets_and_tag_list(image.manifest(), &self.release_tags(image)).await?,
         };
-        let mut tags = CurrentTags {
-            tags: self.judge_tagged_images(&mut fetched, &image.approval),
-            tag_list: fetched.tag_list,
-            searches: BTreeMap::new(),
-        };
-
-        let options = self.request.tag_options();
-        Box::pin(self.check_logs_of_kept_releases(image, &mut tags, &options)).await?;
-        self.find_higher_version_tags(image, &mut tags, &options).await?;
+        let approval = &image.approval;
+        let tags = self.judge_tagged_images(&mut fetched, approval);
+        let planned = Box::pin(self.answer_planner(approval, tags, fetched.tag_list)).await?;
 
         let blocks = fetched.images.into_iter().filter_map(|(digest, image)| Some((digest, image.err()?)));
-        Box::pin(self.refuse_blocked_images(&image.approval, &tags, blocks.collect())).await?;
-        self.search_newer_releases(image, &mut tags, &options).await;
-        Ok(tags)
+        let current = list_current_tags(&planned.tags);
+        let listed = planned.tag_list.as_ref().and_then(RepositoryTagList::tags);
+        Box::pin(self.refuse_blocked_images(approval, &current, &planned.plan, listed, blocks.collect()))
+            .await?;
+        Ok(planned)
     }
 
-    /// A newer image keeps its tag only if the release logs have it. Otherwise `verify` refuses the tag, so the image counts
-    /// as unapproved.
-    async fn check_logs_of_kept_releases(
+    /// Reads what the planner asks for, until it has a plan.
+    async fn answer_planner(
         &self,
-        image: &ApprovedImage,
-        tags: &mut CurrentTags,
-        options: &TagMoveOptions,
-    ) -> Result<(), Error> {
-        let context = &self.step_context();
-        let source = RegistryLogSource::new(context);
+        approval: &Approval,
+        mut tags: Vec<ImageUnderTag>,
+        mut tag_list: Option<RepositoryTagList>,
+    ) -> Result<PlannedTags, Error> {
+        let options = self.request.tag_options();
+        let mut planner = TagPlanner::new(approval, list_current_tags(&tags), &options);
+        let context = self.step_context();
+        let logs = RegistryLogSource::new(&context);
+        let mut newer_releases = BTreeMap::new();
+        let mut failed_search = None;
 
-        for tagged in &mut tags.tags {
-            if !stays_on_newer_release(&image.approval, &tagged.current, options) {
-                continue;
+        let plan = loop {
+            match planner.next_step() {
+                PlanStep::CheckReleaseLogs(index) => {
+                    let is_refused = match &mut tags[index].position {
+                        Some(position) => position.is_refused_by_logs(&logs).await?,
+                        None => false,
+                    };
+                    planner.record_release_logs(index, is_refused);
+                }
+                PlanStep::FindHigherVersionTag(index) => {
+                    let list = self.list_tags_once(&mut tag_list).await;
+                    let higher = self.find_higher_version_tag(approval, &planner.tags()[index], list).await?;
+                    planner.record_higher_version_tag(index, higher);
+                }
+                PlanStep::SearchNewerRelease(request) => {
+                    let list = self.list_tags_once(&mut tag_list).await;
+                    let result = match self.search_newer_release(approval, &request, list).await {
+                        Ok(None) => Some(NewerReleaseResult::NoNewerRelease),
+                        Ok(Some(newer)) => {
+                            let result = NewerReleaseResult::NewerRelease(newer.tag.clone());
+                            newer_releases.insert(request.tag.clone(), newer);
+                            Some(result)
+                        }
+                        Err(error) => {
+                            failed_search.get_or_insert(error);
+                            None
+                        }
+                    };
+                    planner.record_search(request.tag, result);
+                }
+                PlanStep::Done(plan) => break plan,
             }
-            let Some(verdict) = tagged.verdict.take_if(|verdict| verdict.approval().is_some()) else {
-                continue;
-            };
+        };
 
-            let verdict = check_release_logs(&source, context.policy, None, verdict).await?.verdict;
-            if verdict.approval().is_none() {
-                tagged.current.target = tagged.current.target.clone().into_former();
-            }
-            tagged.verdict = Some(verdict);
+        for (tagged, current) in tags.iter_mut().zip(planner.tags()) {
+            tagged.current = current.clone();
         }
-        Ok(())
+        Ok(PlannedTags { tags, plan, tag_list, newer_releases, failed_search })
+    }
+
+    async fn list_tags_once<'l>(&self, list: &'l mut Option<RepositoryTagList>) -> &'l RepositoryTagList {
+        match list {
+            Some(list) => list,
+            None => list.insert(self.list_tags().await),
+        }
     }
 
     /// The tags of the request, or else the tags that the policy gives the release.
@@ -163,14 +193,20 @@ impl PromotionRun<'_> {
         Ok(FetchedTags { tag_list, ..fetched })
     }
 
-    /// Reads and judges the images that these tags name, before they move to `image`.
-    pub(super) async fn read_tagged_images(
+    /// Plans one tag for a release that a search has just found to be the newest.
+    pub(super) async fn plan_tag_for_newest(
         &self,
         image: &ApprovedImage,
-        tags: &[(Tag, TagKind)],
-    ) -> Result<Vec<ImageUnderTag>, Error> {
-        let mut fetched = self.fetch_tagged_images(image.manifest(), tags).await?;
-        Ok(self.judge_tagged_images(&mut fetched, &image.approval))
+        tag: &Tag,
+    ) -> Result<PlannedTags, Error> {
+        let mut fetched =
+            self.fetch_tagged_images(image.manifest(), &[(tag.clone(), TagKind::Newest)]).await?;
+        let tags = self.judge_tagged_images(&mut fetched, &image.approval);
+
+        let searches = BTreeMap::from([(tag.clone(), NewerReleaseResult::NoNewerRelease)]);
+        let plan =
+            plan_tags(&image.approval, &list_current_tags(&tags), &searches, &TagMoveOptions::default());
+        Ok(PlannedTags { tags, plan, tag_list: None, newer_releases: BTreeMap::new(), failed_search: None })
     }
 
     /// Fetches the images that these tags name. An image with several tags is fetched once.
@@ -216,119 +252,54 @@ impl PromotionRun<'_> {
 
     /// Finds out which release each tag names, before it moves to the `promoted` release.
     fn judge_tagged_images(&self, fetched: &mut FetchedTags, promoted: &Approval) -> Vec<ImageUnderTag> {
-        for image in fetched.images.values_mut().flatten() {
-            image.candidate.assume_promoted(promoted);
-        }
-
         let mut images = Vec::new();
         for FetchedTag { tag, kind, manifest } in &fetched.tags {
-            let (target, verdict) = match manifest.as_ref().map(|manifest| manifest.digest) {
+            let (target, position) = match manifest.as_ref().map(|manifest| manifest.digest) {
                 None => (CurrentTagTarget::Absent, None),
                 Some(digest) if digest == promoted.digest() => (CurrentTagTarget::Same, None),
-                Some(digest) => match fetched.images.get(&digest) {
-                    Some(Ok(GatheredImage { candidate, evidence, .. })) if *kind != TagKind::Immutable => {
-                        let (target, verdict) = CurrentTagTarget::judge_tagged_image(
-                            self.context.policy,
-                            candidate,
-                            evidence,
-                            clock::now(),
-                            tag,
-                        );
-                        (target, Some(verdict))
+                Some(digest) => match fetched.images.get_mut(&digest) {
+                    Some(Ok(votes)) if *kind != TagKind::Immutable => {
+                        let (target, position) = votes.locate(self.context.policy, tag, promoted);
+                        (target, Some(position))
                     }
                     _ => (CurrentTagTarget::Other { digest }, None),
                 },
             };
 
             let current = CurrentTag { tag: tag.clone(), kind: *kind, target, higher_version_tag: None };
-            images.push(ImageUnderTag { current, manifest: manifest.clone(), verdict });
+            images.push(ImageUnderTag { current, manifest: manifest.clone(), position });
         }
         images
     }
 
-    /// Fetches the votes that show the position of the image under a tag.
-    async fn fetch_image_under_tag(&self, tag: &Tag, manifest: &RawManifest) -> Result<GatheredImage, Error> {
-        let repository = self.request.destination();
-        let mut context = self.step_context();
-        // After a move, a tag must be able to leave a release whose former registry is closed.
-        if *repository == self.request.image.repository {
-            context = context.with_optional_names();
-        }
-
-        let expected = ReleaseExpectations::for_tagged_release(tag);
-        let mut gathered =
-            context.fetch_and_judge(repository.into(), manifest.clone(), &expected).await?.gathered;
-        self.read_version_tags(&gathered).await?.add_to(&mut gathered.candidate);
-        Ok(gathered)
+    async fn fetch_image_under_tag(&self, tag: &Tag, manifest: &RawManifest) -> Result<PositionVotes, Error> {
+        let reader = TagReader { context: &self.step_context(), repository: self.request.destination(), tag };
+        reader.fetch_position_votes(manifest.clone(), self.version_tag_reader()).await
     }
 
-    /// An unapproved image may be a newer release that has lost its votes. Then only its version tag shows that.
-    async fn find_higher_version_tags(
+    /// A tag with a higher version than the promoted release that has the same image as `current`.
+    async fn find_higher_version_tag(
         &self,
-        image: &ApprovedImage,
-        tags: &mut CurrentTags,
-        options: &TagMoveOptions,
-    ) -> Result<(), Error> {
-        let registry = self.step_context().registry;
+        approval: &Approval,
+        current: &CurrentTag,
+        list: &RepositoryTagList,
+    ) -> Result<Option<Tag>, Error> {
+        let listed = match list {
+            RepositoryTagList::Read(listed) => listed,
+            RepositoryTagList::Unsupported => return Ok(None),
+            RepositoryTagList::Failed(error) => return Err(error.clone()),
+        };
 
-        for ImageUnderTag { current, .. } in &mut tags.tags {
-            if !needs_higher_version_tag(&image.approval, current, options) {
-                continue;
-            }
-
-            let list = match &tags.tag_list {
-                Some(list) => list,
-                None => tags.tag_list.insert(self.list_tags().await),
-            };
-            let listed = match list {
-                RepositoryTagList::Read(listed) => listed,
-                RepositoryTagList::Unsupported => continue,
-                RepositoryTagList::Failed(error) => return Err(error.clone()),
-            };
-
-            let mut higher =
-                image.approval.list_higher_version_tags(&current.tag, &self.request.tags, listed);
-            higher.truncate(MAX_RIVAL_TAGS);
-            let digests = fetch_tag_digests(&registry, self.request.destination(), &higher).await?;
-            current.higher_version_tag =
-                higher.into_iter().find(|tag| digests.get(tag).copied() == current.target.other_digest());
-        }
-        Ok(())
+        let mut higher = approval.list_higher_version_tags(&current.tag, &self.request.tags, listed);
+        higher.truncate(MAX_RIVAL_TAGS);
+        let digests =
+            fetch_tag_digests(&self.step_context().registry, self.request.destination(), &higher).await?;
+        Ok(higher.into_iter().find(|tag| digests.get(tag).copied() == current.target.other_digest()))
     }
+}
 
-    /// Adds the results of the searches that the plan needs.
-    async fn search_newer_releases(
-        &self,
-        image: &ApprovedImage,
-        tags: &mut CurrentTags,
-        options: &TagMoveOptions,
-    ) {
-        let current = tags.to_plan_input();
-        let approval = &image.approval;
-
-        // A tag that the release can take names no newer release.
-        let steps = plan_tags(approval, &current, &BTreeMap::new(), options).steps;
-        let movable = current.iter().zip(steps).filter(|(_, step)| !matches!(step, TagStep::Skip(_)));
-        let ignored_tags = &movable.map(|(current, _)| current.tag.clone()).collect();
-
-        for (CurrentTag { tag, target: before, .. }, scope) in
-            list_needed_searches(approval, &current, options)
-        {
-            let list = match &tags.tag_list {
-                Some(list) => list,
-                None => tags.tag_list.insert(self.list_tags().await),
-            };
-            let search = NewerReleaseSearch {
-                promotion: self,
-                approval,
-                tag,
-                scope,
-                current_digest: before.other_digest(),
-                ignored_tags,
-            };
-            tags.searches.insert(tag.clone(), search.run(list).await);
-        }
-    }
+fn list_current_tags(tags: &[ImageUnderTag]) -> Vec<CurrentTag> {
+    tags.iter().map(|tagged| tagged.current.clone()).collect()
 }
 
 /// An immutable tag that the registry lists, but does not return. Its image may appear late, so the tag is not free.
@@ -336,7 +307,7 @@ fn find_unreadable_immutable_tag<'a>(
     tags: &'a [FetchedTag],
     list: Option<&RepositoryTagList>,
 ) -> Option<&'a Tag> {
-    let RepositoryTagList::Read(listed) = list? else { return None };
+    let listed = list?.tags()?;
     let absent =
         tags.iter().filter(|fetched| fetched.manifest.is_none() && fetched.kind == TagKind::Immutable);
     absent.map(|fetched| &fetched.tag).find(|tag| listed.contains(tag))

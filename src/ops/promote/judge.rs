@@ -21,13 +21,13 @@ use quorate_verify::unread_votes::{is_valid_without_unread_votes, lacks_votes};
 use serde_json::json;
 
 use super::current_tags::EarlyTags;
-use super::version_tags::VersionTags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
+use crate::judge::context::{ImageRepositories, JudgedImage, JudgingContext};
+use crate::judge::image_parts::fetch_required_manifest;
+use crate::judge::requirements::refuse_quorum_below_policy;
+use crate::judge::version_tags::VersionTags;
 use crate::ops::attachments::{copy_attachments, find_release_attachments};
-use crate::ops::context::{ImageRepositories, JudgedImage, JudgingContext};
-use crate::ops::image_parts::fetch_required_manifest;
 use crate::ops::promote::copy;
-use crate::ops::requirements::refuse_quorum_below_policy;
 
 /// An approved release, with the report so far.
 pub(super) struct JudgedRelease {
@@ -64,7 +64,7 @@ impl PromotionRun<'_> {
 
     async fn judge_with_version_tags(&self, image: &RawManifest) -> Result<Judgement, Error> {
         let judged = self.judge_at_source(image).await?;
-        let version_tags = self.read_version_tags(&judged.gathered).await?;
+        let version_tags = self.version_tag_reader().read(&judged.gathered).await?;
         let judged = self.decide_with_version_tags(judged, &version_tags)?;
 
         let mut remarks = Vec::new();

@@ -6,8 +6,8 @@
 //! |---|---|
 //! | `request` | the inputs |
 //! | `judge` | the verdict, and the copy to another repository |
-//! | `version_tags` | the tags that show which commit an index belongs to |
-//! | `current_tags`, `newer_release` | the images that the tags name now, and newer releases that should have them |
+//! | `other_versions` | notes about further versions with the same images |
+//! | `current_tags`, `newer_release` | the reads that the planner asks for: the images under the tags, and newer releases |
 //! | `blocked_image` | an image under a tag that the registry refuses to serve |
 //! | `steps` | the steps after the verdict, and the state that they pass on |
 //! | `tag_write` | the state of one tag, from its planned step to its report |
@@ -21,6 +21,7 @@ mod copy;
 mod current_tags;
 mod judge;
 mod newer_release;
+mod other_versions;
 mod preview;
 mod request;
 mod steps;
@@ -28,7 +29,6 @@ mod tag_write;
 mod tag_writes;
 mod unmoved_tags;
 mod untag;
-mod version_tags;
 mod wait;
 
 pub(crate) use preview::{PromoteArguments, preview_promotion};
@@ -44,10 +44,11 @@ pub(crate) use request::PromoteRequest;
 use serde_json::json;
 
 use self::request::ProgressCallback;
+use self::steps::PlannedPromotion;
 use self::wait::PromotionWait;
-use super::context::JudgingContext;
-use super::requirements::build_requirements;
 pub use crate::compat::ops::promote::*;
+use crate::judge::context::{JudgingContext, VotePurpose};
+use crate::judge::requirements::build_requirements;
 
 /// A request, and the settings that all its steps share.
 struct PromotionRun<'a> {
@@ -91,8 +92,13 @@ pub(crate) async fn promote_release(
     request: &PromoteRequest<'_>,
     progress: ProgressCallback<'_>,
 ) -> Result<PromoteReport, Error> {
-    let context =
-        JudgingContext::new(&registry.with_download_cache(), policy, trusts, &request.evidence_from);
+    let context = JudgingContext::new(
+        &registry.with_download_cache(),
+        policy,
+        trusts,
+        &request.evidence_from,
+        VotePurpose::LastingResult,
+    );
     let promotion = PromotionRun::new(context, request, progress)?;
     if request.is_copy() && request.destination().host() != request.image.repository.host() {
         registry.start_login(request.destination());
@@ -130,7 +136,7 @@ impl<'a> PromotionRun<'a> {
                 request.commit.clone(),
                 purpose,
             )?,
-            context: context.with_unlisted_votes(),
+            context: context.with_purpose(VotePurpose::LastingResult),
             commit_hints: request.commit_hints(),
             progress,
         })
@@ -143,8 +149,8 @@ impl<'a> PromotionRun<'a> {
         journal: &mut Journal,
     ) -> Result<PromoteReport, PromotionEarlyEnd> {
         let (judged, named_tags) = self.judge_release(image, journal).await?;
-        let tags = Box::pin(self.read_tags(&judged.image, named_tags)).await?;
-        let planned = self.plan_tag_writes(judged, tags, journal)?;
+        let tags = Box::pin(self.read_and_plan_tags(&judged.image, named_tags)).await?;
+        let planned = PlannedPromotion::new(judged, tags, journal)?;
         let recorded = self.record_release(planned, journal).await?;
         let written = self.write_tags(recorded, journal).await;
         let confirmed = self.read_tags_back(written, journal).await?;

@@ -11,9 +11,10 @@ use quorate_types::oci::{Digest, Reference, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::RequiredQuorum;
 
+use super::steps::PlannedPromotion;
 use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun};
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::fetch_required_manifest;
+use crate::judge::context::JudgingContext;
+use crate::judge::image_parts::fetch_required_manifest;
 
 /// The arguments of `promote` that `status` can suggest.
 #[derive(Clone)]
@@ -80,8 +81,8 @@ pub(crate) async fn preview_promotion(
     let journal = &mut Journal::default();
     let steps = async {
         let (judged, named_tags) = promotion.judge_release(&image, journal).await?;
-        match Box::pin(promotion.read_tags(&judged.image, named_tags)).await {
-            Ok(tags) => Ok(promotion.plan_tag_writes(judged, tags, journal)?.into_report()),
+        match Box::pin(promotion.read_and_plan_tags(&judged.image, named_tags)).await {
+            Ok(tags) => Ok(PlannedPromotion::new(judged, tags, journal)?.into_report()),
             Err(error) => Ok(PromoteReport { unfinished: Some(error), ..judged.report }),
         }
     };

@@ -1,6 +1,6 @@
 //! The steps of a promotion from the plan to the report. Each step takes the result of the previous one.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use quorate_report::promote::{PromoteReport, PromotionRecordOutcome};
@@ -8,13 +8,13 @@ use quorate_system::files::journal::Journal;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Tag};
 use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
-use quorate_verify::policy::plan::{NewerReleaseResult, TagMoveOptions, plan_tags};
-use quorate_verify::policy::{Refusal, TagKind, TagSearchScope};
+use quorate_verify::policy::plan::newest_release::SearchRequest;
+use quorate_verify::policy::{Refusal, TagSearchScope};
 use serde_json::{Value, json};
 
-use super::current_tags::CurrentTags;
+use super::current_tags::PlannedTags;
 use super::judge::JudgedRelease;
-use super::newer_release::{NewerRelease, NewerReleaseSearch, RepositoryTagList};
+use super::newer_release::{NewerRelease, RepositoryTagList};
 use super::tag_write::TagWrite;
 use super::tag_writes::{TagWriteOutcome, TagWriter};
 use super::untag::remove_candidate_tags;
@@ -50,41 +50,17 @@ struct TagWritePlan {
 }
 
 impl TagWritePlan {
-    fn new(image: &Arc<ApprovedImage>, tags: CurrentTags, options: &TagMoveOptions) -> Self {
-        let current = tags.to_plan_input();
-        let mut results = BTreeMap::new();
-        let mut newer_images = BTreeMap::new();
-        let mut checked_releases = Vec::new();
-        let mut failed_search = None;
-        for (tag, search) in tags.searches {
-            match search {
-                Ok(None) => {
-                    results.insert(tag, NewerReleaseResult::NoNewerRelease);
-                }
-                Ok(Some(newer)) => {
-                    checked_releases.push(newer.checked);
-                    newer_images.insert(tag.clone(), newer.image);
-                    results.insert(tag, NewerReleaseResult::NewerRelease(newer.tag));
-                }
-                Err(error) => failed_search = failed_search.or(Some(error)),
-            }
+    fn new(image: &Arc<ApprovedImage>, planned: PlannedTags) -> Self {
+        let PlannedTags { tags, plan, tag_list, newer_releases, failed_search } = planned;
+
+        let mut writes = Vec::new();
+        for (tagged, step) in tags.into_iter().zip(plan.steps) {
+            let newer = newer_releases.get(&tagged.current.tag).map(|newer| &newer.image);
+            writes.push(TagWrite::new(tagged, step, image, newer));
         }
 
-        let plan = plan_tags(&image.approval, &current, &results, options);
-        let writes = tags.tags.into_iter().zip(plan.steps);
-        let writes = writes
-            .map(|(tagged, step)| {
-                let newer = newer_images.get(&tagged.current.tag);
-                TagWrite::new(tagged, step, image, newer)
-            })
-            .collect();
-
-        let listed_tags = if let Some(RepositoryTagList::Read(listed_tags)) = tags.tag_list {
-            Some(listed_tags)
-        } else {
-            None
-        };
-
+        let listed_tags = if let Some(RepositoryTagList::Read(tags)) = tag_list { Some(tags) } else { None };
+        let checked_releases = newer_releases.into_values().map(|newer| newer.checked).collect();
         Self { writes, is_refused: plan.is_refused, listed_tags, failed_search, checked_releases }
     }
 
@@ -95,6 +71,17 @@ impl TagWritePlan {
 }
 
 impl PlannedPromotion {
+    /// Ends the promotion if a rule forbids the plan.
+    pub(super) fn new(
+        release: JudgedRelease,
+        tags: PlannedTags,
+        journal: &mut Journal,
+    ) -> Result<Self, PromotionEarlyEnd> {
+        let plan = TagWritePlan::new(&release.image, tags);
+        let noted = journal.append_step("planned", json!({ "tags": plan.journal_entries() }));
+        PromotionState { release, plan }.continue_after(noted).map(Self)
+    }
+
     /// The report of a run that ends with the plan.
     pub(super) fn into_report(self) -> PromoteReport {
         self.0.into_report(None)
@@ -119,17 +106,6 @@ impl PromotionState {
 }
 
 impl PromotionRun<'_> {
-    pub(super) fn plan_tag_writes(
-        &self,
-        release: JudgedRelease,
-        tags: CurrentTags,
-        journal: &mut Journal,
-    ) -> Result<PlannedPromotion, PromotionEarlyEnd> {
-        let plan = TagWritePlan::new(&release.image, tags, &self.request.tag_options());
-        let noted = journal.append_step("planned", json!({ "tags": plan.journal_entries() }));
-        PromotionState { release, plan }.continue_after(noted).map(PlannedPromotion)
-    }
-
     /// Signs the record, and ensures that the release logs contain the release. Both precede any tag move.
     pub(super) async fn record_release(
         &self,
@@ -260,8 +236,8 @@ impl PromotionRun<'_> {
 
         // `--allow-rollback` applies only to the images that the tags named at the start.
         if !request.dry_run && !request.allow_rollback {
-            let tags = Box::pin(self.read_tags(&image, None)).await?;
-            *plan = TagWritePlan::new(&image, tags, &request.tag_options());
+            let tags = Box::pin(self.read_and_plan_tags(&image, None)).await?;
+            *plan = TagWritePlan::new(&image, tags);
         }
         plan.checked_releases.extend(checked);
         Ok(())
@@ -308,15 +284,15 @@ impl PromotionRun<'_> {
         let own_tags: BTreeSet<Tag> = plan.writes.iter().map(|write| write.tag().clone()).collect();
         for write in plan.writes.iter_mut().filter(|write| write.can_lose_to_higher_version()) {
             let tag = write.tag();
-            let search = NewerReleaseSearch {
-                promotion: self,
-                approval: &write.target().approval,
-                tag,
+            let request = SearchRequest {
+                tag: tag.clone(),
                 scope: TagSearchScope::HigherVersions,
                 current_digest: None,
-                ignored_tags: &own_tags,
+                ignored_tags: own_tags.clone(),
             };
-            if let Some(newer) = search.run(&new_tags).await? {
+            if let Some(newer) =
+                self.search_newer_release(&write.target().approval, &request, &new_tags).await?
+            {
                 let current_digest = self.move_to_newer_release(tag, &newer, journal).await?;
                 write.record_newer_release(newer.tag, current_digest);
             }
@@ -333,9 +309,7 @@ impl PromotionRun<'_> {
     ) -> Result<Option<Digest>, Error> {
         Box::pin(self.sign_record(&newer.image, journal)).await?;
 
-        let tags = self.read_tagged_images(&newer.image, &[(tag.clone(), TagKind::Newest)]).await?;
-        let tags = CurrentTags { tags, tag_list: None, searches: BTreeMap::from([(tag.clone(), Ok(None))]) };
-        let mut plan = TagWritePlan::new(&newer.image, tags, &TagMoveOptions::default());
+        let mut plan = TagWritePlan::new(&newer.image, self.plan_tag_for_newest(&newer.image, tag).await?);
         let checked = std::slice::from_ref(&newer.checked);
         let result = self.tag_writer(checked).write_due_tags(&mut plan.writes, journal).await;
         self.confirm_writes(&mut plan, result, journal).await?;

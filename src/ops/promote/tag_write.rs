@@ -80,11 +80,10 @@ impl TagWrite {
         promoted: &Arc<ApprovedImage>,
         newer: Option<&Arc<ApprovedImage>>,
     ) -> Self {
-        let ImageUnderTag { current, manifest, verdict } = tagged;
         let mut write = Self {
-            unapproved_before: verdict.and_then(|verdict| UnapprovedImage::under_tag(&current, &verdict)),
-            before: current,
-            old_manifest: manifest,
+            unapproved_before: tagged.explain_unapproved(),
+            before: tagged.current,
+            old_manifest: tagged.manifest,
             target: promoted.clone(),
             newer_release: None,
             planned_move: TagMove::Keep,

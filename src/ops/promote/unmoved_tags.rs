@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_types::oci::Tag;
-use quorate_verify::policy::{ImageRule, ReleaseExpectations, TagKind, Verdict};
+use quorate_verify::policy::{ImageRule, TagKind, Verdict};
 
 use super::PromotionRun;
+use crate::judge::tagged_release::TagReader;
 
 /// A refusal is reported without the tags if they take longer to read.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
@@ -33,8 +34,7 @@ impl PromotionRun<'_> {
         let repository = self.request.destination();
         let image = context.registry.fetch_manifest(&repository.at_tag(tag.clone())).await.ok()??;
 
-        let expected = ReleaseExpectations { tag: Some(tag.clone()), ..ReleaseExpectations::default() };
-        let judged = context.fetch_and_judge(repository.into(), image, &expected).await.ok()?;
-        Some((tag, judged.verdict))
+        let verdict = TagReader { context: &context, repository, tag: &tag }.check_votes(image).await.ok()?;
+        Some((tag, verdict))
     }
 }

@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 
 use futures_util::future::{join, join_all};
-use quorate_clients::registry::Registry;
+use quorate_clients::registry::{Registry, UnlistedVotes, VoteSearch};
 use quorate_image::ImageStore;
 use quorate_storage::compression::CompressionPlan;
 use quorate_storage::compressor::Compressor;
@@ -20,7 +20,7 @@ use tokio::sync::SetOnce;
 
 use super::destination::{ImageToPush, PushDestination, may_hide_an_image};
 use super::request::PushRequest;
-use crate::ops::image_parts::VOTE_PREDICATE_TYPES;
+use crate::judge::image_parts::VOTE_PREDICATE_TYPES;
 
 /// The shortest abbreviation of a commit in a tag.
 const MIN_COMMIT_DIGITS: usize = 7;
@@ -235,12 +235,17 @@ impl<'a> ExistingImageSearch<'a> {
         let ranked = images.into_iter().map(|image| async move {
             let repository = image.destination.repository;
             let digest = image.manifest.digest();
-            let has_votes =
-                match self.registry.collect_bundles(repository, digest, &[], &VOTE_PREDICATE_TYPES).await {
-                    Ok(found) => !found.bundles.is_empty(),
-                    // Votes that cannot be read may exist.
-                    Err(_) => true,
-                };
+            let search = VoteSearch {
+                repository,
+                subject: digest,
+                slots: &[],
+                predicate_types: &VOTE_PREDICATE_TYPES,
+            };
+            let has_votes = match self.registry.read_votes(search, UnlistedVotes::Skip).await {
+                Ok(found) => !found.bundles.is_empty(),
+                // Votes that cannot be read may exist.
+                Err(_) => true,
+            };
             let precedence = (has_votes, has_commit_hash(image.tag));
             (precedence, image)
         });

@@ -22,9 +22,9 @@ use quorate_storage::build_output::BuildOutput;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Reference};
 
+use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::compare::open_built_image;
 use crate::ops::difference::ComparedImage;
-use crate::ops::image_parts::fetch_required_manifest;
 
 /// The script that `init` writes.
 pub(crate) const BUILD_SCRIPT: &str = "build-image";

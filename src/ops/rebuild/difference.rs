@@ -17,8 +17,8 @@ use quorate_types::error::Error;
 use quorate_types::oci::Manifest;
 
 use super::RebuildRun;
+use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::compare::{CompareSource, compare_images};
-use crate::ops::image_parts::fetch_required_manifest;
 
 /// How two images on this machine differ.
 struct ImageDifference {

@@ -22,8 +22,8 @@ use quorate_verify::policy::rejected_votes::find_rejected_votes;
 use quorate_verify::policy::{AgreementLevel, Glob};
 
 use super::{RebuildProject, RebuildRun, RebuildTask};
+use crate::judge::image_parts::{GatheredImage, fetch_required_manifest};
 use crate::ops::attest::fetch_platform_manifest;
-use crate::ops::image_parts::{GatheredImage, fetch_required_manifest};
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
 /// The workflows shorten the name of a ref to the same length.

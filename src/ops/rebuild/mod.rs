@@ -30,7 +30,7 @@ use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_verify::policy::{AgreementLevel, Glob};
 pub(crate) use vote::{SignVoteCallback, VoterSettings, uncounted_vote_error};
 
-use super::context::JudgingContext;
+use crate::judge::context::JudgingContext;
 
 /// A build that no run has needed for this long is removed, with its images.
 const REMOVE_UNUSED_BUILD_AFTER: SignedDuration = SignedDuration::from_hours(30 * 24);

@@ -15,8 +15,8 @@ use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, Pu
 use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
 
 use super::RebuildRun;
+use crate::judge::context::JudgingContext;
 use crate::ops::attest::{AttestRequest, needs_contract_signature};
-use crate::ops::context::JudgingContext;
 
 /// Runs `attest` with a fresh login and identity token.
 pub(crate) type SignVoteCallback<'a> =

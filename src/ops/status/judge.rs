@@ -11,9 +11,9 @@ use quorate_verify::policy::{ImageEvidence, Policy, ReleaseExpectations, TagKind
 
 use super::tags::{ListedTag, TaggedImage};
 use super::{StatusRun, read_concurrently};
-use crate::ops::context::{JudgedImage, JudgingContext};
-use crate::ops::image_parts::fetch_required_manifest;
-use crate::ops::log_check::{RegistryLogSource, check_release_logs};
+use crate::judge::context::{JudgedImage, JudgingContext};
+use crate::judge::image_parts::fetch_required_manifest;
+use crate::judge::tagged_release::TagReader;
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 
 /// The releases that the tags of an image name.
@@ -186,15 +186,12 @@ async fn verify_tag(
     tag: Option<&Tag>,
 ) -> Result<JudgedImage, Error> {
     let root = fetch_required_manifest(&context.registry, &repository.at_digest(digest)).await?;
-    let expected = ReleaseExpectations { tag: tag.cloned(), ..ReleaseExpectations::default() };
-    let judged = Box::pin(context.fetch_and_judge(repository.into(), root, &expected)).await?;
-    if tag.is_none() {
-        return Ok(judged);
+    match tag {
+        Some(tag) => TagReader { context, repository, tag }.check(root).await,
+        None => {
+            Box::pin(context.fetch_and_judge(repository.into(), root, &ReleaseExpectations::default())).await
+        }
     }
-
-    let source = RegistryLogSource::new(context);
-    let check = Box::pin(check_release_logs(&source, context.policy, tag, judged.verdict)).await?;
-    Ok(JudgedImage { verdict: check.verdict, ..judged })
 }
 
 fn has_statements(policy: &Policy, evidence: &ImageEvidence, verdict: &Verdict) -> bool {

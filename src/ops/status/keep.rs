@@ -17,7 +17,7 @@ use serde::Deserialize;
 
 use super::tags::RepositoryTags;
 use super::{ReadRepository, StatusRun, read_concurrently};
-use crate::ops::log_check::{RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _};
+use crate::judge::log_check::{RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _};
 
 /// The most manifests of one release whose attachments are listed at a time.
 const MAX_CONCURRENT_MANIFESTS: usize = 8;

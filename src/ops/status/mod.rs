@@ -42,7 +42,7 @@ pub(crate) use self::job::JobOptions;
 use self::selection::ImageSelection;
 pub(crate) use self::state::ends_soon;
 use self::tags::{RepositoryTags, TaggedImage};
-use super::context::JudgingContext;
+use crate::judge::context::JudgingContext;
 
 /// Enough to read the releases that are shown by default, and some candidates, in one round.
 const MAX_CONCURRENT_IMAGES: usize = 32;

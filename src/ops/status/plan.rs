@@ -14,7 +14,7 @@ use quorate_verify::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagCha
 use quorate_verify::policy::{Approval, Refusal, TagKind, Verdict};
 
 use super::StatusRun;
-use crate::ops::log_check::{
+use crate::judge::log_check::{
     RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _, collect_repository_names,
 };
 use crate::ops::promote::{PromoteArguments, preview_promotion};

@@ -15,7 +15,8 @@ use super::tags::{
     ListedTag, RepositoryTags, TaggedImage, find_version_in_tag, is_candidate_tag, is_usual_version,
 };
 use super::{StatusRun, read_concurrently};
-use crate::ops::image_parts::{fetch_required_manifest, list_child_manifests};
+use crate::judge::context::VotePurpose;
+use crate::judge::image_parts::{fetch_required_manifest, list_child_manifests};
 
 pub(super) struct ImageSelection {
     /// The images to judge. The most important ones come first, because pulls can run out.
@@ -159,7 +160,7 @@ impl StatusRun<'_> {
         image: &TaggedImage,
         shares: usize,
     ) -> Result<ImageProbe, Error> {
-        let context = self.context.with_memory_share(shares).with_unlisted_votes();
+        let context = self.context.with_memory_share(shares).with_purpose(VotePurpose::LastingResult);
         let root = fetch_required_manifest(&context.registry, &repository.at_digest(image.digest)).await?;
         let parts = ImageParts::from_root(&root.media_type, root.bytes.clone());
         let time =

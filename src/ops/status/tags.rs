@@ -15,7 +15,7 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};
 
 use super::StatusRun;
-use crate::ops::context::ORIGIN_TIMEOUT;
+use crate::judge::context::ORIGIN_TIMEOUT;
 
 const MAX_CONCURRENT_TAGS: usize = 128;
 

@@ -25,13 +25,14 @@ use quorate_verify::offline;
 use quorate_verify::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictPurpose, decide};
 
 use self::disagreements::explain_disagreements;
-use super::context::JudgingContext;
-use super::image_parts::{fetch_required_manifest, read_parts_without_votes, verify_image_parts};
-use super::log_check::{RegistryLogSource, RunLogCache, check_release_logs};
-use super::requirements::{build_requirements, refuse_quorum_below_policy};
 pub use crate::compat::ops::verify::*;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::verify::*;
+use crate::judge::context::{JudgingContext, VotePurpose};
+use crate::judge::image_parts::{fetch_required_manifest, read_parts_without_votes, verify_image_parts};
+use crate::judge::log_check::{RegistryLogSource, check_release_logs};
+use crate::judge::requirements::{build_requirements, refuse_quorum_below_policy};
+use crate::judge::shared_checks::RunLogCache;
 
 /// An image to verify.
 #[derive(Debug)]
@@ -175,7 +176,7 @@ async fn verify_once(
     let name = ImageName { reference: image.clone(), pinned_tag: pinned_tag.cloned() };
     let expected = ReleaseExpectations { platforms: platforms.clone(), ..expected }.with_tag_of(&name);
 
-    let context = &JudgingContext::new(registry, policy, trusts, &request.evidence_from);
+    let context = &JudgingContext::new(registry, policy, trusts, &request.evidence_from, VotePurpose::Check);
     let log_source = RegistryLogSource { context, logs: logs.clone() };
     let (mut parts, mut skipped, mut notes) = match &request.source {
         VerifySource::Registry => {

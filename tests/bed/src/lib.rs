@@ -43,6 +43,7 @@ mod traffic;
 mod trusted_root;
 mod tsa;
 mod tuf;
+pub mod waiting;
 mod witness;
 
 pub use authority::TlsAuthority;

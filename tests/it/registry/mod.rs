@@ -1,7 +1,6 @@
 //! The client for registries: logins, faults, quirks and costs.
 
 pub(crate) mod absence;
-pub(crate) mod client;
 pub(crate) mod credentials;
 pub(crate) mod faults;
 pub(crate) mod memory;
@@ -10,6 +9,7 @@ pub(crate) mod patience;
 pub(crate) mod quirks;
 pub(crate) mod redirects;
 pub(crate) mod round_trips;
+#[path = "../../../crates/clients/tests/registry/support.rs"]
 pub(crate) mod support;
 pub(crate) mod tags;
 pub(crate) mod tls;

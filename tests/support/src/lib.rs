@@ -12,10 +12,10 @@ pub mod schema;
 mod test_env;
 pub mod timed;
 pub mod upstream;
-pub mod waiting;
 pub mod webhook_client;
 pub mod webhook_process;
 pub mod webhook_replica;
 
+pub use quorate_bed::waiting;
 pub use run::{ProgramOutput, quorate_program, run_git};
 pub use test_env::*;

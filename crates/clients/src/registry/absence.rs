@@ -14,30 +14,11 @@ use super::Registry;
 use super::error::RegistryError;
 use super::error_document::means_unknown_object;
 use super::host::{Access, RegistryHost};
-use super::manifest::ACCEPTED_MANIFEST_TYPES;
-use super::transport::{
-    AttemptError, FollowRedirects, RegistryRequest, RegistryResponse, RequestAuthorization,
-};
+use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest, RequestAuthorization};
+use super::response::{AbsenceProof, AttemptError, Presence, RegistryResponse};
 
 /// Most registries send this header with every response.
 const API_VERSION: HeaderName = HeaderName::from_static("docker-distribution-api-version");
-
-/// What a response shows about the requested object.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Presence {
-    Found,
-    Absent(AbsenceProof),
-    Unknown,
-}
-
-/// Why a 404 counts as the answer of a registry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum AbsenceProof {
-    /// The requested registry has returned its error.
-    Direct,
-    /// The target of a redirect has answered, or the server has only shown that it is a registry.
-    Indirect,
-}
 
 /// The meaning of a response. [`Registry::confirm_absence`] can still prove a 404 that is unknown here.
 pub(super) fn judge_presence(request: &RegistryRequest, response: &RegistryResponse) -> Presence {

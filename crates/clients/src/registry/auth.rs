@@ -17,7 +17,9 @@ use url::Url;
 use super::challenge::AuthChallenge;
 use super::error::{RegistryError, RequestLine};
 use super::host::{Access, Authentication, BearerToken, RegistryHost};
-use super::transport::{RegistryRequest, RequestAuthorization, RequestPayload, unexpected_status_error};
+use super::payload::RequestPayload;
+use super::request::{RegistryRequest, RequestAuthorization};
+use super::transport::unexpected_status_error;
 use super::{Registry, realm};
 use crate::credentials::{FoundLogin, Login, Secret};
 

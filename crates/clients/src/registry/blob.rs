@@ -4,11 +4,11 @@ use quorate_types::oci::{Digest, Repository};
 use reqwest::Method;
 
 use super::Registry;
-use super::absence::Presence;
 use super::error::RegistryError;
 use super::host::Access;
+use super::request::{BodyReceiver, BodySink, FollowRedirects, RegistryRequest};
+use super::response::Presence;
 use super::snapshot::BlobRequest;
-use super::transport::{BodyReceiver, BodySink, FollowRedirects, RegistryRequest};
 
 impl Registry {
     /// Fetches a blob into memory. `Ok(None)` only if it is known to be absent.
@@ -24,7 +24,7 @@ impl Registry {
         size: Option<u64>,
         limit: u64,
     ) -> Result<Option<Vec<u8>>, RegistryError> {
-        let Some(snapshot) = &self.snapshot else {
+        let Some(snapshot) = self.snapshot() else {
             return self.download_blob(repository, digest, size, limit).await;
         };
         let blob = BlobRequest { repository: repository.clone(), digest, size, limit };
@@ -50,7 +50,7 @@ impl Registry {
 
         let has_expected_size =
             |bytes: &Vec<u8>| size.map_or(bytes.len() as u64 <= limit, |size| bytes.len() as u64 == size);
-        if let Some(bytes) = self.find_cached_blob(repository, digest).filter(has_expected_size) {
+        if let Some(bytes) = self.find_stored_blob(repository, digest).filter(has_expected_size) {
             self.count_held_bytes(&bytes)?;
             return Ok(Some(bytes));
         }
@@ -76,7 +76,7 @@ impl Registry {
         }
 
         self.count_held_bytes(&response.body)?;
-        self.cache_blob(repository, digest, &response.body);
+        self.store_blob(repository, digest, &response.body);
         Ok(Some(response.body))
     }
 

@@ -1,49 +1,51 @@
-//! Attaches bundles to images, and collects them.
+//! Reads the bundles that are attached to an image.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{try_join, try_join_all};
 use quorate_image::attachment::{PREDICATE_TYPE_ANNOTATION, may_have_predicate_type, to_referrer_descriptor};
 use quorate_types::limits::{MAX_ATTESTATION_BYTES, MAX_ATTESTATIONS};
-use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Slot, Tag, media_type};
+use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Slot, media_type};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::predicate::DISSENT_V1;
 
 use super::Registry;
 use super::error::RegistryError;
-use super::host::Access;
 use super::manifest::FetchedManifest;
 use super::referrers::Referrers;
-use super::vote_tags::{MAX_BUNDLE_MANIFEST_BYTES, SlotTags, TaggedManifest, VoteTag};
-use crate::http::retry::RetryPolicy;
+use super::vote_tags::{MAX_BUNDLE_MANIFEST_BYTES, SlotTags, TaggedManifest};
 
 /// The most bytes of a bundle.
-const MAX_BUNDLE_BYTES: u64 = MAX_ATTESTATION_BYTES as u64;
+pub(super) const MAX_BUNDLE_BYTES: u64 = MAX_ATTESTATION_BYTES as u64;
 
-/// The result of attaching a bundle.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BundleAttachment {
-    /// The manifest that contains the bundle.
-    pub manifest: Digest,
-    /// How `quorate` finds the bundle.
-    pub place: BundleLocation,
-    /// Harmless problems: other tools may not find the bundle.
-    pub notes: Vec<String>,
+/// The image whose votes are read.
+#[derive(Clone, Copy)]
+pub struct VoteSearch<'a> {
+    pub repository: &'a Repository,
+    pub subject: Digest,
+    /// The builders whose derived tags are read.
+    pub slots: &'a [Slot],
+    /// Bundles of other types are left out. An empty list accepts all types.
+    pub predicate_types: &'a [&'a str],
 }
 
-/// How an attached bundle is found.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum BundleLocation {
-    /// Through the referrers API.
-    Referrers,
-    /// By a derived tag.
-    Tag(Tag),
+/// Whether to read the votes that the referrers API lists late or never. They are rare, have derived tags, and cost one
+/// request for each slot.
+#[derive(Clone, Copy)]
+pub enum UnlistedVotes<'a> {
+    Skip,
+    /// They are only read if this function does not accept the listed votes.
+    ReadUnless(&'a (dyn Fn(&CollectedBundles) -> bool + Sync)),
+    /// A denied tag counts as absent, if the login still works.
+    Read,
+    /// A denied tag is an error, because it may have a dissent.
+    Require,
 }
 
 /// The bundles that are attached to a subject.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct CollectedBundles {
-    /// The bundles without duplicates, sorted by digest. Nothing in them is verified.
+    /// The bundles without duplicates. Nothing in them is verified.
     pub bundles: Vec<Vec<u8>>,
     /// Manifests that should contain a bundle, but have no usable one.
     pub skipped: Vec<SkippedManifest>,
@@ -73,241 +75,130 @@ enum ReferrerContent {
 }
 
 impl Registry {
-    /// Attaches a bundle to `subject`, and checks that it can be found. `has_referrers_api` tells whether the registry
-    /// has the referrers API.
-    ///
-    /// With the API, the manifest is pushed by digest. It also gets a derived tag if the registry does not
-    /// list it soon. Quay caches the list for a minute (<https://github.com/quay/quay/issues/6510>).
-    ///
-    /// Without the API, the manifest gets the first free derived tag of the slot, and is added to the
-    /// referrers tag if possible.
-    ///
-    /// A tag that the registry confirms but does not return yet leads to a note.
-    ///
-    /// Attaching the same manifest again changes nothing.
-    pub async fn attach_bundle(
-        &self,
-        has_referrers_api: bool,
-        repository: &Repository,
-        subject: &Descriptor,
-        slot: &Slot,
-        bundle: &[u8],
-        annotations: BTreeMap<String, String>,
-    ) -> Result<BundleAttachment, RegistryError> {
-        let manifest = build_bundle_manifest(subject, bundle, annotations)?;
-        self.upload_bundles(repository, &[bundle]).await?;
-        self.attach_uploaded_bundle(has_referrers_api, repository, subject.digest, slot, &manifest).await
-    }
-
-    /// Uploads the blobs that the manifests of these bundles need. No reader finds a bundle without its manifest.
-    pub async fn upload_bundles(
-        &self,
-        repository: &Repository,
-        bundles: &[&[u8]],
-    ) -> Result<(), RegistryError> {
-        if bundles.is_empty() {
-            return Ok(());
-        }
-        if bundles.iter().any(|bundle| bundle.len() as u64 > MAX_BUNDLE_BYTES) {
-            return Err(RegistryError::TooLarge { what: "the bundle".to_owned(), limit: MAX_BUNDLE_BYTES });
-        }
-
-        self.announce_access(repository, Access::Push)?;
-        let mut uploads = Vec::new();
-        for bundle in bundles {
-            uploads.push(async move {
-                let _turn = self.wait_for_transfer_turn(0).await;
-                self.upload_small_blob(repository, bundle).await
-            });
-        }
-        try_join(try_join_all(uploads), self.push_blob(repository, b"{}".to_vec())).await.map(drop)
-    }
-
-    /// The second half of [`Self::attach_bundle`], after [`Self::upload_bundles`].
-    pub async fn attach_uploaded_bundle(
-        &self,
-        has_referrers_api: bool,
-        repository: &Repository,
-        subject: Digest,
-        slot: &Slot,
-        manifest: &Manifest,
-    ) -> Result<BundleAttachment, RegistryError> {
-        let digest = manifest.digest();
-        let push_by_digest = self.push_manifest(repository, media_type::MANIFEST, manifest.bytes());
-        let slot_tags = SlotTags { registry: self, repository, subject, slot };
-
-        let (VoteTag { tag, is_late }, note) = if has_referrers_api {
-            push_by_digest.await?;
-            if self.is_listed_as_referrer(repository, subject, digest).await {
-                return Ok(BundleAttachment {
-                    manifest: digest,
-                    place: BundleLocation::Referrers,
-                    notes: Vec::new(),
-                });
-            }
-
-            let written = slot_tags.write_to_free_tag(manifest).await?;
-            let note = format!(
-                "the registry does not list the attestation yet: `quorate` finds it by the tag `{}`, but other tools may not",
-                written.tag
-            );
-            (written, Some(note))
-        } else {
-            let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(manifest)).await?;
-            let note = self.add_to_referrers_tag(repository, subject, &[manifest]).await.err().map(|why| {
-                format!("the shared referrers tag was not updated, so other tools may not find this attestation: {why}")
-            });
-            (written, note)
-        };
-
-        let mut notes = Vec::from_iter(note);
-        if is_late {
-            notes.push(format!(
-                "the registry has confirmed the tag `{tag}`, but does not return it yet: `verify` finds the attestation when the tag appears"
-            ));
-        }
-        Ok(BundleAttachment { manifest: digest, place: BundleLocation::Tag(tag), notes })
-    }
-
-    /// Whether the referrers API lists `manifest`, after a few retries if necessary.
-    async fn is_listed_as_referrer(
-        &self,
-        repository: &Repository,
-        subject: Digest,
-        manifest: Digest,
-    ) -> bool {
-        let mut delays = RetryPolicy::REGISTRY.delays();
-        loop {
-            let listed = self.fetch_referrers(repository, subject).await;
-            if matches!(listed, Ok(Referrers::Listed(listed)) if listed.iter().any(|e| e.digest == manifest))
-            {
-                return true;
-            }
-
-            let Some(delay) = delays.next() else { return false };
-            tokio::time::sleep(delay).await;
-        }
-    }
-
-    /// Collects the bundles that are attached to `subject`.
-    ///
-    /// They come from the referrers API. On a registry without it, they come from the derived tags of `slots`
-    /// and the referrers tag.
-    ///
-    /// Bundles with other `predicate_types` are left out. An empty list accepts all types.
+    /// Reads the bundles that are attached to an image. They come from the referrers API. On a registry without it, they
+    /// come from the derived tags of the slots, and from the referrers tag.
     ///
     /// # Errors
     /// When any of these places cannot be read. An empty result means that all of them are empty.
-    pub async fn collect_bundles(
+    pub async fn read_votes(
         &self,
-        repository: &Repository,
-        subject: Digest,
-        slots: &[Slot],
-        predicate_types: &[&str],
+        search: VoteSearch<'_>,
+        unlisted: UnlistedVotes<'_>,
     ) -> Result<CollectedBundles, RegistryError> {
-        let listed = self.fetch_referrers(repository, subject).await?;
-        self.collect_listed_bundles(repository, subject, listed, slots, predicate_types).await
+        let referrers = self.fetch_referrers(search.repository, search.subject).await?;
+        self.read_votes_with_referrers(search, referrers, unlisted).await
     }
 
-    /// Like [`Registry::collect_bundles`], for a subject whose referrers are known.
-    ///
-    /// # Errors
-    /// When a tag or manifest cannot be read.
-    pub async fn collect_listed_bundles(
+    /// Like [`Self::read_votes`], for an image whose referrers are known.
+    pub async fn read_votes_with_referrers(
         &self,
-        repository: &Repository,
-        subject: Digest,
-        listed: Referrers,
-        slots: &[Slot],
-        predicate_types: &[&str],
+        search: VoteSearch<'_>,
+        referrers: Referrers,
+        unlisted: UnlistedVotes<'_>,
     ) -> Result<CollectedBundles, RegistryError> {
-        let slots: BTreeSet<&Slot> = slots.iter().collect();
-        let (by_api, listed, tagged) = match listed {
+        let has_api = referrers != Referrers::Unsupported;
+        let read_at_once = async {
+            match unlisted {
+                UnlistedVotes::Read if has_api => Box::pin(self.read_unlisted_votes(search)).await,
+                UnlistedVotes::Require if has_api => self.read_tagged_votes(search).await,
+                _ => Ok(CollectedBundles::default()),
+            }
+        };
+        let (mut votes, mut more) = try_join(self.read_listed_votes(search, referrers), read_at_once).await?;
+
+        if let UnlistedVotes::ReadUnless(is_enough) = unlisted
+            && has_api
+            && !is_enough(&votes)
+        {
+            more = Box::pin(self.read_unlisted_votes(search)).await?;
+        }
+
+        more.bundles.retain(|bundle| !votes.bundles.contains(bundle));
+        votes.bundles.extend(more.bundles);
+        Ok(votes)
+    }
+
+    async fn read_listed_votes(
+        &self,
+        search: VoteSearch<'_>,
+        referrers: Referrers,
+    ) -> Result<CollectedBundles, RegistryError> {
+        let (by_api, listed, tagged) = match referrers {
             Referrers::Listed(listed) => (true, listed, Vec::new()),
             Referrers::Unsupported => {
-                let tags = slots
-                    .iter()
-                    .map(|slot| SlotTags { registry: self, repository, subject, slot }.fetch_manifests(2));
-                let (tagged, listed) =
-                    try_join(try_join_all(tags), self.fetch_referrers_tag(repository, subject)).await?;
+                let mut reads = Vec::new();
+                for tags in self.list_slot_tags(search) {
+                    reads.push(async move { tags.fetch_manifests(2).await });
+                }
+                let shared_tag = self.fetch_referrers_tag(search.repository, search.subject);
+                let (tagged, listed) = try_join(try_join_all(reads), shared_tag).await?;
                 (false, listed, tagged.into_iter().flatten().collect())
             }
         };
 
-        let found = self.fetch_bundles(repository, subject, tagged, listed, predicate_types).await?;
+        let found = self.fetch_bundles(search, tagged, listed).await?;
         Ok(CollectedBundles { by_api, ..found })
     }
 
-    /// Collects bundles that have a derived tag, but that the referrers API lists late or never.
-    ///
-    /// [`Registry::collect_bundles`] does not read these tags on a registry with the API, because such bundles are
-    /// rare. On a registry without the API, it has read them already, and this returns nothing.
-    ///
-    /// # Errors
-    /// When a tag or manifest cannot be read.
-    pub async fn collect_unlisted_bundles(
+    /// Reads the votes that [`UnlistedVotes::Skip`] has left out, for a caller that only knows after a verdict whether it
+    /// needs them.
+    pub async fn read_unlisted_votes(
         &self,
-        repository: &Repository,
-        subject: Digest,
-        slots: &[Slot],
-        predicate_types: &[&str],
+        search: VoteSearch<'_>,
     ) -> Result<CollectedBundles, RegistryError> {
-        let repository = &*self.locate_reads(repository);
-        if self.host_for(repository)?.lacks_referrers_api(repository.path(), subject) {
+        let repository = &*self.locate_reads(search.repository);
+        let search = VoteSearch { repository, ..search };
+        if self.host_for(repository)?.lacks_referrers_api(repository.path(), search.subject) {
             return Ok(CollectedBundles::default());
         }
 
-        match self.collect_tagged_bundles(repository, subject, slots, predicate_types).await {
+        match self.read_tagged_votes(search).await {
             Err(RegistryError::Denied { .. }) => {}
             collected => return collected,
         }
 
         // Artifactory returns 403 for an absent tag with some logins (<https://github.com/sigstore/cosign/issues/2973>).
         // That is only the cause if the login still works.
-        self.fetch_referrers(repository, subject).await?;
+        self.fetch_referrers(repository, search.subject).await?;
 
-        let slots: BTreeSet<&Slot> = slots.iter().collect();
-        let tagged = try_join_all(slots.into_iter().map(async |slot| {
-            let tags = SlotTags { registry: self, repository, subject, slot };
-            let first_batch_size = 1;
-            match tags.fetch_manifests(first_batch_size).await {
-                Err(RegistryError::Denied { .. }) => Ok(Vec::new()),
-                found => found,
-            }
-        }));
-        let tagged = tagged.await?.into_iter().flatten().collect();
-        self.fetch_bundles(repository, subject, tagged, Vec::new(), predicate_types).await
+        let mut reads = Vec::new();
+        for tags in self.list_slot_tags(search) {
+            reads.push(async move {
+                match tags.fetch_manifests(1).await {
+                    Err(RegistryError::Denied { .. }) => Ok(Vec::new()),
+                    found => found,
+                }
+            });
+        }
+        let tagged = try_join_all(reads).await?.into_iter().flatten().collect();
+        self.fetch_bundles(search, tagged, Vec::new()).await
     }
 
-    /// Collects the bundles under the derived tags of `slots`. Unlike for [`Registry::collect_unlisted_bundles`], a denied read is an
-    /// error, because the tag may have a dissent.
-    pub async fn collect_tagged_bundles(
-        &self,
-        repository: &Repository,
-        subject: Digest,
-        slots: &[Slot],
-        predicate_types: &[&str],
-    ) -> Result<CollectedBundles, RegistryError> {
+    /// Reads the bundles under the derived tags. A denied read is an error.
+    async fn read_tagged_votes(&self, search: VoteSearch<'_>) -> Result<CollectedBundles, RegistryError> {
         let mut reads = Vec::new();
-        for slot in BTreeSet::from_iter(slots) {
-            reads.push(async move {
-                SlotTags { registry: self, repository, subject, slot }.fetch_manifests(1).await
-            });
+        for tags in self.list_slot_tags(search) {
+            reads.push(async move { tags.fetch_manifests(1).await });
         }
 
         let tagged = try_join_all(reads).await?.into_iter().flatten().collect();
-        self.fetch_bundles(repository, subject, tagged, Vec::new(), predicate_types).await
+        self.fetch_bundles(search, tagged, Vec::new()).await
+    }
+
+    fn list_slot_tags<'a>(&'a self, search: VoteSearch<'a>) -> Vec<SlotTags<'a>> {
+        let VoteSearch { repository, subject, slots, .. } = search;
+        let slots = BTreeSet::from_iter(slots).into_iter();
+        slots.map(|slot| SlotTags { registry: self, repository, subject, slot }).collect()
     }
 
     /// Reads tagged and listed manifests, each once.
     async fn fetch_bundles(
         &self,
-        repository: &Repository,
-        subject: Digest,
+        search: VoteSearch<'_>,
         tagged: Vec<TaggedManifest>,
         listed: Vec<Descriptor>,
-        predicate_types: &[&str],
     ) -> Result<CollectedBundles, RegistryError> {
+        let VoteSearch { repository, subject, predicate_types, .. } = search;
         let mut seen: BTreeSet<Digest> = BTreeSet::new();
         let mut reads = Vec::new();
         let mut skipped = Vec::new();
@@ -448,18 +339,6 @@ impl Registry {
             Err(error) => Err(error),
         }
     }
-}
-
-/// The manifest with which a bundle is attached to `subject`.
-pub fn build_bundle_manifest(
-    subject: &Descriptor,
-    bundle: &[u8],
-    annotations: BTreeMap<String, String>,
-) -> Result<Manifest, RegistryError> {
-    let layer =
-        Descriptor { data: Some(bundle.to_vec()), ..Descriptor::from_content(media_type::BUNDLE, bundle) };
-    Manifest::new_referrer(media_type::BUNDLE, layer, subject, annotations)
-        .map_err(|error| RegistryError::Setup(error.to_string()))
 }
 
 /// A manifest that may contain a bundle.

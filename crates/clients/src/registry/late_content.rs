@@ -11,11 +11,11 @@ use reqwest::{Method, StatusCode};
 use serde_json::Value;
 
 use super::Registry;
-use super::absence::Presence;
 use super::error::RegistryError;
 use super::host::RegistryHost;
 use super::manifest::is_unknown_blob;
-use super::transport::{RegistryRequest, RegistryResponse};
+use super::request::RegistryRequest;
+use super::response::{Presence, RegistryResponse};
 use super::write_record::{NEW_IMAGE_LIFETIME, WriteRecord};
 use crate::http::retry::RetryAdvice;
 

@@ -13,19 +13,12 @@ use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_
 use reqwest::Method;
 
 use super::Registry;
-use super::absence::{AbsenceProof, Presence};
 use super::error::{ErrorResponse, LEADS_TO_ANOTHER_HOST, RegistryError, RequestLine};
 use super::host::{Access, RegistryHost};
-use super::transport::{
-    FollowRedirects, RegistryRequest, RegistryResponse, RequestPayload, format_origin,
-    unexpected_status_error,
-};
-
-/// All accepted media types in one header.
-///
-/// - Some registries only read the first `Accept` header (<https://github.com/mulgadc/spinifex/pull/399>).
-/// - Some return 404 for a manifest whose type is not listed (<https://github.com/sergi0g/cup/issues/132>).
-pub(super) const ACCEPTED_MANIFEST_TYPES: &str = "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json";
+use super::payload::RequestPayload;
+use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest, format_origin};
+use super::response::{AbsenceProof, Presence, RegistryResponse};
+use super::transport::unexpected_status_error;
 
 /// A manifest or index with verified digest and media type.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -149,23 +142,16 @@ impl Registry {
         Ok(found)
     }
 
-    /// Fetches a manifest that the caller does not hold, so it does not count for the memory limit.
-    pub(super) async fn fetch_manifest_uncounted(
+    /// The request for a manifest, as an error shows it.
+    pub(super) fn describe_manifest_request(
         &self,
         reference: &Reference,
-        limit: u64,
-        bypass_caches: bool,
-    ) -> Result<Option<FetchedManifest>, RegistryError> {
-        if let Some(snapshot) = &self.snapshot {
-            return Box::pin(snapshot.fetch_manifest(self, reference, limit)).await;
-        }
-        if let Some(cached) = self.find_cached_manifest(reference, limit).await? {
-            return Ok(Some(cached));
-        }
-        if let Some(known) = Box::pin(self.find_known_manifest(reference, limit)).await? {
-            return Ok(Some(known));
-        }
-        self.download_manifest(reference, limit, bypass_caches).await
+    ) -> Result<RequestLine, RegistryError> {
+        let host = self.host_for(&reference.repository)?;
+        let endpoint = format!("manifests/{}", reference.target);
+        Ok(host
+            .new_request(Method::GET, reference.repository.path(), &endpoint, Access::Pull)?
+            .request_line(&host))
     }
 
     /// Fetches a manifest from the registry, even if this run has downloaded it before.
@@ -229,11 +215,7 @@ impl Registry {
             digest: found,
             request_line,
         };
-        self.remember_manifest(&fetched);
-        self.cache_manifest(reference, &fetched);
-        if let Some(snapshot) = &self.snapshot {
-            snapshot.remember_manifest(&fetched).await;
-        }
+        self.store_manifest(reference, &fetched).await;
         Ok(Some(fetched))
     }
 

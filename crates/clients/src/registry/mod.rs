@@ -2,14 +2,14 @@
 //!
 //! ```text
 //! manifest, blob, presence, upload,    requests of the distribution specification
-//! tag_list, tags, referrers
-//! bundles, relay                       bundles, attached and collected; blobs, copied between registries
+//! tag_list, deletion, referrers
+//! bundles, new_bundles, relay          bundles, read and attached; blobs, copied between registries
 //! vote_tags, referrers_tag, late_tags  the tags of bundles, for registries without the referrers API
-//! downloads, known_manifests           content that a run, or a service, downloads once
+//! content_store, stored_content        content that is downloaded once, and when the registry must confirm it
 //! mirrors                              the mirrors of a cluster, which replace registries for reads
-//! snapshot                             one read that all steps of a command share, with manifest_folder and pull_limit
+//! snapshot                             one read that all steps of a command share, with pull_limit
 //! retention                            manifests that outlive their tags
-//!        │ RegistryRequest
+//!        │ request, response
 //! transport                            limits and redirects, with the client and the retries of `crate::http`
 //!   ├─ absence                            whether a response means found, absent or unknown
 //!   ├─ patience ─ write_record           how long a busy or late registry is waited for
@@ -27,16 +27,17 @@ mod blob;
 mod bundles;
 mod challenge;
 mod concurrency;
-mod downloads;
+mod content_store;
+mod deletion;
 mod error;
 mod error_document;
 mod host;
-mod known_manifests;
 mod late_content;
 mod late_tags;
 mod manifest;
 mod manifest_folder;
 mod mirrors;
+mod new_bundles;
 mod notes;
 mod pages;
 mod patience;
@@ -49,9 +50,12 @@ mod referrers;
 mod referrers_tag;
 mod relay;
 mod relayed_blob;
+mod request;
+mod response;
 mod retention;
 mod run_error;
 mod snapshot;
+mod stored_content;
 mod tag_list;
 pub mod tag_writer;
 mod tagged_artifacts;
@@ -68,16 +72,15 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-pub use bundles::{
-    BundleAttachment, BundleLocation, CollectedBundles, SkippedManifest, build_bundle_manifest,
-};
+pub use bundles::{CollectedBundles, SkippedManifest, UnlistedVotes, VoteSearch};
 pub use concurrency::MAX_BLOBS_IN_PROGRESS;
 use concurrency::RequestQueue;
+pub use content_store::ContentStore;
 pub use error::{ErrorResponse, RegistryError, RequestLine};
 pub use host::Access;
 use host::RegistryHost;
-pub use known_manifests::KnownManifests;
 pub use manifest::{HeldManifests, RawManifest};
+pub use new_bundles::{BundleAttachment, BundleLocation, annotate_bundle, build_bundle_manifest};
 pub(crate) use presence::ManifestHead;
 use quorate_cluster::mirror::RegistryMirrors;
 use quorate_system::sync::lock;
@@ -85,13 +88,13 @@ use quorate_types::limits::MAX_BYTES_IN_MEMORY;
 use quorate_types::oci::Repository;
 pub use referrers::Referrers;
 pub use referrers_tag::referrers_tag_for;
+pub use request::BodySink;
 use reqwest::Method;
 pub use run_error::{
     are_pulls_reserved, find_retry_after, is_denied, is_registry_limit_error, is_unknown_content,
 };
 pub use tags::UntagResult;
 use tokio::sync::Semaphore;
-pub use transport::BodySink;
 
 use crate::credentials::Credentials;
 use crate::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
@@ -137,10 +140,8 @@ pub struct Registry {
     http: HttpClient,
     shared: Arc<SharedRegistryState>,
     held_bytes: Arc<HeldBytes>,
-    downloads: Option<Arc<Mutex<downloads::DownloadCache>>>,
-    known_manifests: Option<KnownManifests>,
+    stored: Option<stored_content::StoredContent>,
     mirrors: Option<Arc<RegistryMirrors>>,
-    snapshot: Option<Arc<snapshot::RegistrySnapshot>>,
     /// Set for commands that write.
     is_patient: bool,
     notes: Option<Arc<notes::NotePrinter>>,
@@ -204,10 +205,8 @@ impl Registry {
             http,
             shared,
             held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY),
-            downloads: None,
-            known_manifests: None,
+            stored: None,
             mirrors: None,
-            snapshot: None,
             is_patient: false,
             notes: None,
         }

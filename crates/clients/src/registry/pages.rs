@@ -7,7 +7,9 @@ use reqwest::header::LINK;
 use url::Url;
 
 use super::error::{RegistryError, RequestLine};
-use super::transport::{RegistryRequest, RegistryResponse, restore_https};
+use super::request::RegistryRequest;
+use super::response::RegistryResponse;
+use super::transport::restore_https;
 
 /// The pages of one list. Links to other URLs are refused.
 pub(super) struct Pagination {

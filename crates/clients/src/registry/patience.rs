@@ -5,11 +5,10 @@ use std::time::Duration;
 
 use quorate_types::limits::MAX_MANIFEST_BYTES;
 use quorate_types::oci::{Digest, Reference};
-use reqwest::Method;
 
 use super::Registry;
 use super::error::{ErrorResponse, RegistryError};
-use super::host::{Access, RegistryHost};
+use super::host::RegistryHost;
 use super::manifest::FetchedManifest;
 use super::write_record::WriteRecord;
 use crate::http::retry::{self, Backoff, RetryPolicy};
@@ -29,7 +28,7 @@ impl Registry {
 
     /// How long this client waits for a busy registry. `None` if it only makes quick retries.
     fn max_wait(&self) -> Option<Duration> {
-        if self.snapshot.is_some() {
+        if self.snapshot().is_some() {
             Some(self.time_left().min(MAX_SNAPSHOT_WAIT))
         } else {
             self.is_patient.then(|| self.time_left())
@@ -97,10 +96,7 @@ impl Registry {
         reference: &Reference,
         attempts: u32,
     ) -> Result<RegistryError, RegistryError> {
-        let host = self.host_for(&reference.repository)?;
-        let endpoint = format!("manifests/{}", reference.target);
-        let request = host.new_request(Method::GET, reference.repository.path(), &endpoint, Access::Pull)?;
         let reply = ErrorResponse { status: 404, text: "the new manifest is not visible yet".to_owned() };
-        Ok(RegistryError::Server { asked: request.request_line(&host), reply, attempts })
+        Ok(RegistryError::Server { asked: self.describe_manifest_request(reference)?, reply, attempts })
     }
 }

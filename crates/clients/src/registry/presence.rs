@@ -6,11 +6,11 @@ use quorate_types::oci::{Digest, Reference, Repository, media_type};
 use reqwest::{Method, StatusCode};
 
 use super::Registry;
-use super::absence::{AbsenceProof, Presence};
 use super::error::RegistryError;
 use super::host::Access;
-use super::manifest::{ACCEPTED_MANIFEST_TYPES, RawManifest, parse_digest_header};
-use super::transport::{FollowRedirects, RegistryRequest, RegistryResponse};
+use super::manifest::{RawManifest, parse_digest_header};
+use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest};
+use super::response::{AbsenceProof, Presence, RegistryResponse};
 
 /// A manifest as the headers of a response describe it. The digest is not verified.
 #[derive(Clone)]
@@ -31,7 +31,7 @@ impl Registry {
         &self,
         reference: &Reference,
     ) -> Result<Option<ManifestHead>, RegistryError> {
-        match &self.snapshot {
+        match self.snapshot() {
             Some(snapshot) => Box::pin(snapshot.fetch_manifest_head(self, reference)).await,
             None => self.request_manifest_head(reference).await,
         }

@@ -13,7 +13,8 @@ use reqwest::header::HeaderMap;
 use super::Registry;
 use super::error::RegistryError;
 use super::host::RegistryHost;
-use super::transport::{RegistryRequest, RegistryResponse};
+use super::request::RegistryRequest;
+use super::response::RegistryResponse;
 
 /// Half of the limit is reserved, but no more than this. A release of two platforms takes about 40 pulls.
 const MAX_RESERVED_PULLS: u32 = 100;
@@ -31,7 +32,7 @@ impl Registry {
         host: &RegistryHost,
         request: RegistryRequest,
     ) -> Result<RegistryResponse, RegistryError> {
-        let pulls = self.snapshot.as_ref().map(|snapshot| &snapshot.spare_pulls);
+        let pulls = self.snapshot().map(|snapshot| &snapshot.spare_pulls);
         if let Some(pulls) = pulls.filter(|_| request.method == Method::GET) {
             pulls.take_one(&host.name)?;
         }

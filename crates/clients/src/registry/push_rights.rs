@@ -4,7 +4,7 @@ use quorate_types::oci::Repository;
 use reqwest::Method;
 
 use super::host::{Access, Authentication};
-use super::transport::RegistryRequest;
+use super::request::RegistryRequest;
 use super::upload::parse_upload_location;
 use super::{Registry, RegistryError};
 use crate::credentials::Secret;

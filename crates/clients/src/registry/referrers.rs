@@ -9,11 +9,11 @@ use reqwest::Method;
 use serde_json::Value;
 
 use super::Registry;
-use super::absence::Presence;
 use super::error::RegistryError;
 use super::host::{Access, RegistryHost};
 use super::pages::Pagination;
-use super::transport::{FollowRedirects, RegistryRequest, RegistryResponse};
+use super::request::{FollowRedirects, RegistryRequest};
+use super::response::{Presence, RegistryResponse};
 
 /// The response of the referrers API.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl Registry {
         repository: &Repository,
         digest: Digest,
     ) -> Result<Referrers, RegistryError> {
-        match &self.snapshot {
+        match self.snapshot() {
             Some(snapshot) => Box::pin(snapshot.fetch_referrers(self, repository, digest)).await,
             None => self.request_referrers(repository, digest).await,
         }

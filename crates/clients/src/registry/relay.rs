@@ -10,8 +10,9 @@ use reqwest::{Method, StatusCode};
 use super::Registry;
 use super::error::{RegistryError, RequestLine};
 use super::host::Access;
+use super::payload::RequestPayload;
 use super::relayed_blob::RelayedBlob;
-use super::transport::{BodyReceiver, FollowRedirects, RegistryRequest, RequestPayload};
+use super::request::{BodyReceiver, FollowRedirects, RegistryRequest};
 
 impl Registry {
     /// Copies a blob to a repository of another registry while it is being read. It does not check whether

@@ -5,25 +5,18 @@
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
-use quorate_system::recently_used::RecentlyUsed;
 use quorate_system::sync::lock;
 use quorate_types::limits::{MAX_BYTES_IN_MEMORY, MAX_MANIFEST_BYTES};
 use quorate_types::oci::{Descriptor, Digest, Reference, Repository, Tag, TagOrDigest};
-use reqwest::Method;
 use tokio::sync::OnceCell;
 
+use super::content_store::ContentStore;
 use super::manifest::FetchedManifest;
-use super::manifest_folder::ManifestFolder;
 use super::pull_limit::SparePulls;
-use super::{Access, ManifestHead, Referrers, Registry, RegistryError};
-
-/// After this many bytes of other content were used, content is read from the folder or the registry again. It is enough
-/// for the most votes that an image of two platforms can have.
-const GENERATION_BYTES: usize = 6 << 20;
+use super::{ManifestHead, Referrers, Registry, RegistryError};
 
 /// The answers that a run has got.
 pub(super) struct RegistrySnapshot {
@@ -36,8 +29,7 @@ pub(super) struct RegistrySnapshot {
     manifests: Answers<Reference, Option<ContentType>>,
     /// Whether the repository has a blob.
     blobs: Answers<BlobRequest, bool>,
-    content: Mutex<RecentlyUsed<Digest, Arc<[u8]>>>,
-    folder: Option<Arc<ManifestFolder>>,
+    content: ContentStore,
     /// The registries whose rate limit has outlasted the wait. They get no further requests.
     lasting_rate_limits: Mutex<HashMap<String, RegistryError>>,
     pub(super) spare_pulls: SparePulls,
@@ -78,31 +70,27 @@ impl<K: Eq + Hash, V: Clone> Answers<K, V> {
 }
 
 impl Registry {
-    /// A client that asks each question once, and keeps manifests in `folder`. It waits for a short rate limit, and leaves
-    /// the reserved pulls unused. Clients that are derived from it share the answers.
-    pub fn with_snapshot(&self, folder: Option<PathBuf>) -> Self {
-        let snapshot = RegistrySnapshot {
+    /// How many manifests this client may still download. `None` without a limit.
+    pub fn count_spare_pulls(&self, repository: &Repository) -> Option<usize> {
+        Some(self.snapshot()?.spare_pulls.count(repository.host())? as usize)
+    }
+}
+
+impl RegistrySnapshot {
+    pub(super) fn new(content: ContentStore) -> Self {
+        Self {
             tag_lists: Answers::new(),
             referrers: Answers::new(),
             referrer_bytes: AtomicU64::default(),
             heads: Answers::new(),
             manifests: Answers::new(),
             blobs: Answers::new(),
-            content: Mutex::new(RecentlyUsed::new(GENERATION_BYTES)),
-            folder: folder.map(|path| Arc::new(ManifestFolder::new(path))),
+            content,
             lasting_rate_limits: Mutex::default(),
             spare_pulls: SparePulls::default(),
-        };
-        Self { snapshot: Some(Arc::new(snapshot)), ..self.clone() }
+        }
     }
 
-    /// How many manifests this client may still download. `None` without a limit.
-    pub fn count_spare_pulls(&self, repository: &Repository) -> Option<usize> {
-        Some(self.snapshot.as_ref()?.spare_pulls.count(repository.host())? as usize)
-    }
-}
-
-impl RegistrySnapshot {
     pub(super) async fn list_tags(
         &self,
         registry: &Registry,
@@ -174,14 +162,11 @@ impl RegistrySnapshot {
         let request = || self.confirm_or_download_manifest(registry, by_digest, digest);
         let found = self.ask_once(repository, self.manifests.slot(by_digest.clone()), request).await?;
         let Some(content_type) = found else { return Ok(None) };
-        let Some(bytes) = self.find_manifest(digest) else {
+        let Some(bytes) = self.content.find(digest) else {
             return Box::pin(registry.download_manifest(by_digest, limit, false)).await;
         };
 
-        let host = registry.host_for(repository)?;
-        let endpoint = format!("manifests/{}", reference.target);
-        let request_line =
-            host.new_request(Method::GET, repository.path(), &endpoint, Access::Pull)?.request_line(&host);
+        let request_line = registry.describe_manifest_request(reference)?;
         if bytes.len() as u64 > limit {
             return Err(RegistryError::TooLarge { what: request_line.to_string(), limit });
         }
@@ -198,9 +183,6 @@ impl RegistrySnapshot {
         let mut downloaded = None;
         let request = async {
             downloaded = download().await?;
-            if let Some(bytes) = &downloaded {
-                self.remember_content(blob.digest, bytes);
-            }
             Ok(downloaded.is_some())
         };
         let is_present = self.ask_once(&blob.repository, self.blobs.slot(blob.clone()), || request).await?;
@@ -208,30 +190,9 @@ impl RegistrySnapshot {
             return Ok(downloaded);
         }
 
-        let Some(bytes) = lock(&self.content).get(blob.digest) else { return download().await };
+        let Some(bytes) = self.content.find(blob.digest) else { return download().await };
         registry.count_held_bytes(&bytes)?;
         Ok(Some(bytes.to_vec()))
-    }
-
-    /// Keeps a downloaded manifest for this run and for later runs.
-    pub(super) async fn remember_manifest(&self, fetched: &FetchedManifest) {
-        let digest = fetched.digest;
-        let bytes = self.remember_content(digest, &fetched.bytes);
-        if let Some(folder) = self.folder.clone() {
-            // All reads of a run share one task, which a write to the disk would hold up.
-            let _ = tokio::task::spawn_blocking(move || folder.write(digest, &bytes)).await;
-        }
-    }
-
-    fn remember_content(&self, digest: Digest, bytes: &[u8]) -> Arc<[u8]> {
-        let shared: Arc<[u8]> = bytes.into();
-        lock(&self.content).insert(digest, shared.clone(), bytes.len());
-        shared
-    }
-
-    fn find_manifest(&self, digest: Digest) -> Option<Arc<[u8]>> {
-        let in_memory = lock(&self.content).get(digest);
-        in_memory.or_else(|| Some(self.remember_content(digest, &self.folder.as_ref()?.read(digest)?)))
     }
 
     /// Finds out whether the repository has a manifest. Known content is not downloaded again.
@@ -241,7 +202,7 @@ impl RegistrySnapshot {
         reference: &Reference,
         digest: Digest,
     ) -> Result<Option<ContentType>, RegistryError> {
-        if self.find_manifest(digest).is_some() {
+        if self.content.find(digest).is_some() {
             match self.fetch_manifest_head(registry, reference).await? {
                 None => return Ok(None),
                 Some(head) if head.digest == digest => return Ok(Some(Some(head.media_type))),

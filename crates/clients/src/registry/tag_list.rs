@@ -9,11 +9,11 @@ use reqwest::Method;
 use serde::Deserialize;
 
 use super::Registry;
-use super::absence::Presence;
 use super::error::RegistryError;
 use super::host::{Access, CheckedTagList, RegistryHost};
 use super::pages::Pagination;
-use super::transport::{FollowRedirects, RegistryRequest};
+use super::request::{FollowRedirects, RegistryRequest};
+use super::response::Presence;
 
 /// The number of tags to request in one page.
 const TAGS_PER_PAGE: usize = 1000;
@@ -39,7 +39,7 @@ impl Registry {
     /// # Errors
     /// [`RegistryError::TooMany`] after 1,000 pages or 100,000 tags.
     pub async fn list_tags(&self, repository: &Repository) -> Result<Option<BTreeSet<Tag>>, RegistryError> {
-        match &self.snapshot {
+        match self.snapshot() {
             Some(snapshot) => Box::pin(snapshot.list_tags(self, repository)).await,
             None => self.request_tag_list(repository).await,
         }

@@ -1,37 +1,35 @@
-//! One request and its answer: limits, redirects, retries.
+//! Sends a request, and reads its response: limits, redirects, retries.
 
-use std::ops::Range;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
-use bytes::Bytes;
 use futures_util::FutureExt as _;
-use oci_client::errors::OciErrorCode;
 use quorate_system::sync::lock;
 use quorate_system::{clock, progress};
 use reqwest::header::{
     ACCEPT, AUTHORIZATION, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_RANGE, CONTENT_TYPE,
-    HeaderMap, HeaderValue, LOCATION,
+    HeaderValue, LOCATION,
 };
 use reqwest::{Method, RequestBuilder, StatusCode, Version};
-use tokio::sync::mpsc;
 use url::Url;
 
 use super::Registry;
-use super::absence::{Presence, judge_presence, needs_confirmation};
+use super::absence::{judge_presence, needs_confirmation};
 use super::error::{ErrorResponse, LEADS_TO_ANOTHER_HOST, RegistryError, RequestLine, sanitize_server_text};
-use super::error_document::{describe_error_document, parse_error_codes};
+use super::error_document::describe_error_document;
 use super::host::{Access, RegistryHost};
-pub(super) use super::payload::RequestPayload;
+use super::payload::RequestPayload;
+use super::request::{
+    BodyReceiver, BodySink, FollowRedirects, MAX_ERROR_BODY_BYTES, RegistryRequest, RequestAuthorization,
+    format_origin,
+};
+use super::response::{AttemptError, Presence, RegistryResponse};
 use crate::http::address::NetworkScope;
 use crate::http::retry::{self, FailedAttempt, RetryAdvice, RetryPolicy};
 use crate::http::{ConnectionRoute, tls};
 
 /// The most redirects that are followed for one request.
 const MAX_REDIRECTS: usize = 3;
-/// The most bytes read from an error response or a token response.
-pub(super) const MAX_ERROR_BODY_BYTES: u64 = 64 * 1024;
 const MIB: u64 = 1024 * 1024;
 /// How long other requests wait for the first request to a registry.
 const MAX_WAIT_FOR_FIRST_REQUEST: Duration = Duration::from_secs(3);
@@ -39,202 +37,6 @@ const MAX_WAIT_FOR_FIRST_REQUEST: Duration = Duration::from_secs(3);
 const SMALL_BODY_BYTES: u64 = 64 * 1024;
 /// The memory for all larger response bodies together, in MiB.
 pub(super) const BODY_MEMORY_MIB: usize = 8;
-
-/// Where redirects may lead. Other hosts never get credentials.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum FollowRedirects {
-    /// No redirect is followed. The 3xx response is returned.
-    Nowhere,
-    /// To another path of the same server, or to the same list on another host. Any other page could pass for an empty list.
-    SameList,
-    /// To any address that the registry may name.
-    Anywhere,
-}
-
-/// The authentication of a request.
-#[derive(Clone)]
-pub(super) enum RequestAuthorization {
-    /// The scheme that the registry requires, for this access to this repository.
-    Registry { path: String, access: Access },
-    /// This header, or none.
-    Header(Option<HeaderValue>),
-}
-
-/// Receives the body of a successful response: `None` when it begins, then its pieces.
-pub type BodySink = Arc<Mutex<dyn FnMut(Option<&[u8]>) + Send>>;
-
-/// A receiver for the body of a successful response.
-#[derive(Clone)]
-pub(super) enum BodyReceiver {
-    Sink(BodySink),
-    /// A channel for the pieces of one body. It waits until they are taken. No piece is empty.
-    Pipe(mpsc::Sender<Bytes>),
-}
-
-/// A request.
-#[derive(Clone)]
-#[allow(clippy::struct_excessive_bools, reason = "the settings are independent")]
-pub(super) struct RegistryRequest {
-    pub(super) method: Method,
-    pub(super) url: Url,
-    pub(super) accept: Option<&'static str>,
-    /// The media type and the content.
-    pub(super) body: Option<(String, RequestPayload)>,
-    /// The most bytes in the body of a successful response.
-    pub(super) max_response_bytes: u64,
-    /// Receives the body of a successful response instead of [`RegistryResponse::body`]. Only the time limit of the run
-    /// applies, because it may be large.
-    pub(super) receiver: Option<BodyReceiver>,
-    pub(super) redirects: FollowRedirects,
-    /// Whether the request can be repeated without harm.
-    pub(super) may_retry: bool,
-    pub(super) authorization: RequestAuthorization,
-    /// Whether caches on the way must ask the registry again.
-    pub(super) bypass_caches: bool,
-    /// Whether the registry named the host of this URL.
-    pub(super) is_named_by_registry: bool,
-    /// Whether a registry may lack this endpoint. Its 404 then has no error document.
-    pub(super) is_optional_api: bool,
-    /// The part of a blob in this request, if it is a chunk (distribution-spec, "Pushing a blob in chunks").
-    pub(super) range: Option<Range<u64>>,
-}
-
-impl RegistryRequest {
-    /// A request without a body, for a short response. It follows no redirect. Only GET and HEAD are retried.
-    pub(super) fn new(method: Method, url: Url, authorization: RequestAuthorization) -> Self {
-        Self {
-            accept: None,
-            body: None,
-            max_response_bytes: MAX_ERROR_BODY_BYTES,
-            receiver: None,
-            redirects: FollowRedirects::Nowhere,
-            may_retry: method == Method::GET || method == Method::HEAD,
-            authorization,
-            bypass_caches: false,
-            is_named_by_registry: false,
-            is_optional_api: false,
-            range: None,
-            method,
-            url,
-        }
-    }
-
-    /// Whether this is a HEAD request, or the download of a layer. A command may have one for each layer.
-    fn is_limited_read(&self) -> bool {
-        self.method == Method::HEAD || matches!(self.receiver, Some(BodyReceiver::Sink(_)))
-    }
-
-    /// Whether the body of the request is still there after it was sent.
-    pub(super) fn can_be_sent_twice(&self) -> bool {
-        !matches!(self.body, Some((_, RequestPayload::Relay(..))))
-    }
-
-    /// Whether `status` is a redirect that this request follows.
-    fn follows_redirect(&self, status: StatusCode) -> bool {
-        match status.as_u16() {
-            // These two statuses keep the method and body of the request.
-            307 | 308 => self.redirects != FollowRedirects::Nowhere,
-            301 | 302 => self.redirects != FollowRedirects::Nowhere && self.body.is_none(),
-            // 303 leads to another resource, so it is not the requested list.
-            303 => self.redirects == FollowRedirects::Anywhere,
-            _ => false,
-        }
-    }
-
-    /// The request, as it is shown in errors and logs.
-    pub(super) fn request_line(&self, host: &RegistryHost) -> RequestLine {
-        to_request_line(host, &self.method, &self.url)
-    }
-}
-
-impl RegistryHost {
-    /// A request for `/v2/<path>/<rest>`, with the authentication for this access.
-    pub(super) fn new_request(
-        &self,
-        method: Method,
-        path: &str,
-        endpoint: &str,
-        access: Access,
-    ) -> Result<RegistryRequest, RegistryError> {
-        // Repositories, tags and digests need no escaping in URLs.
-        let url = self
-            .api_url
-            .join(&format!("v2/{path}/{endpoint}"))
-            .map_err(|error| RegistryError::Setup(format!("{}/{path}: {error}", self.name)))?;
-
-        Ok(RegistryRequest::new(
-            method,
-            url,
-            RequestAuthorization::Registry { path: path.to_owned(), access },
-        ))
-    }
-}
-
-/// A response with its complete body.
-pub(super) struct RegistryResponse {
-    pub(super) status: StatusCode,
-    /// Whether the requested object exists. Reads use this instead of the status.
-    pub(super) presence: Presence,
-    pub(super) headers: HeaderMap,
-    pub(super) body: Vec<u8>,
-    /// Whether the response came from another server than the registry.
-    pub(super) is_from_other_host: bool,
-    /// Whether redirects have led to a page with another name, such as a login page.
-    pub(super) is_for_other_resource: bool,
-    /// The URL of the response, after all redirects.
-    pub(super) url: Url,
-    version: Version,
-}
-
-impl RegistryResponse {
-    /// A header as text.
-    pub(super) fn header(&self, name: &str) -> Option<&str> {
-        self.headers.get(name)?.to_str().ok()
-    }
-
-    /// The media type without parameters.
-    pub(super) fn content_type(&self) -> Option<String> {
-        let value = self.headers.get(CONTENT_TYPE)?.to_str().ok()?;
-        let media_type = value.split(';').next().unwrap_or_default().trim();
-        Some(media_type.to_ascii_lowercase())
-    }
-
-    /// Whether the body is a web page.
-    pub(super) fn is_html(&self) -> bool {
-        self.body.trim_ascii_start().starts_with(b"<")
-    }
-
-    /// The codes in the error document, if the body is one (distribution-spec, "Error Codes").
-    pub(super) fn error_codes(&self) -> Vec<OciErrorCode> {
-        parse_error_codes(&self.body)
-    }
-
-    /// Whether the response reports a rate limit. GHCR uses 403 for its secondary rate limit
-    /// (<https://github.com/markrussinovich/refchecker/pull/67>).
-    fn is_rate_limit(&self) -> bool {
-        const GITHUB_MESSAGE: &[u8] = b"secondary rate limit";
-        let is_message = |words: &[u8]| words.eq_ignore_ascii_case(GITHUB_MESSAGE);
-        self.status == StatusCode::TOO_MANY_REQUESTS
-            || (self.status == StatusCode::FORBIDDEN
-                && self.body.windows(GITHUB_MESSAGE.len()).any(is_message))
-    }
-}
-
-/// Why an attempt failed.
-pub(super) enum AttemptError {
-    /// A retry does not help.
-    Final(RegistryError),
-    /// The connection broke.
-    ConnectionBroken { source: reqwest::Error },
-    /// Another server than a registry has returned this 404.
-    NoRegistry(Box<RegistryResponse>),
-}
-
-impl From<RegistryError> for AttemptError {
-    fn from(error: RegistryError) -> Self {
-        Self::Final(error)
-    }
-}
 
 impl Registry {
     /// Sends a request, with retries where they are safe and may help.
@@ -670,14 +472,6 @@ fn redirect_error(request_line: &RequestLine, target: &Url, why: &'static str) -
     RegistryError::Redirect { asked: request_line.clone(), to: format_origin(target), why }
 }
 
-fn to_request_line(host: &RegistryHost, method: &Method, url: &Url) -> RequestLine {
-    RequestLine {
-        method: method.as_str().into(),
-        url: format!("{}{}", format_origin(url), url.path()).into(),
-        host: host.name.as_str().into(),
-    }
-}
-
 /// Whether two URLs end alike, as in `manifests/1.0` or `tags/list`. The name of the repository may differ.
 fn is_same_resource(one: &Url, other: &Url) -> bool {
     one.path().rsplit('/').take(2).eq(other.path().rsplit('/').take(2))
@@ -693,15 +487,6 @@ pub(super) fn restore_https(mut location: Url, request_url: &Url) -> Url {
         let _ = location.set_scheme("https").and_then(|()| location.set_port(request_url.port()));
     }
     location
-}
-
-/// Scheme, host and port.
-pub(super) fn format_origin(url: &Url) -> String {
-    let host = url.host_str().unwrap_or_default();
-    match url.port() {
-        Some(port) => format!("{}://{host}:{port}", url.scheme()),
-        None => format!("{}://{host}", url.scheme()),
-    }
 }
 
 /// The error message in a response, prepared for display.

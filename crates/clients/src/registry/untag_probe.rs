@@ -9,7 +9,7 @@ use quorate_types::oci::{Digest, Repository, Tag, media_type};
 use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 
-use super::tags::RemovalFailure;
+use super::deletion::RemovalFailure;
 use super::{ErrorResponse, Registry, RegistryError};
 
 const PROBE_TAG_SUFFIX: &str = ".probe";

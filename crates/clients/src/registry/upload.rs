@@ -16,10 +16,10 @@ use super::Registry;
 use super::error::{ErrorResponse, RegistryError, RequestLine};
 use super::host::{Access, RegistryHost};
 use super::manifest::parse_digest_header;
-use super::transport::{
-    FollowRedirects, RegistryRequest, RegistryResponse, RequestAuthorization, RequestPayload, format_origin,
-    restore_https,
-};
+use super::payload::RequestPayload;
+use super::request::{FollowRedirects, RegistryRequest, RequestAuthorization, format_origin};
+use super::response::RegistryResponse;
+use super::transport::restore_https;
 
 /// The chunk sizes that are tried in turn if a proxy returns 413 and announces no limit.
 ///

@@ -9,7 +9,7 @@ use quorate_types::oci::{Descriptor, Digest, Reference, Repository, Slot, Tag};
 use crate::registry::tag_writer::{RollbackResult, TagRollback};
 use crate::registry::{
     Access, BundleAttachment, CollectedBundles, HeldManifests, RawManifest, Referrers, Registry,
-    RegistryError,
+    RegistryError, UnlistedVotes, VoteSearch,
 };
 
 #[doc(hidden)]
@@ -36,6 +36,41 @@ impl Registry {
         annotations: BTreeMap<String, String>,
     ) -> Result<BundleAttachment, RegistryError> {
         self.attach_bundle(has_referrers_api, repository, subject, slot, bundle, annotations).await
+    }
+
+    /// The released form of [`Self::read_votes`].
+    pub async fn collect_bundles(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+        slots: &[Slot],
+        predicate_types: &[&str],
+    ) -> Result<CollectedBundles, RegistryError> {
+        self.read_votes(VoteSearch { repository, subject, slots, predicate_types }, UnlistedVotes::Skip).await
+    }
+
+    /// The released form of [`Self::read_votes_with_referrers`].
+    pub async fn collect_listed_bundles(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+        listed: Referrers,
+        slots: &[Slot],
+        predicate_types: &[&str],
+    ) -> Result<CollectedBundles, RegistryError> {
+        let search = VoteSearch { repository, subject, slots, predicate_types };
+        self.read_votes_with_referrers(search, listed, UnlistedVotes::Skip).await
+    }
+
+    /// The released form of [`Self::read_unlisted_votes`].
+    pub async fn collect_unlisted_bundles(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+        slots: &[Slot],
+        predicate_types: &[&str],
+    ) -> Result<CollectedBundles, RegistryError> {
+        self.read_unlisted_votes(VoteSearch { repository, subject, slots, predicate_types }).await
     }
 
     /// The released name of [`Self::collect_bundles`].

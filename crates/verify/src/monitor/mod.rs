@@ -9,6 +9,7 @@
 pub mod entry;
 pub mod gossip;
 pub mod record;
+pub mod repositories;
 pub mod state;
 pub mod watch;
 

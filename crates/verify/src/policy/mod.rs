@@ -41,7 +41,8 @@ pub(crate) mod tests;
 pub mod weak;
 
 pub use decision::approval::{OtherVersion, TagSearchScope};
-pub use decision::candidate::{Candidate, Refusal};
+pub use decision::candidate::Candidate;
+pub use decision::refusal::Refusal;
 pub use decision::verdict::{Approval, BuilderCell, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
 pub use decision::{DecisionInput, decide};
 pub use model::builder::{Builder, IndependenceDomain, IndependenceDomains};

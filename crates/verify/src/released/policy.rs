@@ -10,7 +10,8 @@ use crate::attestation::{
     AcceptedSigner, BuildContent, NamedTrusts, PublicKey, Signer, SigstoreTrust, Statement,
     VerificationSummary, VerifierId,
 };
-use crate::policy::decision::candidate::{Candidate, Refusal};
+use crate::policy::decision::candidate::Candidate;
+use crate::policy::decision::refusal::Refusal;
 use crate::policy::decision::verdict::{BuilderCell, Verdict};
 use crate::policy::decision::vote::VoteGroup;
 use crate::policy::model::builder::{

@@ -8,6 +8,7 @@ use jiff::{SignedDuration, Timestamp};
 use quorate_bed::image::Image;
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
 use quorate_clients::registry::RegistryClientOptions;
+use quorate_clients::registry::annotate_bundle;
 use quorate_clients::sigstore::signer::KeyPair;
 use quorate_cluster::kept::MAX_ENTRY_BYTES;
 use quorate_system::clock;
@@ -30,9 +31,8 @@ use crate::admission::vote_import::{
     SharedVotes, import_foreign_dissent, import_replica_votes, reduce_votes_to_size,
 };
 use crate::admission::votes_to_keep::{VoteSelection, select_votes_to_keep};
-use crate::ops::context::JudgingContext;
-use crate::ops::image_parts::{fetch_required_manifest, verify_image_parts};
-use crate::ops::sign::annotate_bundle;
+use crate::judge::context::{JudgingContext, VotePurpose};
+use crate::judge::image_parts::{fetch_required_manifest, verify_image_parts};
 
 const BUILDERS: [&str; 3] = ["a", "b", "c"];
 const EMPTY_JSON: &[u8] = b"{}";
@@ -328,7 +328,7 @@ async fn no_builder_crowds_out_the_vote_of_another() {
     let (registry, repository) =
         (Registry::new(RegistryClientOptions::default()).unwrap(), &fixture.image.repository);
     let raw = fetch_required_manifest(&registry, &fixture.image).await.unwrap();
-    let (mut parts, _) = JudgingContext::new(&registry, policy, trusts, &[])
+    let (mut parts, _) = JudgingContext::new(&registry, policy, trusts, &[], VotePurpose::Check)
         .fetch_image_parts(repository.into(), raw)
         .await
         .unwrap();

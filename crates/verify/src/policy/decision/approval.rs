@@ -7,11 +7,12 @@ use std::num::NonZeroU32;
 use jiff::Timestamp;
 use quorate_types::oci::{Digest, Repository, Tag};
 
-use super::ownership::derive_version_tags;
 use super::release::{Release, ReleasePosition};
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
-use crate::policy::model::tag::{ReleaseOrder, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule};
+use crate::policy::model::tag::{
+    ReleaseOrder, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule, derive_version_tags,
+};
 use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
 
 /// Permission to move the tags of the policy to one digest. Only [`decide`](crate::policy::decide()) creates it.

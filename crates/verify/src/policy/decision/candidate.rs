@@ -9,22 +9,12 @@ use quorate_types::oci::{
     Descriptor, Digest, ImageConfig, ImageIndex, Manifest, Platform, Repository, Tag, media_type,
 };
 use quorate_types::reason::Reason;
-use quorate_types::text::truncate_explanation;
 
-use super::approval::Approval;
+use super::refusal::Refusal;
 use crate::policy::model::ImageRule;
 
 /// How much of an unknown media type a refusal repeats.
 const MAX_QUOTED_TYPE_CHARS: usize = 100;
-
-/// A problem of the image itself, which further votes cannot fix.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Refusal {
-    /// The reason code.
-    pub reason: Reason,
-    /// What was found, in words.
-    pub detail: String,
-}
 
 /// The image that is judged. Content is added while it is fetched. Content that is missing when the decision
 /// is made refuses the image.
@@ -63,12 +53,6 @@ pub(crate) struct PlatformImage {
     pub platform: Platform,
     pub digest: Digest,
     pub config_digest: Digest,
-}
-
-impl Refusal {
-    pub(super) fn with_truncated_detail(self) -> Self {
-        Self { detail: truncate_explanation(self.detail), ..self }
-    }
 }
 
 /// Explains the platform that BuildKit gives to its attestations.
@@ -138,13 +122,8 @@ impl Candidate {
         self.version_tags = Some(tags);
     }
 
-    /// Counts the version tags of a promoted release as written. So the plan of a promotion is the same before and after its
-    /// own writes.
-    #[doc(hidden)]
-    pub fn assume_promoted(&mut self, promoted: &Approval) {
-        for tag in promoted.list_version_tags() {
-            self.version_tags.get_or_insert_default().entry(tag).or_default().insert(promoted.digest());
-        }
+    pub(super) fn add_version_tag(&mut self, tag: Tag, digest: Digest) {
+        self.version_tags.get_or_insert_default().entry(tag).or_default().insert(digest);
     }
 
     pub(super) fn version_tags(&self) -> Option<&BTreeMap<Tag, BTreeSet<Digest>>> {

@@ -7,13 +7,25 @@ use std::collections::BTreeSet;
 
 use quorate_types::oci::{Repository, Tag};
 
+use super::approval::Approval;
 use super::candidate::Candidate;
 use crate::attestation::Statement;
 use crate::policy::model::builder::Builder;
-use crate::policy::model::tag::{TagPattern, TagRule};
+use crate::policy::model::tag::derive_version_tags;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
 use crate::policy::question::ImageEvidence;
+
+impl Candidate {
+    /// Counts the version tags of a promoted release as written. So the plan of a promotion is the same before and after its
+    /// own writes.
+    #[doc(hidden)]
+    pub fn assume_promoted(&mut self, promoted: &Approval) {
+        for tag in promoted.list_version_tags() {
+            self.add_version_tag(tag, promoted.digest());
+        }
+    }
+}
 
 /// The signs for one index.
 #[derive(Clone, Copy)]
@@ -128,29 +140,6 @@ pub fn list_version_tags_of_ref(policy: &Policy, repository: &Repository, git_re
         let Some(version) = rule.git_tags.parse_version(git_ref) else { continue };
         for target in rule.targets.iter().map(|target| Some(target.as_str())).chain([None]) {
             tags.extend(derive_version_tags(rule.tag_rules(), target, &version));
-        }
-    }
-    tags
-}
-
-/// The tags that have a whole version in their names.
-pub(super) fn derive_version_tags<'a>(
-    rules: impl IntoIterator<Item = &'a TagRule>,
-    target: Option<&str>,
-    version: &ReleaseVersion,
-) -> Vec<Tag> {
-    let mut tags = Vec::new();
-    for tag_rule in rules.into_iter().filter(|tag_rule| tag_rule.feed.accepts_target(target)) {
-        let names = match &tag_rule.tags {
-            TagPattern::Named(template) => Vec::from_iter(template.format_tag(version)),
-            TagPattern::Version | TagPattern::Glob(_) => vec![version.to_string(), format!("v{version}")],
-        };
-
-        for tag in names.iter().filter_map(|name| name.parse::<Tag>().ok()) {
-            let is_governed = tag_rule.is_template() || tag_rule.matches(&tag);
-            if is_governed && tag_rule.parse_version_in_tag(&tag).is_some() {
-                tags.push(tag);
-            }
         }
     }
     tags

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_types::oci::{NixSystem, Platform};
 use quorate_types::reason::Reason;
 
-use super::candidate::{Candidate, PlatformImage, Refusal, buildkit_attestation_note};
+use super::candidate::{Candidate, PlatformImage, buildkit_attestation_note};
+use super::refusal::Refusal;
 use super::tally::{BuilderVoteResult, PlatformTally};
 use crate::policy::model::ImageRule;
 use crate::policy::question::{ReleaseExpectations, VerdictPurpose};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
-use super::candidate::Refusal;
+use super::refusal::Refusal;
 use super::tally::GroupOutcome;
 use super::vote::VoteGroup;
 use crate::policy::model::git_refs::advise_on_short_refs;

@@ -12,8 +12,9 @@ use std::collections::BTreeMap;
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
-use super::candidate::{Candidate, Refusal};
+use super::candidate::Candidate;
 use super::ownership::{IndexOwnership, VersionTagTarget};
+use super::refusal::Refusal;
 use super::release::{Release, ReleaseFacts, ReleaseSortKey};
 use super::release_names::ReleaseName;
 use super::tally::GroupOutcome;

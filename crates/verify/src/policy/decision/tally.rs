@@ -8,12 +8,42 @@ use quorate_types::reason::Reason;
 
 use super::candidate::PlatformImage;
 use super::distinct_builders::count_distinct_builders;
-use super::verdict::VoteStatus;
 use super::vote::{PROVENANCE_NOTE, ProvenanceVote, Vote};
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{BuildContent, StatementClaim};
 use crate::policy::model::builder::Builder;
 use crate::policy::model::{AgreementLevel, ImageRule};
+
+/// How a builder counts for a platform.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum VoteStatus {
+    /// The builder agrees.
+    Counted,
+    /// The builder has no vote.
+    Missing,
+    /// The builder has a statement that does not count.
+    Rejected,
+    /// The policy waives the builder's statement.
+    Waived,
+    /// The builder disagrees.
+    Dissent,
+    /// The builder signed two different results.
+    Equivocation,
+}
+
+impl VoteStatus {
+    /// The status in one word, as in output and JSON.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Counted => "counted",
+            Self::Missing => "missing",
+            Self::Rejected => "rejected",
+            Self::Waived => "waived",
+            Self::Dissent => "dissent",
+            Self::Equivocation => "equivocation",
+        }
+    }
+}
 
 /// How the statements of one builder count for one platform.
 #[derive(Clone)]

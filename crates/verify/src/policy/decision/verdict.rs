@@ -6,8 +6,9 @@ use quorate_types::oci::{Digest, NixSystem, Platform, Repository};
 use quorate_types::reason::Reason;
 
 pub use super::approval::Approval;
-use super::candidate::Refusal;
+use super::refusal::Refusal;
 use super::repairs::PolicyRepair;
+pub use super::tally::VoteStatus;
 use super::vote::VoteGroup;
 use crate::attestation::{BuildContent, CommitHash};
 use crate::policy::model::builder::IndependenceDomains;
@@ -133,23 +134,6 @@ pub struct BuilderCell {
     pub able: bool,
 }
 
-/// How a builder counts for a platform.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum VoteStatus {
-    /// The builder agrees.
-    Counted,
-    /// The builder has no vote.
-    Missing,
-    /// The builder has a statement that does not count.
-    Rejected,
-    /// The policy waives the builder's statement.
-    Waived,
-    /// The builder disagrees.
-    Dissent,
-    /// The builder signed two different results.
-    Equivocation,
-}
-
 /// A statement that is not a vote for this image.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct IgnoredStatement {
@@ -172,20 +156,6 @@ impl VerdictOutcome {
             Self::Dissent => "dissent",
             Self::Short => "short",
             Self::Met(_) => "met",
-        }
-    }
-}
-
-impl VoteStatus {
-    /// The status in one word, as in output and JSON.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Counted => "counted",
-            Self::Missing => "missing",
-            Self::Rejected => "rejected",
-            Self::Waived => "waived",
-            Self::Dissent => "dissent",
-            Self::Equivocation => "equivocation",
         }
     }
 }

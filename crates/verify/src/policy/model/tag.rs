@@ -361,6 +361,29 @@ pub(crate) fn find_tag_rule<'a, T>(
     find_first(false).or_else(|| find_first(true))
 }
 
+/// The tags that have a whole version in their names.
+pub(crate) fn derive_version_tags<'a>(
+    rules: impl IntoIterator<Item = &'a TagRule>,
+    target: Option<&str>,
+    version: &ReleaseVersion,
+) -> Vec<Tag> {
+    let mut tags = Vec::new();
+    for tag_rule in rules.into_iter().filter(|tag_rule| tag_rule.feed.accepts_target(target)) {
+        let names = match &tag_rule.tags {
+            TagPattern::Named(template) => Vec::from_iter(template.format_tag(version)),
+            TagPattern::Version | TagPattern::Glob(_) => vec![version.to_string(), format!("v{version}")],
+        };
+
+        for tag in names.iter().filter_map(|name| name.parse::<Tag>().ok()) {
+            let is_governed = tag_rule.is_template() || tag_rule.matches(&tag);
+            if is_governed && tag_rule.parse_version_in_tag(&tag).is_some() {
+                tags.push(tag);
+            }
+        }
+    }
+    tags
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

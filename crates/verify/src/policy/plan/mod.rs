@@ -3,6 +3,8 @@
 pub mod forge_tags;
 pub mod former_release;
 pub mod moves;
+pub mod newest_release;
+pub mod planner;
 pub mod release_tags;
 pub mod scheduled_job;
 
@@ -13,7 +15,7 @@ use quorate_types::reason::Reason;
 
 use self::moves::{CurrentTagTarget, ExpectedTagTarget, MoveAllowances, TagMove};
 use super::decision::approval::{Approval, TagSearchScope};
-use super::decision::candidate::Refusal;
+use super::decision::refusal::Refusal;
 use super::model::tag::TagKind;
 
 /// The options of a promotion that affect its tags.
@@ -75,7 +77,7 @@ pub struct TagPlan {
 }
 
 /// The tags for which [`plan_tags`] needs the result of a search for newer releases.
-pub fn list_needed_searches<'a>(
+fn list_needed_searches<'a>(
     approval: &Approval,
     current: &'a [CurrentTag],
     options: &TagMoveOptions,
@@ -89,24 +91,9 @@ pub fn list_needed_searches<'a>(
     written.filter_map(|(tag, _)| Some((tag, needed_search_scope(approval, tag, options)?))).collect()
 }
 
-/// Whether a tag stays where it is because it names a newer release.
-pub fn stays_on_newer_release(approval: &Approval, current: &CurrentTag, options: &TagMoveOptions) -> bool {
-    let step = plan_step_by_rules(approval, current, options);
-    matches!(step, TagStep::Skip(Refusal { reason: Reason::TagNotNewest, .. }))
-}
-
-/// Whether the plan needs the [`CurrentTag::higher_version_tag`] of a tag.
-pub fn needs_higher_version_tag(approval: &Approval, current: &CurrentTag, options: &TagMoveOptions) -> bool {
-    let is_unapproved =
-        matches!(current.target, CurrentTagTarget::Former { .. } | CurrentTagTarget::Other { .. });
-    let depends_on_order = matches!(
-        plan_step_by_rules(approval, current, options),
-        TagStep::Write(TagMove::Replace) | TagStep::Refuse(Refusal { reason: Reason::TagUnverified, .. })
-    );
-    is_unapproved && depends_on_order && !options.allow_rollback
-}
-
-/// Plans all tags of a promotion. If `searches` lacks one of the [`list_needed_searches`], that tag is unsettled.
+/// Plans all tags of a promotion. If a tag needs a search, and `searches` has no result for it, that tag is unsettled.
+///
+/// A [`TagPlanner`](planner::TagPlanner) collects these inputs.
 pub fn plan_tags(
     approval: &Approval,
     current: &[CurrentTag],

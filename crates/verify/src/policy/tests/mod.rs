@@ -6,6 +6,7 @@ mod complete_checks;
 mod dissents;
 mod explanations;
 mod model_rules;
+mod newest_releases;
 mod one_builder;
 mod predictions;
 mod promotions;

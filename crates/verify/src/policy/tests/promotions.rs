@@ -7,7 +7,8 @@ use serde::Deserialize;
 
 use crate::policy::decision::promotion::{CommitHints, decide_promotion};
 use crate::policy::plan::moves::CurrentTagTarget;
-use crate::policy::plan::{CurrentTag, NewerReleaseResult, TagMoveOptions, TagStep, plan_tags};
+use crate::policy::plan::planner::{PlanStep, TagPlanner};
+use crate::policy::plan::{CurrentTag, NewerReleaseResult, TagMoveOptions, TagStep};
 use crate::policy::tests::samples::{SampleImage, sample_policy, sample_time};
 use crate::policy::tests::vectors::sample_commit;
 use crate::policy::{ReleaseExpectations, VerdictPurpose};
@@ -130,13 +131,22 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
         adopted_digests: Vec::from_iter(has_option("adopt").then(|| image("old").candidate.digest())),
         ..TagMoveOptions::default()
     };
-    let search = |CurrentTag { tag, .. }: &CurrentTag| match case.newer.get(tag.as_str()).map(String::as_str)
-    {
-        None => Some((tag.clone(), NewerReleaseResult::NoNewerRelease)),
-        Some("unknown") => None,
-        Some(newer) => Some((tag.clone(), NewerReleaseResult::NewerRelease(newer.parse().unwrap()))),
+    let mut planner = TagPlanner::new(approval, current.clone(), &options);
+    let plan = loop {
+        match planner.next_step() {
+            PlanStep::CheckReleaseLogs(position) => planner.record_release_logs(position, false),
+            PlanStep::FindHigherVersionTag(position) => planner.record_higher_version_tag(position, None),
+            PlanStep::SearchNewerRelease(request) => {
+                let result = match case.newer.get(request.tag.as_str()).map(String::as_str) {
+                    None => Some(NewerReleaseResult::NoNewerRelease),
+                    Some("unknown") => None,
+                    Some(newer) => Some(NewerReleaseResult::NewerRelease(newer.parse().unwrap())),
+                };
+                planner.record_search(request.tag, result);
+            }
+            PlanStep::Done(plan) => break plan,
+        }
     };
-    let plan = plan_tags(approval, &current, &current.iter().filter_map(search).collect(), &options);
     let steps =
         current.iter().zip(&plan.steps).map(|(current, step)| (current.tag.to_string(), describe_step(step)));
     let result = if plan.is_refused { "no tag moves" } else { "promotes" };

@@ -4,6 +4,7 @@
 //! is absent. The builders are interchangeable, so only their numbers are varied. The quorum is two. A dissent may also lack the
 //! target of the votes, or come from a fork, and all rules must still hold.
 
+mod rival_releases;
 mod tag_holders;
 
 use std::collections::BTreeSet;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_types::oci::{Digest, Tag};
+use quorate_types::reason::Reason;
 
 use super::sample_changes::{WITH_PROVENANCES, parse_tags};
 use super::samples::{SampleImage, sample_policy};
@@ -10,10 +11,9 @@ use super::vectors::sample_commit;
 use crate::policy::decision::ownership::{list_version_tags_of_ref, list_version_tags_to_read};
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::plan::moves::CurrentTagTarget;
-use crate::policy::plan::{
-    CurrentTag, TagMoveOptions, list_needed_searches, needs_higher_version_tag, stays_on_newer_release,
-};
-use crate::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictPurpose};
+use crate::policy::plan::planner::{PlanStep, TagPlanner};
+use crate::policy::plan::{CurrentTag, NewerReleaseResult, TagMoveOptions, TagStep};
+use crate::policy::{Approval, ReleaseExpectations, TagKind, TagSearchScope, VerdictPurpose};
 
 const LINES: &str = "tag = [
     { name = '{version}', rule = 'immutable' },
@@ -136,16 +136,69 @@ fn the_image_under_a_tag_decides_what_else_is_read() {
         let current = [CurrentTag { tag, kind, target, higher_version_tag: None }];
         let options = TagMoveOptions { allow_rollback, ..TagMoveOptions::default() };
 
-        let searches = list_needed_searches(&approval, &current, &options);
-        let mut reads: Vec<String> = searches.iter().map(|(_, scope)| format!("{scope:?}")).collect();
-        if needs_higher_version_tag(&approval, &current[0], &options) {
-            reads.push("version tags".to_owned());
-        }
-        if stays_on_newer_release(&approval, &current[0], &options) {
-            reads.push("release logs".to_owned());
+        let mut planner = TagPlanner::new(&approval, current.to_vec(), &options);
+        let mut reads = Vec::new();
+        loop {
+            match planner.next_step() {
+                PlanStep::CheckReleaseLogs(position) => {
+                    reads.push("release logs".to_owned());
+                    planner.record_release_logs(position, false);
+                }
+                PlanStep::FindHigherVersionTag(position) => {
+                    reads.push("version tags".to_owned());
+                    planner.record_higher_version_tag(position, None);
+                }
+                PlanStep::SearchNewerRelease(request) => {
+                    reads.push(format!("{:?}", request.scope));
+                    planner.record_search(request.tag, None);
+                }
+                PlanStep::Done(_) => break,
+            }
         }
         assert_eq!(reads.join(", "), expected, "{git_ref} for {current:?} with {options:?}");
     }
+}
+
+#[test]
+fn the_answers_to_the_planner_decide_its_next_step() {
+    let approval = approve(LINES, "v1.4.2");
+    let options = TagMoveOptions::default();
+    let tag = |name: &str| name.parse::<Tag>().unwrap();
+    let plan_with_releases = || {
+        let current = [("1", "1.4.1"), ("latest", "2.0.0")].map(|(name, version)| {
+            let digest = Digest::of(version.as_bytes());
+            let version = ReleaseVersion::parse(version);
+            let target =
+                CurrentTagTarget::Release { digest, sequence: 4, commit: sample_commit('a'), version };
+            CurrentTag { tag: tag(name), kind: TagKind::Newest, target, higher_version_tag: None }
+        });
+        let planner = TagPlanner::new(&approval, current.to_vec(), &options);
+        assert!(matches!(planner.next_step(), PlanStep::CheckReleaseLogs(1)));
+        planner
+    };
+
+    // `latest` stays on 2.0.0, so it is a rival for `1`.
+    let mut planner = plan_with_releases();
+    planner.record_release_logs(1, false);
+    let PlanStep::SearchNewerRelease(request) = planner.next_step() else { panic!("no search") };
+    assert_eq!(
+        (request.current_digest, &request.ignored_tags),
+        (Some(Digest::of(b"1.4.1")), &parse_tags("1"))
+    );
+    planner.record_search(request.tag, Some(NewerReleaseResult::NewerRelease(tag("1.5.0"))));
+    let PlanStep::Done(plan) = planner.next_step() else { panic!("no plan") };
+    assert!(
+        matches!(&plan.steps[..], [TagStep::WriteNewer(_, newer), TagStep::Skip(_)] if *newer == tag("1.5.0"))
+    );
+
+    // Without its entry in the log, 2.0.0 can neither keep `latest` nor lose it.
+    let mut planner = plan_with_releases();
+    planner.record_release_logs(1, true);
+    assert!(matches!(planner.next_step(), PlanStep::FindHigherVersionTag(1)));
+    planner.record_higher_version_tag(1, Some(tag("2.0.0")));
+    assert_eq!(planner.tags()[1].higher_version_tag, Some(tag("2.0.0")));
+    let PlanStep::Done(plan) = planner.next_step() else { panic!("no plan") };
+    assert!(matches!(&plan.steps[1], TagStep::Refuse(refusal) if refusal.reason == Reason::TagUnverified));
 }
 
 #[test]

@@ -1,12 +1,11 @@
 //! Reads the release logs, proofs and images that the [rules of release logs](quorate_verify::anchor::check) need.
 
-use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex};
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use futures_util::future::{join_all, try_join_all};
 use quorate_clients::registry::Registry;
 use quorate_system::clock;
-use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::media_type::LOG_PROOF;
 use quorate_types::oci::{Digest, Manifest, Reference, Repository, Tag};
@@ -24,11 +23,11 @@ pub(crate) use quorate_verify::offline::{collect_log_proofs, parse_log_proof};
 use quorate_verify::policy::ContractRule;
 use quorate_verify::policy::{Policy, Refusal, ReleaseExpectations, ReleaseLogRule, Verdict};
 use quorate_verify::tlog::InclusionProof;
-use tokio::sync::OnceCell;
 
 use super::context::JudgingContext;
 #[cfg(feature = "anchor-evm")]
-use super::contract_votes::ContractAnswer;
+use super::contract_check::{ContractAnswer, query_contract};
+use super::shared_checks::RunLogCache;
 
 const MAX_LOG_LAYER_BYTES: u64 = 4 << 20;
 
@@ -240,13 +239,6 @@ async fn check_tag_names_newest(
     Ok(())
 }
 
-/// A release log, once it is read.
-type LogCell = OnceCell<Arc<ReleaseLog>>;
-
-/// The release logs of a run, each read once. Clones share them.
-#[derive(Clone, Default)]
-pub(crate) struct RunLogCache(Arc<Mutex<HashMap<String, Arc<LogCell>>>>);
-
 /// Reads release logs and proofs from registries.
 pub(crate) struct RegistryLogSource<'a> {
     pub(crate) context: &'a JudgingContext<'a>,
@@ -296,10 +288,7 @@ impl ReleaseLogSource for RegistryLogSource<'_> {
         anchor: &ReleaseLogRule,
         _: bool,
     ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
-        let cell = {
-            let mut logs = lock(&self.logs.0);
-            logs.entry(anchor.key().to_verifier_key()).or_default().clone()
-        };
+        let cell = self.logs.cell_for(anchor);
 
         // The rest of the time is for the proofs that are attached to the image.
         let timeout = self.context.registry.time_left() / 2;
@@ -334,7 +323,7 @@ impl ReleaseLogSource for RegistryLogSource<'_> {
         contract: &ContractRule,
         verdict: &Verdict,
     ) -> Result<ContractAnswer, Error> {
-        super::contract_votes::query_contract(&self.context.registry, policy, contract, verdict).await
+        query_contract(&self.context.registry, policy, contract, verdict).await
     }
 }
 

@@ -5,9 +5,9 @@ use std::process::Child;
 use std::time::{Duration, Instant, SystemTime};
 
 /// After this, an event is not going to come.
-pub(crate) const MAX_WAIT: Duration = Duration::from_secs(300);
+pub const MAX_WAIT: Duration = Duration::from_secs(300);
 /// The pause between two checks that each take a request or a process.
-pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
+pub const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Waits until a condition holds.
 #[track_caller]

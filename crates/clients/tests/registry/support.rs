@@ -1,4 +1,6 @@
-//! Helpers for tests of the registry client: registries, clients and bundles.
+//! Helpers for tests of the registry client: registries, clients and bundles. The tests of the program use them too.
+
+#![allow(dead_code, reason = "each of the two test programs uses a part")]
 
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
@@ -7,21 +9,18 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use quorate::edge::registry::{
-    Credentials, Error as RegistryError, Options as RegistryClientOptions, Place as BundleLocation,
-    Referrers, Registry, Secret, Source as CredentialSource,
-};
-use quorate::oci::{Descriptor, Reference, Repository, Slot};
 use quorate_bed::image::Image;
 use quorate_bed::{Auth, CannedResponse, FaultAction, Registry as Bed, RegistryOptions};
-use quorate_types::oci::media_type;
+use quorate_clients::credentials::{CredentialSource, Credentials, Secret};
+use quorate_clients::registry::{BundleLocation, Referrers, Registry, RegistryClientOptions, RegistryError};
+use quorate_types::oci::{Descriptor, Reference, Repository, Slot, media_type};
 
 pub(crate) const BUILD_PREDICATE: &str = "https://quorate.dev/predicates/build/v1";
 pub(crate) const USER: &str = "builder";
 pub(crate) const PASSWORD: &str = "correct-horse-battery";
 
 pub(crate) fn client_options() -> RegistryClientOptions {
-    quorate::init().unwrap();
+    quorate_clients::install_crypto_providers().unwrap();
     RegistryClientOptions {
         deadline: Duration::from_secs(300),
         request_timeout: Duration::from_secs(120),

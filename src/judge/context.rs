@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::{join_all, try_join, try_join_all};
 use quorate_clients::registry::{
-    CollectedBundles, RawManifest, Referrers, Registry, SkippedManifest, is_denied,
+    CollectedBundles, RawManifest, Registry, SkippedManifest, UnlistedVotes, VoteSearch, is_denied,
 };
 use quorate_image::ImageStore;
 use quorate_system::clock;
@@ -25,11 +25,10 @@ use super::image_parts::{
     GatheredImage, accepted_predicate_types, find_withheld_vote_error, list_child_manifests,
     read_manifest_and_config, verify_bundle_signer, verify_image_parts_with,
 };
-use super::log_check::RunLogCache;
-use super::shared_checks::SharedChecks;
+use super::shared_checks::{RunLogCache, SharedChecks};
 
 /// The time limit for the repositories in `names`, if the verdict does not depend on an answer of them.
-pub(super) const ORIGIN_TIMEOUT: Duration = Duration::from_secs(5);
+pub(crate) const ORIGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The registry client, policy and trust settings of a run.
 #[derive(Clone)]
@@ -39,7 +38,7 @@ pub(crate) struct JudgingContext<'a> {
     pub(crate) trusts: &'a NamedTrusts,
     /// Further repositories from which votes are read.
     pub(crate) evidence_from: &'a [Repository],
-    vote_tags: VoteTagReading,
+    purpose: VotePurpose,
     /// Set if the image is judged for a promotion, or for a release log.
     commit_hints: Option<&'a CommitHints>,
     /// Whether every verdict stands without the votes in an unreadable repository of `names`.
@@ -48,12 +47,17 @@ pub(crate) struct JudgingContext<'a> {
     shared_checks: Option<&'a SharedChecks>,
 }
 
-/// When the tags of votes are read on a registry with the referrers API. A vote has such a tag if the registry did not
-/// list it at once.
+/// What the votes are read for. On a registry with the referrers API, a vote only has a tag if the registry did not list it
+/// at once, so the purposes differ in when they read these tags.
+///
+/// A third purpose, the position of a release, gives no verdict: see [`TagReader`](super::tagged_release::TagReader).
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum VoteTagReading {
-    IfVotesAreMissing,
-    Always,
+pub(crate) enum VotePurpose {
+    /// A verdict for this moment. Unlisted votes are only read if the listed votes do not approve the image.
+    Check,
+    /// A result that lasts, such as a moved tag or an offline bundle. It must not miss a dissent that the registry does not
+    /// list yet, which costs one request for each builder and platform.
+    LastingResult,
 }
 
 /// The repository that has an image, and the repository whose rule judges it. They differ before `promote --to` copies.
@@ -90,34 +94,27 @@ impl<'a> JudgingContext<'a> {
         policy: &'a Policy,
         trusts: &'a NamedTrusts,
         evidence_from: &'a [Repository],
+        purpose: VotePurpose,
     ) -> Self {
-        let vote_tags = VoteTagReading::IfVotesAreMissing;
         Self {
             registry: registry.clone(),
             policy,
             trusts,
             evidence_from,
-            vote_tags,
+            purpose,
             commit_hints: None,
             are_names_optional: false,
             shared_checks: None,
         }
     }
 
-    /// A context that also finds a dissent that the registry does not list yet. It is for commands whose result lasts, and
-    /// costs one request for each builder and platform.
-    pub(crate) fn with_unlisted_votes(self) -> Self {
-        Self { vote_tags: VoteTagReading::Always, ..self }
+    pub(crate) fn with_purpose(self, purpose: VotePurpose) -> Self {
+        Self { purpose, ..self }
     }
 
     /// A context that selects the release, and its environment, as a promotion does.
     pub(crate) fn with_commit_hints(self, hints: &'a CommitHints) -> Self {
         Self { commit_hints: Some(hints), ..self }
-    }
-
-    /// A context that does without unreadable repositories of `names`. Its verdicts must not approve a tag or a deployment.
-    pub(crate) fn with_optional_names(self) -> Self {
-        Self { are_names_optional: true, ..self }
     }
 
     /// A context that verifies each bundle and each release log once. No other policy may use the same `checks`.
@@ -171,8 +168,19 @@ impl<'a> JudgingContext<'a> {
         self.judge_parts(location, &mut parts, &skipped, BTreeMap::new(), expected).await
     }
 
+    /// Fetches an image and its votes, and does without the repositories in `names` that cannot be read.
+    pub(super) async fn fetch_readable_votes(
+        &self,
+        repository: &Repository,
+        image: RawManifest,
+        expected: &ReleaseExpectations,
+    ) -> Result<GatheredImage, Error> {
+        let context = Self { are_names_optional: true, ..self.clone() };
+        Ok(context.fetch_and_judge(repository.into(), image, expected).await?.gathered)
+    }
+
     /// The votes on an image that `tag` could name as its release, without their bundles.
-    pub(crate) async fn fetch_votes_for_tag(
+    pub(super) async fn fetch_votes_for_tag(
         &self,
         repository: &Repository,
         tag: &Tag,
@@ -412,26 +420,14 @@ impl<'a> JudgingContext<'a> {
         repository: &Repository,
         image: Digest,
     ) -> Result<CollectedBundles, Error> {
-        let registry = &self.client_for_votes(location, repository);
-        let policy = self.policy;
-        let slots = policy.slots();
-        let types = accepted_predicate_types(policy, location.judged_as);
-        let referrers = registry.fetch_referrers(repository, image).await?;
-
-        let reads_tags = self.vote_tags == VoteTagReading::Always && referrers != Referrers::Unsupported;
-        let unlisted = async {
-            if reads_tags {
-                registry.collect_tagged_bundles(repository, image, &slots, &types).await
-            } else {
-                Ok(CollectedBundles::default())
-            }
+        let slots = &self.policy.slots();
+        let predicate_types = &accepted_predicate_types(self.policy, location.judged_as);
+        let search = VoteSearch { repository, subject: image, slots, predicate_types };
+        let unlisted = match self.purpose {
+            VotePurpose::Check => UnlistedVotes::Skip,
+            VotePurpose::LastingResult => UnlistedVotes::Require,
         };
-        let (mut collected, unlisted) =
-            try_join(registry.collect_listed_bundles(repository, image, referrers, &slots, &types), unlisted)
-                .await?;
-
-        collected.bundles.extend(unlisted.bundles);
-        Ok(collected)
+        Ok(self.client_for_votes(location, repository).read_votes(search, unlisted).await?)
     }
 
     /// If the verdict needs them, adds the bundles that `repositories` have but do not list. Returns whether one was new.
@@ -442,7 +438,7 @@ impl<'a> JudgingContext<'a> {
         verdict: &Verdict,
         parts: &mut ImageParts,
     ) -> Result<bool, Error> {
-        if self.vote_tags == VoteTagReading::Always || !needs_unlisted_votes(verdict) {
+        if self.purpose == VotePurpose::LastingResult || !needs_unlisted_votes(verdict) {
             return Ok(false);
         }
 
@@ -462,7 +458,11 @@ impl<'a> JudgingContext<'a> {
             unlisted.extend(repositories.iter().map(|repository| {
                 let slots = slots.clone();
                 let registry = self.client_for_votes(location, repository);
-                async move { registry.collect_unlisted_bundles(repository, image, &slots, types).await }
+                async move {
+                    let search =
+                        VoteSearch { repository, subject: image, slots: &slots, predicate_types: types };
+                    registry.read_unlisted_votes(search).await
+                }
             }));
         }
 
@@ -532,7 +532,7 @@ impl<'a> JudgingContext<'a> {
 }
 
 /// Whether votes that the registry does not list yet could approve the image. A disputed image can have another release.
-pub(super) fn needs_unlisted_votes(verdict: &Verdict) -> bool {
+fn needs_unlisted_votes(verdict: &Verdict) -> bool {
     unread_votes::lacks_votes(verdict)
         || matches!(verdict.outcome, VerdictOutcome::Dissent | VerdictOutcome::Equivocation)
 }

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use futures_util::future::{join_all, try_join_all};
-use quorate::edge::registry::{Options as RegistryClientOptions, Place as BundleLocation, Registry};
-use quorate::oci::{Descriptor, Repository, Slot};
 use quorate_bed::image::Image;
-use quorate_types::oci::media_type;
+use quorate_clients::registry::{BundleLocation, Registry, RegistryClientOptions};
+use quorate_types::oci::{Descriptor, Repository, Slot, media_type};
 
 const BUILD_PREDICATE: &str = "https://quorate.dev/predicates/build/v1";
 
@@ -15,7 +14,7 @@ const BUILD_PREDICATE: &str = "https://quorate.dev/predicates/build/v1";
 /// Returns how many of them a reader finds, and how many builders got a note that
 /// other tools may not find theirs.
 pub(crate) async fn attach_sixteen_at_once(host: &str, name: &str) -> (usize, usize) {
-    quorate::init().unwrap();
+    quorate_clients::install_crypto_providers().unwrap();
     let image = Image::build("linux", "amd64", None, &[("app", name.as_bytes(), 0o755)]);
     let pushed = image.clone();
     let (at, path) = (host.to_owned(), name.to_owned());

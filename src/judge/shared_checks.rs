@@ -1,5 +1,6 @@
 //! The results of checks that many verdicts of one run need, under one policy.
 
+use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 
 use quorate_clients::registry::Registry;
@@ -7,16 +8,30 @@ use quorate_system::recently_used::RecentlyUsed;
 use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference};
+use quorate_verify::anchor::log::ReleaseLog;
 use quorate_verify::attestation::BundleRejection;
-use quorate_verify::policy::{Candidate, ImageEvidence};
+use quorate_verify::policy::{Candidate, ImageEvidence, ReleaseLogRule};
+use tokio::sync::OnceCell;
 
 use super::image_parts::{AnyAttestation, GatheredImage};
-use super::log_check::RunLogCache;
 
 /// After this many bytes of other bundles were used, a bundle may be verified again.
 const GENERATION_BYTES: usize = 4 << 20;
 
 type BundleResult = Result<AnyAttestation, Box<BundleRejection>>;
+
+/// A release log, once it is read.
+type LogCell = OnceCell<Arc<ReleaseLog>>;
+
+/// The release logs of a run, each read once. Clones share them.
+#[derive(Clone, Default)]
+pub(crate) struct RunLogCache(Arc<Mutex<HashMap<String, Arc<LogCell>>>>);
+
+impl RunLogCache {
+    pub(super) fn cell_for(&self, rule: &ReleaseLogRule) -> Arc<LogCell> {
+        lock(&self.0).entry(rule.key().to_verifier_key()).or_default().clone()
+    }
+}
 
 /// Verified bundles, images and release logs. They are only valid for one policy and its trusted roots.
 pub(crate) struct SharedChecks {

@@ -2,7 +2,11 @@
 //!
 //! Each refusal is checked by its reason code, next to a case that succeeds.
 
+// Tests panic at the first failure.
+#![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
+
 mod at_once;
+mod support;
 
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -11,16 +15,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use quorate::edge::registry::{
-    Access, Credentials, Error as RegistryError, Options as RegistryClientOptions, Place as BundleLocation,
-    Referrers, Registry, Secret, Source as CredentialSource,
-};
-use quorate::oci::{Descriptor, Digest, Manifest, Repository};
+use quorate_bed::waiting::{wait_for_expiry, with_rising_latency, with_rising_timeout};
 use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, Registry as Bed, RegistryOptions};
-use quorate_support::waiting::{wait_for_expiry, with_rising_latency, with_rising_timeout};
-use quorate_types::oci::media_type;
+use quorate_clients::credentials::{CredentialSource, Credentials, Secret};
+use quorate_clients::registry::{
+    Access, BundleLocation, Referrers, Registry, RegistryClientOptions, RegistryError,
+};
+use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, media_type};
 
-use super::support::*;
+use self::support::*;
 
 /// Asserts how many of the requests of a test cannot overlap. The test gives its registry the latency.
 #[track_caller]

@@ -1,0 +1,179 @@
+//! Attaches bundles to images.
+
+use std::collections::BTreeMap;
+
+use futures_util::future::{try_join, try_join_all};
+use jiff::Timestamp;
+use quorate_image::attachment::PREDICATE_TYPE_ANNOTATION;
+use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Slot, Tag, annotation, media_type};
+
+use super::Registry;
+use super::bundles::MAX_BUNDLE_BYTES;
+use super::error::RegistryError;
+use super::host::Access;
+use super::referrers::Referrers;
+use super::vote_tags::{SlotTags, VoteTag};
+use crate::http::retry::RetryPolicy;
+
+/// The result of attaching a bundle.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BundleAttachment {
+    /// The manifest that contains the bundle.
+    pub manifest: Digest,
+    /// How `quorate` finds the bundle.
+    pub place: BundleLocation,
+    /// Harmless problems: other tools may not find the bundle.
+    pub notes: Vec<String>,
+}
+
+/// How an attached bundle is found.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum BundleLocation {
+    /// Through the referrers API.
+    Referrers,
+    /// By a derived tag.
+    Tag(Tag),
+}
+
+impl Registry {
+    /// Attaches a bundle to `subject`, and checks that it can be found. `has_referrers_api` tells whether the registry
+    /// has the referrers API.
+    ///
+    /// With the API, the manifest is pushed by digest. It also gets a derived tag if the registry does not
+    /// list it soon. Quay caches the list for a minute (<https://github.com/quay/quay/issues/6510>).
+    ///
+    /// Without the API, the manifest gets the first free derived tag of the slot, and is added to the
+    /// referrers tag if possible.
+    ///
+    /// A tag that the registry confirms but does not return yet leads to a note.
+    ///
+    /// Attaching the same manifest again changes nothing.
+    pub async fn attach_bundle(
+        &self,
+        has_referrers_api: bool,
+        repository: &Repository,
+        subject: &Descriptor,
+        slot: &Slot,
+        bundle: &[u8],
+        annotations: BTreeMap<String, String>,
+    ) -> Result<BundleAttachment, RegistryError> {
+        let manifest = build_bundle_manifest(subject, bundle, annotations)?;
+        self.upload_bundles(repository, &[bundle]).await?;
+        self.attach_uploaded_bundle(has_referrers_api, repository, subject.digest, slot, &manifest).await
+    }
+
+    /// Uploads the blobs that the manifests of these bundles need. No reader finds a bundle without its manifest.
+    pub async fn upload_bundles(
+        &self,
+        repository: &Repository,
+        bundles: &[&[u8]],
+    ) -> Result<(), RegistryError> {
+        if bundles.is_empty() {
+            return Ok(());
+        }
+        if bundles.iter().any(|bundle| bundle.len() as u64 > MAX_BUNDLE_BYTES) {
+            return Err(RegistryError::TooLarge { what: "the bundle".to_owned(), limit: MAX_BUNDLE_BYTES });
+        }
+
+        self.announce_access(repository, Access::Push)?;
+        let mut uploads = Vec::new();
+        for bundle in bundles {
+            uploads.push(async move {
+                let _turn = self.wait_for_transfer_turn(0).await;
+                self.upload_small_blob(repository, bundle).await
+            });
+        }
+        try_join(try_join_all(uploads), self.push_blob(repository, b"{}".to_vec())).await.map(drop)
+    }
+
+    /// The second half of [`Self::attach_bundle`], after [`Self::upload_bundles`].
+    pub async fn attach_uploaded_bundle(
+        &self,
+        has_referrers_api: bool,
+        repository: &Repository,
+        subject: Digest,
+        slot: &Slot,
+        manifest: &Manifest,
+    ) -> Result<BundleAttachment, RegistryError> {
+        let digest = manifest.digest();
+        let push_by_digest = self.push_manifest(repository, media_type::MANIFEST, manifest.bytes());
+        let slot_tags = SlotTags { registry: self, repository, subject, slot };
+
+        let (VoteTag { tag, is_late }, note) = if has_referrers_api {
+            push_by_digest.await?;
+            if self.is_listed_as_referrer(repository, subject, digest).await {
+                return Ok(BundleAttachment {
+                    manifest: digest,
+                    place: BundleLocation::Referrers,
+                    notes: Vec::new(),
+                });
+            }
+
+            let written = slot_tags.write_to_free_tag(manifest).await?;
+            let note = format!(
+                "the registry does not list the attestation yet: `quorate` finds it by the tag `{}`, but other tools may not",
+                written.tag
+            );
+            (written, Some(note))
+        } else {
+            let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(manifest)).await?;
+            let note = self.add_to_referrers_tag(repository, subject, &[manifest]).await.err().map(|why| {
+                format!("the shared referrers tag was not updated, so other tools may not find this attestation: {why}")
+            });
+            (written, note)
+        };
+
+        let mut notes = Vec::from_iter(note);
+        if is_late {
+            notes.push(format!(
+                "the registry has confirmed the tag `{tag}`, but does not return it yet: `verify` finds the attestation when the tag appears"
+            ));
+        }
+        Ok(BundleAttachment { manifest: digest, place: BundleLocation::Tag(tag), notes })
+    }
+
+    /// Whether the referrers API lists `manifest`, after a few retries if necessary.
+    async fn is_listed_as_referrer(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+        manifest: Digest,
+    ) -> bool {
+        let mut delays = RetryPolicy::REGISTRY.delays();
+        loop {
+            let listed = self.fetch_referrers(repository, subject).await;
+            if matches!(listed, Ok(Referrers::Listed(listed)) if listed.iter().any(|e| e.digest == manifest))
+            {
+                return true;
+            }
+
+            let Some(delay) = delays.next() else { return false };
+            tokio::time::sleep(delay).await;
+        }
+    }
+}
+
+/// The manifest with which a bundle is attached to `subject`.
+pub fn build_bundle_manifest(
+    subject: &Descriptor,
+    bundle: &[u8],
+    annotations: BTreeMap<String, String>,
+) -> Result<Manifest, RegistryError> {
+    let layer =
+        Descriptor { data: Some(bundle.to_vec()), ..Descriptor::from_content(media_type::BUNDLE, bundle) };
+    Manifest::new_referrer(media_type::BUNDLE, layer, subject, annotations)
+        .map_err(|error| RegistryError::Setup(error.to_string()))
+}
+
+/// The annotations of the manifest of a bundle.
+pub fn annotate_bundle(predicate_type: &str, time: Option<Timestamp>) -> BTreeMap<String, String> {
+    let mut annotations = BTreeMap::from([
+        ("dev.sigstore.bundle.content".to_owned(), "dsse-envelope".to_owned()),
+        (PREDICATE_TYPE_ANNOTATION.to_owned(), predicate_type.to_owned()),
+    ]);
+    if let Some(time) = time {
+        let time = time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
+        annotations.insert(annotation::CREATED.to_owned(), time);
+    }
+    annotations
+}

@@ -1,0 +1,170 @@
+//! A request to a registry, with its limits and its authentication.
+
+use std::ops::Range;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use reqwest::header::HeaderValue;
+use reqwest::{Method, StatusCode};
+use tokio::sync::mpsc;
+use url::Url;
+
+use super::error::{RegistryError, RequestLine};
+use super::host::{Access, RegistryHost};
+use super::payload::RequestPayload;
+
+/// The most bytes read from an error response or a token response.
+pub(super) const MAX_ERROR_BODY_BYTES: u64 = 64 * 1024;
+
+/// All accepted media types in one header.
+///
+/// - Some registries only read the first `Accept` header (<https://github.com/mulgadc/spinifex/pull/399>).
+/// - Some return 404 for a manifest whose type is not listed (<https://github.com/sergi0g/cup/issues/132>).
+pub(super) const ACCEPTED_MANIFEST_TYPES: &str = "application/vnd.oci.image.index.v1+json, application/vnd.oci.image.manifest.v1+json, application/vnd.docker.distribution.manifest.list.v2+json, application/vnd.docker.distribution.manifest.v2+json";
+
+/// Where redirects may lead. Other hosts never get credentials.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum FollowRedirects {
+    /// No redirect is followed. The 3xx response is returned.
+    Nowhere,
+    /// To another path of the same server, or to the same list on another host. Any other page could pass for an empty list.
+    SameList,
+    /// To any address that the registry may name.
+    Anywhere,
+}
+
+/// The authentication of a request.
+#[derive(Clone)]
+pub(super) enum RequestAuthorization {
+    /// The scheme that the registry requires, for this access to this repository.
+    Registry { path: String, access: Access },
+    /// This header, or none.
+    Header(Option<HeaderValue>),
+}
+
+/// Receives the body of a successful response: `None` when it begins, then its pieces.
+pub type BodySink = Arc<Mutex<dyn FnMut(Option<&[u8]>) + Send>>;
+
+/// A receiver for the body of a successful response.
+#[derive(Clone)]
+pub(super) enum BodyReceiver {
+    Sink(BodySink),
+    /// A channel for the pieces of one body. It waits until they are taken. No piece is empty.
+    Pipe(mpsc::Sender<Bytes>),
+}
+
+/// A request.
+#[derive(Clone)]
+#[allow(clippy::struct_excessive_bools, reason = "the settings are independent")]
+pub(super) struct RegistryRequest {
+    pub(super) method: Method,
+    pub(super) url: Url,
+    pub(super) accept: Option<&'static str>,
+    /// The media type and the content.
+    pub(super) body: Option<(String, RequestPayload)>,
+    /// The most bytes in the body of a successful response.
+    pub(super) max_response_bytes: u64,
+    /// Receives the body of a successful response instead of [`RegistryResponse::body`]. Only the time limit of the run
+    /// applies, because it may be large.
+    pub(super) receiver: Option<BodyReceiver>,
+    pub(super) redirects: FollowRedirects,
+    /// Whether the request can be repeated without harm.
+    pub(super) may_retry: bool,
+    pub(super) authorization: RequestAuthorization,
+    /// Whether caches on the way must ask the registry again.
+    pub(super) bypass_caches: bool,
+    /// Whether the registry named the host of this URL.
+    pub(super) is_named_by_registry: bool,
+    /// Whether a registry may lack this endpoint. Its 404 then has no error document.
+    pub(super) is_optional_api: bool,
+    /// The part of a blob in this request, if it is a chunk (distribution-spec, "Pushing a blob in chunks").
+    pub(super) range: Option<Range<u64>>,
+}
+
+impl RegistryRequest {
+    /// A request without a body, for a short response. It follows no redirect. Only GET and HEAD are retried.
+    pub(super) fn new(method: Method, url: Url, authorization: RequestAuthorization) -> Self {
+        Self {
+            accept: None,
+            body: None,
+            max_response_bytes: MAX_ERROR_BODY_BYTES,
+            receiver: None,
+            redirects: FollowRedirects::Nowhere,
+            may_retry: method == Method::GET || method == Method::HEAD,
+            authorization,
+            bypass_caches: false,
+            is_named_by_registry: false,
+            is_optional_api: false,
+            range: None,
+            method,
+            url,
+        }
+    }
+
+    /// Whether this is a HEAD request, or the download of a layer. A command may have one for each layer.
+    pub(super) fn is_limited_read(&self) -> bool {
+        self.method == Method::HEAD || matches!(self.receiver, Some(BodyReceiver::Sink(_)))
+    }
+
+    /// Whether the body of the request is still there after it was sent.
+    pub(super) fn can_be_sent_twice(&self) -> bool {
+        !matches!(self.body, Some((_, RequestPayload::Relay(..))))
+    }
+
+    /// Whether `status` is a redirect that this request follows.
+    pub(super) fn follows_redirect(&self, status: StatusCode) -> bool {
+        match status.as_u16() {
+            // These two statuses keep the method and body of the request.
+            307 | 308 => self.redirects != FollowRedirects::Nowhere,
+            301 | 302 => self.redirects != FollowRedirects::Nowhere && self.body.is_none(),
+            // 303 leads to another resource, so it is not the requested list.
+            303 => self.redirects == FollowRedirects::Anywhere,
+            _ => false,
+        }
+    }
+
+    /// The request, as it is shown in errors and logs.
+    pub(super) fn request_line(&self, host: &RegistryHost) -> RequestLine {
+        to_request_line(host, &self.method, &self.url)
+    }
+}
+
+impl RegistryHost {
+    /// A request for `/v2/<path>/<rest>`, with the authentication for this access.
+    pub(super) fn new_request(
+        &self,
+        method: Method,
+        path: &str,
+        endpoint: &str,
+        access: Access,
+    ) -> Result<RegistryRequest, RegistryError> {
+        // Repositories, tags and digests need no escaping in URLs.
+        let url = self
+            .api_url
+            .join(&format!("v2/{path}/{endpoint}"))
+            .map_err(|error| RegistryError::Setup(format!("{}/{path}: {error}", self.name)))?;
+
+        Ok(RegistryRequest::new(
+            method,
+            url,
+            RequestAuthorization::Registry { path: path.to_owned(), access },
+        ))
+    }
+}
+
+fn to_request_line(host: &RegistryHost, method: &Method, url: &Url) -> RequestLine {
+    RequestLine {
+        method: method.as_str().into(),
+        url: format!("{}{}", format_origin(url), url.path()).into(),
+        host: host.name.as_str().into(),
+    }
+}
+
+/// Scheme, host and port.
+pub(super) fn format_origin(url: &Url) -> String {
+    let host = url.host_str().unwrap_or_default();
+    match url.port() {
+        Some(port) => format!("{}://{host}:{port}", url.scheme()),
+        None => format!("{}://{host}", url.scheme()),
+    }
+}

@@ -1,0 +1,212 @@
+//! When a client takes a manifest or blob from its [`ContentStore`] instead of downloading it.
+
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex};
+
+use quorate_system::recently_used::RecentlyUsed;
+use quorate_system::sync::lock;
+use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest, media_type};
+
+use super::Registry;
+use super::content_store::ContentStore;
+use super::error::RegistryError;
+use super::manifest::FetchedManifest;
+use super::snapshot::RegistrySnapshot;
+use super::tag_writer::is_attachment_tag;
+
+/// After this many bytes of other content were used, a run may download content again. It is enough for the most votes that
+/// an image of two platforms can have.
+const RUN_GENERATION_BYTES: usize = 6 << 20;
+/// The same for the records of [`SeenContent`].
+const SEEN_GENERATION_BYTES: usize = 1 << 20;
+
+/// The store of a client, and the condition for its use.
+#[derive(Clone)]
+pub(super) struct StoredContent {
+    store: ContentStore,
+    confirmation: Confirmation,
+}
+
+/// When the registry must confirm that it has stored content.
+#[derive(Clone)]
+enum Confirmation {
+    /// A HEAD request precedes each use of a manifest. So a service notices moved tags and deletions.
+    EachUse,
+    /// A repository must have returned the content in this run. Tags, lists and missing objects are read again, because a
+    /// run that waits or writes must see their changes.
+    OncePerRepository(SeenContent),
+    /// Each question is asked once, also about tags and lists.
+    Snapshot(Arc<RegistrySnapshot>),
+}
+
+/// What the repositories have returned, by the hash of its address.
+#[derive(Clone)]
+struct SeenContent(Arc<Mutex<RecentlyUsed<Digest, Sighting>>>);
+
+#[derive(Clone)]
+struct Sighting {
+    digest: Digest,
+    content_type: Option<String>,
+}
+
+impl SeenContent {
+    fn find(&self, address: &str) -> Option<Sighting> {
+        lock(&self.0).get(Digest::of(address.as_bytes()))
+    }
+
+    fn record(&self, address: &str, sighting: Sighting) {
+        let size = sighting.content_type.as_ref().map_or(0, String::len);
+        lock(&self.0).insert(Digest::of(address.as_bytes()), sighting, size);
+    }
+}
+
+impl Registry {
+    /// A client for a service. It downloads no manifest that `store` has, and adds the other ones to it.
+    pub fn with_manifest_store(&self, store: &ContentStore) -> Self {
+        self.with_stored_content(store.clone(), Confirmation::EachUse)
+    }
+
+    /// A client that downloads each manifest and blob once. Clients that are derived from it share the downloads.
+    pub fn with_download_cache(&self) -> Self {
+        let seen = SeenContent(Arc::new(Mutex::new(RecentlyUsed::new(SEEN_GENERATION_BYTES))));
+        let store = ContentStore::new(RUN_GENERATION_BYTES, None);
+        self.with_stored_content(store, Confirmation::OncePerRepository(seen))
+    }
+
+    /// A client that asks each question once, and keeps manifests in `folder`. It waits for a short rate limit, and leaves
+    /// the reserved pulls unused. Clients that are derived from it share the answers.
+    pub fn with_snapshot(&self, folder: Option<PathBuf>) -> Self {
+        let store = ContentStore::new(RUN_GENERATION_BYTES, folder);
+        let snapshot = Arc::new(RegistrySnapshot::new(store.clone()));
+        self.with_stored_content(store, Confirmation::Snapshot(snapshot))
+    }
+
+    fn with_stored_content(&self, store: ContentStore, confirmation: Confirmation) -> Self {
+        Self { stored: Some(StoredContent { store, confirmation }), ..self.clone() }
+    }
+
+    pub(super) fn snapshot(&self) -> Option<&RegistrySnapshot> {
+        match &self.stored.as_ref()?.confirmation {
+            Confirmation::Snapshot(snapshot) => Some(snapshot),
+            Confirmation::EachUse | Confirmation::OncePerRepository(_) => None,
+        }
+    }
+
+    /// Fetches a manifest that the caller does not hold, so it does not count for the memory limit.
+    pub(super) async fn fetch_manifest_uncounted(
+        &self,
+        reference: &Reference,
+        limit: u64,
+        bypass_caches: bool,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
+        if let Some(StoredContent { store, confirmation }) = &self.stored {
+            let confirmed = match confirmation {
+                Confirmation::EachUse => Box::pin(self.confirm_by_request(store, reference)).await?,
+                Confirmation::OncePerRepository(seen) => {
+                    Box::pin(self.confirm_by_sighting(seen, reference)).await?
+                }
+                Confirmation::Snapshot(snapshot) => {
+                    return Box::pin(snapshot.fetch_manifest(self, reference, limit)).await;
+                }
+            };
+
+            if let Some(Sighting { digest, content_type }) = confirmed
+                && let Some(bytes) = store.find(digest).filter(|bytes| bytes.len() as u64 <= limit)
+            {
+                let request_line = self.describe_manifest_request(reference)?;
+                return Ok(Some(FetchedManifest {
+                    bytes: bytes.to_vec(),
+                    digest,
+                    content_type,
+                    request_line,
+                }));
+            }
+        }
+        self.download_manifest(reference, limit, bypass_caches).await
+    }
+
+    /// The stored manifest that the registry has under `reference` now.
+    async fn confirm_by_request(
+        &self,
+        store: &ContentStore,
+        reference: &Reference,
+    ) -> Result<Option<Sighting>, RegistryError> {
+        let requested = match reference.target {
+            TagOrDigest::Digest(digest) if store.find(digest).is_none() => return Ok(None),
+            TagOrDigest::Digest(digest) => Some(digest),
+            TagOrDigest::Tag(_) => None,
+        };
+
+        let (_, stated) = self.send_manifest_head(reference).await?;
+        let digest = stated.filter(|stated| requested.is_none_or(|requested| requested == *stated));
+        Ok(digest.and_then(|digest| {
+            let content_type = media_type::detect_media_type(&store.find(digest)?).ok()?;
+            Some(Sighting { digest, content_type: Some(content_type) })
+        }))
+    }
+
+    /// The manifest that `reference` has returned before. A HEAD request checks that the tag of a vote has not moved.
+    async fn confirm_by_sighting(
+        &self,
+        seen: &SeenContent,
+        reference: &Reference,
+    ) -> Result<Option<Sighting>, RegistryError> {
+        let Some(sighting) = seen.find(&reference.to_string()) else { return Ok(None) };
+        let is_unchanged = match reference.target {
+            TagOrDigest::Digest(_) => true,
+            TagOrDigest::Tag(_) => self.send_manifest_head(reference).await?.1 == Some(sighting.digest),
+        };
+        Ok(is_unchanged.then_some(sighting))
+    }
+
+    pub(super) async fn store_manifest(&self, reference: &Reference, fetched: &FetchedManifest) {
+        let Some(StoredContent { store, confirmation }) = &self.stored else { return };
+        let FetchedManifest { bytes, digest, content_type, .. } = fetched;
+
+        match confirmation {
+            // A later use takes the media type from the document, so the registry must have stated the same type.
+            Confirmation::EachUse if fetched.clone().into_manifest().is_err() => return,
+            Confirmation::EachUse | Confirmation::Snapshot(_) => {}
+            Confirmation::OncePerRepository(seen) => {
+                if matches!(&reference.target, TagOrDigest::Tag(tag) if !is_attachment_tag(tag)) {
+                    return;
+                }
+                let sighting = Sighting { digest: *digest, content_type: content_type.clone() };
+                seen.record(&reference.to_string(), sighting);
+            }
+        }
+        store.insert_manifest(*digest, bytes).await;
+    }
+
+    /// A blob that `repository` has returned before.
+    pub(super) fn find_stored_blob(&self, repository: &Repository, digest: Digest) -> Option<Vec<u8>> {
+        let StoredContent { store, confirmation: Confirmation::OncePerRepository(seen) } =
+            self.stored.as_ref()?
+        else {
+            return None;
+        };
+        seen.find(&format_blob_address(repository, digest))?;
+        Some(store.find(digest)?.to_vec())
+    }
+
+    pub(super) fn store_blob(&self, repository: &Repository, digest: Digest, bytes: &[u8]) {
+        let Some(StoredContent { store, confirmation }) = &self.stored else { return };
+        match confirmation {
+            // A HEAD request would cost as much as the download of a small blob.
+            Confirmation::EachUse => return,
+            Confirmation::OncePerRepository(seen) => {
+                seen.record(
+                    &format_blob_address(repository, digest),
+                    Sighting { digest, content_type: None },
+                );
+            }
+            Confirmation::Snapshot(_) => {}
+        }
+        store.insert_verified(digest, bytes);
+    }
+}
+
+/// No reference has a space, so a blob is never taken for a manifest.
+fn format_blob_address(repository: &Repository, digest: Digest) -> String {
+    format!("{repository} {digest}")
+}

@@ -1,0 +1,62 @@
+//! A third small world: four versions are in any state, and one of them is promoted. A further tag may lie about its version.
+
+use crate::policy::tests::newest_releases::SearchCase;
+
+/// The commits in their order, with their versions. The last commit is a fix for an older line.
+const VERSIONS: [(char, &str); 4] = [('a', "1.4.0"), ('b', "1.5.0"), ('c', "2.0.0"), ('d', "1.4.1")];
+
+#[derive(Debug, Clone, Copy, PartialEq)]
+enum State {
+    Untagged,
+    Approved,
+    Waiting,
+    Disputed,
+    Withdrawn,
+}
+
+const STATES: [State; 5] =
+    [State::Untagged, State::Approved, State::Waiting, State::Disputed, State::Withdrawn];
+
+/// `promoted` and `under_wrong_tag` are positions in [`VERSIONS`].
+fn check_world(states: [State; 4], promoted: usize, under_wrong_tag: Option<usize>) {
+    let name_image =
+        |position: usize| if position == promoted { "new" } else { VERSIONS[position].1 }.to_owned();
+    let mut case = SearchCase::default();
+    for (position, ((digit, version), state)) in VERSIONS.into_iter().zip(states).enumerate() {
+        let votes = match state {
+            State::Waiting => format!("{digit} v{version}"),
+            State::Disputed => format!("{digit} v{version} v{version} !v{version}"),
+            State::Untagged | State::Approved | State::Withdrawn => format!("{digit} v{version} v{version}"),
+        };
+        case.images.insert(name_image(position), vec![votes]);
+        case.withdrawn.extend((state == State::Withdrawn).then_some(digit));
+        case.now.extend((state != State::Untagged).then(|| (version.to_owned(), name_image(position))));
+    }
+    case.now.extend(under_wrong_tag.map(|position| ("9.9.9".to_owned(), name_image(position))));
+
+    // All versions have the same length, so their texts have their order.
+    let is_valid = |position: &usize| match states[*position] {
+        State::Approved => true,
+        State::Untagged => *position == promoted || Some(*position) == under_wrong_tag,
+        State::Waiting | State::Disputed | State::Withdrawn => false,
+    };
+    let newest = (0..VERSIONS.len()).filter(is_valid).max_by_key(|position| VERSIONS[*position].1).unwrap();
+
+    let (_, result) = case.search();
+    let found = if result == "none" { "new" } else { &case.now[&result] };
+    assert_eq!(found, name_image(newest), "{states:?}, {promoted}, {under_wrong_tag:?}");
+}
+
+#[test]
+fn the_search_finds_the_highest_valid_version() {
+    for promoted in 0..VERSIONS.len() {
+        for number in 0..STATES.len().pow(3) {
+            let mut others = [number % 5, number / 5 % 5, number / 25].into_iter().map(|digit| STATES[digit]);
+            let states = [0, 1, 2, 3]
+                .map(|position| if position == promoted { State::Untagged } else { others.next().unwrap() });
+            for under_wrong_tag in [None, Some(0), Some(1), Some(2), Some(3)] {
+                check_world(states, promoted, under_wrong_tag);
+            }
+        }
+    }
+}

@@ -1,0 +1,59 @@
+//! The notes about further versions that have the promoted images.
+
+use quorate_report::printed_command::PrintedCommand;
+use quorate_verify::policy::{Candidate, OtherVersion};
+
+use super::PromotionRun;
+use crate::judge::context::JudgedImage;
+use crate::judge::version_tags::{VersionTagReader, VersionTags};
+
+impl PromotionRun<'_> {
+    pub(super) fn version_tag_reader(&self) -> VersionTagReader<'_> {
+        VersionTagReader {
+            context: &self.context,
+            source: &self.request.image.repository,
+            destination: self.request.destination(),
+            timeout: self.request.step_timeout,
+        }
+    }
+
+    /// A note for each further version of the promoted images that lacks its tag.
+    pub(super) fn describe_other_versions(&self, judged: &JudgedImage, tags: &VersionTags) -> Vec<String> {
+        let Some(approval) = judged.verdict.approval() else { return Vec::new() };
+
+        (approval.other_versions().iter())
+            .filter(|other| {
+                !other.tags.is_empty() && other.tags.iter().all(|tag| !tags.at_destination.contains_key(tag))
+            })
+            .map(|other| self.describe_untagged_version(other, &judged.gathered.candidate, tags))
+            .collect()
+    }
+
+    fn describe_untagged_version(
+        &self,
+        other: &OtherVersion,
+        candidate: &Candidate,
+        tags: &VersionTags,
+    ) -> String {
+        let OtherVersion { version, commit, .. } = other;
+        if !other.is_approved {
+            return format!("{version} has the same image, but no quorum, so it got no tag");
+        }
+
+        let source = &self.request.image.repository;
+        let by_digest = source.at_digest(candidate.digest());
+        let (advice, image) = match other.tags.iter().find(|tag| tags.at_source.contains_key(tag)) {
+            Some(tag) => ("to copy it", source.at_tag(tag.clone())),
+            None if candidate.commit_time().is_some() => {
+                ("run its release job; only if it has no index of its own, give it this one", by_digest)
+            }
+            None => ("to release it", by_digest),
+        };
+
+        let command = PrintedCommand::new("promote", image)
+            .with_option("--expect-commit", commit)
+            .with_options("--to", &self.request.to);
+        let command = self.request.user_options.format(command);
+        format!("{version} is approved for the same image, but has no tag; {advice}:\n{command}")
+    }
+}
