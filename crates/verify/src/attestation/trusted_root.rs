@@ -292,6 +292,7 @@ mod tests {
     use sigstore_trust_root::SIGSTORE_PRODUCTION_TRUSTED_ROOT;
 
     use super::*;
+    use crate::attestation::provider::install_ring_provider;
 
     /// The JSON pointers of all values in a document.
     fn list_json_pointers(value: &Value, prefix: &str) -> Vec<String> {
@@ -310,8 +311,7 @@ mod tests {
         /// A change in one entry never affects another entry. Each entry is either used or reported.
         #[test]
         fn a_malformed_entry_does_not_affect_the_others(pick in any::<prop::sample::Index>(), text in ".{0,20}", kind in 0..5) {
-            // Another test may have installed it.
-            let _ = sigstore_crypto::install_default_provider(&crate::attestation::provider::RING);
+            install_ring_provider().unwrap();
             let mut root: Value = serde_json::from_str(SIGSTORE_PRODUCTION_TRUSTED_ROOT).unwrap();
             let places: Vec<String> = list_json_pointers(&root, "").into_iter().filter(|at| at.matches('/').count() > 1).collect();
             let place = pick.get(&places);
