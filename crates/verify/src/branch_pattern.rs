@@ -91,4 +91,11 @@ mod tests {
             }
         }
     }
+
+    #[test]
+    fn a_pattern_is_shown_in_its_short_form() {
+        for pattern in ["release/*", "refs/heads/release/*"] {
+            assert_eq!(BranchPattern::new(pattern).to_string(), "release/*");
+        }
+    }
 }

@@ -127,6 +127,8 @@ mod tests {
         for (end, expected) in [
             ("20260601", "expired"),
             ("202606011159Z", "expired"),
+            ("20260601115959", "expired"),
+            ("20260601120000", "ssh"),
             ("202606011201", "ssh"),
             ("20260602Z", "ssh"),
             ("2026-12-31", "unreadable"),
@@ -141,6 +143,28 @@ mod tests {
         assert_eq!(describe("# keys\r\n\r\nssh-ed25519 AAAAC3 laptop\r\n"), Ok(vec![(3, "ssh")]));
         assert_eq!(describe("# keys\n"), Err("it has no key".to_owned()));
         assert_eq!(describe("\n<html>"), Err("line 2 has no public key".to_owned()));
+    }
+
+    #[test]
+    fn a_key_needs_its_type_and_gets_a_name_if_it_has_none() {
+        let read = |line: &str| read_ssh_line(line, Timestamp::UNIX_EPOCH);
+        for (line, allowed_signer) in [
+            ("ssh-ed25519 AAAAC3 laptop", "maintainer ssh-ed25519 AAAAC3 laptop"),
+            ("joe ssh-ed25519 AAAAC3", "joe ssh-ed25519 AAAAC3"),
+        ] {
+            assert_eq!(read(line), Some(vec![SignerEntryKind::Ssh(allowed_signer.to_owned())]));
+        }
+        assert_eq!(read("AAAAC3 laptop"), None);
+    }
+
+    #[test]
+    fn an_expired_key_has_the_fingerprint_of_ssh_keygen() {
+        let line = "joe valid-before=\"19691231\" ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIMDWJD3mAoEeqv2Os4TEJVBNQK+Z1GKQ4gTJ1q+gg6cK";
+        let fingerprint = "SHA256:kgtmG1Sv+yD6tnxv/iCz2revMq+sTYM2l4I9HaSpioY".to_owned();
+        assert_eq!(
+            read_ssh_line(line, Timestamp::UNIX_EPOCH),
+            Some(vec![SignerEntryKind::ExpiredSsh { fingerprint }])
+        );
     }
 
     #[test]

@@ -265,4 +265,28 @@ mod tests {
             );
         }
     }
+
+    #[test]
+    fn a_deprecated_extension_must_agree_with_its_replacement() {
+        const REPOSITORY: &str = "https://github.com/acme/app";
+        for (number, claim, value, agreeing, differing) in [
+            (2, CertificateClaim::BuildTrigger, "push", "push", "pull_request"),
+            (3, CertificateClaim::SourceRepositoryDigest, "5f1c2d9", "5f1c2d9", "91bcabc"),
+            (5, CertificateClaim::SourceRepositoryUri, REPOSITORY, "acme/app", "acme/fork"),
+            (5, CertificateClaim::SourceRepositoryUri, REPOSITORY, "acme/app", "me/app"),
+            (6, CertificateClaim::SourceRepositoryRef, "refs/heads/main", "refs/heads/main", "main"),
+        ] {
+            let identity = CertificateIdentity {
+                issuer: "https://ci.test".to_owned(),
+                san: SubjectAlternativeName::Uri(REPOSITORY.to_owned()),
+                claims: [(claim, value.to_owned())].into(),
+            };
+            let check = |old: &str| {
+                check_deprecated_claims(&identity, &[(number, old.as_bytes())].into())
+                    .map_err(|(reason, _)| reason)
+            };
+            assert_eq!(check(agreeing), Ok(()), "{agreeing}");
+            assert_eq!(check(differing), Err(Reason::CertificateIdentity), "{differing}");
+        }
+    }
 }

@@ -138,6 +138,7 @@ mod tests {
             ("base64 on lines", encoded.replace("LS0t", "LS0t\n")),
             ("base64 for URLs", encoded.replace('+', "-").replace('/', "_")),
             ("base64 of \\n", STANDARD.encode(pem.replace('\n', "\\n"))),
+            ("the body in quotes", format!("'{body}'\n")),
             ("only the body", body),
         ] {
             assert_eq!(restore_and_decode(&form), Some(sample_key_der()), "{what}: {form}");
@@ -149,7 +150,7 @@ mod tests {
         for other in
             ["", "hunter2", "MFkw", "/run/secrets/key", "-----BEGIN PUBLIC KEY-----", "aGVsbG8gd29ybGQ="]
         {
-            assert_eq!(restore_and_decode(other), None, "{other}");
+            assert_eq!(normalize_pem_block(other, LABEL), other);
         }
         // Two keys stay two keys.
         let two = format!(

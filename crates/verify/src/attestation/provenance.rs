@@ -404,4 +404,28 @@ pub(crate) mod tests {
             assert_eq!(Provenance::parse(bad.as_bytes()).map_err(|(r, _)| r), Err(reason), "{from} -> {to}");
         }
     }
+
+    #[test]
+    fn commit_and_git_hash_may_both_state_the_commit() {
+        let both =
+            nix_seed_statement().replace("\"gitHash\"", &format!("\"commit\":\"{COMMIT}\",\"gitHash\""));
+        assert_eq!(Provenance::parse(both.as_bytes()).unwrap().commit.as_str(), COMMIT);
+    }
+
+    #[test]
+    fn the_name_of_a_builder_is_short_and_printable() {
+        for (name, expected) in [
+            ("a".repeat(MAX_TEXT_BYTES), None),
+            ("a".repeat(MAX_TEXT_BYTES + 1), Some(Reason::PredicateMalformed)),
+            (String::new(), Some(Reason::PredicateMalformed)),
+            ("git\u{202e}hub".to_owned(), Some(Reason::PredicateMalformed)),
+        ] {
+            let statement = nix_seed_statement().replace("\"github\"", &json!(name).to_string());
+            assert_eq!(
+                Provenance::parse(statement.as_bytes()).err().map(|(reason, _)| reason),
+                expected,
+                "{name:?}"
+            );
+        }
+    }
 }

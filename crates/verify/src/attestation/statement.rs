@@ -365,4 +365,29 @@ mod tests {
             assert_eq!(reason, Reason::PredicateMalformed, "{field}");
         }
     }
+
+    #[test]
+    fn only_a_short_and_printable_ref_is_read_or_written() {
+        for (git_ref, expected) in [
+            ("a".repeat(1024), None),
+            ("a".repeat(1025), Some(Reason::PredicateMalformed)),
+            (String::new(), Some(Reason::PredicateMalformed)),
+            ("main\n".to_owned(), Some(Reason::PredicateMalformed)),
+        ] {
+            let mut statement = sample_statement(StatementClaim::Build);
+            statement.build.git_ref = Some(git_ref.clone());
+            let payload = statement.to_payload().unwrap();
+            assert_eq!(Statement::parse(&payload).err().map(|(reason, _)| reason), expected, "{git_ref:?}");
+
+            let document: StatementDocument = serde_json::from_slice(&payload).unwrap();
+            assert_eq!(statement.build.to_predicate().ok(), expected.is_none().then_some(document.predicate));
+        }
+    }
+
+    #[test]
+    fn an_unknown_type_is_shown_shortened_and_without_control_characters() {
+        let payload = sample_payload().replace(BUILD_V1, &format!("a\\n{}", "b".repeat(200)));
+        let detail = format!("`predicateType` is `a{}`", "b".repeat(99));
+        assert_eq!(Statement::parse(payload.as_bytes()), Err((Reason::PredicateType, detail)));
+    }
 }

@@ -317,18 +317,11 @@ fn check_count(what: &str, count: usize) -> Result<(), String> {
 
 #[cfg(test)]
 mod tests {
-    use data_encoding::BASE64;
-    use quorate_types::oci::Digest;
-    use ring::signature::{Ed25519KeyPair, KeyPair as _};
-
     use super::*;
-    use crate::policy::tests::samples::SampleLog;
+    use crate::policy::tests::samples::{SampleLog, sample_witness};
 
     fn witness_line(name: &str, owner: &str) -> String {
-        let pair = Ed25519KeyPair::from_seed_unchecked(Digest::of(owner.as_bytes()).as_bytes()).unwrap();
-        let key = [&[4], pair.public_key().as_ref()].concat();
-        let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat());
-        format!("witness {name} {name}+{}+{}\n", &hash.to_hex()[..8], BASE64.encode(&key))
+        format!("witness {name} {}\n", sample_witness(name, owner))
     }
 
     /// Parses a file with one log, the witnesses `a` to `d`, and then these lines.
@@ -367,6 +360,16 @@ mod tests {
     }
 
     #[test]
+    fn the_smallest_quorum_is_only_known_for_up_to_16_witnesses() {
+        for (count, expected) in [(16, Some(1)), (17, None)] {
+            let further: Vec<_> =
+                (4..count).map(|n| witness_line(&format!("w{n}"), &n.to_string())).collect();
+            let policy = parse_with(&format!("{}quorum a", further.concat())).unwrap();
+            assert_eq!(policy.smallest_quorum_size(), expected, "{count}");
+        }
+    }
+
+    #[test]
     fn no_witness_counts_twice_and_no_quorum_is_unclear() {
         assert!(parse_with("# a comment\n\n\tgroup g 2 a b\nquorum g").is_ok());
 
@@ -378,6 +381,7 @@ mod tests {
             (&witness_line("a", "e"), 6, "already defined"),
             (&witness_line("none", "e"), 6, "already defined"),
             (&too_many.concat(), MAX_ENTRIES_PER_KIND + 2, "more than 32 witnesses"),
+            ("witness e witness.test", 6, "NAME+ID+KEY"),
             ("group g 2 a a", 6, "already in a group"),
             ("group g 0 a b", 6, "needs a threshold"),
             ("group g 3 a b", 6, "needs a threshold"),

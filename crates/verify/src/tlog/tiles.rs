@@ -229,6 +229,15 @@ mod tests {
         assert_eq!(all(255, 513), [(0, 256), (1, 256), (2, 1)]);
     }
 
+    #[test]
+    fn a_partial_tile_has_a_full_tile_at_the_same_place() {
+        let describe = |tile: Tile| (tile.path(), tile.width(), tile.is_full());
+        let partial = list_entry_tiles(256, 300).next().unwrap();
+
+        assert_eq!(describe(partial), ("tile/entries/001.p/44".to_owned(), 44, false));
+        assert_eq!(describe(partial.to_full_tile()), ("tile/entries/001".to_owned(), 256, true));
+    }
+
     /// Compares the edge from the tiles with the edge of a tree that was built leaf by leaf.
     #[test]
     fn the_edge_is_computed_from_tiles() {

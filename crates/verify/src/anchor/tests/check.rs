@@ -232,6 +232,27 @@ fn neither_a_registry_nor_a_builder_keeps_an_old_tag_valid() {
     assert_eq!(confirm(Some(&fix)), "undecided", "no manifest");
 }
 
+#[test]
+fn an_undecided_tag_names_the_problem_of_the_newer_release() {
+    let (policy, log, tag) = (policy(), log_of([logged("fix", V143)]), "latest".parse::<Tag>().unwrap());
+    let judge = |image: &str, commits: &[&str]| {
+        SampleImage::new(image, commits).verdict(&policy, &ReleaseExpectations::for_tagged_release(&tag))
+    };
+    let current = judge("tagged", &[V142]);
+    let query = query(&policy, &current);
+    let entries = query.find_newer_entries(&log, &tag, &current, sample_time());
+
+    for (commits, problem) in [
+        (&["4 v1.4.3 v1.4.3 !v1.4.3"][..], "a builder disputes it"),
+        (&[V143, "f main main"], "the policy refuses the image"),
+        (&["4 v1.4.3"], "does not return it with all its votes"),
+    ] {
+        let error =
+            query.refuse_if_outdated(&tag, &entries[0], &current, Some(&judge("fix", commits))).unwrap_err();
+        assert!(error.to_string().contains(problem), "{commits:?}: {error}");
+    }
+}
+
 /// `promote` moves a `forward` tag between two builds of one commit in both directions.
 #[test]
 fn a_later_build_of_the_same_commit_does_not_outdate_a_forward_tag() {

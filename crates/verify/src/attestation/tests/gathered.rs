@@ -2,19 +2,25 @@
 
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
-use quorate_types::oci::Digest;
+use quorate_types::oci::pack::{ImagePart, ImageParts};
+use quorate_types::oci::{Digest, media_type};
 use quorate_types::reason::Reason;
 use serde_json::Value;
 
 use super::certificate_fixture::{CertificateFixture, Services};
 use super::samples::{IMAGE_NAME, JudgedImage};
 use super::signing::KeyPair;
-use crate::attestation::{NamedTrusts, SigstoreTrust, Statement, StatementClaim, TransparencyRequirement};
+use crate::anchor::{ReleaseLog, ReleaseRecord};
+use crate::attestation::{
+    BundleRejection, NamedTrusts, SigstoreTrust, Statement, StatementClaim, TransparencyRequirement,
+};
 use crate::checked_release::ReleaseLogCheck;
-use crate::gathered_image::GatheredImage;
+use crate::gathered_image::{AnyAttestation, GatheredImage, list_child_manifests, verify_image_parts};
 use crate::offline::{OfflineRequest, judge_offline};
-use crate::policy::tests::samples::SampleLog;
+use crate::policy::tests::samples::{SampleImage, SampleLog, sample_policy, sample_time};
 use crate::policy::{Policy, ReleaseExpectations};
+
+const LOG: &str = "[[anchor]]\nlog = 'log'\nmax_age = '7d'";
 
 type StatementChange = fn(&mut Statement);
 
@@ -66,9 +72,17 @@ impl Project {
     }
 
     fn judge(&self, lines: &str, bundles: &[Value]) -> Result<(GatheredImage, ReleaseLogCheck), Error> {
+        self.judge_parts(lines, &self.image.to_parts(bundles))
+    }
+
+    fn judge_parts(
+        &self,
+        lines: &str,
+        parts: &ImageParts,
+    ) -> Result<(GatheredImage, ReleaseLogCheck), Error> {
         judge_offline(OfflineRequest {
             repository: &IMAGE_NAME.parse().unwrap(),
-            parts: &self.image.to_parts(bundles),
+            parts,
             skipped: Vec::new(),
             policy: &self.policy(lines),
             trusts: &NamedTrusts::from_default_trust(self.fixture.trust().sigstore),
@@ -110,7 +124,6 @@ fn a_statement_without_its_log_entry_only_reaches_the_decision_if_it_disagrees()
 
 #[test]
 fn without_a_network_a_release_log_needs_its_proof() {
-    const LOG: &str = "[[anchor]]\nlog = 'log'\nmax_age = '7d'";
     let project = Project::new();
     let votes = [project.sign(0, |_| {}, Services::New)];
 
@@ -122,6 +135,96 @@ fn without_a_network_a_release_log_needs_its_proof() {
         (passed.verdict.outcome.as_str(), passed.unreachable_logs),
         ("met", vec![IMAGE_NAME.to_owned()])
     );
+}
+
+#[test]
+fn the_proof_in_an_offline_bundle_shows_the_entry_of_the_release() {
+    let project = Project::new();
+    let votes = [project.sign(0, |_| {}, Services::New)];
+    let mut log = ReleaseLog::default();
+    log.append(ReleaseRecord::from_verdict(&project.judge("", &votes).unwrap().1.verdict).unwrap());
+    log.add_checkpoint(
+        SampleLog::new("owner").sign(&log),
+        &project.policy(LOG).release_logs()[0],
+        sample_time(),
+    );
+    let proof = log.inclusion_proof(0).unwrap().to_string();
+
+    let judge = |kind: &str| {
+        let mut parts = project.image.to_parts(&votes);
+        parts.add_child(ImagePart { media_type: kind.to_owned(), bytes: proof.clone().into_bytes() });
+        project.judge_parts(LOG, &parts).map(|(_, check)| check)
+    };
+
+    let check = judge(media_type::LOG_PROOF).unwrap();
+    let entries: Vec<_> = check.entries.iter().map(|entry| (entry.log.as_str(), entry.index)).collect();
+    assert_eq!((check.verdict.outcome.as_str(), entries), ("met", vec![(IMAGE_NAME, 0)]));
+    assert!(judge(media_type::CONFIG).is_err_and(|error| error.is_outage()));
+}
+
+#[cfg(feature = "anchor-evm")]
+#[test]
+fn without_a_network_a_contract_only_passes_if_the_policy_allows_it() {
+    let project = Project::new();
+    let votes = [project.sign(0, |_| {}, Services::New)];
+    let address = format!("0x{}", "ab".repeat(20));
+
+    for (action, expected) in
+        [("pass", Ok(vec![address.clone()])), ("refuse", Err(quorate_types::error::ErrorKind::Undecided))]
+    {
+        let contract = format!(
+            "[[anchor]]\nkind = 'contract'\naddress = '{address}'\nchain = 1\nquorum = 1\n\
+             rpc = ['https://rpc.example']\nmax_age = '1h'\nunreachable = '{action}'"
+        );
+        let unreachable = project.judge(&contract, &votes).map(|(_, check)| check.unreachable_logs);
+        assert_eq!(unreachable.map_err(|error| error.kind()), expected, "{action}");
+    }
+}
+
+#[test]
+fn a_bundle_that_could_not_be_read_stays_in_the_evidence() {
+    let unreadable =
+        BundleRejection::from_unreadable_bytes(b"{", (Reason::BundleMalformed, "not JSON".to_owned()));
+    let (parts, policy) = (JudgedImage::new().to_parts(&[]), sample_policy("quorum = 2", ""));
+    let gathered = verify_image_parts(
+        &IMAGE_NAME.parse().unwrap(),
+        &parts,
+        vec![unreadable],
+        &policy,
+        &NamedTrusts::default(),
+    );
+
+    let rejections: Vec<_> =
+        gathered.evidence.rejections.iter().map(|one| (one.bundle, one.reason)).collect();
+    assert_eq!(rejections, [(Digest::of(b"{"), Reason::BundleMalformed)]);
+}
+
+#[test]
+fn only_a_manifest_is_its_own_child_and_only_if_the_rule_accepts_it() {
+    let image = JudgedImage::new();
+    let (index, digest) = (image.to_parts(&[]), image.statement().subject);
+    let manifest = ImageParts::from_root(media_type::MANIFEST, index.child_bytes(digest).unwrap().to_vec());
+
+    for (parts, single, expected) in [
+        (&manifest, true, &[digest][..]),
+        (&manifest, false, &[]),
+        (&index, true, &[digest]),
+        (&index, false, &[digest]),
+    ] {
+        let policy = sample_policy(&format!("quorum = 2\nsingle = {single}"), "");
+        let children = list_child_manifests(parts, &policy, &IMAGE_NAME.parse().unwrap());
+        let digests: Vec<_> = children.iter().map(|child| child.digest).collect();
+        assert_eq!(digests, expected, "{}, single = {single}", parts.root.media_type);
+    }
+}
+
+#[test]
+fn an_attestation_shows_its_builder_and_its_verified_times() {
+    let vote = SampleImage::new("app", &["a - main"]).evidence.attestations.remove(0);
+    let attestation = AnyAttestation::Statement(vote);
+
+    assert_eq!(attestation.builder_name(), "garnix");
+    assert_eq!(attestation.verified_time_range(), Some((sample_time(), sample_time())));
 }
 
 #[test]

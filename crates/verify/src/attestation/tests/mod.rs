@@ -22,6 +22,7 @@ mod log_entries;
 mod missing_proofs;
 mod rekor_v1;
 mod timestamps;
+mod trusted_roots;
 mod trusts;
 mod upstream_corrections;
 mod witnesses;

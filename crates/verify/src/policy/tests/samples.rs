@@ -40,6 +40,14 @@ pub(crate) fn sample_policy_for_platforms(platforms: &[&str], lines: &str, other
     Policy::parse(&format!("version = 1\n{image}{lines}\n{}", builders.concat()), read).unwrap()
 }
 
+/// The verifier key of a witness, `NAME+ID+KEY`. Each `owner` has another key.
+pub(crate) fn sample_witness(name: &str, owner: &str) -> String {
+    let pair = Ed25519KeyPair::from_seed_unchecked(Digest::of(owner.as_bytes()).as_bytes()).unwrap();
+    let key = [&[4], pair.public_key().as_ref()].concat();
+    let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat());
+    format!("{name}+{}+{}", &hash.to_hex()[..8], BASE64.encode(&key))
+}
+
 /// The keys of a release log and of its only witness.
 pub(crate) struct SampleLog {
     log: Ed25519KeyPair,
