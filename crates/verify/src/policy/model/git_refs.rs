@@ -155,6 +155,33 @@ mod tests {
     }
 
     #[test]
+    fn a_name_with_build_metadata_was_only_a_branch_if_it_has_too_few_numbers() {
+        for (name, is_warned) in
+            [("v1+k3s", true), ("v1.4+k3s", false), ("1.4+k3s", true), ("1.4.2+k3s", false)]
+        {
+            assert_eq!(
+                explain_former_branch(name, &GitTagTemplate::default()).is_some(),
+                is_warned,
+                "{name}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_refusal_only_has_advice_for_unclear_names_and_former_branches() {
+        for (patterns, advice) in [
+            (["main", "v*"], ""),
+            (["main", "1.x"], "; `1.x` means `refs/tags/1.x`; for a branch, write `refs/heads/1.x`"),
+            (
+                ["pkg@*", "v*"],
+                "; `pkg@*` could be a branch or a git tag: write `refs/heads/pkg@*` or `refs/tags/pkg@*`",
+            ),
+        ] {
+            assert_eq!(advise_on_short_refs(patterns, &GitTagTemplate::default()), advice);
+        }
+    }
+
+    #[test]
     fn a_pattern_only_matches_refs_of_its_kind() {
         for (pattern, matching, other) in [
             ("v*", "refs/tags/v1.0.0 v1.0.0 v2", "refs/heads/v1.0.0 refs/heads/vendor-update vendor-update"),

@@ -79,6 +79,8 @@ mod tests {
     fn durations_have_one_unit() {
         let seconds = |text: &str| PolicyDuration::try_from(text.to_owned()).map(|age| age.0.as_secs());
         assert_eq!(seconds("90s"), Ok(90));
+        assert_eq!(seconds("5m"), Ok(5 * 60));
+        assert_eq!(seconds("12h"), Ok(12 * 3_600));
         assert_eq!(seconds("7d"), Ok(7 * 24 * 3_600));
         assert_eq!(seconds("2w"), Ok(14 * 24 * 3_600));
         let too_many = format!("{}w", i64::MAX);

@@ -733,6 +733,48 @@ mod tests {
     }
 
     #[test]
+    fn a_line_is_not_the_whole_name_of_a_version_with_more_numbers() {
+        for (tag, stated, expected) in [
+            ("1.4", "1.4", true),
+            ("1.4.0", "1.4", true),
+            ("1.4.0", "1.4.0.0", true),
+            ("1.4", "1.4.0", false),
+            ("1.4.1", "1.4.0", false),
+        ] {
+            assert_eq!(
+                parse_version(tag).is_whole_name_of(&parse_version(stated)),
+                expected,
+                "{tag}, {stated}"
+            );
+        }
+    }
+
+    #[test]
+    fn the_version_in_a_candidate_tag_begins_at_a_whole_number_and_has_several() {
+        for (tag, expected) in
+            [("git-v11.4.2", &["11.4.2"][..]), ("git-v1.4-amd64", &["1.4-amd64", "1.4"]), ("git-1532", &[])]
+        {
+            let mut versions = list_versions_in_candidate_tag(&tag.parse().unwrap());
+            versions.dedup();
+            assert_eq!(versions.iter().map(ToString::to_string).collect::<Vec<_>>(), expected, "{tag}");
+        }
+    }
+
+    #[test]
+    fn git_tags_makes_each_version_binding_except_for_python_prereleases() {
+        let forms = [GitTagTemplate::default(), GitTagTemplate::parse("v{version}").unwrap()];
+        for (version, expected) in
+            [("1.5.0-rc.1", [true, true]), ("1.5", [false, true]), ("1.5.0rc1", [false, false])]
+        {
+            assert_eq!(
+                forms.each_ref().map(|form| form.is_binding(&parse_version(version))),
+                expected,
+                "{version}"
+            );
+        }
+    }
+
+    #[test]
     fn the_suggested_line_reads_the_git_tag() {
         for (tag, line) in [
             ("web-v1.4.3", Some("git_tags = \"web-v{version}\"")),

@@ -111,6 +111,62 @@ fn each_level_of_transparency_is_read_as_it_is_written() {
 }
 
 #[test]
+fn the_values_of_a_rule_are_shown_as_they_are_written() {
+    const FIELDS: [&str; 8] = [
+        "sourceUri",
+        "ref",
+        "target",
+        "builtAt",
+        "flakeLockHash",
+        "closureManifest",
+        "substituters",
+        "invocation",
+    ];
+
+    for (agree, kind, git_tags) in [
+        ("build", "immutable", "v{version}"),
+        ("image", "forward", "web/{version}"),
+        ("image", "newest", "{version}-web"),
+    ] {
+        let lines = format!(
+            "quorum = 2\nagree = '{agree}'\ngit_tags = '{git_tags}'\nrequired_fields = {FIELDS:?}\n\
+             tag = [{{ name = 'latest', rule = '{kind}' }}]"
+        );
+        let policy = sample_policy(&lines, "");
+        let rule = &policy.image_rules()[0];
+
+        assert_eq!(rule.repository(), "ghcr.io/acme/app");
+        assert_eq!((rule.agree.as_str(), rule.tag_rules()[0].kind.as_str()), (agree, kind));
+        assert_eq!(rule.git_tags.to_string(), git_tags);
+        assert_eq!(rule.required_fields.iter().map(|field| field.as_str()).collect::<Vec<_>>(), FIELDS);
+    }
+}
+
+#[test]
+fn a_repository_only_has_a_form_of_git_tags_if_all_its_rules_have_it() {
+    for (second, expected) in [("web-v{version}", "web-v{version}"), ("cuda-v{version}", "v{version}")] {
+        let second = image_table("app", &format!("targets = ['cuda']\ngit_tags = '{second}'"));
+        let policy = sample_policy(
+            &format!("quorum = 2\ntargets = ['app']\ngit_tags = 'web-v{{version}}'\n{second}"),
+            "",
+        );
+        assert_eq!(policy.git_tags_for(&parse_repository("app")).to_string(), expected);
+    }
+}
+
+#[test]
+fn a_rule_lists_its_refs_and_those_of_its_tags_with_their_full_names() {
+    let policy = sample_policy(
+        "quorum = 2\nrefs = ['main', 'refs/tags/*']\ntag = [{ name = 'latest', rule = 'newest', refs = ['v*'] }]",
+        "",
+    );
+    assert_eq!(
+        policy.image_rules()[0].list_ref_patterns(),
+        ["main", "refs/heads/main", "refs/tags/*", "v*", "refs/tags/v*"].into()
+    );
+}
+
+#[test]
 fn the_tag_in_the_name_of_an_image_reaches_the_decision() {
     let digest = SampleImage::new("app", &["a main"]).candidate.digest();
     let tag = || "1.4.2".parse().unwrap();

@@ -71,6 +71,122 @@ fn one_changed_value_makes_a_policy_invalid() {
 }
 
 #[test]
+fn a_name_is_short_and_printable() {
+    let builder =
+        |operator: &str| format!("[[builder]]\nname = 'own'\noperator = '{operator}'\nkey = 'own.pub'");
+    assert_eq!(parse_policy(&builder(&"a".repeat(100)), 2, "").err(), None);
+
+    for operator in [&"a".repeat(101), "ac\u{202e}me"] {
+        assert_refused(parse_policy(&builder(operator), 2, ""), "`operator` must have 1 to 100 printable");
+    }
+}
+
+#[test]
+fn a_key_of_two_builders_is_named_by_its_fingerprint() {
+    let builder = |key: &str| format!("[[builder]]\nname = 'own'\noperator = 'own'\nkey = '{key}'");
+    assert_eq!(parse_policy(&builder("own.pub"), 2, "").err(), None);
+
+    let message = format!("the key {} also belongs to \"own\"", sample_key("0.pub").fingerprint());
+    assert_refused(parse_policy(&builder("0.pub"), 2, ""), &message);
+}
+
+#[test]
+fn a_trust_only_has_the_fields_that_fit_its_source_and_level() {
+    for (valid, invalid, message) in [
+        (
+            "tuf = 'https://tuf.test'\ntuf_root = 'root'",
+            "tuf = 'tuf.test'\ntuf_root = 'root'",
+            "set only one of",
+        ),
+        ("operators = 1", "operators = 1\ntransparency = 'timestamp'", "operators: only allowed with"),
+    ] {
+        let parse = |lines: &str| parse_policy(&format!("[trust.default]\n{lines}"), 2, "");
+        assert_eq!(parse(valid).err(), None, "{valid}");
+        assert_refused(parse(invalid), message);
+    }
+}
+
+#[test]
+fn each_tag_rule_must_be_able_to_apply() {
+    const COMES_FIRST: Option<&str> = Some("never applies");
+    const NO_REF: Option<&str> = Some("`refs` of the image allows none");
+    let after = |earlier: &str| format!("[[image.tag]]\nname = '{earlier}'\nrule = 'immutable'");
+
+    for (earlier_lines, fields, message) in [
+        (after("*-cuda"), "", None),
+        (after("*"), "", COMES_FIRST),
+        (after("v{version}"), "", None),
+        (after("{version}"), "", COMES_FIRST),
+        (String::new(), "targets = ['cuda']", None),
+        ("targets = ['app', 'cuda']".to_owned(), "targets = ['cuda']", None),
+        (
+            "targets = ['app']".to_owned(),
+            "targets = ['cuda']",
+            Some("`targets` of the image does not list it"),
+        ),
+        ("refs = ['refs/tags/v*']".to_owned(), "versions = '^1'", None),
+        ("refs = ['refs/tags/v*']".to_owned(), "refs = ['refs/tags/v1.*']", None),
+        ("refs = ['refs/tags/v*']".to_owned(), "refs = ['refs/heads/*']", NO_REF),
+    ] {
+        let lines =
+            format!("{earlier_lines}\n[[image.tag]]\nname = '{{version}}'\nrule = 'immutable'\n{fields}");
+        match message {
+            None => assert_eq!(parse_policy(&lines, 2, "").err(), None, "{lines}"),
+            Some(message) => assert_refused(parse_policy(&lines, 2, ""), message),
+        }
+    }
+}
+
+#[test]
+fn a_release_log_lists_only_images_of_the_policy_and_has_no_field_of_a_contract() {
+    let log = SampleLog::new("owner").policy_file();
+    let parse = |line: &str| parse_policy(&format!("{LOG_ANCHOR}{line}"), 2, &log);
+
+    for pattern in ["ghcr.io/acme/app", "ghcr.io/acme/*"] {
+        let policy = parse(&format!("images = ['{pattern}']")).unwrap();
+        assert_eq!(policy.release_logs()[0].images.to_pattern_strings(), [pattern]);
+    }
+    assert_refused(parse("images = ['ghcr.io/acme/ap']"), "has no `[[image]]` for `ghcr.io/acme/ap`");
+    assert_refused(parse("chain = 1"), "[[anchor]] \"log\": chain: only allowed with `kind = \"contract\"`");
+}
+
+/// A contract with this quorum, and an endpoint for each of the numbers.
+#[cfg(feature = "anchor-evm")]
+fn contract_anchor(quorum: usize, hosts: impl IntoIterator<Item = usize>) -> String {
+    let rpc: Vec<_> = hosts.into_iter().map(|host| format!("https://rpc{host}.example")).collect();
+    format!(
+        "[[anchor]]\nkind = 'contract'\naddress = '0x{}'\nchain = 1\nquorum = {quorum}\nrpc = {rpc:?}\nmax_age = '1h'\n",
+        "ab".repeat(20)
+    )
+}
+
+#[cfg(feature = "anchor-evm")]
+#[test]
+fn a_contract_has_a_quorum_and_up_to_16_different_endpoints() {
+    for (valid, invalid, message) in [
+        (contract_anchor(1, [1]), contract_anchor(0, [1]), "a contract needs `quorum`"),
+        (contract_anchor(1, [1, 2]), contract_anchor(1, [1, 1]), "each once"),
+        (contract_anchor(1, 0..16), contract_anchor(1, 0..17), "at most 16 addresses"),
+    ] {
+        assert_eq!(parse_policy(&valid, 2, "").err(), None, "{valid}");
+        assert_refused(parse_policy(&invalid, 2, ""), message);
+    }
+}
+
+#[cfg(feature = "anchor-evm")]
+#[test]
+fn a_contract_applies_to_no_rule_that_only_compares_images() {
+    const LOOSE_RULE: &str = "[[image]]\nrepository = 'ghcr.io/acme/web'\nplatforms = ['linux/amd64']\nquorum = 2\nagree = 'image'\n";
+    let parse =
+        |images: &str| parse_policy(&format!("{LOOSE_RULE}{}{images}", contract_anchor(1, [1])), 2, "");
+
+    assert_eq!(parse("images = ['ghcr.io/acme/app']").err(), None);
+    for images in ["", "images = ['ghcr.io/acme/web']", "images = ['ghcr.io/acme/*']"] {
+        assert_refused(parse(images), "`ghcr.io/acme/web` has `agree = \"image\"`");
+    }
+}
+
+#[test]
 fn the_file_of_a_release_log_has_one_log_and_witnesses() {
     let log = SampleLog::new("owner").policy_file();
     assert_eq!(parse_policy(LOG_ANCHOR, 2, &log).err(), None);

@@ -41,6 +41,11 @@ impl SampleImage {
 
     /// Replaces the votes of `builder` with SLSA provenances. These name a source, so all statements get one.
     pub(super) fn with_provenances_of(self, builder: &str) -> Self {
+        self.with_provenances_of_type(builder, "https://slsa.dev/provenance/v1")
+    }
+
+    /// Like [`Self::with_provenances_of`], with any supported predicate type.
+    pub(super) fn with_provenances_of_type(self, builder: &str, kind: &str) -> Self {
         let mut image = self.change_statements(|statement| {
             statement.build.source_uri.get_or_insert_with(|| "git+https://git.example/app".to_owned());
         });
@@ -49,7 +54,7 @@ impl SampleImage {
         for vote in image.evidence.attestations.extract_if(.., |vote| *vote.signer() == signer) {
             let Statement { name, subject, build, .. } = vote.statement();
             let provenance = ForeignStatement {
-                kind: "https://slsa.dev/provenance/v1",
+                kind,
                 name: &name.to_string(),
                 manifest: subject.to_hex(),
                 commit: build.commit.to_string(),

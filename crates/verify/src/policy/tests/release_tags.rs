@@ -1,0 +1,46 @@
+//! What git tags and the tags in a registry show about the promotion of a release.
+
+use super::sample_changes::parse_tags;
+use super::samples::sample_policy;
+use super::vectors::sample_commit;
+use crate::policy::model::version::ReleaseVersion;
+use crate::policy::plan::forge_tags::ForgeTags;
+use crate::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange, TagForm};
+
+#[test]
+fn seven_digits_of_a_commit_find_its_highest_version() {
+    let lines = [('b', "v1.9.0"), ('b', "v1.10.0"), ('c', "v2.0.0")]
+        .map(|(digit, name)| format!("{}\trefs/tags/{name}", sample_commit(digit)));
+    let forge_tags: ForgeTags = lines.join("\n").parse().unwrap();
+    let versions = forge_tags.list_versions(&[&sample_policy("quorum = 2", "").image_rules()[0]]);
+
+    for (digits, expected) in
+        [("bbbbbbb", "1.10.0"), ("cccccccc", "2.0.0"), ("bbbbbb", ""), ("aaaaaaa", ""), ("ddddddd", "")]
+    {
+        assert_eq!(versions.find_highest(digits), ReleaseVersion::parse(expected).as_ref(), "{digits}");
+    }
+}
+
+#[test]
+fn a_tag_is_only_behind_if_it_would_advance_to_a_released_version() {
+    let to_tag = |(name, form, change): (&str, TagForm, TagChange)| ReleaseTag {
+        name: name.parse().unwrap(),
+        form,
+        version: ReleaseVersion::parse("1.4.2"),
+        change,
+    };
+
+    for (of_version, of_latest, behind) in [
+        (TagChange::Keep, TagChange::Advance, "latest"),
+        (TagChange::Keep, TagChange::Keep, ""),
+        (TagChange::Keep, TagChange::Create, ""),
+        (TagChange::Create, TagChange::Advance, ""),
+    ] {
+        let tags = [("1.4.2", TagForm::Version, of_version), ("latest", TagForm::Channel, of_latest)];
+        assert_eq!(
+            ReleaseTags(tags.map(to_tag).into()).list_tags_behind(),
+            parse_tags::<Vec<_>>(behind),
+            "{tags:?}"
+        );
+    }
+}
