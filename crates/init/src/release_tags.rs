@@ -87,10 +87,14 @@ impl GitTagFormat {
         let other_starts = starts.iter().filter(|start| !start.matches(&example));
         let mut prefixes =
             other_starts.filter_map(PatternStart::version_prefix).filter(|other| *other != self.prefix);
-        others
-            .next()
-            .map(|(tag, _)| tag.clone())
-            .or_else(|| prefixes.next().map(|prefix| format!("{prefix}1.4.2")))
+        let other_tag = self.find_newer_number().or_else(|| others.next().map(|(tag, _)| tag));
+        other_tag.cloned().or_else(|| prefixes.next().map(|prefix| format!("{prefix}1.4.2")))
+    }
+
+    /// A git tag such as `41` that is newer than all versions. The project may have changed to such numbers.
+    fn find_newer_number(&self) -> Option<&String> {
+        let mut newer_tags = self.tags.iter().take_while(|tag| Self::from_tag(tag).is_none());
+        newer_tags.find(|tag| !self.prefix.is_empty() && tag.parse::<u64>().is_ok())
     }
 
     fn from_tag(tag: &str) -> Option<Self> {
@@ -196,6 +200,19 @@ mod tests {
             (&["2026.03"], "2026.04"),
         ] {
             assert_eq!(GitTagFormat::from_existing_tags(tags.iter().copied()).next_tag(), next, "{tags:?}");
+        }
+    }
+
+    #[test]
+    fn a_number_is_only_another_form_if_it_is_newer_than_the_versions() {
+        for (tags, other) in
+            [(["41", "v1.0.0"], Some("41")), (["v1.0.0", "41"], None), (["nightly", "v1.0.0"], None)]
+        {
+            assert_eq!(
+                GitTagFormat::from_existing_tags(tags).find_other_form().as_deref(),
+                other,
+                "{tags:?}"
+            );
         }
     }
 

@@ -95,6 +95,34 @@ fn a_script_in_a_folder_shows_the_trigger() {
 }
 
 #[test]
+fn a_script_for_an_image_may_push_if_it_gets_a_login() {
+    for (value, is_found) in [("${{ secrets.GITHUB_TOKEN }}", true), ("${{ secrets.CODECOV }}", false)] {
+        let step = format!("./bin/build-image.sh\n        env: {{ TOKEN: '{value}' }}");
+        let (checkout, run) = init_dockerfile(&old_workflow("{ push: { branches: [master] } }", &step), &[]);
+        assert_eq!(run.stderr.contains("may push an image"), is_found, "{}", run.stderr);
+        assert_eq!(read_trigger(&checkout).contains("master"), is_found);
+    }
+}
+
+#[test]
+fn the_tags_that_the_old_job_lacks_are_named() {
+    for (more_tags, source) in [
+        ("", "old.yml:6; the old jobs do not push v1.4, v1, latest)"),
+        ("-t ghcr.io/acme/app:v2 -t ghcr.io/acme/app:latest", "old.yml:6; the old jobs do not push v1.4)"),
+        ("-t ghcr.io/acme/app:v2 -t ghcr.io/acme/app:v2.1 -t ghcr.io/acme/app:latest", "old.yml:6)"),
+    ] {
+        let (_, run) = init_dockerfile(&old_workflow(FOR_TAGS, &format!("{PUSH} {more_tags}")), &["v2.1.0"]);
+        run.notes(&format!("v1.4.2, v1.4, v1, latest (from .github/workflows/{source}"));
+    }
+}
+
+#[test]
+fn the_tag_of_a_branch_has_the_name_of_this_branch() {
+    let on = "{ push: { branches: [master] } }";
+    init_dockerfile(&old_workflow(on, PUSH), &["v1.0.0"]).1.notes("still move `master`");
+}
+
+#[test]
 fn the_trigger_stays_as_it_is_written() {
     let both = &["1.0.0", "v1.0.0"][..];
     for (on, git_tags, new, version_tag, is_doubted) in [

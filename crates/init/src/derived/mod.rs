@@ -286,9 +286,9 @@ impl<'a> ExistingReleaseJobs<'a> {
         let mut prefixes = BTreeMap::new();
         // If no version is pushed under the name of the image, the project's other images show the form.
         let is_own = |push: &&ImagePush| self.is_same_image(push.repository.as_ref());
-        let has_own = pushes().filter(is_own).any(|push| matches!(push.tag, PushedTagKind::Version(_)));
+        let has_own = pushes().filter(is_own).any(|push| matches!(push.tag, PushedTagKind::Version { .. }));
         for push in pushes().filter(|push| !has_own || is_own(push)) {
-            if let PushedTagKind::Version(prefix) = &push.tag {
+            if let PushedTagKind::Version { prefix, .. } = &push.tag {
                 prefixes.entry((prefix.len(), prefix)).or_insert(&push.line);
             }
         }
@@ -306,7 +306,37 @@ impl<'a> ExistingReleaseJobs<'a> {
         let others = join_first_distinct(prefixes.keys().map(|(_, prefix)| format!("`{prefix}{{version}}`")));
         let doubt = others
             .map(|others| format!("the old jobs also push {others}, which needs a tag rule of its own"));
-        DerivedSetting::new(prefix.clone(), format!("from {line}")).with_doubts([doubt])
+        let new_tags = self.list_new_tags(prefix).map(|tags| format!("; the old jobs do not push {tags}"));
+        DerivedSetting::new(prefix.clone(), format!("from {line}{}", new_tags.unwrap_or_default()))
+            .with_doubts([doubt])
+    }
+
+    /// Examples of the tags that only the new jobs write. `None` if there is none, or if the old tags are not all known.
+    fn list_new_tags(&self, prefix: &str) -> Option<String> {
+        let pushes = self.pushing_jobs.iter().flat_map(|job| &job.pushes);
+        let old_tags: Vec<_> = pushes.map(|push| &push.tag).collect();
+        if self.variant.is_some() || old_tags.contains(&&PushedTagKind::Unknown) {
+            return None;
+        }
+
+        let has_version = |wanted: usize| {
+            old_tags.iter().any(|tag| match tag {
+                PushedTagKind::Version { numbers, .. } => *numbers == wanted,
+                // A job can have its line as a constant, such as `1`.
+                PushedTagKind::Named(name) => name.strip_prefix(prefix).is_some_and(|line| {
+                    line.split('.').map(str::parse::<u32>).all(|number| number.is_ok())
+                        && line.split('.').count() == wanted
+                }),
+                _ => false,
+            })
+        };
+        let has_latest =
+            old_tags.iter().any(|tag| matches!(tag, PushedTagKind::Latest | PushedTagKind::ImplicitLatest));
+
+        let versions =
+            [("1.4.2", 3), ("1.4", 2), ("1", 1)].into_iter().filter(|(_, numbers)| !has_version(*numbers));
+        let versions = versions.map(|(example, _)| format!("{prefix}{example}"));
+        join_first_distinct(versions.chain((!has_latest).then(|| "latest".to_owned())))
     }
 
     /// Whether a push can be for the image, also in another registry.
@@ -341,7 +371,7 @@ impl<'a> ExistingReleaseJobs<'a> {
                     }
                     PushedTagKind::Unknown => PushingLineKind::UnknownTag,
                     _ if self.variant.is_some() => continue,
-                    PushedTagKind::Latest | PushedTagKind::Version(_) => PushingLineKind::ReleaseTag,
+                    PushedTagKind::Latest | PushedTagKind::Version { .. } => PushingLineKind::ReleaseTag,
                     PushedTagKind::ImplicitLatest => PushingLineKind::ImplicitLatest,
                     PushedTagKind::Named(_) | PushedTagKind::Other | PushedTagKind::Absent => continue,
                 };

@@ -17,7 +17,7 @@ impl PushedBuild<'_> {
     /// The variant that the tags name, if the image gets neither `latest` nor a plain version.
     pub(super) fn find_variant(&self) -> Option<ImageVariant> {
         let is_main_tag =
-            |push: &&ImagePush| matches!(push.tag, PushedTagKind::Latest | PushedTagKind::Version(_));
+            |push: &&ImagePush| matches!(push.tag, PushedTagKind::Latest | PushedTagKind::Version { .. });
         if self.pushes.iter().any(is_main_tag) {
             return None;
         }

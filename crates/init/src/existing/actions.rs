@@ -119,7 +119,7 @@ impl CiJobReader<'_> {
             tags.extend(values.iter().map(|tag| (rule.line, PushedTagKind::classify(tag))));
         }
 
-        let has_version = tags.iter().any(|(_, tag)| matches!(tag, PushedTagKind::Version(_)));
+        let has_version = tags.iter().any(|(_, tag)| matches!(tag, PushedTagKind::Version { .. }));
         if find_csv_field(&flavor, "latest").map_or(has_version, |latest| latest != "false") {
             tags.push((line, PushedTagKind::ImplicitLatest));
         }

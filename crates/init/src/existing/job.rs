@@ -66,8 +66,11 @@ pub(crate) enum PushedTagKind {
     Latest,
     /// The `latest` that docker/metadata-action adds to a version.
     ImplicitLatest,
-    /// A version or its first numbers, after this text.
-    Version(String),
+    /// The first one, two or three `numbers` of a version, after the `prefix`.
+    Version {
+        prefix: String,
+        numbers: usize,
+    },
     /// A tag that only a run of the job would show.
     Unknown,
     /// Another tag that users may follow, such as `stable` or a branch.
@@ -81,9 +84,11 @@ pub(crate) enum PushedTagKind {
 impl PushedTagKind {
     pub(super) fn classify(tag: &str) -> Self {
         let shorter = SAMPLE_VERSION.match_indices('.').map(|(at, _)| &SAMPLE_VERSION[..at]);
-        let prefix = shorter.chain([SAMPLE_VERSION]).find_map(|version| tag.strip_suffix(version));
-        match prefix {
-            Some(prefix) if tag.parse::<Tag>().is_ok() => Self::Version(prefix.to_owned()),
+        let mut forms = shorter.chain([SAMPLE_VERSION]).zip(1..);
+        match forms.find_map(|(version, numbers)| Some((tag.strip_suffix(version)?, numbers))) {
+            Some((prefix, numbers)) if tag.parse::<Tag>().is_ok() => {
+                Self::Version { prefix: prefix.to_owned(), numbers }
+            }
             _ if tag == "latest" => Self::Latest,
             _ if tag.contains(UNKNOWN_TEXT)
                 && tag.replace(UNKNOWN_TEXT, "").trim_matches(['v', '.']).is_empty() =>

@@ -21,6 +21,9 @@ const ARM_WORDS: [&str; 4] = ["arm64", "aarch64", "/arm", "qemu"];
 const MIN_JOB_COST_BYTES: usize = 10_000;
 /// Longer titles of steps and keys of a matrix are cut.
 const MAX_NAME_CHARS: usize = 100;
+/// Parts of the values with which a step can log in to a registry.
+const LOGIN_VALUES: [&str; 5] =
+    ["secrets.github_token", "github.token", "secrets.docker", "secrets.registry", "secrets.ghcr"];
 const MAX_RUNNER_LABELS: usize = 10;
 const MAX_EXTENDED_JOBS: usize = 4;
 /// Environment variables have no prefix such as `matrix.`.
@@ -87,7 +90,8 @@ impl WorkflowReader<'_> {
         let git_tag = tags.as_ref().unwrap_or(self.tags).format_tag(SAMPLE_VERSION);
         let path = self.home.path();
         let (owner, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let (kind, ref_name) = if tags.is_some() { ("tags", git_tag.as_str()) } else { ("heads", "main") };
+        let branch = &trigger.branch.as_ref().map_or("main".to_owned(), ToString::to_string);
+        let (kind, ref_name) = if tags.is_some() { ("tags", &git_tag) } else { ("heads", branch) };
         let git_ref = format!("refs/{kind}/{ref_name}");
         let gitlab_image = Forge::GitLab
             .default_image_repository(self.home)
@@ -106,7 +110,7 @@ impl WorkflowReader<'_> {
             ("github.event.release.tag_name CI_COMMIT_TAG", &git_tag),
             ("github.sha gitea.sha forge.sha GITHUB_SHA CI_COMMIT_SHA CI_COMMIT_SHORT_SHA", SAMPLE_COMMIT),
             ("github.run_id github.run_number GITHUB_RUN_ID GITHUB_RUN_NUMBER CI_PIPELINE_ID", SAMPLE_COMMIT),
-            ("github.head_ref CI_COMMIT_BRANCH CI_COMMIT_REF_SLUG CI_DEFAULT_BRANCH", "main"),
+            ("github.head_ref CI_COMMIT_BRANCH CI_COMMIT_REF_SLUG CI_DEFAULT_BRANCH", branch),
             ("github.workspace GITHUB_WORKSPACE CI_PROJECT_DIR PWD", "."),
             ("CI_REGISTRY_IMAGE", &gitlab_image),
             ("github.event.repository.html_url CI_PROJECT_URL", self.home.url()),
@@ -251,7 +255,11 @@ fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode) {
         let title = step.get("name");
         if script.exists() {
             let title = if title.exists() { title.text() } else { name };
-            let title: String = title.chars().take(MAX_NAME_CHARS).collect();
+            let mut title: String = title.chars().take(MAX_NAME_CHARS).collect();
+            // A script that gets a login can push, although its name only mentions a build.
+            if step.get("env").mentions_any(&LOGIN_VALUES) {
+                title.push_str(" push");
+            }
             reader.read_script(script.text(), script.line, step.get("id").text(), &title);
         } else {
             reader.read_action(step);
