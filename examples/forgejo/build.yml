@@ -37,6 +37,7 @@ jobs:
           builder: forge
         env:
           BUILDER_KEY: ${{ secrets.BUILDER_KEY }}
+          QUORATE_TARGET: dojo-image
 
   release:
     needs: image

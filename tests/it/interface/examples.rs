@@ -271,11 +271,12 @@ fn the_forgejo_example_needs_the_vote_of_a_friend() {
     let image = with_values(&workflow, ".forgejo/actions/image");
     let repository = format!("{}/{}", project.env.host(), image["image-name"]);
     let candidate = format!("{repository}:{}", image["image-tag"]);
+    let target = workflow.lines().find_map(|line| line.trim().strip_prefix("QUORATE_TARGET: ")).unwrap();
     let attest = |runner: Runner, builder: &str| {
         let line = format!(
             "quorate attest {candidate}-amd64 --builder {builder} --key {builder}.key --result result-x86_64-linux"
         );
-        project.run(runner, &line, &[]).exits(0);
+        project.run(runner, &line, &[("QUORATE_TARGET", target)]).exits(0);
     };
 
     // The steps of the action.
