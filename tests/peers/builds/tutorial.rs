@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::nix_machines::{CHECKOUT, NixMachines};
 use crate::jobs::hosted_runner::{HostedRunner, JOB_TOKEN};
-use crate::jobs::manual::list_printed_blocks;
+use crate::jobs::manual::{assert_output_is_shown, list_blocks_with_languages};
 
 const GIT_TAG: &str = "v1.4.2";
 
@@ -53,10 +53,11 @@ fn follow_tutorial([registry, nix, nix2container, _, rekor, tsa, cosign]: [&Path
     let tools = nix2container.parent().unwrap();
     let mut machines = NixMachines::start(registry, nix, &[tools]);
     machines.variables.extend(services.environment());
-    let blocks = read_code_blocks(&machines);
+    let (blocks, outputs) = read_code_and_outputs(&machines);
     let [package, check, keys, build_job, release_job, second_builder, verify] = &blocks[..] else {
         panic!("the tutorial has other code blocks: {blocks:#?}");
     };
+    let mut printed = Vec::new();
 
     let flake = FLAKE.replace("@TOOLS@", tools.to_str().unwrap()).replace("@PACKAGE@", package);
     machines.write(&format!("{CHECKOUT}/flake.nix"), flake);
@@ -65,7 +66,7 @@ fn follow_tutorial([registry, nix, nix2container, _, rekor, tsa, cosign]: [&Path
         machines.write(&format!("{CHECKOUT}/app-{architecture}"), minimal_elf(architecture));
     }
     machines.commit(CHECKOUT);
-    machines.run(CHECKOUT, check).exits(0);
+    printed.push(machines.run(CHECKOUT, check).exits(0));
     machines.run(CHECKOUT, keys).exits(0);
     let commit = machines.commit(CHECKOUT);
     run_git(&machines.path(CHECKOUT), &["tag", GIT_TAG]);
@@ -78,6 +79,7 @@ fn follow_tutorial([registry, nix, nix2container, _, rekor, tsa, cosign]: [&Path
     for matrix in run.workflow["jobs"]["build"]["strategy"]["matrix"]["include"].as_array().unwrap() {
         let output = ProgramOutput::from_command(&mut run.run_until_last_step("build", matrix)).exits(0);
         assert!(!output.stderr.contains("warning"), "{}", output.stderr);
+        printed.extend((matrix["arch"] == "amd64").then_some(output));
     }
     let mut promote = run.run_until_last_step("release", &Value::Null);
     let promote = promote.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -85,15 +87,20 @@ fn follow_tutorial([registry, nix, nix2container, _, rekor, tsa, cosign]: [&Path
 
     let candidate = verify.replace(":latest", &format!(":git-{}", run.commit));
     machines.run(CHECKOUT, &candidate).exits(1);
-    machines.run(CHECKOUT, second_builder).exits(0);
-    ProgramOutput::wait_for(promote.0.take().unwrap()).exits(0);
+    printed.push(machines.run(CHECKOUT, second_builder).exits(0));
+    printed.push(ProgramOutput::wait_for(promote.0.take().unwrap()).exits(0));
 
-    for tag in [":latest", ":1.4.2"] {
-        let verdict = machines.run(CHECKOUT, &verify.replace(":latest", tag)).exits(0).stdout;
-        assert!(
-            verdict.contains("version 1.4.2") && verdict.matches("2 (2 needed)").count() == 2,
-            "{verdict}"
-        );
+    printed.push(machines.run(CHECKOUT, verify).exits(0));
+    let by_version = machines.run(CHECKOUT, &verify.replace(":latest", ":1.4.2")).exits(0).stdout;
+    assert!(
+        by_version.contains("version 1.4.2") && by_version.matches("2 (2 needed)").count() == 2,
+        "{by_version}"
+    );
+
+    let printed: Vec<String> = printed.into_iter().map(|run| run.stderr + &run.stdout).collect();
+    assert_eq!(outputs.len(), printed.len(), "the tutorial shows other outputs than\n{}", printed.join("\n"));
+    for (shown, printed) in outputs.iter().zip(&printed) {
+        assert_output_is_shown(shown, printed);
     }
 }
 
@@ -109,12 +116,16 @@ impl Drop for StopOnDrop {
     }
 }
 
-fn read_code_blocks(machines: &NixMachines) -> Vec<String> {
+fn read_code_and_outputs(machines: &NixMachines) -> (Vec<String>, Vec<String>) {
     let url = machines.forge.url("acme/app");
     let adapt = |block: String| {
         block.replace("ghcr.io", machines.registry.host()).replace("https://github.com/acme/app", &url)
     };
-    list_printed_blocks("tutorial.md").into_iter().map(adapt).collect()
+    let (mut code, mut outputs) = (Vec::new(), Vec::new());
+    for (language, block) in list_blocks_with_languages("tutorial.md") {
+        if language == "text" { &mut outputs } else { &mut code }.push(adapt(block));
+    }
+    (code, outputs)
 }
 
 /// The run of a workflow for a pushed git tag.

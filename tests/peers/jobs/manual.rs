@@ -3,17 +3,32 @@
 use std::fs;
 use std::path::Path;
 
+use quorate::policy::Glob;
+
 pub(crate) const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs");
 
-/// The code blocks of a page, without their first lines, which name the language.
-pub(crate) fn list_printed_blocks(page: &str) -> Vec<String> {
+/// The code blocks of a page, each with its language.
+pub(crate) fn list_blocks_with_languages(page: &str) -> Vec<(String, String)> {
     let text = fs::read_to_string(Path::new(MANUAL).join(page)).unwrap();
-    let blocks = text.split("```").skip(1).step_by(2);
-    blocks.map(|block| block.split_once('\n').unwrap().1.to_owned()).collect()
+    let blocks = text.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap());
+    blocks.map(|(language, code)| (language.to_owned(), code.to_owned())).collect()
+}
+
+/// The code blocks of a page.
+pub(crate) fn list_printed_blocks(page: &str) -> Vec<String> {
+    list_blocks_with_languages(page).into_iter().map(|(_, code)| code).collect()
 }
 
 /// The first code block of a page that contains a text.
 pub(crate) fn read_printed_block(page: &str, text: &str) -> String {
     let found = list_printed_blocks(page).into_iter().find(|block| block.contains(text));
     found.unwrap_or_else(|| panic!("{page} has no code block with `{text}`"))
+}
+
+/// Asserts that `printed` has the lines that a page shows. In a page, `…` stands for any text.
+#[track_caller]
+pub(crate) fn assert_output_is_shown(shown: &str, printed: &str) {
+    // The log of a job has a prefix on each line.
+    let pattern = Glob::new(&format!("*{}*", shown.replace(['…', '\n'], "*")));
+    assert!(pattern.matches(printed), "the page shows\n{shown}\nwhich is not in\n{printed}");
 }

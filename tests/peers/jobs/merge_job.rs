@@ -8,7 +8,6 @@ use std::path::Path;
 use std::process::Command;
 
 use libtest_mimic::Trial;
-use quorate::policy::Glob;
 use quorate_bed::{RegistryOptions, client};
 use quorate_support::ProgramOutput;
 use quorate_support::peers::process::ServerProcess;
@@ -18,7 +17,7 @@ use quorate_support::peers::services::SigstoreServices;
 use quorate_support::peers::{Peer, Peers};
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
-use super::manual::read_printed_block;
+use super::manual::{assert_output_is_shown, read_printed_block};
 use crate::registries::trial::build_with_nix2container;
 
 pub(super) const PAGE: &str = "merge-job.md";
@@ -188,12 +187,10 @@ impl<'a> MergeProject<'a> {
         quorate_bed::image::digest(&manifest.body)
     }
 
-    /// Asserts that `printed` has the output of the guide that contains `text`. In the guide, `…` stands for any text.
+    /// Asserts that `printed` has the output of the guide that contains `text`.
     #[track_caller]
     fn assert_shown(&self, text: &str, printed: &str) {
         let shown = read_printed_block(PAGE, text).replace("ghcr.io", self.registry.host());
-        // The log of a job has a prefix on each line.
-        let pattern = Glob::new(&format!("*{}*", shown.replace(['…', '\n'], "*")));
-        assert!(pattern.matches(printed), "the guide shows\n{shown}\nwhich is not in\n{printed}");
+        assert_output_is_shown(&shown, printed);
     }
 }
