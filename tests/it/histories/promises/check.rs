@@ -189,11 +189,11 @@ impl Question<'_> {
                 && others().next().is_some();
             return if is_doubtful { Answer::Unspecified } else { Answer::Approved };
         }
+        // A release that was only promoted to staging does not outdate the tags of production.
+        let quorum_of_tag = if tag == "staging" { 1 } else { model.policy.setup.quorum };
         let is_newer = |entry: &&LogEntry| {
-            Position {
-                version: entry.git_ref.version().filter(|_| kind == TagKind::Newest),
-                commit: entry.commit,
-            } > position
+            let version = entry.git_ref.version().filter(|_| kind == TagKind::Newest);
+            entry.quorum >= quorum_of_tag && Position { version, commit: entry.commit } > position
         };
         let replaces = |entry: &LogEntry| {
             let is_for_tag = match entry.git_ref {
