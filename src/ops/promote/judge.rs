@@ -189,7 +189,10 @@ impl PromotionRun<'_> {
             return Ok(judged);
         }
 
-        match context.registry.has_manifest(&destination.at_digest(image.digest)).await {
+        // Votes are attached to the image of a platform, which the copy of another release can share.
+        let mut short_platforms = judged.verdict.platforms.iter().filter(|row| row.have < row.need);
+        let voted_image = short_platforms.find_map(|row| row.digest).unwrap_or(image.digest);
+        match context.registry.has_manifest(&destination.at_digest(voted_image)).await {
             Ok(true) => {}
             // Many registries deny access to a repository that does not exist yet.
             Ok(false) | Err(RegistryError::Denied { .. }) => return Ok(judged),

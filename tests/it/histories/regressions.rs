@@ -122,6 +122,23 @@ fn a_dissent_about_a_logged_release_does_not_free_latest() {
     assert_keeps_all_promises(&History { setup: Setup { has_release_log: true, ..simple_setup() }, steps });
 }
 
+/// The newer version has the votes for production, but the log only has it with the quorum of staging.
+#[test]
+fn a_release_for_staging_does_not_outdate_latest() {
+    let [older, newer] = [build_of(0, "refs/tags/v1.0.0", 'A'), build_of(1, "refs/tags/v2.0.0", 'B')];
+    let to_staging = Promotion { tags: vec!["staging".to_owned()], ..Promotion::of_candidate(newer) };
+    let verify =
+        Action::Check { checker: Checker::Verify, place: RepositoryRole::Origin, tag: "latest".to_owned() };
+
+    let steps = [
+        run_jobs(older, [vote_by(0, older), vote_by(1, older), promote_candidate(older)]),
+        run_jobs(newer, [vote_by(0, newer), vote_by(1, newer), Action::Promote(to_staging), verify]),
+    ];
+    let setup =
+        Setup { tag_rules: TagRules::Environments, quorum: 2, has_release_log: true, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps: steps.concat() });
+}
+
 #[test]
 fn a_mirror_counts_a_vote_that_its_origin_does_not_list_yet() {
     let build = build_of(0, "refs/tags/v1.5.0", 'A');
@@ -223,6 +240,22 @@ fn a_copy_can_be_repeated_after_the_source_has_lost_a_vote() {
 
     let steps = run_jobs(build, [vote_by(0, build), copy.clone(), loss, copy]);
     assert_keeps_all_promises(&History { setup: Setup { has_second_name: true, ..simple_setup() }, steps });
+}
+
+/// Each commit has its own index. The copy of the first one also has the votes for the second, because both share an image.
+#[test]
+fn a_copy_finds_the_lost_votes_that_an_earlier_release_has_copied() {
+    let [first, second] = [build_of(0, "refs/tags/v1.5.0", 'A'), build_of(1, "refs/tags/v1.6.0", 'A')];
+    let copy = |build| {
+        let promotion = Promotion { target: RepositoryRole::Mirror, ..Promotion::of_candidate(build) };
+        Step::new(build, Action::Promote(promotion))
+    };
+    let loss = Step::new(second, Action::EditRegistry(RegistryEdit::DeleteVotes(BUILDERS[0])));
+
+    let mut steps = [first, second].map(|build| run_jobs(build, [vote_by(0, build)])).concat();
+    steps.extend([copy(first), loss, copy(second)]);
+    let setup = Setup { has_second_name: true, has_commit_time: true, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps });
 }
 
 #[test]
