@@ -250,7 +250,7 @@ fn web_portfolio_needs_the_vote_of_a_machine_at_home() {
 fn each_image_of_toolbox_is_released_separately() {
     let workflow = fs::read_to_string(example_path("toolbox/nix.yml")).unwrap();
     let project = Project::new("toolbox", "ghcr.io");
-    for image in ["zeus", "ci"] {
+    for image in ["zeus", "tool"] {
         let workflow = workflow.replace("${{ matrix.image }}", image);
         let mut images = with_values(&workflow, "images.yml");
         assert!(!images.contains_key("package-name"), "the flake says which there are");

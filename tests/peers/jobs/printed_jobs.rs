@@ -32,7 +32,7 @@ const MANUAL_JOBS: [PrintedJob; 6] = [
     ("own-build.md", "build-metadata:", keep_own_build),
     ("forgejo-actions.md", "flake-output:", sign_on_forgejo),
     ("monitor.md", "monitor.yml@", monitor_log),
-    ("nix.md", "build-in-seed.yml@", build_in_seed),
+    ("seeds.md", "build-in-seed.yml@", build_in_seed),
 ];
 
 const PULL_REQUEST_JOB: (&str, &str) = ("reproducible.md", "on: pull_request");
