@@ -64,7 +64,7 @@ pub(super) struct RegistryRequest {
     pub(super) body: Option<(String, RequestPayload)>,
     /// The most bytes in the body of a successful response.
     pub(super) max_response_bytes: u64,
-    /// Receives the body of a successful response instead of [`RegistryResponse::body`]. Only the time limit of the run
+    /// Receives the body of a successful response, which then has no `body`. Only the time limit of the run
     /// applies, because it may be large.
     pub(super) receiver: Option<BodyReceiver>,
     pub(super) redirects: FollowRedirects,
