@@ -57,6 +57,7 @@ pub fn check_verification(model: &Model, question: &Question<'_>, outcome: &Outc
     let may_be_undecided = model.policy.setup.has_release_log
         && question.tag.is_some_and(|tag| model.classify(tag).is_mutable());
     let expected: &[i32] = match answer {
+        Answer::Approved if question.is_disputed_without_mirror(model, outcome.fault) => &[0, 1],
         Answer::Approved => &[0],
         _ if may_be_undecided => &[0, 1, 3],
         Answer::Refused | Answer::Unspecified => &[0, 1],
@@ -118,6 +119,15 @@ impl Question<'_> {
         self.place == RepositoryRole::Origin
             && fault.is_some_and(Fault::only_affects_mirror)
             && self.judge(model, own_votes.iter()) == Answer::Approved
+    }
+
+    /// Whether the fault hides the quorum of one commit, and leaves the dissent about another. That dissent is a refusal.
+    fn is_disputed_without_mirror(&self, model: &Model, fault: Option<Fault>) -> bool {
+        let readable = self.select_votes(model, |stored| stored.place == self.place);
+        let image = model.judge_image(self.place, self.digest, readable.iter()).unwrap();
+        fault.is_some_and(Fault::only_affects_mirror)
+            && !image.is_approved()
+            && image.votes.iter().any(|vote| vote.is_dissent)
     }
 
     /// The answer, if it is the same for all sets of votes that the command may use.
