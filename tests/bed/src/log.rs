@@ -40,7 +40,12 @@ pub struct LogState {
 impl RekorV2 {
     /// Starts an empty log with a new key and name.
     pub fn start() -> RekorV2 {
-        Self::start_with_signer(NoteSigner::generate(service::unique_name("log")))
+        Self::start_with_origin(service::unique_name("log"))
+    }
+
+    /// Starts an empty log with a new key, whose checkpoints begin with `origin`.
+    pub fn start_with_origin(origin: String) -> RekorV2 {
+        Self::start_with_signer(NoteSigner::generate(origin))
     }
 
     /// Starts an empty log with an ECDSA key, like some private logs. Its ID has the form of a Rekor v1.

@@ -26,6 +26,8 @@ const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
     // With `transparency = "none"`, a bundle needs neither a log entry nor a timestamp.
     ("ed25519_keys_work_with_all_services_but_rekor_v2", "at least one tlog entry or timestamp"),
     ("trust_settings_determine_the_required_services", "at least one tlog entry or timestamp"),
+    // The other verifier only accepts the host of a log as its origin. This is the reason for the pinned version.
+    ("a_private_log_may_have_a_port_or_a_path_in_its_origin", "does not match the entry's log"),
     // quorate uses the readable entries of a trusted root.
     ("unreadable_entries_of_a_trusted_root_are_ignored", "unusable trusted root"),
 ];

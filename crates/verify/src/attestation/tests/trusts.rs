@@ -4,13 +4,14 @@ use std::num::NonZeroUsize;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_bed::{CertificateFault, RekorV1, RekorV2, keyless_root};
+use quorate_bed::{CertificateFault, RekorV1, RekorV2, keyless_root, trusted_root};
 use quorate_types::reason::Reason;
 use serde_json::{Value, json};
 
 use super::certificate_fixture::{CertificateFixture, Services, github_signer};
 use super::edits::{ENTRY, TIMESTAMPS, with_field, with_flipped_bit};
-use super::recorded_bundles::{Mismatches, TestTrust, load_trust, verify_bundle};
+use super::key_fixture::KeyFixture;
+use super::recorded_bundles::{Mismatches, TestTrust, load_trust, outcome, verify_bundle};
 use super::samples::payload;
 use crate::attestation::verify::verify_attestation;
 use crate::attestation::{Bundle, LogOperators, SigstoreTrust, TransparencyRequirement, WitnessQuorum};
@@ -57,6 +58,24 @@ fn a_log_is_identified_by_its_key_and_not_its_name() {
     for origin in [origin.split_once(" - ").unwrap().0, " - 7", "x - ", "x - 7a"] {
         let unnumbered = with_field(&old, &note, json!(format!("{origin}\n{rest}")));
         row(&format!("v1 as {origin:?}"), judged(&root, &unnumbered), Err(Reason::LogProof));
+    }
+}
+
+/// The log has signed its origin, so nobody can correct it in a stored vote.
+#[test]
+fn a_private_log_may_have_a_port_or_a_path_in_its_origin() {
+    let mut fixture = KeyFixture::new();
+    for origin in ["rekor.acme.test:3003", "logs.acme.test/rekor"] {
+        fixture.log = RekorV2::start_with_origin(origin.to_owned());
+        let bundle = fixture.signed_bundle(&payload(b"one"));
+        let verify_at = |url: String| {
+            let root = trusted_root(&[&fixture.log], &[&fixture.tsa]);
+            let trust = TestTrust::from_root(&with_field(&root, "/tlogs/0/baseUrl", json!(url)));
+            outcome(fixture.verify_with_trust(&bundle, &trust))
+        };
+
+        assert_eq!(verify_at(format!("https://{origin}")), Ok(()), "{origin}");
+        assert_eq!(verify_at(format!("https://{origin}0")), Err(Reason::LogProof), "{origin}");
     }
 }
 
