@@ -157,6 +157,11 @@ install_base_images() {
     provide_peer base-images "$made"
 }
 
+make_nix2container_data() {
+    make_go_programs "$TOOLS" github.com/nlewo/nix2container ./nix2container-data
+    PATH="$made:$PATH" "$TOOLS/nix2container-data/make" "$made/data"
+}
+
 # Downloads a package of another Debian release with its dependencies, to `FOLDER/archives`. apt keeps the network settings
 # of the machine, but has other sources, lists and hooks: download_debian_package FOLDER SUITE PACKAGE
 download_debian_package() {
@@ -238,6 +243,10 @@ install_peer() {
         provide_peer "$1" "$made/$1"
         ;;
     base-images) install_base_images ;;
+    nix2container-data)
+        made "$1" "$TOOLS"/go.{mod,sum} "$TOOLS/$1"/* -- make_nix2container_data
+        provide_peer "$1" "$made/data"
+        ;;
     stable-nix) install_nix "$1" trixie ;;
     current-nix) install_nix "$1" sid ;;
     python-sigstore)

@@ -152,7 +152,7 @@ pub enum Peer {
     EcrLogin,
     /// The verification cases of the public Sigstore conformance suite.
     ConformanceCases,
-    /// Images, layers and NARs that nix2container and Nix have written.
+    /// Images, layers and hashes that nix2container and Nix have written: `tools/nix2container-data`.
     Nix2containerData,
     /// The vectors of transparency-dev/merkle, which the crate `sigstore-merkle` carries along.
     MerkleVectors,
@@ -333,6 +333,7 @@ impl Peer {
                 | Self::BaseImages
                 | Self::Node
                 | Self::Python
+                | Self::Nix2containerData
                 | Self::MerkleVectors
                 | Self::UnitTests
                 | Self::Gatekeeper
@@ -345,11 +346,7 @@ impl Peer {
 
     /// For golden data, its folder below `QUORATE_VECTORS`.
     fn golden_folder(self) -> Option<&'static str> {
-        match self {
-            Self::ConformanceCases => Some("sigstore-conformance"),
-            Self::Nix2containerData => Some("nix2container"),
-            _ => None,
-        }
+        (self == Self::ConformanceCases).then_some("sigstore-conformance")
     }
 
     /// Whether `.ci/run` can install the peer.
