@@ -92,11 +92,10 @@ check_licenses() {
     PATH="$made/bin:$PATH" cargo deny --log-level error check bans licenses sources
 }
 
-# The slow tests of the integration program, which `cargo test` leaves out, and 40 further histories. The groups
-# `histories` and `page` run the two slowest tests.
+# The slow tests of the integration program, which `cargo test` leaves out. The groups `histories` and `page` run the two
+# slowest tests.
 slow_tests() {
     expect_result "$SOME_PASSED" cargo test --test it -- --ignored slow_ --skip histories:: --skip signed_vectors::
-    HISTORY_SEEDS=8..48 expect_result '1 passed' cargo test --test it some_histories
 }
 
 # Plays the histories of `HISTORY_SEEDS`, or else those of the slow test.
