@@ -32,7 +32,7 @@ in
     };
     keyFile = lib.mkOption {
       type = secretFile;
-      example = "/etc/quorate/home.key";
+      example = "/etc/quorate/basement.key";
       description = "The private key of the builder. The service gets it as a systemd credential.";
     };
     registryAuthFile = lib.mkOption {

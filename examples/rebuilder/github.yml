@@ -8,7 +8,7 @@ concurrency: rebuild
 permissions: {}
 env:
   QUORATE_POLICY: quorate.toml
-  QUORATE_BUILDER: home
+  QUORATE_BUILDER: basement
   QUORATE_BUILD_PLATFORM: amd64,arm64
   QUORATE_REBUILD_REF: refs/tags/*
   QUORATE_SIGNED_BY: allowed_signers

@@ -41,9 +41,9 @@ A minimal policy, quorate.toml:
   quorum = 1
 
   [[builder]]
-  name = \"ci\"
+  name = \"github\"
   operator = \"Acme\"
-  key = \"ci.key.pub\"")]
+  key = \"github.key.pub\"")]
 pub(super) struct PolicyArgs {
     #[command(subcommand)]
     action: PolicySubcommand,
@@ -81,7 +81,8 @@ enum PolicySubcommand {
     /// Needs no checkout and no network. For a project on a forge, `quorate init` also writes the CI jobs.
     #[command(after_help = "\
 Example:
-  quorate policy new ghcr.io/acme/app --public-key ../ci.key.pub,../home.key.pub > quorate.toml")]
+  quorate policy new ghcr.io/acme/app \\
+      --public-key ../github.key.pub,../garnix.key.pub > quorate.toml")]
     New(NewPolicyArgs),
     /// Show the rules of a policy and their weak spots
     ///

@@ -62,10 +62,10 @@ use crate::ops::sign::{SigningSetup, slot_for_builder};
 #[command(after_help = "\
 Examples:
   quorate rebuild --check --network
-  quorate rebuild --policy quorate.toml --key home.key --every 10m
-  quorate rebuild --policy quorate.toml --key home.key --network --build 'sh ./build-image'
-  quorate rebuild --policy quorate.toml --builder home --build-only builds
-  quorate rebuild --policy quorate.toml --builder home --sign-only builds
+  quorate rebuild --policy quorate.toml --key basement.key --every 10m
+  quorate rebuild --policy quorate.toml --key basement.key --network --build 'sh ./build-image'
+  quorate rebuild --policy quorate.toml --builder basement --build-only builds
+  quorate rebuild --policy quorate.toml --builder basement --sign-only builds
 
 Exit codes: 1 if a build differs or its source is refused, 3 if a build or a service failed.")]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option")]

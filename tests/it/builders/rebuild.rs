@@ -806,11 +806,10 @@ fn the_two_halves_in_the_examples_give_a_vote() {
     for example in ["../../docs/rebuild-reference.md", "cronjob.yaml"] {
         let project = new_project();
         project.env.write("origin/build", COPY_SCRIPT);
-        project.edit_policy("name = \"basement\"", "name = \"home\"");
         let commit = publish_and_vote(&project, "v1.0.0");
         let shell = |line: &str| project.rebuilder_command("sh".as_ref(), &["-ec", line]);
         ProgramOutput::from_command(&mut shell(
-            "mkdir policy secrets; cp *.toml *.pub policy; cp basement.key secrets/home.key",
+            "mkdir policy secrets; cp *.toml *.pub policy; cp basement.key secrets",
         ))
         .exits(0);
         let text = fs::read_to_string(

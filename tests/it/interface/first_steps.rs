@@ -42,7 +42,7 @@ fn a_new_policy_is_only_printed_if_it_is_valid() {
     assert_eq!(env.quorate(&[&create[..], &["--quorum", "2"]].concat()).exits(2).stdout, "");
 
     let created = env.quorate(&[&create[..], &["-o", "json"]].concat()).exits(0).json();
-    let help = env.quorate(&["policy", "--help"]).stdout.replace("ci.key", "github.key");
+    let help = env.quorate(&["policy", "--help"]).stdout;
     for policy in [created["text"].as_str().unwrap(), help.split_once("quorate.toml:\n").unwrap().1] {
         env.write("new.toml", policy);
         env.quorate(&["policy", "check", "new.toml"]).exits(0);

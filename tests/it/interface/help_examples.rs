@@ -36,9 +36,7 @@ fn the_examples_of_the_help_release_and_verify_an_image() {
 
     // The job of a git tag is on no branch.
     prepare("git checkout -q --detach");
-    prepare(
-        "rm ../garnix.key ../garnix.key.pub; mkdir keys; quorate key generate ../ci.key; quorate key generate ../home.key",
-    );
+    prepare("rm ../garnix.key ../garnix.key.pub; mkdir keys");
     run_examples(&user, "key generate", &[]);
     run_examples(&user, "key public", &[]);
     run_examples(&user, "policy new", &[]);

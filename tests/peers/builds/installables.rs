@@ -105,14 +105,14 @@ fn attest_downloads(machines: &NixMachines) {
     let attest = |download: &str| {
         let script = format!(
             "{download} nix build --impure .#app --out-link ~/result
-            quorate attest {image} --result ~/result --builder home --key ../home.key --transparency none"
+            quorate attest {image} --result ~/result --builder basement --key ../basement.key --transparency none"
         );
         let warnings = machines.run(CHECKOUT, &script).exits(0).stderr;
         warnings.lines().filter(|line| line.contains("`quorate rebuild`")).collect::<String>()
     };
 
     machines
-        .run(CHECKOUT, &format!("quorate key generate ../home.key; quorate push amd64.tar {image}"))
+        .run(CHECKOUT, &format!("quorate key generate ../basement.key; quorate push amd64.tar {image}"))
         .exits(0);
     assert_eq!(attest(""), "");
     machines.run(CHECKOUT, &format!("nix copy --impure --to {cache} .#library .#app")).exits(0);
@@ -178,13 +178,13 @@ impl<'a> Release<'a> {
     fn prepare(machines: &'a NixMachines, package: &str, platforms: &str) -> Self {
         let image = format!("{}/acme/app", machines.registry.host());
         let script = format!(
-            "quorate key generate ../ci.key; quorate key generate ../home.key
+            "quorate key generate ../ci.key; quorate key generate ../basement.key
             init() {{
                 quorate init --offline --source-uri https://github.com/acme/app --image {image} --transparency none \
                     --public-key ../ci.key.pub --package '{package}' --platform {platforms} \"$@\"
             }}
             init --dry-run; init
-            quorate policy add-builder home --operator Home --public-key ../home.key.pub >>quorate.toml
+            quorate policy add-builder basement --operator Home --public-key ../basement.key.pub >>quorate.toml
             sed -i 's/^quorum = 1.*/quorum = 2/' quorate.toml"
         );
         let steps = machines.run(CHECKOUT, &script).exits(0).stderr;
@@ -260,7 +260,9 @@ impl<'a> Release<'a> {
             "--source {} --source-uri git+https://github.com/acme/app",
             machines.forge.url("acme/app")
         );
-        machines.run(CHECKOUT, &format!("{} {source}", rebuild.replace("home.key", "../home.key"))).exits(0);
+        machines
+            .run(CHECKOUT, &format!("{} {source}", rebuild.replace("basement.key", "../basement.key")))
+            .exits(0);
         machines.run(CHECKOUT, &verify).exits(0);
     }
 }

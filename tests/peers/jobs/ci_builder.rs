@@ -53,7 +53,11 @@ impl<'a> SecondBuilder<'a> {
 
         env.write("origin/build-image", BUILD_SCRIPT);
         project.release_image(&build_image("amd64", "one").docker_archive());
-        run_script("ssh-keygen -q -t ed25519 -N '' -f maintainer; quorate key generate home.key");
+        // The manual adds `basement`, so the project's third builder gets another name.
+        env.write("office.key.pub", project.read("basement.key.pub"));
+        env.write("quorate.toml", project.read("quorate.toml").replace("basement", "office"));
+        run_script("rm basement.key basement.key.pub; quorate key generate basement.key");
+        run_script("ssh-keygen -q -t ed25519 -N '' -f maintainer");
         project.git(&["-c", "gpg.format=ssh", "tag", "-f", "-m", "release", "-u", "../maintainer", "v1.0.0"]);
 
         let manual = include_str!("../../../docs/ci-builder.md").replace("\\\n", "");
@@ -71,7 +75,7 @@ impl<'a> SecondBuilder<'a> {
         );
 
         checkout.git(&["rm", "-qr", ".github", ".forgejo", "builds"]);
-        for file in ["quorate.toml", "root.json", "github.key.pub", "garnix.key.pub", "basement.key.pub"] {
+        for file in ["quorate.toml", "root.json", "github.key.pub", "garnix.key.pub", "office.key.pub"] {
             checkout.env.write(&format!("repository/{file}"), project.read(file));
         }
         checkout.env.write("repository/allowed_signers", project.read("maintainer.pub"));
@@ -188,7 +192,7 @@ fn vote_on_gitea([gitea, modules, runner, node, bwrap, buildkit, _]: [&Path; 7])
     run_git(&folder, &["remote", "set-url", "origin", &gitea.create_repository("home", "rebuild")]);
     gitea.push(&folder, "main");
     let login = format!("{USER}:{}", gitea.create_token(USER, "write:package"));
-    for (name, value) in [("VOTES_LOGIN", login), ("BUILDER_KEY", builder.project.read("home.key"))] {
+    for (name, value) in [("VOTES_LOGIN", login), ("BUILDER_KEY", builder.project.read("basement.key"))] {
         gitea.call("PUT", &format!("repos/home/rebuild/actions/secrets/{name}"), &json!({ "data": value }));
     }
 

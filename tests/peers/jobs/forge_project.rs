@@ -28,7 +28,7 @@ pub(crate) const RUNNER_LABELS: [&str; 3] = ["linux-amd64", "linux-arm64", "quor
 /// The account of the second builder, and its home folder.
 pub(crate) const SECOND_ACCOUNT: &str = "friend";
 /// The name of the second builder in the steps of `init`.
-pub(crate) const SECOND_BUILDER: &str = "home";
+pub(crate) const SECOND_BUILDER: &str = "basement";
 /// The placeholder of `init` for the repository of the second builder.
 const VOTES_PLACEHOLDER: &str = "REGISTRY/OWNER/votes";
 
@@ -242,9 +242,9 @@ impl<'a> ForgeProject<'a> {
         run_git(&home, &["clone", "--quiet", &self.git(&["remote", "get-url", "origin"])]);
 
         run_successfully(&mut self.as_second_builder(self.find_printed_command("key generate")));
-        fs::copy(home.join("app/home.key.pub"), self.checkout().join("home.key.pub")).unwrap();
+        fs::copy(home.join("app/basement.key.pub"), self.checkout().join("basement.key.pub")).unwrap();
         run_successfully(&mut self.find_printed_command("policy add-builder"));
-        fs::remove_file(self.checkout().join("home.key.pub")).unwrap();
+        fs::remove_file(self.checkout().join("basement.key.pub")).unwrap();
         let setting = format!("QUORATE_VOTES_FROM: {VOTES_PLACEHOLDER}");
         assert_contains(&self.advice, &format!("`{setting}` below `release:`, `env:`"));
         let setting = setting.replace(VOTES_PLACEHOLDER, &self.votes_repository());

@@ -70,12 +70,12 @@ impl InitAdvice<'_> {
         );
 
         let add_builder = format!(
-            "quorate policy add-builder home --operator NAME --public-key home.key.pub >> {POLICY_PATH}"
+            "quorate policy add-builder basement --operator NAME --public-key basement.key.pub >> {POLICY_PATH}"
         );
 
         [
             AdviceParagraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
-                .with_lines(["quorate key generate home.key".to_owned(), add_builder]),
+                .with_lines(["quorate key generate basement.key".to_owned(), add_builder]),
             AdviceParagraph::new(start + ":").with_lines([rebuild.clone()]),
             AdviceParagraph::new("without write access to your registry, it stores the votes in a public repository of its owner:")
                 .with_lines([format!("{rebuild} --votes-to {VOTES_REPOSITORY}")]),
@@ -136,7 +136,7 @@ impl InitAdvice<'_> {
     fn compose_rebuild(&self) -> String {
         let systems: Vec<&str> = self.project.systems().iter().map(NixSystem::tag_suffix).collect();
         let mut command = format!(
-            "quorate rebuild --policy {POLICY_PATH} --key home.key --platform {} --every 10m{}",
+            "quorate rebuild --policy {POLICY_PATH} --key basement.key --platform {} --every 10m{}",
             systems.join(","),
             self.format_trusted_root()
         );
