@@ -39,10 +39,14 @@ type Images = BTreeMap<Digest, Vec<Digest>>;
 impl StatusRun<'_> {
     /// Fills `keep` in each row, and adds rows for the images that no row covers.
     pub(super) async fn list_kept_objects(&self, repositories: &mut [ReadRepository<'_>]) {
-        let images: Vec<(Repository, Images)> = repositories
-            .iter()
-            .map(|read| (read.status.repository.clone(), list_tagged_images(read)))
-            .collect();
+        let mut images = Vec::new();
+        for read in repositories.iter_mut() {
+            let mut needed = list_tagged_images(read);
+            if read.status.has_all_images() {
+                self.add_logged_images(&mut read.status, &mut needed).await;
+            }
+            images.push((read.status.repository.clone(), needed));
+        }
 
         for ReadRepository { status, tags } in repositories.iter_mut() {
             self.fill_rows(status, tags).await;
@@ -55,18 +59,17 @@ impl StatusRun<'_> {
             for (digest, platform_images) in related.flat_map(|(_, images)| images) {
                 further.entry(*digest).or_default().extend(platform_images);
             }
-            for digest in tags.by_digest.keys().chain(&self.list_logged_images(status).await) {
-                further.entry(*digest).or_default();
-            }
             add_uncovered_images(&self.context.registry, status, tags, further).await;
         }
 
         self.find_keep_gaps(repositories).await;
     }
 
-    /// Whether the verdicts on one of the repositories read the votes in the other one.
+    /// Whether the verdicts on one of the repositories read the votes in the other one. They always read their own.
     fn are_related(&self, one: &Repository, other: &Repository) -> bool {
-        self.find_vote_repositories(one).contains(other) || self.find_vote_repositories(other).contains(one)
+        one == other
+            || self.find_vote_repositories(one).contains(other)
+            || self.find_vote_repositories(other).contains(one)
     }
 
     async fn fill_rows(&self, status: &mut RepositoryStatus, tags: &RepositoryTags<'_>) {
@@ -133,6 +136,23 @@ impl StatusRun<'_> {
             }
         }
         Ok(keep)
+    }
+
+    /// Adds the logged releases that have no tag. Another repository can have only the images of their platforms.
+    async fn add_logged_images(&self, status: &mut RepositoryStatus, images: &mut Images) {
+        let mut untagged = BTreeSet::from_iter(self.list_logged_images(status).await);
+        untagged.retain(|digest| !images.contains_key(digest));
+
+        let repository = status.repository.clone();
+        let read = async |digest: &Digest, shares| {
+            list_children(&self.context.registry.with_memory_share(shares), &repository, *digest).await
+        };
+        for (digest, children) in read_concurrently(&untagged, read).await {
+            match children {
+                Ok(children) => images.entry(*digest).or_default().extend(children.into_iter().flatten()),
+                Err(error) => status.error = status.error.take().or(Some(error)),
+            }
+        }
     }
 
     /// The releases of the repository in its release logs. The earlier ones may have no tag.

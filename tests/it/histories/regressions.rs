@@ -393,3 +393,23 @@ fn the_next_command_logs_a_second_release_of_the_same_image() {
     let setup = Setup { tag_rules: TagRules::Init, has_release_log: true, ..simple_setup() };
     assert_keeps_all_promises(&History { setup, steps: steps.concat() });
 }
+
+/// Only the release log still names the first release. Its copy is in the mirror, and its votes are in the origin.
+#[test]
+fn a_clean_up_keeps_a_logged_release_without_a_tag_in_each_repository() {
+    let [first, second] = [build_of(0, "refs/heads/main", 'A'), build_of(1, "refs/tags/v1.5.0", 'B')];
+    let untag = || Action::EditRegistry(RegistryEdit::DeleteCandidateTags);
+    let copy = Action::EditRegistry(RegistryEdit::CopyToMirror("latest".to_owned()));
+    let to_mirror = |build| {
+        Action::Promote(Promotion { target: RepositoryRole::Mirror, ..Promotion::of_candidate(build) })
+    };
+    let releases = [vote_by(0, second), promote_candidate(second), to_mirror(second)];
+    let setup = Setup { tag_rules: TagRules::Environments, has_release_log: true, ..simple_setup() };
+
+    for release in [vec![promote_candidate(first), copy], vec![to_mirror(first)]] {
+        let mut steps = run_jobs(first, [vec![vote_by(0, first)], release, vec![untag()]].concat());
+        steps.extend(run_jobs(second, releases.clone()));
+        steps.push(Step::new(second, Action::Status(AfterStatus::CleanUp)));
+        assert_keeps_all_promises(&History { setup, steps });
+    }
+}
