@@ -10,7 +10,9 @@ use crate::anchor::ReleaseLogEntry;
 use crate::checked_release::ReleaseLogCheck;
 use crate::policy::requested_quorum::RequestedQuorum;
 use crate::policy::{Policy, ReleaseExpectations, Verdict, VerdictPurpose};
-use crate::unread_votes::{UnreadVotes, can_decide_locally, is_valid_without_unread_votes, lacks_votes};
+use crate::unread_votes::{
+    UnreadVotes, can_decide_locally, is_pending, is_valid_without_unread_votes, lacks_votes,
+};
 
 const APPROVED: &str = "a v1.0.0 v1.0.0";
 const SHORT: &str = "a v1.0.0";
@@ -63,6 +65,18 @@ fn unread_votes_can_only_change_a_refusal_that_lacks_votes() {
             "{verdict:?}"
         );
     }
+}
+
+#[test]
+fn only_a_version_that_waits_for_other_builders_is_pending() {
+    let policy = sample_policy("quorum = 2", "");
+    for (commit, expected) in [(SHORT, true), (APPROVED, false), (DISPUTED, false), ("a main", false)] {
+        assert_eq!(is_pending(&judge(&policy, commit)), expected, "{commit}");
+    }
+
+    let mut without_own_vote = judge(&policy, SHORT);
+    without_own_vote.platforms[0].have = 0;
+    assert!(!is_pending(&without_own_vote));
 }
 
 #[test]
