@@ -17,7 +17,7 @@ use quorate::oci::Digest;
 use quorate_bed::client;
 use quorate_support::peers::process::free_address;
 use quorate_support::waiting::{poll_until, wait_for_message, wait_until};
-use quorate_support::{AMD64, ARM64, Release, TestEnv};
+use quorate_support::{AMD64, Release, TestEnv};
 use quorate_verify::anchor::contract;
 use quorate_verify::anchor::contract::ProvenContractState;
 use serde_json::{Value, json};
@@ -189,10 +189,8 @@ fn require_counted_release(tools: &Path) {
 
     // Attested for a later commit as well, it is still what was counted.
     for builder in ["github", "garnix"] {
-        for (_, system) in [AMD64, ARM64] {
-            let more = ["--commit", quorate_support::OTHER_COMMIT, "--sequence", "1763800000"];
-            env.attest(&release, builder, system, &more).exits(0);
-        }
+        let more = ["--commit", quorate_support::OTHER_COMMIT, "--sequence", "1763800000"];
+        env.attest_platforms(&release, builder, &more).exits(0);
     }
     env.quorate(&["verify", &release.reference]).exits(0);
 }

@@ -261,9 +261,7 @@ fn a_changed_offline_bundle_never_improves_the_verdict() {
     // Votes on another release do not count.
     let other = env.assemble_candidate("git-2", "other");
     for builder in ["github", "garnix", "basement"] {
-        for (_, system) in [AMD64, ARM64] {
-            env.attest(&other, builder, system, &["--commit", quorate_support::OTHER_COMMIT]).exits(0);
-        }
+        env.attest_platforms(&other, builder, &["--commit", quorate_support::OTHER_COMMIT]).exits(0);
     }
     let other = format!("{}@{}", env.repository(), other.digest);
     env.quorate(&["pack", &other, "--out", "other.json", "--attach"]).exits(0);

@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use quorate::oci::Digest;
 use quorate::oci::pack::ImageParts;
 use quorate_bed::Tuf;
-use quorate_support::{AMD64, ARM64, COMMIT, ProgramOutput, Release, SOURCE, TestEnv};
+use quorate_support::{AMD64, COMMIT, ProgramOutput, Release, SOURCE, TestEnv};
 use serde_json::{Value, json};
 
 const DATA_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
@@ -66,10 +66,8 @@ pub(crate) fn read_pack(env: &TestEnv, pack: &str) -> ImageParts {
 fn publish_release(env: &TestEnv) -> Release {
     let release = env.assemble_candidate("git-1", "hello");
     for builder in ["github", "garnix"] {
-        for (_, system) in [AMD64, ARM64] {
-            env.attest(&release, builder, system, &["--ref", "refs/tags/v1.4.2", "--source-uri", SOURCE])
-                .exits(0);
-        }
+        env.attest_platforms(&release, builder, &["--ref", "refs/tags/v1.4.2", "--source-uri", SOURCE])
+            .exits(0);
     }
     let built = std::env::var_os("EMPTY_PAGE").map(|file| fs::read_to_string(file).unwrap());
     env.write("empty.html", built.unwrap_or_else(|| format!("{DATA_TAG}null</script>")));

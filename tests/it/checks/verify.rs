@@ -202,9 +202,7 @@ fn votes_count_only_if_they_are_older_than_a_revocation() {
     assert_eq!(judged(&before, 0), "counted");
     assert_eq!(judged(&after, 1), "rejected key-revoked");
     // An attacker with the revoked key can repeat the earlier vote. This changes nothing.
-    for (_, system) in [AMD64, ARM64] {
-        env.attest(&before, "basement", system, &["--again"]).exits(0);
-    }
+    env.attest_platforms(&before, "basement", &["--again"]).exits(0);
     assert_eq!(judged(&before, 0), "counted");
 }
 

@@ -1,6 +1,6 @@
 //! The released names of options and variables mean the same as today's names.
 
-use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, ProgramOutput, TestEnv};
+use quorate_support::{COMMIT, NAR_HASH, ProgramOutput, TestEnv};
 
 /// An option with its variable, under both names.
 pub(crate) struct Renamed {
@@ -161,9 +161,7 @@ fn both_names_of_a_variable_must_agree() {
     let release = env.assemble_candidate("git-1", "1");
     let [one, other] = ["one", "other"].map(|name| format!("{}-{name}", env.repository()));
     env.attest_all(&release, &["github"]);
-    for (_, system) in [AMD64, ARM64] {
-        env.attest(&release, "garnix", system, &["--votes-to", &one]).exits(0);
-    }
+    env.attest_platforms(&release, "garnix", &["--votes-to", &one]).exits(0);
 
     let verify = |today: &str, former: &str| {
         let variables = [("QUORATE_VOTES_FROM", today), ("QUORATE_EVIDENCE_FROM", former)];

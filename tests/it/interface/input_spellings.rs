@@ -1,6 +1,6 @@
 //! Policies and lists in the forms that people type.
 
-use quorate_support::{AMD64, ARM64, ProgramOutput, SOURCE, TestEnv};
+use quorate_support::{ProgramOutput, SOURCE, TestEnv};
 
 /// Writes the policy with further lines in its `[[image]]`.
 fn write_policy(env: &TestEnv, lines: &str) {
@@ -10,9 +10,7 @@ fn write_policy(env: &TestEnv, lines: &str) {
 /// Releases an image with the votes of one builder, and verifies it.
 fn attest_and_verify(env: &TestEnv, name: &str, builder: &str, git_ref: &str) -> ProgramOutput {
     let release = env.assemble_candidate(name, name);
-    for (_, system) in [AMD64, ARM64] {
-        env.attest(&release, builder, system, &["--ref", git_ref, "--source-uri", SOURCE]).exits(0);
-    }
+    env.attest_platforms(&release, builder, &["--ref", git_ref, "--source-uri", SOURCE]).exits(0);
     env.quorate(&["verify", &release.reference])
 }
 

@@ -56,10 +56,8 @@ impl ReleaseLogEnv {
         let commit = format!("{sequence:0>40}");
         let git_ref = format!("refs/tags/v{version}");
         for builder in ["github", "garnix"] {
-            for (_, system) in [AMD64, ARM64] {
-                let more = ["--sequence", sequence, "--commit", &commit, "--ref", &git_ref];
-                self.env.attest(&release, builder, system, &more).exits(0);
-            }
+            let more = ["--sequence", sequence, "--commit", &commit, "--ref", &git_ref];
+            self.env.attest_platforms(&release, builder, &more).exits(0);
         }
         release
     }

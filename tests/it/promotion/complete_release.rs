@@ -1,7 +1,7 @@
 //! A complete release with the real program and embedded servers.
 
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
-use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, TestEnv, describe_cell};
+use quorate_support::{AMD64, COMMIT, OTHER_COMMIT, Release, TestEnv, describe_cell};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
@@ -153,9 +153,7 @@ fn latest_is_the_newest_and_versions_stay() {
     let release = |name: &str, commit: &str, sequence: &str| {
         let release = env.assemble_candidate(name, name);
         for builder in ["github", "garnix"] {
-            for (_, system) in [AMD64, ARM64] {
-                env.attest(&release, builder, system, &["--commit", commit, "--sequence", sequence]).exits(0);
-            }
+            env.attest_platforms(&release, builder, &["--commit", commit, "--sequence", sequence]).exits(0);
         }
         release
     };
@@ -260,9 +258,7 @@ fn two_releases() -> (TestEnv, Release, Release) {
     let release = |name: &str, sequence: &str| {
         let release = env.assemble_untagged(name);
         for builder in ["github", "garnix"] {
-            for (_, system) in [AMD64, ARM64] {
-                env.attest(&release, builder, system, &["--sequence", sequence]).exits(0);
-            }
+            env.attest_platforms(&release, builder, &["--sequence", sequence]).exits(0);
         }
         release
     };

@@ -536,9 +536,7 @@ fn release_with_one_tag_vote(env: &TestEnv) -> Release {
 }
 
 fn vote_for_ref(env: &TestEnv, release: &Release, builder: &str, git_ref: &str) {
-    for (_, system) in [AMD64, ARM64] {
-        env.attest(release, builder, system, &["--ref", git_ref]).exits(0);
-    }
+    env.attest_platforms(release, builder, &["--ref", git_ref]).exits(0);
 }
 
 #[test]

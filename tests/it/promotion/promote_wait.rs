@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use quorate_bed::{CannedResponse, Fault, FaultAction, RegistryOptions};
 use quorate_support::waiting::{wait_for_message, wait_until};
-use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, ProgramOutput, Release, TestEnv, run_git};
+use quorate_support::{COMMIT, OTHER_COMMIT, ProgramOutput, Release, TestEnv, run_git};
 
 use super::latest_tag::{move_tag_by_hand, tag_result};
 
@@ -20,9 +20,7 @@ fn start_waiting(env: &TestEnv, image: &str, more: &[&str]) -> Child {
 fn vote(env: &TestEnv, release: &Release, builder: &str, commit: &str, patch: u8) {
     let (git_ref, sequence) = (format!("refs/tags/v1.0.{patch}"), format!("1{patch}"));
     let options = ["--commit", commit, "--ref", &git_ref, "--sequence", &sequence, "--no-infer"];
-    for (_, system) in [AMD64, ARM64] {
-        env.attest(release, builder, system, &options).exits(0);
-    }
+    env.attest_platforms(release, builder, &options).exits(0);
 }
 
 #[test]

@@ -36,10 +36,8 @@ fn approved_release(env: &TestEnv, git_ref: &str, sequence: &str) -> Release {
 fn vote(env: &TestEnv, release: &Release, git_ref: &str, sequence: &str) {
     let commit = image::digest(sequence.as_bytes())[7..47].to_owned();
     for builder in ["github", "garnix"] {
-        for (_, system) in [AMD64, ARM64] {
-            let more = ["--sequence", sequence, "--commit", &commit, "--ref", git_ref];
-            env.attest(release, builder, system, &more).exits(0);
-        }
+        let more = ["--sequence", sequence, "--commit", &commit, "--ref", git_ref];
+        env.attest_platforms(release, builder, &more).exits(0);
     }
 }
 
@@ -304,9 +302,7 @@ fn a_tag_needs_the_quorum_of_its_environment() {
     env.write("quorate.toml", policy.replace("quorum = 2", "environments = { staging = 1, production = 2 }"));
     let release = env.assemble_candidate("git-1", "hello");
     for (builder, stated) in [("github", &["--ref", "refs/heads/main"][..]), ("garnix", &[])] {
-        for (_, system) in [AMD64, ARM64] {
-            env.attest(&release, builder, system, stated).exits(0);
-        }
+        env.attest_platforms(&release, builder, stated).exits(0);
         let expected =
             if builder == "github" { vec!["edge created"] } else { vec!["edge unchanged", "latest created"] };
         assert_eq!(tag_results(&promote(&env, &release, &[]).exits(0).json()), expected);
@@ -467,10 +463,8 @@ fn a_tag_accepts_only_the_targets_of_its_rule() {
     );
     let slim = env.assemble_candidate("git-1-slim", "slim");
     for builder in ["github", "garnix"] {
-        for (_, system) in [AMD64, ARM64] {
-            let more = ["--ref", "refs/tags/v1.4.2", "--target", "app-slim"];
-            env.attest(&slim, builder, system, &more).exits(0);
-        }
+        let more = ["--ref", "refs/tags/v1.4.2", "--target", "app-slim"];
+        env.attest_platforms(&slim, builder, &more).exits(0);
     }
     assert_eq!(tag_results(&promote(&env, &slim, &[]).exits(0).json()), ["1.4.2-slim created"]);
     let report = promote(&env, &slim, &["--tag", "latest"]).exits(1).json();

@@ -4,7 +4,7 @@ use std::process::Stdio;
 
 use quorate_bed::{CannedResponse, Fault, FaultAction, Registry, RegistryOptions};
 use quorate_support::waiting::wait_for_message;
-use quorate_support::{AMD64, ARM64, NAR_HASH, ProgramOutput, Release, TestEnv};
+use quorate_support::{AMD64, NAR_HASH, ProgramOutput, Release, TestEnv};
 
 use super::support::{anonymous_client, error_reason, push_subject, start_registry, tag_reference};
 
@@ -167,9 +167,7 @@ fn a_repository_of_votes_that_does_not_exist_gets_a_note() {
     verify().exits(3).fails_with("or its builder has not voted yet");
 
     env.bed.registry.clear_faults();
-    for (_, system) in [AMD64, ARM64] {
-        env.attest(&release, "basement", system, &["--sequence", "1", "--votes-to", &votes]).exits(0);
-    }
+    env.attest_platforms(&release, "basement", &["--sequence", "1", "--votes-to", &votes]).exits(0);
     assert!(!verify().exits(0).stderr.contains(&note));
 }
 

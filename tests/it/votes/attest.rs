@@ -1009,9 +1009,7 @@ fn an_old_vote_is_renewed_with_the_option() {
     env.attest_all(&release, &["github"]);
     assert_eq!(env.bed.log.size(), 2);
     env.quorate(&promote).exits(1);
-    for (_, system) in [AMD64, ARM64] {
-        env.attest(&release, "github", system, &["--again"]).exits(0);
-    }
+    env.attest_platforms(&release, "github", &["--again"]).exits(0);
     assert_eq!(env.bed.log.size(), 4);
     let report = env.quorate(&promote).exits(0).json();
     assert_eq!(quorate_support::describe_cell(&report, "linux/amd64", "github"), "counted");

@@ -15,9 +15,7 @@ fn start_with_votes(options: RegistryOptions, builders: &[&str]) -> (TestEnv, Re
     let env = TestEnv::new(options);
     let release = env.assemble_candidate("git-1", "hello");
     for builder in builders {
-        for (_, system) in [AMD64, ARM64] {
-            env.attest(&release, builder, system, &["--target", "app", "--source-uri", SOURCE]).exits(0);
-        }
+        env.attest_platforms(&release, builder, &["--target", "app", "--source-uri", SOURCE]).exits(0);
     }
 
     env.write("amd64.tar", release.images[0].docker_archive());

@@ -1060,9 +1060,7 @@ fn the_dissent_of_a_job_outlasts_a_stricter_trust() {
         "[[builder]]\nname = \"garnix\"\noperator = \"Garnix\"\nkey = \"garnix.key.pub\"\n\n[[builder]]";
     keyless.write_policy(1);
     edit_policy(env, "[[builder]]", keys);
-    for (_, system) in [AMD64, ARM64] {
-        env.attest(&release, "garnix", system, &["--source-uri", SOURCE]).exits(0);
-    }
+    env.attest_platforms(&release, "garnix", &["--source-uri", SOURCE]).exits(0);
     env.quorate(&["verify", &release.reference]).exits(0);
 
     // The job logs another result in a Rekor v1, which the policy then excludes.

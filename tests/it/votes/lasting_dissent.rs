@@ -122,9 +122,7 @@ fn one_more_vote_does_not_free_a_disputed_version() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
     let vote = |builder: &str, commit: &str, git_ref: &str| {
-        for (_, system) in [AMD64, ARM64] {
-            env.attest(&release, builder, system, &["--commit", commit, "--ref", git_ref]).exits(0);
-        }
+        env.attest_platforms(&release, builder, &["--commit", commit, "--ref", git_ref]).exits(0);
     };
     vote("github", COMMIT, "refs/heads/main");
     vote("garnix", COMMIT, "refs/heads/main");
@@ -159,9 +157,7 @@ fn one_vote_for_a_withdrawn_commit_does_not_free_latest() {
     );
     edit_policy(&env, "[[builder]]", &format!("{withdrawal}\n[[builder]]"));
     let vote = |builder: &str| {
-        for (_, system) in [AMD64, ARM64] {
-            env.attest(&new, builder, system, &["--commit", &commit, "--sequence", "1"]).exits(0);
-        }
+        env.attest_platforms(&new, builder, &["--commit", &commit, "--sequence", "1"]).exits(0);
     };
 
     vote("basement");

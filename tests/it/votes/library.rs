@@ -6,7 +6,7 @@ use quorate::edge::{files, registry};
 use quorate::error::ErrorKind;
 use quorate::ops::verify::{self, VerifyRequest, VerifySource};
 use quorate_bed::Fault;
-use quorate_support::{AMD64, ARM64, NAR_HASH, Release, TestEnv};
+use quorate_support::{AMD64, NAR_HASH, Release, TestEnv};
 
 use crate::cluster::webhook::block_on;
 use crate::promotion::former_release::edit_policy;
@@ -16,9 +16,7 @@ fn released_version() -> (TestEnv, Release) {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
     for builder in ["github", "garnix"] {
-        for (_, system) in [AMD64, ARM64] {
-            env.attest(&release, builder, system, &["--ref", "refs/tags/v1.0.1"]).exits(0);
-        }
+        env.attest_platforms(&release, builder, &["--ref", "refs/tags/v1.0.1"]).exits(0);
     }
     env.quorate(&["promote", &release.reference]).exits(0);
     (env, release)

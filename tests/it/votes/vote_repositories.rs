@@ -10,9 +10,7 @@ fn vote_repository(env: &TestEnv) -> String {
 
 fn attest_to_vote_repository(env: &TestEnv, release: &Release, builders: &[&str]) {
     for builder in builders {
-        for (_, system) in [AMD64, ARM64] {
-            env.attest(release, builder, system, &["--votes-to", &vote_repository(env)]).exits(0);
-        }
+        env.attest_platforms(release, builder, &["--votes-to", &vote_repository(env)]).exits(0);
     }
 }
 

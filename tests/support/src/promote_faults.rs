@@ -10,8 +10,8 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use quorate_bed::{Bed, CannedResponse, Fault, FaultAction, Registry, RegistryOptions, RekorV2, Tsa, client};
 use serde_json::Value;
 
+use crate::TestEnv;
 use crate::waiting::wait_until;
-use crate::{AMD64, ARM64, TestEnv};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const OTHER_INDEX: &str =
@@ -64,9 +64,7 @@ fn approved_release(env: &TestEnv, version: &str, sequence: &str) -> crate::Rele
     let release = env.assemble_candidate(&format!("git-{version}"), version);
     let git_ref = format!("refs/tags/v{version}");
     for builder in ["github", "garnix"] {
-        for (_, system) in [AMD64, ARM64] {
-            env.attest(&release, builder, system, &["--sequence", sequence, "--ref", &git_ref]).exits(0);
-        }
+        env.attest_platforms(&release, builder, &["--sequence", sequence, "--ref", &git_ref]).exits(0);
     }
     release
 }

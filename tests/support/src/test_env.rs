@@ -229,20 +229,28 @@ impl TestEnv {
         config: &str,
         more: &[&str],
     ) -> ProgramOutput {
+        let mut build = vec!["--system", system, "--config-digest", config];
+        if !more.contains(&"--nar-hash") {
+            build.extend(["--nar-hash", NAR_HASH]);
+        }
+        self.run_attest(image, builder, &[&build, more].concat())
+    }
+
+    /// Runs `attest` as one builder for both platforms. `more` are additional options.
+    pub fn attest_platforms(&self, release: &Release, builder: &str, more: &[&str]) -> ProgramOutput {
+        let mut builds = Vec::new();
+        for ((_, system), image) in [AMD64, ARM64].into_iter().zip(&release.images) {
+            builds.push(format!("--config-digest={system}={}", image.config_digest));
+            builds.push(format!("--nar-hash={system}={NAR_HASH}"));
+        }
+        let builds: Vec<&str> = builds.iter().map(String::as_str).collect();
+        self.run_attest(&release.reference, builder, &[&builds, more].concat())
+    }
+
+    fn run_attest(&self, image: &str, builder: &str, more: &[&str]) -> ProgramOutput {
         let key = format!("{builder}.key");
-        let mut arguments = vec![
-            "attest",
-            image,
-            "--builder",
-            builder,
-            "--key",
-            &key,
-            "--system",
-            system,
-            "--config-digest",
-            config,
-        ];
-        for (name, value) in [("--commit", COMMIT), ("--sequence", "1763700000"), ("--nar-hash", NAR_HASH)] {
+        let mut arguments = vec!["attest", image, "--builder", builder, "--key", &key];
+        for (name, value) in [("--commit", COMMIT), ("--sequence", "1763700000")] {
             if !more.contains(&name) {
                 arguments.extend([name, value]);
             }
@@ -254,9 +262,7 @@ impl TestEnv {
     /// Attests both platforms as each of the builders.
     pub fn attest_all(&self, release: &Release, builders: &[&str]) {
         for builder in builders {
-            for (_, system) in [AMD64, ARM64] {
-                self.attest(release, builder, system, &[]).exits(0);
-            }
+            self.attest_platforms(release, builder, &[]).exits(0);
         }
     }
 
@@ -266,10 +272,7 @@ impl TestEnv {
         let release = self.assemble_candidate(name, name);
         let commit = if sequence == "1" { COMMIT } else { OTHER_COMMIT };
         for builder in ["github", "garnix"] {
-            for (_, system) in [AMD64, ARM64] {
-                self.attest(&release, builder, system, &["--sequence", sequence, "--commit", commit])
-                    .exits(0);
-            }
+            self.attest_platforms(&release, builder, &["--sequence", sequence, "--commit", commit]).exits(0);
         }
         release
     }

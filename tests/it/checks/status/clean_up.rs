@@ -144,9 +144,7 @@ fn votes_in_another_repository_are_kept_or_named_as_a_gap() {
     let votes = format!("{}/acme/votes", env.host());
     let release = env.assemble_candidate("git-1", "hello");
     for builder in ["github", "garnix"] {
-        for (_, system) in [AMD64, ARM64] {
-            env.attest(&release, builder, system, &["--votes-to", &votes]).exits(0);
-        }
+        env.attest_platforms(&release, builder, &["--votes-to", &votes]).exits(0);
     }
 
     let path = format!("/v2/acme/votes/referrers/{}", release.images[0].manifest_digest);
