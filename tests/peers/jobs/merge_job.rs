@@ -3,7 +3,7 @@
 //! Only placeholders and addresses are replaced. The actions of GitHub and Docker are stand-ins.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 use std::process::Command;
 
@@ -39,18 +39,19 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         Peer::RekorServer,
         Peer::TimestampServer,
         Peer::Cosign,
+        Peer::Bwrap,
     ];
-    let test = |[act, registry, buildkit, buildx, nix2container, rekor, tsa, cosign]: [&Path; 8]| {
+    let test = |[act, registry, buildkit, buildx, nix2container, rekor, tsa, cosign, _]: [&Path; 9]| {
         let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Open);
         let services = SigstoreServices::start(rekor, tsa, cosign);
         let mut project = MergeProject::new(act, &registry, &services);
         let _daemon = project.start_docker(buildkit, buildx);
-        follow_guide(&mut project, nix2container);
+        follow_guide(&mut project, buildkit, nix2container);
     };
     vec![peers.trial("merge_job::two_releases_follow_one_of_imagetools", needs, test)]
 }
 
-fn follow_guide(project: &mut MergeProject<'_>, nix2container: &Path) {
+fn follow_guide(project: &mut MergeProject<'_>, buildkit: &Path, nix2container: &Path) {
     let before = read_printed_block(PAGE, "imagetools create");
     project.assert_shown("pushing sha256:", &project.release(&before, "v1.4.1").exits(0).log);
     let unvoted = project.tag_digest("latest");
@@ -83,9 +84,43 @@ fn follow_guide(project: &mut MergeProject<'_>, nix2container: &Path) {
     project.run_script(&verify.replace("latest", "1.4.2")).exits(0);
     project.run_script(&verify.replace("latest", "1.4.1")).exits(1);
 
+    add_second_builder(project, &after, buildkit);
+
     project.release(&with_steps_for_nix(&after, project, nix2container), "v1.5.0").exits(0);
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.5.0"));
     project.run_script(&verify).exits(0);
+}
+
+/// Changes the build jobs and the policy, and makes a release for which `rebuild` votes.
+fn add_second_builder(project: &MergeProject<'_>, workflow: &str, buildkit: &Path) {
+    let forge = r#"mkdir -p "$HOME" && git config --global "url.$PWD.insteadOf" https://github.com/acme/app"#;
+    project.run_script(forge).exits(0);
+    project.run_script(&read_printed_block(PAGE, "quorate init")).exits(0);
+
+    let policy = fs::read_to_string(project.checkout.path("repository/quorate.toml")).unwrap();
+    let sources = read_printed_block(PAGE, "sources = ");
+    project
+        .checkout
+        .env
+        .write("repository/quorate.toml", policy.replace("quorum = ", &format!("{sources}quorum = ")));
+
+    // The runners of both platforms are this machine.
+    let steps =
+        read_printed_block(PAGE, "sh ./build-image").replace("RESULT=", "SYSTEM=${{ matrix.arch }} RESULT=");
+    let assemble = read_printed_block(PAGE, "git-$GITHUB_SHA");
+    let (former_assemble, _) = assemble.split_once(" --tag").unwrap();
+    let workflow = replace_build_steps(workflow, &steps).replace(former_assemble, assemble.trim_end());
+    project.release(&workflow, "v1.4.4").exits(0);
+
+    let start = read_printed_block("rebuilder.md", "quorate policy add-builder");
+    let rebuild =
+        read_printed_block("rebuilder.md", "--every 10m").replace("--every 10m", "--platform amd64,arm64");
+    let second_machine = format!(
+        "mkdir ../second && cp quorate.toml ../second && cd ../second\nPATH='{}':$PATH",
+        buildkit.display()
+    );
+    let verify = "quorate verify ghcr.io/acme/app:latest --policy quorate.toml --quorum 2";
+    project.run_script(&format!("{second_machine}\n{start}{rebuild}{verify}")).exits(0);
 }
 
 /// The workflow with the build steps for nix2container. The stand-in for `nix build` copies an image that was built here.
@@ -95,8 +130,11 @@ fn with_steps_for_nix(workflow: &str, project: &MergeProject<'_>, nix2container:
         build_with_nix2container(nix2container, &builds, architecture);
     }
     let build = format!("cp {}/result-${{{{ matrix.arch }}}} result", builds.display());
-    let steps = read_printed_block(PAGE, "--digests-dir").replace("nix build .#image", &build);
+    let steps = read_printed_block(PAGE, "nix build").replace("nix build .#image", &build);
+    replace_build_steps(workflow, &steps)
+}
 
+fn replace_build_steps(workflow: &str, steps: &str) -> String {
     let start = workflow.find("      - uses: docker/setup-buildx-action").unwrap();
     let end = workflow.find("      - uses: actions/upload-artifact").unwrap();
     format!("{}{steps}{}", &workflow[..start], &workflow[end..])
@@ -114,8 +152,10 @@ impl<'a> MergeProject<'a> {
         let variables = services.environment().map(|(name, value)| (name, value.into_string().unwrap()));
         checkout.environment.extend(variables);
 
-        // The guide creates the policy and the key.
-        checkout.git(&["rm", "--quiet", "quorate.toml"]);
+        // The guide creates the policy and the key, and the project has none of the other files of `init`.
+        checkout.git(&["rm", "--quiet", "-r", "quorate.toml", "trusted_root.json", "signing_config.json"]);
+        checkout.git(&["rm", "--quiet", "-r", ".github/workflows", ".forgejo"]);
+        fs::create_dir(checkout.path("repository/.github/workflows")).unwrap();
         for file in ["github.key", "github.key.pub"] {
             fs::remove_file(checkout.path(file)).unwrap();
         }
@@ -123,13 +163,15 @@ impl<'a> MergeProject<'a> {
         Self { checkout, registry }
     }
 
-    /// Starts BuildKit, and gives the jobs a `docker` that only has the plugin buildx.
+    /// Starts BuildKit, and gives the jobs `buildctl`, and a `docker` that only has the plugin buildx.
     fn start_docker(&mut self, buildkit: &Path, buildx: &Path) -> ServerProcess {
         let folder = self.checkout.path("docker");
         fs::create_dir(&folder).unwrap();
         fs::write(folder.join("docker"), format!("#!/bin/sh\nshift\nexec '{}' \"$@\"\n", buildx.display()))
             .unwrap();
         fs::set_permissions(folder.join("docker"), fs::Permissions::from_mode(0o755)).unwrap();
+
+        symlink(buildkit.join("buildctl"), folder.join("buildctl")).unwrap();
 
         let address = format!("unix://{}/socket", folder.display());
         let mut daemon = Command::new("unshare");
