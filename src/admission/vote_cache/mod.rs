@@ -110,8 +110,7 @@ impl VoteCache {
         namespace: &str,
         deadline: Instant,
     ) -> Result<ImageVotes, Arc<Error>> {
-        let resolved = generation.lock_memory().resolve(&name.reference);
-        if let Some(image) = resolved.and_then(|image| self.find_in_memory(generation, &image))
+        if let Some(image) = self.resolve_in_memory(generation, name)
             && self.use_unless_expired(generation, name, image.freshness(&generation.rules, name))
         {
             return Ok(ImageVotes { image, access_failure: None });
@@ -191,6 +190,11 @@ impl VoteCache {
             self.refresh_in_background(generation, name);
         }
         freshness != CacheFreshness::Expired
+    }
+
+    fn resolve_in_memory(&self, generation: &RulesGeneration, name: &ImageName) -> Option<Arc<CachedImage>> {
+        let resolved = generation.lock_memory().resolve(&name.reference)?;
+        self.find_in_memory(generation, &resolved)
     }
 
     /// The votes in memory on an image, which is given by digest, unless the folder has received other votes since.
@@ -277,6 +281,14 @@ impl VoteCache {
         name: ImageName,
         namespace: String,
     ) -> Result<Arc<CachedImage>, Arc<Error>> {
+        // Another read may have ended since the request looked into the memory.
+        if let Some(image) = self.resolve_in_memory(&generation, &name)
+            && image.freshness(&generation.rules, &name) == CacheFreshness::Fresh
+        {
+            generation.lock_memory().pending_reads.remove(&name);
+            return Ok(image);
+        }
+
         let state = self.state_of(&name.reference.repository);
         let fetch = async { self.fetch_for_request(&generation, &name).boxed().await };
         let result = state.run_in_turn(&namespace, self.record_read(&generation.rules, &name, fetch)).await;

@@ -396,6 +396,20 @@ async fn a_dissent_that_arrives_during_a_read_counts() {
 }
 
 #[tokio::test]
+async fn a_request_that_just_misses_a_read_uses_its_result() {
+    let fixture = VotedImageFixture::start().await;
+    let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
+    assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
+
+    // This request found the memory empty before that read ended.
+    fixture.registry.clear_requests();
+    let deadline = Instant::now() + READ_TIMEOUT;
+    cache.wait_for_read(&rules, &fixture.image.clone().into(), "shop", deadline).await.unwrap();
+    assert_eq!(fixture.registry.requests().len(), 0);
+    assert!(rules.lock_memory().pending_reads.is_empty());
+}
+
+#[tokio::test]
 async fn foreign_votes_and_future_times_approve_nothing() {
     let fixture = VotedImageFixture::start().await;
     let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
