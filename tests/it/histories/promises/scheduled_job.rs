@@ -88,8 +88,12 @@ pub fn check_writes(
             JobUndoesNoRollback,
             "`{tag}` moved to another image than {version}"
         );
+        // The commit of a released version can get a second git tag. That is a new release for its own lines.
+        let mut created = task.tags.iter().filter(|tag| !tags.contains_key(*tag));
+        let is_line_of_new_version =
+            created.any(|created| Version::parse(created).is_some_and(|new| new.is_in_line(tag)));
         require!(
-            !tags.contains_key(tag) || tags.get(version) != Some(digest),
+            !tags.contains_key(tag) || tags.get(version) != Some(digest) || is_line_of_new_version,
             JobUndoesNoRollback,
             "`{tag}` moved to {version}, which was released before"
         );
