@@ -273,6 +273,7 @@ impl<'a> JudgingContext<'a> {
         cached_bundles: BTreeMap<Digest, Arc<[u8]>>,
         expected: &ReleaseExpectations,
     ) -> Result<JudgedImage, Error> {
+        let listed_count = parts.bundles.len();
         let with_own_votes = self.judge_own_votes(location, parts, skipped, expected).await?;
 
         let own_count = parts.bundles.len();
@@ -292,7 +293,11 @@ impl<'a> JudgingContext<'a> {
         }
         if unread.is_none() {
             let verdict = &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict;
-            if self.without_mirrors().add_unlisted_votes(location, &origins, verdict, parts).await? {
+            // If an unlisted vote may have completed the quorum, an unlisted dissent in an origin must count too.
+            let relies_on_unlisted = own_count > listed_count && verdict.approval().is_some();
+            if (relies_on_unlisted || needs_unlisted_votes(verdict))
+                && self.without_mirrors().add_unlisted_votes(location, &origins, verdict, parts).await?
+            {
                 with_all_votes = Some(self.verify_and_decide(location, parts, skipped, expected));
             }
         }
@@ -379,7 +384,8 @@ impl<'a> JudgingContext<'a> {
 
         let judged = self.verify_and_decide(location, parts, skipped, expected);
         let repositories = self.vote_repositories(location.stored_in);
-        let has_more = self.add_unlisted_votes(location, &repositories, &judged.verdict, parts).await?;
+        let has_more = needs_unlisted_votes(&judged.verdict)
+            && self.add_unlisted_votes(location, &repositories, &judged.verdict, parts).await?;
         Ok(if has_more { self.verify_and_decide(location, parts, skipped, expected) } else { judged })
     }
 
@@ -430,7 +436,7 @@ impl<'a> JudgingContext<'a> {
         Ok(self.client_for_votes(location, repository).read_votes(search, unlisted).await?)
     }
 
-    /// If the verdict needs them, adds the bundles that `repositories` have but do not list. Returns whether one was new.
+    /// Adds the bundles that `repositories` have but do not list. Returns whether one was new.
     async fn add_unlisted_votes(
         &self,
         location: ImageRepositories<'_>,
@@ -438,7 +444,8 @@ impl<'a> JudgingContext<'a> {
         verdict: &Verdict,
         parts: &mut ImageParts,
     ) -> Result<bool, Error> {
-        if self.purpose == VotePurpose::LastingResult || !needs_unlisted_votes(verdict) {
+        // For a lasting result, they were read with the listed bundles.
+        if self.purpose == VotePurpose::LastingResult {
             return Ok(false);
         }
 
