@@ -418,16 +418,18 @@ fn a_clean_up_keeps_a_logged_release_without_a_tag_in_each_repository() {
 fn an_unlisted_vote_does_not_outweigh_an_unlisted_dissent_in_another_repository() {
     let build = build_of(0, "refs/heads/main", 'A');
     let unlisted = |action| Step { fault: Some(Fault::LateListing), ..Step::new(build, action) };
-    let tag = build.commit.candidate_tag();
-    let copy = Action::EditRegistry(RegistryEdit::CopyToMirror(tag.clone()));
+    let copy = Action::EditRegistry(RegistryEdit::CopyToMirror(build.commit.candidate_tag()));
+    let verify =
+        Action::Check { checker: Checker::Verify, place: RepositoryRole::Mirror, tag: "edge".to_owned() };
 
     let mut steps = run_jobs(build, [vote_by(0, build)]);
     steps.push(unlisted(Action::Vote { builder: BUILDERS[1], stated: build, tool: Tool::Quorate }));
-    steps.extend([copy, Action::MoveRegistry].map(|action| Step::new(build, action)));
+    steps.extend(
+        [promote_candidate(build), copy, Action::MoveRegistry].map(|action| Step::new(build, action)),
+    );
     steps.push(unlisted(dissent_by(2)));
-    steps.push(Step::new(
-        build,
-        Action::Check { checker: Checker::Verify, place: RepositoryRole::Mirror, tag },
-    ));
-    assert_keeps_all_promises(&History { setup: Setup { quorum: 2, ..simple_setup() }, steps });
+    steps
+        .extend([verify, Action::Status(AfterStatus::RunNextCommand)].map(|action| Step::new(build, action)));
+    let setup = Setup { tag_rules: TagRules::WithEdge, quorum: 2, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps });
 }
