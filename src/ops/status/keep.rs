@@ -12,6 +12,7 @@ use quorate_report::status::{KeepList, ReleaseRow, RepositoryStatus, RowTag};
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_KEPT_MANIFESTS;
 use quorate_types::oci::{Digest, Repository, Tag, TagOrDigest};
+use quorate_types::reason::Reason;
 use quorate_verify::anchor::release::ReleaseRecord;
 use serde::Deserialize;
 
@@ -169,7 +170,11 @@ impl StatusRun<'_> {
                     images.extend(own.map(ReleaseRecord::index_digest));
                 }
                 Err(ReleaseLogProblem::Unavailable(error)) => status.add_keep_gap("a release log", &error),
-                Err(ReleaseLogProblem::Refused(_)) => {}
+                // The first promotion creates the log.
+                Err(ReleaseLogProblem::Refused(refusal)) if refusal.reason == Reason::AnchorMissing => {}
+                Err(ReleaseLogProblem::Refused(refusal)) => {
+                    status.add_keep_gap("a release log", &Error::refusal(refusal.detail));
+                }
             }
         }
         images

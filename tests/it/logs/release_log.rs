@@ -463,6 +463,24 @@ fn an_old_log_and_a_wrong_log_are_refused() {
     assert_eq!(log_env.refusal_reason("latest"), "anchor-missing");
 }
 
+/// Only the log names the releases that have lost their tags.
+#[test]
+fn a_clean_up_cannot_rely_on_status_while_the_log_is_invalid() {
+    let log_env = ReleaseLogEnv::start();
+    let read_status = || log_env.env.quorate(&["status", "--all", "-o", "json"]).json();
+    let release = log_env.approved_release("1.0.0", "10");
+    assert_eq!(read_status()["complete"], true, "there is no log yet");
+
+    log_env.promote(&release, &[]).exits(0);
+    assert_eq!(read_status()["complete"], true);
+
+    log_env.move_tag(&log_env.log_tag("log"), "1.0.0");
+    let status = read_status();
+    assert_eq!(status["complete"], false);
+    let reasons = status["repositories"][0]["incompleteBecause"].to_string();
+    assert!(reasons.contains("a release log cannot be read"), "{reasons}");
+}
+
 #[test]
 fn a_log_without_recent_witness_signatures_is_stale() {
     let log_env = ReleaseLogEnv::start();
