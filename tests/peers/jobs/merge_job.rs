@@ -84,15 +84,23 @@ fn follow_guide(project: &mut MergeProject<'_>, buildkit: &Path, nix2container: 
     project.run_script(&verify.replace("latest", "1.4.2")).exits(0);
     project.run_script(&verify.replace("latest", "1.4.1")).exits(1);
 
-    add_second_builder(project, &after, buildkit);
-
-    project.release(&with_steps_for_nix(&after, project, nix2container), "v1.5.0").exits(0);
-    assert_eq!(project.tag_digest("latest"), project.tag_digest("1.5.0"));
+    project.release(&with_steps_for_nix(&after, project, nix2container), "v1.4.4").exits(0);
+    assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.4"));
     project.run_script(&verify).exits(0);
+
+    let prepared = prepare_for_second_builder(project, &after);
+    project.release(&prepared, "v1.5.0").exits(0);
+    let _builder = start_second_builder(project, buildkit);
+
+    project.release(&require_second_vote(project, &prepared), "v1.5.1").exits(0);
+    assert_eq!(project.tag_digest("latest"), project.tag_digest("1.5.1"));
+    for (tag, code) in [("latest", 0), ("1.5.0", 0), ("1.4.3", 1)] {
+        project.run_script(&verify.replace("latest", tag)).exits(code);
+    }
 }
 
-/// Changes the build jobs and the policy, and makes a release for which `rebuild` votes.
-fn add_second_builder(project: &MergeProject<'_>, workflow: &str, buildkit: &Path) {
+/// Adds `build-image`, and the source in the policy. Returns the changed workflow.
+fn prepare_for_second_builder(project: &MergeProject<'_>, workflow: &str) -> String {
     let forge = r#"mkdir -p "$HOME" && git config --global "url.$PWD.insteadOf" https://github.com/acme/app"#;
     project.run_script(forge).exits(0);
     project.run_script(&read_printed_block(PAGE, "quorate init")).exits(0);
@@ -109,18 +117,33 @@ fn add_second_builder(project: &MergeProject<'_>, workflow: &str, buildkit: &Pat
         read_printed_block(PAGE, "sh ./build-image").replace("RESULT=", "SYSTEM=${{ matrix.arch }} RESULT=");
     let assemble = read_printed_block(PAGE, "git-$GITHUB_SHA");
     let (former_assemble, _) = assemble.split_once(" --tag").unwrap();
-    let workflow = replace_build_steps(workflow, &steps).replace(former_assemble, assemble.trim_end());
-    project.release(&workflow, "v1.4.4").exits(0);
+    replace_build_steps(workflow, &steps).replace(former_assemble, assemble.trim_end())
+}
 
-    let start = read_printed_block("rebuilder.md", "quorate policy add-builder");
+/// Starts `rebuild` in the folder `second`, and waits for the end of its first round.
+fn start_second_builder(project: &MergeProject<'_>, buildkit: &Path) -> ServerProcess {
+    let add_builder = read_printed_block("rebuilder.md", "quorate policy add-builder");
+    project
+        .run_script(&format!("mkdir ../second\ncp quorate.toml ../second\ncd ../second\n{add_builder}"))
+        .exits(0);
+
     let rebuild =
-        read_printed_block("rebuilder.md", "--every 10m").replace("--every 10m", "--platform amd64,arm64");
-    let second_machine = format!(
-        "mkdir ../second && cp quorate.toml ../second && cd ../second\nPATH='{}':$PATH",
-        buildkit.display()
-    );
-    let verify = "quorate verify ghcr.io/acme/app:latest --policy quorate.toml --quorum 2";
-    project.run_script(&format!("{second_machine}\n{start}{rebuild}{verify}")).exits(0);
+        read_printed_block("rebuilder.md", "--every 10m").replace("10m", "2s --platform amd64,arm64");
+    let script = format!("cd ../second\nPATH='{}':$PATH\nexec {rebuild}", buildkit.display());
+    let first_round = |log: &str| log.contains(" new vote").then(|| log.to_owned());
+    let (builder, log) =
+        ServerProcess::start(&mut project.shell(&script), &project.checkout.path("second/log"), first_round);
+    project.assert_shown("identical, voted", &log);
+    builder
+}
+
+/// Gives the project the policy of the second builder, with a quorum of two. Returns the changed workflow.
+fn require_second_vote(project: &MergeProject<'_>, workflow: &str) -> String {
+    let policy = fs::read_to_string(project.checkout.path("second/quorate.toml")).unwrap();
+    project.checkout.env.write("repository/quorate.toml", policy.replace("quorum = 1", "quorum = 2"));
+
+    let (earlier_steps, _) = workflow.split_once("      - run: quorate promote").unwrap();
+    format!("{earlier_steps}{}", read_printed_block(PAGE, "--wait"))
 }
 
 /// The workflow with the build steps for nix2container. The stand-in for `nix build` copies an image that was built here.
@@ -216,11 +239,16 @@ impl<'a> MergeProject<'a> {
 
     /// Runs commands in the checkout of the maintainer.
     fn run_script(&self, script: &str) -> ProgramOutput {
+        ProgramOutput::from_command(&mut self.shell(script))
+    }
+
+    fn shell(&self, script: &str) -> Command {
         let mut shell = Command::new("/bin/sh");
         shell.args(["-ec", &script.replace("ghcr.io", self.registry.host())]);
         shell.current_dir(self.checkout.path("repository")).env_clear();
         shell.env("HOME", self.checkout.path("home")).env("PATH", self.checkout.search_path());
-        ProgramOutput::from_command(shell.envs(self.checkout.environment.iter().cloned()))
+        shell.envs(self.checkout.environment.iter().cloned());
+        shell
     }
 
     fn tag_digest(&self, tag: &str) -> String {
