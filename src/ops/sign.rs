@@ -6,9 +6,7 @@ use std::time::Duration;
 use futures_util::future::{join_all, try_join_all};
 use jiff::{SignedDuration, Timestamp};
 use quorate_clients::http::service::ServiceClient;
-use quorate_clients::registry::{
-    BundleLocation, Registry, RegistryError, annotate_bundle, build_bundle_manifest,
-};
+use quorate_clients::registry::{BundleAttachment, BundleLocation, Registry, RegistryError, annotate_bundle};
 use quorate_clients::sigstore::fulcio::{CertifiedKey, KeylessSigner};
 use quorate_clients::sigstore::log::{LogSubmission, RekorLog};
 use quorate_clients::sigstore::pending_bundle::PendingBundleFile;
@@ -343,36 +341,26 @@ pub(super) struct BundleTarget<'a> {
 /// Attaches a bundle to its image.
 pub(super) async fn attach_bundle(
     registry: &Registry,
-    target: BundleTarget<'_>,
-    bundle: &[u8],
-    predicate_type: &str,
-    time: Option<Timestamp>,
-) -> Result<AttachedBundleReport, Error> {
-    registry.upload_bundles(target.repository, &[bundle]).await?;
-    attach_uploaded_bundle(registry, target, bundle, predicate_type, time).await
-}
-
-/// Attaches a bundle whose blobs the repository has.
-pub(super) async fn attach_uploaded_bundle(
-    registry: &Registry,
     BundleTarget { repository, subject, slot, has_referrers_api }: BundleTarget<'_>,
     bundle: &[u8],
     predicate_type: &str,
     time: Option<Timestamp>,
 ) -> Result<AttachedBundleReport, Error> {
-    let manifest = build_bundle_manifest(subject, bundle, annotate_bundle(predicate_type, time))?;
-    let attached = registry
-        .attach_uploaded_bundle(has_referrers_api, repository, subject.digest, slot, &manifest)
-        .await?;
+    let annotations = annotate_bundle(predicate_type, time);
+    let attached =
+        registry.attach_bundle(has_referrers_api, repository, subject, slot, bundle, annotations).await?;
+    Ok(report_attachment(attached))
+}
 
-    Ok(AttachedBundleReport {
+pub(super) fn report_attachment(attached: BundleAttachment) -> AttachedBundleReport {
+    AttachedBundleReport {
         manifest: attached.manifest,
         place: match attached.place {
             BundleLocation::Referrers => "referrers".to_owned(),
             BundleLocation::Tag(tag) => tag.to_string(),
         },
         notes: attached.notes,
-    })
+    }
 }
 
 /// A warning for each tag with signatures in cosign's older format. Verifiers ignore them as soon as the image has a bundle.

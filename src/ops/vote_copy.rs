@@ -2,16 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::try_join_all;
 use jiff::Timestamp;
-use quorate_clients::registry::{CollectedBundles, UnlistedVotes, VoteSearch};
+use quorate_clients::registry::{
+    CollectedBundles, RegistryError, UnlistedVotes, VoteSearch, annotate_bundle, build_bundle_manifest,
+};
 use quorate_report::attest::AttachedBundleReport;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Repository, Slot};
+use quorate_types::oci::{Digest, Manifest, Repository, Slot};
 use quorate_verify::attestation::Signer;
 use quorate_verify::gathered_image::VerifiedBundle;
 
-use super::sign::{BundleTarget, attach_uploaded_bundle, slot_for_builder};
+use super::sign::{report_attachment, slot_for_builder};
 use crate::judge::context::JudgingContext;
 use crate::judge::image_parts::{AnyAttestation, accepted_predicate_types, verify_bundle_signer};
 
@@ -81,44 +82,30 @@ pub(super) async fn attach_missing_votes(
         (found.by_api, identify_all(&found.bundles))
     };
 
-    let were_blobs_copied_with_image = state != TargetImageState::Existing;
-    let mut uploads = Vec::new();
-    for VerifiedBundle { subject, attestation, bundle_bytes } in votes {
-        let times = attestation.verified_time_range();
-        let is_missing = known.insert(VoteIdentity::of(attestation));
-        uploads.push(Box::pin(async move {
-            if !is_missing {
-                return Ok(None);
-            }
-
-            let slot = &select_builder_slot(context, attestation)?;
-            let target = BundleTarget { repository, subject, slot, has_referrers_api };
-            let earliest_time = times.map(|(first, _)| first);
-            if !were_blobs_copied_with_image {
-                registry.upload_bundles(repository, &[bundle_bytes]).await?;
-            }
-            attach_uploaded_bundle(
-                registry,
-                target,
-                bundle_bytes,
-                attestation.predicate_type(),
-                earliest_time,
-            )
-            .await
-            .map(Some)
-        }));
+    let is_missing: Vec<bool> =
+        votes.iter().map(|vote| known.insert(VoteIdentity::of(&vote.attestation))).collect();
+    let mut blobs = Vec::new();
+    let mut manifests = Vec::new();
+    for (vote, _) in votes.iter().zip(&is_missing).filter(|(_, is_missing)| **is_missing) {
+        blobs.push(&*vote.bundle_bytes);
+        manifests.push((select_builder_slot(context, &vote.attestation)?, build_vote_manifest(vote)?));
     }
 
-    if has_referrers_api {
-        return try_join_all(uploads).await;
+    // A copied image got the blobs of its votes with it.
+    if state == TargetImageState::Existing {
+        registry.upload_bundles(repository, &blobs).await?;
     }
+    let attached =
+        Box::pin(registry.attach_uploaded_bundles(has_referrers_api, repository, image, &manifests)).await?;
 
-    // Without the referrers API, votes share a tag, so they are attached one by one.
-    let mut attached = Vec::new();
-    for upload in uploads {
-        attached.push(upload.await?);
-    }
-    Ok(attached)
+    let mut reports = attached.into_iter().map(report_attachment);
+    Ok(is_missing.into_iter().map(|is_missing| if is_missing { reports.next() } else { None }).collect())
+}
+
+fn build_vote_manifest(vote: &VerifiedBundle) -> Result<Manifest, RegistryError> {
+    let VerifiedBundle { subject, attestation, bundle_bytes } = vote;
+    let earliest_time = attestation.verified_time_range().map(|(first, _)| first);
+    build_bundle_manifest(subject, bundle_bytes, annotate_bundle(attestation.predicate_type(), earliest_time))
 }
 
 /// The slot in which the policy looks for the votes of a builder.

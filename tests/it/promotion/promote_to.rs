@@ -10,7 +10,7 @@ use quorate::edge::sigstore::service::Service as ServiceClient;
 use quorate::edge::sigstore::signer::{KeyPair, KeySource};
 use quorate::edge::sigstore::{log, tsa};
 use quorate::oci::{Digest, Manifest};
-use quorate_bed::{Auth, Fault, Registry, RegistryOptions, client, image};
+use quorate_bed::{Auth, Fault, FaultAction, Registry, RegistryOptions, client, image};
 use quorate_support::waiting::with_rising_latency;
 use quorate_support::{AMD64, ProgramOutput, Release, TestEnv};
 use quorate_verify::attestation::envelope;
@@ -127,6 +127,31 @@ fn everything_is_copied_to_another_registry() {
         promote(&env, &release, &to, &[]).exits(0);
         assert_eq!(other.writes().len(), 0, "nothing is copied twice");
     }
+}
+
+/// On olareg, a slow push of one vote can remove another vote from the list, so an earlier check proves nothing.
+#[test]
+fn the_list_of_copied_votes_is_checked_after_the_last_push() {
+    let env = TestEnv::start();
+    let other = Registry::start(RegistryOptions::default());
+    let release = env.approved_release("git-1", "1");
+    let to = format!("{}/acme/production", other.host());
+    write_policy_for(&env, &to);
+
+    let list_path = format!("/referrers/{}", release.images[0].manifest_digest);
+    let list = client::get(&env.host(), &format!("/v2/acme/app{list_path}"), None).unwrap().body;
+    let list: serde_json::Value = serde_json::from_slice(&list).unwrap();
+    let slow_vote = list["manifests"][0]["digest"].as_str().unwrap();
+    other.add_fault(Fault::new(FaultAction::Delay(Duration::from_millis(500))).method("PUT").path(slow_vote));
+    promote(&env, &release, &to, &[]).exits(0);
+
+    let requests = other.requests();
+    let push =
+        requests.iter().find(|request| request.is_write() && request.path.ends_with(slow_vote)).unwrap();
+    let lists = requests.iter().filter(|request| request.path.ends_with(&list_path));
+    let checks: Vec<_> = lists.map(|list| list.started).filter(|started| *started > push.started).collect();
+    assert!(!checks.is_empty());
+    assert!(checks.iter().all(|started| *started >= push.ended.unwrap()));
 }
 
 #[test]

@@ -95,41 +95,72 @@ impl Registry {
         slot: &Slot,
         manifest: &Manifest,
     ) -> Result<BundleAttachment, RegistryError> {
-        let digest = manifest.digest();
         let push_by_digest = self.push_manifest(repository, media_type::MANIFEST, manifest.bytes());
         let slot_tags = SlotTags { registry: self, repository, subject, slot };
-
-        let (VoteTag { tag, is_late }, note) = if has_referrers_api {
+        if has_referrers_api {
             push_by_digest.await?;
-            if self.is_listed_as_referrer(repository, subject, digest).await {
-                return Ok(BundleAttachment {
-                    manifest: digest,
-                    place: BundleLocation::Referrers,
-                    notes: Vec::new(),
-                });
-            }
-
-            let written = slot_tags.write_to_free_tag(manifest).await?;
-            let note = format!(
-                "the registry does not list the attestation yet: `quorate` finds it by the tag `{}`, but other tools may not",
-                written.tag
-            );
-            (written, Some(note))
-        } else {
-            let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(manifest)).await?;
-            let note = self.add_to_referrers_tag(repository, subject, &[manifest]).await.err().map(|why| {
-                format!("the shared referrers tag was not updated, so other tools may not find this attestation: {why}")
-            });
-            (written, note)
-        };
-
-        let mut notes = Vec::from_iter(note);
-        if is_late {
-            notes.push(format!(
-                "the registry has confirmed the tag `{tag}`, but does not return it yet: `verify` finds the attestation when the tag appears"
-            ));
+            return self.tag_unless_listed(slot_tags, manifest).await;
         }
-        Ok(BundleAttachment { manifest: digest, place: BundleLocation::Tag(tag), notes })
+
+        let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(manifest)).await?;
+        let note = self.add_to_referrers_tag(repository, subject, &[manifest]).await.err().map(|why| {
+            format!("the shared referrers tag was not updated, so other tools may not find this attestation: {why}")
+        });
+        Ok(describe_tagged_bundle(manifest, written, note))
+    }
+
+    /// Like [`Self::attach_uploaded_bundle`], for several bundles of one image.
+    pub async fn attach_uploaded_bundles(
+        &self,
+        has_referrers_api: bool,
+        repository: &Repository,
+        subject: Digest,
+        bundles: &[(Slot, Manifest)],
+    ) -> Result<Vec<BundleAttachment>, RegistryError> {
+        if !has_referrers_api {
+            // The bundles share the referrers tag, so they are attached one by one.
+            let mut attached = Vec::new();
+            for (slot, manifest) in bundles {
+                attached.push(self.attach_uploaded_bundle(false, repository, subject, slot, manifest).await?);
+            }
+            return Ok(attached);
+        }
+
+        // olareg 0.2.2 rewrites its list without a lock, so a push can remove an entry that was already listed. The
+        // checks therefore begin after the last push.
+        let mut pushes = Vec::new();
+        let mut checks = Vec::new();
+        for (slot, manifest) in bundles {
+            pushes.push(self.push_manifest(repository, media_type::MANIFEST, manifest.bytes()));
+            checks.push(
+                self.tag_unless_listed(SlotTags { registry: self, repository, subject, slot }, manifest),
+            );
+        }
+        try_join_all(pushes).await?;
+        try_join_all(checks).await
+    }
+
+    /// Gives a pushed manifest a tag of its slot, unless the referrers API lists it.
+    async fn tag_unless_listed(
+        &self,
+        slot_tags: SlotTags<'_>,
+        manifest: &Manifest,
+    ) -> Result<BundleAttachment, RegistryError> {
+        let digest = manifest.digest();
+        if self.is_listed_as_referrer(slot_tags.repository, slot_tags.subject, digest).await {
+            return Ok(BundleAttachment {
+                manifest: digest,
+                place: BundleLocation::Referrers,
+                notes: Vec::new(),
+            });
+        }
+
+        let written = slot_tags.write_to_free_tag(manifest).await?;
+        let note = format!(
+            "the registry does not list the attestation yet: `quorate` finds it by the tag `{}`, but other tools may not",
+            written.tag
+        );
+        Ok(describe_tagged_bundle(manifest, written, Some(note)))
     }
 
     /// Whether the referrers API lists `manifest`, after a few retries if necessary.
@@ -151,6 +182,20 @@ impl Registry {
             tokio::time::sleep(delay).await;
         }
     }
+}
+
+fn describe_tagged_bundle(
+    manifest: &Manifest,
+    VoteTag { tag, is_late }: VoteTag,
+    note: Option<String>,
+) -> BundleAttachment {
+    let mut notes = Vec::from_iter(note);
+    if is_late {
+        notes.push(format!(
+            "the registry has confirmed the tag `{tag}`, but does not return it yet: `verify` finds the attestation when the tag appears"
+        ));
+    }
+    BundleAttachment { manifest: manifest.digest(), place: BundleLocation::Tag(tag), notes }
 }
 
 /// The manifest with which a bundle is attached to `subject`.
