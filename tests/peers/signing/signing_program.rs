@@ -74,9 +74,12 @@ fn vote_through_vault([vault]: [&Path; 1]) {
         command
     };
 
+    // For a cluster, Vault would also take the next port, which belongs to the server of another test.
+    env.write("vault.hcl", "disable_clustering = true\n");
     let mut server = command(&format!(
         "server -dev -dev-no-store-token -dev-root-token-id=owner -dev-listen-address={address}"
     ));
+    server.arg("-config").arg(env.path("vault.hcl"));
     let _server = ServerProcess::start(&mut server, &env.path("vault.log"), |log| {
         log.contains("Root Token:").then_some(())
     });
