@@ -289,10 +289,12 @@ fn assert_only_one_job_moves_tags(workflow: &str) {
 
 fn release_on_gitlab([node, modules]: [&Path; 2]) {
     const FILES: [&str; 2] = [".gitlab/release-images.yml", ".gitlab/release-images-app-cuda.yml"];
-    /// A job of the project, with the rules that `init` prints.
+    /// A job of the project, with the rules that `init` prints. It takes the artifacts of one job, because gitlab-ci-local
+    /// copies those of several jobs at the same time, so that any of their files `quorate-index` can stay.
     const LATER_JOB: &str = r#"
 deploy:
   stage: .post
+  dependencies: ["quorate:promote"]
   rules:
     - { if: $CI_PIPELINE_SOURCE == "schedule" || $QUORATE_JOB_PARENT_SOURCE == "schedule", when: never }
     - { when: on_success }
