@@ -1,5 +1,6 @@
 //! `quorate init`.
 
+mod part;
 mod prompt;
 
 use std::path::PathBuf;
@@ -19,6 +20,7 @@ use quorate_types::nix::Installables;
 use quorate_types::oci::{Reference, Repository};
 use quorate_verify::policy::TransparencyLevel;
 
+use self::part::InitPart;
 use self::prompt::{TerminalPrompt, parse_one_line_command};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS};
@@ -108,6 +110,13 @@ pub(super) struct InitArgs {
     /// With `timestamp` and `none`, the jobs sign with a key, and no log gets their votes.
     #[arg(long, value_name = "LEVEL", value_parser = transparency_parser(), env = "QUORATE_TRANSPARENCY")]
     transparency: Option<TransparencyLevel>,
+    /// Write only this part, also if a policy exists
+    ///
+    /// `build-image` is the script for a Dockerfile, with the settings of your build job; an existing script stays.
+    /// `actions` replaces the copies of the actions and workflows of quorate with those of this version. The policy, the
+    /// keys and your jobs do not change.
+    #[arg(long, value_name = "PART", env = "QUORATE_INIT_ONLY")]
+    only: Option<InitPart>,
     /// Do not look for the tag `latest` in the registry
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_INIT_OFFLINE")]
     offline: bool,
@@ -138,6 +147,16 @@ impl CliCommand for InitArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        match self.only {
+            Some(InitPart::BuildImage) => self.write_script(session).await,
+            Some(InitPart::Actions) => self.write_copies().await,
+            None => self.write_project(session).await,
+        }
+    }
+}
+
+impl InitArgs {
+    async fn write_project(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let detected = self.detect_project(session).await?;
         let (forge, request) = self.complete_request(&detected, session).await?;
 
@@ -175,15 +194,17 @@ impl CliCommand for InitArgs {
         );
         Ok(CommandOutput::success(plan.to_report(!self.dry_run)).with_notes([advice]))
     }
-}
 
-impl InitArgs {
+    async fn find_home(&self) -> Result<ForgeRepository, Error> {
+        match &self.source_uri {
+            Some(given) => Ok(given.clone()),
+            None => detect_project_home().await,
+        }
+    }
+
     async fn detect_project(&self, session: &CommandSession) -> Result<DetectedProject, Error> {
         let checkout = find_checkout().await?;
-        let home = match &self.source_uri {
-            Some(given) => given.clone(),
-            None => detect_project_home().await?,
-        };
+        let home = self.find_home().await?;
 
         let sigstore =
             PrivateSigstore::from_variables(read_nonempty_env_var, self.transparency.unwrap_or_default())?
@@ -231,13 +252,8 @@ impl InitArgs {
             .with_values("--transparency", self.transparency.map(TransparencyLevel::as_str))
     }
 
-    /// The forge and the options, with the answers of the user for values that cannot be derived.
-    async fn complete_request(
-        &self,
-        detected: &DetectedProject,
-        session: &CommandSession,
-    ) -> Result<(Forge, InitRequest), Error> {
-        let mut request = InitRequest {
+    fn to_request(&self) -> Result<InitRequest, Error> {
+        Ok(InitRequest {
             image: self.image.clone(),
             platforms: flatten_lists(&self.platform)
                 .into_iter()
@@ -253,8 +269,17 @@ impl InitArgs {
             transparency: self.transparency,
             branch: self.branch.clone(),
             earlier: None,
-        };
+            is_only_script: false,
+        })
+    }
 
+    /// The forge and the options, with the answers of the user for values that cannot be derived.
+    async fn complete_request(
+        &self,
+        detected: &DetectedProject,
+        session: &CommandSession,
+    ) -> Result<(Forge, InitRequest), Error> {
+        let mut request = self.to_request()?;
         let mut prompt = TerminalPrompt::new(session.printer);
         let forge = match self.forge.or_else(|| detected.forge()) {
             Some(forge) => forge,
@@ -277,7 +302,8 @@ impl InitArgs {
             }
             Err(taken) if detected.checkout.top.join(POLICY_PATH).is_file() => {
                 return Err(taken.hint(format!(
-                    "nothing was written; `--dry-run` shows the new content. To add an image, use `--image` or `--variant`. To start \
+                    "nothing was written; `--dry-run` shows the new content. To add an image, use `--image` or `--variant`. For a \
+                     single part, use `--only build-image` or `--only actions`. To start \
                      again, first remove the files that `init` wrote: `{POLICY_PATH}`, `{}`, and for a Dockerfile `{BUILD_SCRIPT}`",
                     forge.release_workflow_path()
                 )));

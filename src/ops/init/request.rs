@@ -32,6 +32,8 @@ pub(crate) struct InitRequest {
     pub(crate) command: InitCommand,
     /// Set if the image is added to an existing policy.
     pub(crate) earlier: Option<EarlierSetup>,
+    /// Whether `init` only writes the build script, and no jobs.
+    pub(crate) is_only_script: bool,
 }
 
 /// A value that the user must give.
@@ -106,6 +108,9 @@ impl InitRequest {
             missing.push(MissingValue::Build(unclear));
         }
 
+        if self.is_only_script {
+            missing.retain(|value| matches!(value, MissingValue::Image | MissingValue::Build(_)));
+        }
         missing
     }
 
@@ -150,7 +155,12 @@ impl InitRequest {
     ) -> Result<DerivedSetting<BuildMethod>, UnclearBuild> {
         let top = &detected.checkout.top;
         let jobs = self.select_old_jobs(image, detected);
-        let read_file = |path: &str| search::read_checkout_file(top, path).ok();
+        // A preview of the script shows a new script, although the project has one.
+        let read_file = |path: &str| {
+            search::read_checkout_file(top, path)
+                .ok()
+                .filter(|_| !self.is_only_script || path != BUILD_SCRIPT)
+        };
 
         match (self.build.as_deref(), &self.package) {
             (Some(value), _) if search::is_named_like_dockerfile(value) => {

@@ -58,6 +58,11 @@ impl Checkout {
         fs::read_to_string(self.root().join(name)).unwrap()
     }
 
+    /// The path and the text of each file.
+    pub(crate) fn read_all(&self) -> Vec<(String, String)> {
+        self.files().iter().map(|name| (name.clone(), self.read(name))).collect()
+    }
+
     /// All files except those of git.
     fn files(&self) -> BTreeSet<String> {
         fn collect_files(folder: &Path, top: &Path, found: &mut BTreeSet<String>) {

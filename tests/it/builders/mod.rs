@@ -6,6 +6,7 @@ pub(crate) mod init_choices;
 pub(crate) mod init_derivation;
 pub(crate) mod init_existing;
 mod init_old_job;
+mod init_parts;
 pub(crate) mod rebuild;
 pub(crate) mod rebuild_access;
 pub(crate) mod rebuild_submodules;

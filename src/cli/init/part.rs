@@ -1,0 +1,95 @@
+//! `quorate init --only`.
+
+use std::path::PathBuf;
+
+use clap::ValueEnum;
+use quorate_init::{BUILD_SCRIPT, Forge, GeneratedFile};
+use quorate_report::init::{InitReport, render_file_previews};
+use quorate_system::ci::git;
+use quorate_system::files::new_files::create_all_or_none;
+use quorate_types::error::Error;
+
+use super::InitArgs;
+use super::prompt::TerminalPrompt;
+use crate::cli::command::CommandOutput;
+use crate::cli::session::CommandSession;
+use crate::ops::init::{
+    DetectedProject, FreshCopies, PrivateSigstore, detect_forge, find_checkout, list_forges_with_copies,
+    require_files_absent,
+};
+
+/// A part that `init` can write for a project with a policy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub(super) enum InitPart {
+    BuildImage,
+    Actions,
+}
+
+impl InitArgs {
+    pub(super) async fn write_script(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let checkout = find_checkout().await?;
+        if !self.dry_run {
+            require_files_absent(&checkout.top, &[BUILD_SCRIPT])?;
+        }
+
+        let detected = DetectedProject::find(checkout, self.find_home().await?, PrivateSigstore::default());
+        // The script is the same on all forges.
+        let forge = self.forge.or_else(|| detected.forge()).unwrap_or(Forge::Gitea);
+        let mut request = self.to_request()?;
+        request.limit_to_script(&detected)?;
+
+        TerminalPrompt::new(session.printer).ask_for_missing(&mut request, forge, &detected).await?;
+        let (script, advice) = request.plan_script(forge, &detected).await?;
+
+        let files = vec![script];
+        if self.dry_run {
+            session.printer.print_message(&render_file_previews(&files));
+        } else {
+            create_all_or_none(&detected.checkout.top, &files)?;
+        }
+        Ok(self.report_part(detected.checkout.top, files, advice).await)
+    }
+
+    pub(super) async fn write_copies(&self) -> Result<CommandOutput, Error> {
+        let top = find_checkout().await?.top;
+        let mut forges = self.forge.map_or_else(|| list_forges_with_copies(&top), |forge| vec![forge]);
+        if forges.is_empty() {
+            let forge = Forge::from_known_host(&self.find_home().await?).or_else(|| detect_forge(&top));
+            forges.push(forge.ok_or_else(|| {
+                Error::invalid_request("`--forge` is missing").hint("use github, gitlab, forgejo or gitea")
+            })?);
+        }
+
+        let copies = FreshCopies::plan(&top, &forges, self.offline).await?;
+        if !self.dry_run {
+            copies.write(&top)?;
+        }
+
+        let advice = if copies.replaced.is_empty() {
+            "the project had no copies. If its jobs name a commit of quorate, change that commit instead"
+                .to_owned()
+        } else {
+            format!(
+                "the copies are for quorate {}. Give the jobs this version of the program, and commit the copies to the default branch",
+                env!("CARGO_PKG_VERSION")
+            )
+        };
+        let mut files = [copies.replaced, copies.added].concat();
+        files.sort_by_key(|file| file.path);
+        Ok(self.report_part(top, files, advice).await)
+    }
+
+    async fn report_part(&self, top: PathBuf, files: Vec<GeneratedFile>, advice: String) -> CommandOutput {
+        let mut notes = vec![advice];
+        let paths: Vec<&str> = files.iter().map(|file| file.path).collect();
+        let ignored = git::list_ignored_paths(&top, &paths).await;
+        if self.dry_run {
+            notes.push("nothing was written".to_owned());
+        } else if !ignored.is_empty() {
+            notes.push(format!("git ignores some files, so run:\n  git add -f :/{}", ignored.join(" :/")));
+        }
+
+        CommandOutput::success(InitReport { checkout_root: top, files, is_written: !self.dry_run })
+            .with_notes(notes)
+    }
+}

@@ -1,0 +1,93 @@
+//! `quorate init --only` writes one part, and changes nothing else.
+
+use std::fs;
+
+use super::init::GITHUB_WORKFLOW;
+use super::init_existing::project_with;
+
+const DOCKERFILE: (&str, &str) = ("Dockerfile", "FROM scratch\n");
+const ONLY_SCRIPT: [&str; 3] = ["init", "--only", "build-image"];
+const ONLY_ACTIONS: [&str; 3] = ["init", "--only", "actions"];
+const SETUP: &str = ".github/quorate/setup/setup.sh";
+
+#[test]
+fn the_script_is_for_the_image_of_the_policy() {
+    let old = "on: { push: { tags: ['v*'] } }\njobs:\n  a:\n    steps:\n      \
+               - run: docker build --push -t ghcr.io/acme/app .\n      \
+               - run: docker build --push --target api --build-arg A=1 -t ghcr.io/acme/api .\n";
+    let checkout = project_with(&[DOCKERFILE, (".github/workflows/old.yml", old)]);
+    checkout.run(&["init", "--image", "ghcr.io/acme/api"]).exits(0);
+    let complete = checkout.read_all();
+
+    checkout.write("build-image", "my own $RESULT");
+    checkout.run(&ONLY_SCRIPT).exits(2).fails_with("exists already");
+    checkout.run(&[&ONLY_SCRIPT[..], &["--dry-run"]].concat()).exits(0).notes("target=api");
+    assert_eq!(checkout.read("build-image"), "my own $RESULT");
+
+    fs::remove_file(checkout.root().join("build-image")).unwrap();
+    assert_eq!(checkout.run(&ONLY_SCRIPT).exits(0).stdout, "build-image\n");
+    assert_eq!(checkout.read_all(), complete);
+}
+
+#[test]
+fn the_script_needs_a_dockerfile_and_no_setting_of_the_jobs() {
+    for source in ["https://gitlab.com/acme/app", "https://git.example/acme/app"] {
+        let checkout = project_with(&[DOCKERFILE]);
+        checkout.run(&[&ONLY_SCRIPT[..], &["--source-uri", source, "-o", "json"]].concat()).exits(0).json();
+        assert_eq!(checkout.read_all().len(), 2);
+        assert!(!checkout.root().join("../.local/state/quorate/keys").exists());
+    }
+
+    let flake = project_with(&[("flake.nix", "packages.x86_64-linux.app-image = 1;")]);
+    flake.run(&ONLY_SCRIPT).exits(2).fails_with("`--package`");
+}
+
+#[test]
+fn the_copies_are_renewed_on_each_forge() {
+    for host in ["github.com", "gitlab.com", "codeberg.org"] {
+        let checkout = project_with(&[DOCKERFILE]);
+        let source = format!("https://{host}/acme/app");
+        checkout.run(&["init", "--source-uri", &source, "--job-image", "a.example/b:1"]).exits(0);
+        let fresh = checkout.read_all();
+        for (path, text) in &fresh {
+            checkout.write(path, &format!("{text}# old\n"));
+            if path.ends_with("late-votes.sh") {
+                fs::remove_file(checkout.root().join(path)).unwrap();
+            }
+        }
+
+        let old = checkout.read_all();
+        checkout.run(&[&ONLY_ACTIONS[..], &["--dry-run"]].concat()).exits(0);
+        assert_eq!(checkout.read_all(), old);
+
+        checkout.run(&ONLY_ACTIONS).exits(0);
+        assert_eq!(checkout.read_all().len(), fresh.len());
+        for (path, text) in fresh {
+            let kept = if path.contains("/quorate") { "" } else { "# old\n" };
+            assert_eq!(checkout.read(&path), text + kept, "{path}");
+        }
+    }
+}
+
+#[test]
+fn fresh_copies_replace_no_job_follow_no_link_and_lose_no_download() {
+    let checkout = project_with(&[DOCKERFILE]);
+    checkout.run(&["init"]).exits(0);
+    let refuses_until_removed = |path: &str, code: i32| {
+        let before = checkout.read_all();
+        checkout.run(&ONLY_ACTIONS).exits(code).fails_with(path);
+        assert_eq!(checkout.read_all(), before);
+        fs::remove_file(checkout.root().join(path)).unwrap();
+        checkout.run(&ONLY_ACTIONS).exits(0);
+    };
+
+    checkout.write(".github/workflows/quorate-release.yml", &checkout.read(GITHUB_WORKFLOW));
+    refuses_until_removed(".github/workflows/quorate-release.yml", 2);
+
+    checkout.write(SETUP, "released_archives='0=https://a.example/quorate.tar.gz'\n");
+    refuses_until_removed(SETUP, 3);
+
+    fs::remove_file(checkout.root().join(SETUP)).unwrap();
+    std::os::unix::fs::symlink("../../../quorate.toml", checkout.root().join(SETUP)).unwrap();
+    refuses_until_removed(SETUP, 2);
+}
