@@ -12,12 +12,10 @@ use quorate_image::ImageStore;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
-use quorate_types::oci::{Digest, Repository, Slot, Tag};
+use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::attestation::{BundleRejection, NamedTrusts};
 use quorate_verify::policy::decision::promotion::{CommitHints, decide_promotion};
-use quorate_verify::policy::{
-    DecisionInput, ImageRule, Policy, ReleaseExpectations, Verdict, VerdictOutcome, decide,
-};
+use quorate_verify::policy::{DecisionInput, ImageRule, Policy, ReleaseExpectations, Verdict, decide};
 use quorate_verify::unread_votes;
 use quorate_verify::unread_votes::UnreadVotes;
 
@@ -48,15 +46,14 @@ pub(crate) struct JudgingContext<'a> {
 }
 
 /// What the votes are read for. On a registry with the referrers API, a vote only has a tag if the registry did not list it
-/// at once, so the purposes differ in when they read these tags.
+/// at once, and both purposes read these tags. They differ if the registry denies that read.
 ///
 /// A third purpose, the position of a release, gives no verdict: see [`TagReader`](super::tagged_release::TagReader).
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum VotePurpose {
-    /// A verdict for this moment. Unlisted votes are only read if the listed votes do not approve the image.
+    /// A verdict for this moment. A denied tag counts as absent, because Artifactory denies absent tags to some logins.
     Check,
-    /// A result that lasts, such as a moved tag or an offline bundle. It must not miss a dissent that the registry does not
-    /// list yet, which costs one request for each builder and platform.
+    /// A result that lasts, such as a moved tag or an offline bundle. A denied tag is an error.
     LastingResult,
 }
 
@@ -217,8 +214,8 @@ impl<'a> JudgingContext<'a> {
         image: RawManifest,
         expected: &ReleaseExpectations,
     ) -> Result<JudgedImage, Error> {
-        let (mut parts, skipped) = self.fetch_image_parts(repository.into(), image).await?;
-        self.judge_own_votes(repository.into(), &mut parts, &skipped, expected).await
+        let (parts, skipped) = self.fetch_image_parts(repository.into(), image).await?;
+        self.judge_own_votes(repository.into(), &parts, &skipped, expected)
     }
 
     /// The first half of [`Self::fetch_and_judge`]: fetches manifests, configurations and bundles. It also returns the attached
@@ -273,8 +270,7 @@ impl<'a> JudgingContext<'a> {
         cached_bundles: BTreeMap<Digest, Arc<[u8]>>,
         expected: &ReleaseExpectations,
     ) -> Result<JudgedImage, Error> {
-        let listed_count = parts.bundles.len();
-        let with_own_votes = self.judge_own_votes(location, parts, skipped, expected).await?;
+        let with_own_votes = self.judge_own_votes(location, parts, skipped, expected)?;
 
         let own_count = parts.bundles.len();
         let needs_origin_votes = cached_bundles.is_empty()
@@ -290,16 +286,6 @@ impl<'a> JudgingContext<'a> {
         let mut with_all_votes = None;
         if parts.bundles.len() > own_count {
             with_all_votes = Some(self.verify_and_decide(location, parts, skipped, expected));
-        }
-        if unread.is_none() {
-            let verdict = &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict;
-            // If an unlisted vote may have completed the quorum, an unlisted dissent in an origin must count too.
-            let relies_on_unlisted = own_count > listed_count && verdict.approval().is_some();
-            if (relies_on_unlisted || needs_unlisted_votes(verdict))
-                && self.without_mirrors().add_unlisted_votes(location, &origins, verdict, parts).await?
-            {
-                with_all_votes = Some(self.verify_and_decide(location, parts, skipped, expected));
-            }
         }
 
         let verdict = &with_all_votes.as_ref().unwrap_or(&with_own_votes).verdict;
@@ -370,11 +356,11 @@ impl<'a> JudgingContext<'a> {
         }
     }
 
-    /// Decides on the votes in `parts`. If votes are missing, it adds the unlisted votes, and decides again.
-    async fn judge_own_votes(
+    /// Decides on the votes in `parts`, unless the registry has withheld one.
+    fn judge_own_votes(
         &self,
         location: ImageRepositories<'_>,
-        parts: &mut ImageParts,
+        parts: &ImageParts,
         skipped: &[BundleRejection],
         expected: &ReleaseExpectations,
     ) -> Result<JudgedImage, Error> {
@@ -382,11 +368,7 @@ impl<'a> JudgingContext<'a> {
             return Err(error);
         }
 
-        let judged = self.verify_and_decide(location, parts, skipped, expected);
-        let repositories = self.vote_repositories(location.stored_in);
-        let has_more = needs_unlisted_votes(&judged.verdict)
-            && self.add_unlisted_votes(location, &repositories, &judged.verdict, parts).await?;
-        Ok(if has_more { self.verify_and_decide(location, parts, skipped, expected) } else { judged })
+        Ok(self.verify_and_decide(location, parts, skipped, expected))
     }
 
     /// The bundles in the image's own repository, or in one of `--votes-from`. A builder's repository only exists after
@@ -430,54 +412,10 @@ impl<'a> JudgingContext<'a> {
         let predicate_types = &accepted_predicate_types(self.policy, location.judged_as);
         let search = VoteSearch { repository, subject: image, slots, predicate_types };
         let unlisted = match self.purpose {
-            VotePurpose::Check => UnlistedVotes::Skip,
+            VotePurpose::Check => UnlistedVotes::Read,
             VotePurpose::LastingResult => UnlistedVotes::Require,
         };
         Ok(self.client_for_votes(location, repository).read_votes(search, unlisted).await?)
-    }
-
-    /// Adds the bundles that `repositories` have but do not list. Returns whether one was new.
-    async fn add_unlisted_votes(
-        &self,
-        location: ImageRepositories<'_>,
-        repositories: &BTreeSet<&Repository>,
-        verdict: &Verdict,
-        parts: &mut ImageParts,
-    ) -> Result<bool, Error> {
-        // For a lasting result, they were read with the listed bundles.
-        if self.purpose == VotePurpose::LastingResult {
-            return Ok(false);
-        }
-
-        let policy = self.policy;
-        let types = accepted_predicate_types(policy, location.judged_as);
-        let mut unlisted = Vec::new();
-        for row in &verdict.platforms {
-            let Some(image) = row.digest else { continue };
-
-            // A counted builder is searched too: its listed vote may be for another commit than its unlisted one.
-            let builders = (row.cells.iter())
-                .filter_map(|cell| policy.builders().iter().find(|builder| builder.name == cell.builder));
-            let slots: Vec<Slot> = builders.flat_map(|builder| builder.slots.iter().cloned()).collect();
-
-            let slots = Arc::new(slots);
-            let types = &types;
-            unlisted.extend(repositories.iter().map(|repository| {
-                let slots = slots.clone();
-                let registry = self.client_for_votes(location, repository);
-                async move {
-                    let search =
-                        VoteSearch { repository, subject: image, slots: &slots, predicate_types: types };
-                    registry.read_unlisted_votes(search).await
-                }
-            }));
-        }
-
-        let listed_count = parts.bundles.len();
-        for bundle in try_join_all(unlisted).await?.into_iter().flat_map(|found| found.bundles) {
-            parts.add_bundle(bundle);
-        }
-        Ok(parts.bundles.len() > listed_count)
     }
 
     /// The repositories in the policy's `names` that are not among the [places of votes](Self::vote_repositories), and the
@@ -536,12 +474,6 @@ impl<'a> JudgingContext<'a> {
             failures.into_iter().partition(|unread| unread.failure.is_outage());
         severe.into_iter().chain(outages).next()
     }
-}
-
-/// Whether votes that the registry does not list yet could approve the image. A disputed image can have another release.
-fn needs_unlisted_votes(verdict: &Verdict) -> bool {
-    unread_votes::lacks_votes(verdict)
-        || matches!(verdict.outcome, VerdictOutcome::Dissent | VerdictOutcome::Equivocation)
 }
 
 /// Attached artifacts that cannot be votes, as a verdict lists them.

@@ -98,9 +98,10 @@ fn verify_and_promote() {
         let release = env.assemble_candidate("git-1", "hello");
         env.attest_all(&release, &["github", "garnix"]);
         let by_digest = format!("{}@{}", env.repository(), release.digest);
-        meter.assert_cost(&env, &["verify", &by_digest], 14, 5);
+        // 6 vote tags may have an unlisted dissent.
+        meter.assert_cost(&env, &["verify", &by_digest], 14 + 6, 5);
         // 2 platforms × 2 votes, and 3 absent tags. For `latest`, the list of tags is read at the same time.
-        // 6 vote tags may have an unlisted dissent. 2 images are stored by digest, while 2 version tags are read again.
+        // 2 images are stored by digest, while 2 version tags are read again.
         meter.assert_cost(&env, &["promote", &by_digest, "--tag", "latest,1.0.0,v1"], 23 + 1 + 6 + 2 + 2, 9);
         // Without a mutable tag, all tags are written at once.
         meter.assert_cost(&env, &["promote", &by_digest, "--tag", "2.0.0,2.0.1,2.0.2"], 22 + 6 + 2 + 3, 8);

@@ -1,9 +1,11 @@
 //! A build that differs: `attest` shows the difference, and only signs a dissent that blocks the release.
 
-use quorate_bed::{Fault, RegistryOptions};
+use quorate_bed::client::get;
+use quorate_bed::{CannedResponse, Fault, FaultAction, RegistryOptions};
 use quorate_support::{
     AMD64, ARM64, COMMIT, OTHER_COMMIT, ProgramOutput, Release, SOURCE, TestEnv, build_image, describe_cell,
 };
+use quorate_types::oci::media_type;
 use serde_json::Value;
 
 use crate::promotion::former_release::edit_policy;
@@ -178,4 +180,17 @@ fn unreadable_votes_do_not_stop_a_dissent() {
         env.bed.registry.clear_faults();
         assert_blocked(&env, &release);
     }
+}
+
+#[test]
+fn a_check_finds_a_dissent_that_the_registry_does_not_list_yet() {
+    let (env, release) = start_with_quorum();
+    let referrers = format!("/v2/acme/app/referrers/{}", release.images[1].manifest_digest);
+    let listed = get(&env.host(), &referrers, None).unwrap().body;
+    let cached_list = CannedResponse::status(200).body(media_type::INDEX, listed);
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(cached_list)).path(&referrers));
+    env.quorate(&["verify", &release.reference]).exits(0);
+
+    dissent(&env, &release, &[]).exits(0).notes("does not list");
+    assert_blocked(&env, &release);
 }

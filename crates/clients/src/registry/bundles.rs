@@ -140,9 +140,8 @@ impl Registry {
         Ok(CollectedBundles { by_api, ..found })
     }
 
-    /// Reads the votes that [`UnlistedVotes::Skip`] has left out, for a caller that only knows after a verdict whether it
-    /// needs them.
-    pub async fn read_unlisted_votes(
+    /// Reads the bundles under the derived tags, as [`UnlistedVotes::Read`] describes.
+    pub(crate) async fn read_unlisted_votes(
         &self,
         search: VoteSearch<'_>,
     ) -> Result<CollectedBundles, RegistryError> {

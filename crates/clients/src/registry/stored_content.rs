@@ -11,6 +11,7 @@ use super::Registry;
 use super::content_store::ContentStore;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
+use super::response::{AbsenceProof, Presence};
 use super::snapshot::RegistrySnapshot;
 use super::tag_writer::is_attachment_tag;
 
@@ -60,6 +61,13 @@ impl SeenContent {
     }
 }
 
+/// What a HEAD request has shown about a manifest.
+enum HeadResult {
+    Stored(Sighting),
+    Absent,
+    NeedsDownload,
+}
+
 impl Registry {
     /// A client for a service. It downloads no manifest that `store` has, and adds the other ones to it.
     pub fn with_manifest_store(&self, store: &ContentStore) -> Self {
@@ -101,7 +109,11 @@ impl Registry {
     ) -> Result<Option<FetchedManifest>, RegistryError> {
         if let Some(StoredContent { store, confirmation }) = &self.stored {
             let confirmed = match confirmation {
-                Confirmation::EachUse => Box::pin(self.confirm_by_request(store, reference)).await?,
+                Confirmation::EachUse => match Box::pin(self.confirm_by_request(store, reference)).await? {
+                    HeadResult::Stored(sighting) => Some(sighting),
+                    HeadResult::Absent => return Ok(None),
+                    HeadResult::NeedsDownload => None,
+                },
                 Confirmation::OncePerRepository(seen) => {
                     Box::pin(self.confirm_by_sighting(seen, reference)).await?
                 }
@@ -125,24 +137,32 @@ impl Registry {
         self.download_manifest(reference, limit, bypass_caches).await
     }
 
-    /// The stored manifest that the registry has under `reference` now.
+    /// Finds out without a download whether the registry has a stored manifest under `reference` now.
     async fn confirm_by_request(
         &self,
         store: &ContentStore,
         reference: &Reference,
-    ) -> Result<Option<Sighting>, RegistryError> {
+    ) -> Result<HeadResult, RegistryError> {
         let requested = match reference.target {
-            TagOrDigest::Digest(digest) if store.find(digest).is_none() => return Ok(None),
+            TagOrDigest::Digest(digest) if store.find(digest).is_none() => {
+                return Ok(HeadResult::NeedsDownload);
+            }
             TagOrDigest::Digest(digest) => Some(digest),
             TagOrDigest::Tag(_) => None,
         };
 
-        let (_, stated) = self.send_manifest_head(reference).await?;
+        let (response, stated) = self.send_manifest_head(reference).await?;
+        // Most tags of votes are absent, and Docker Hub limits GET requests for manifests.
+        if response.presence == Presence::Absent(AbsenceProof::Direct) {
+            return Ok(HeadResult::Absent);
+        }
+
         let digest = stated.filter(|stated| requested.is_none_or(|requested| requested == *stated));
-        Ok(digest.and_then(|digest| {
+        let sighting = digest.and_then(|digest| {
             let content_type = media_type::detect_media_type(&store.find(digest)?).ok()?;
             Some(Sighting { digest, content_type: Some(content_type) })
-        }))
+        });
+        Ok(sighting.map_or(HeadResult::NeedsDownload, HeadResult::Stored))
     }
 
     /// The manifest that `reference` has returned before. A HEAD request checks that the tag of a vote has not moved.

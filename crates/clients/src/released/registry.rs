@@ -62,7 +62,7 @@ impl Registry {
         self.read_votes_with_referrers(search, listed, UnlistedVotes::Skip).await
     }
 
-    /// The released form of [`Self::read_unlisted_votes`].
+    /// Reads only the votes that have a tag because the referrers API did not list them.
     pub async fn collect_unlisted_bundles(
         &self,
         repository: &Repository,
