@@ -25,7 +25,7 @@ json_types! {
         images: Option<usize>,
         /// The images that only the installed settings allow.
         lost: Vec<AffectedImageJson>,
-        /// The images that are not approved today either, in namespaces that begin to refuse them.
+        /// The images that are not approved today either, in namespaces that the new settings enforce.
         newly_enforced: Vec<AffectedImageJson>,
         /// The images that could not be compared.
         undecided: Vec<AffectedImageJson>,
@@ -84,7 +84,7 @@ pub struct UpgradeFindings {
     pub image_count: usize,
     /// The images that only the installed settings allow.
     pub lost: Vec<AffectedImage>,
-    /// The images that are not approved today either, in namespaces that begin to refuse them.
+    /// The images that are not approved today either, in namespaces that the new settings enforce.
     pub newly_enforced: Vec<AffectedImage>,
     /// The images that could not be compared.
     pub undecided: Vec<AffectedImage>,
@@ -107,7 +107,7 @@ impl RenderReport for UpgradeCheckReport {
         let mut text = String::new();
         for (heading, images) in [
             ("Would lose the approval", lost),
-            ("Not approved, and refused from now on", newly_enforced),
+            ("Not approved, and in a namespace with the mode `enforce`", newly_enforced),
             ("Could not be compared", undecided),
         ] {
             if images.is_empty() {

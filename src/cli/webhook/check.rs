@@ -167,6 +167,13 @@ impl WebhookCheckArgs {
         let stops_pods =
             findings.lost.iter().flat_map(|image| &image.namespaces).any(|name| new.enforces(name));
 
+        if !findings.newly_enforced.is_empty() {
+            let images = format_count(findings.newly_enforced.len(), "running image");
+            session.warn(&format!(
+                "the new settings refuse {images} that the installed settings do not approve either"
+            ));
+        }
+
         let mut error = None;
         if !findings.lost.is_empty() {
             if is_urgent {

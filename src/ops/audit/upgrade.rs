@@ -1,7 +1,7 @@
 //! `webhook check`: finds the images of Pods and workloads that new settings of the webhook would refuse.
 //!
-//! An outage is never a finding. During an outage, an administrator must be able to raise `stale` or to add an exemption.
-//! The images are then compared by the votes that the webhook has kept.
+//! During an outage, an administrator must be able to raise `stale` or to add an exemption. So an outage is no finding, and
+//! the images are compared by the votes that the webhook has kept. Only an image that loses its exemption must be readable.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -21,7 +21,7 @@ use quorate_cluster::{
 };
 use quorate_report::webhook::{AffectedImage, UpgradeFindings};
 use quorate_system::files::BundleFiles;
-use quorate_types::error::{Error, ErrorKind};
+use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
@@ -235,7 +235,8 @@ pub(crate) async fn compare_answers(
         images.iter().zip(answers).filter(|(_, after)| !after.answer.is_allowed()).unzip();
     let (installed_answers, _) = installed.judge(&suspects, &VerifySource::Registry).await;
 
-    let mut findings = UpgradeFindings { image_count: images.len(), ..UpgradeFindings::default() };
+    let names: BTreeSet<&String> = images.iter().map(|image| &image.image_use.written).collect();
+    let mut findings = UpgradeFindings { image_count: names.len(), ..UpgradeFindings::default() };
     let mut doubtful = Vec::new();
     let kept_votes_deadline = Instant::now() + new.time_limit;
     for ((image, mut after), mut before) in suspects.into_iter().zip(answers).zip(installed_answers) {
@@ -246,20 +247,18 @@ pub(crate) async fn compare_answers(
             }
         }
 
-        let begins_to_enforce =
-            |name: &String| new.settings.enforces(name) && !installed.settings.enforces(name);
+        // A namespace can also become enforced through its selector, so the installed cluster file is not compared.
+        let is_enforced = after.namespaces.iter().any(|name| new.settings.enforces(name));
         match (before.answer, after.answer) {
             (_, after) if after.is_allowed() => {}
-            // An exemption needs no read, so it does not show that the registry answers.
-            (AdmissionDecision::Met(_), AdmissionDecision::Undecided(_))
-            | (AdmissionDecision::Exempt(_), AdmissionDecision::Undecided(ErrorKind::Request)) => {
-                doubtful.push(image);
-            }
+            // The webhook has no kept votes for an exempt image, so a failed read stops its next Pod too.
+            (AdmissionDecision::Exempt(_), _) => findings.lost.push(after),
+            (AdmissionDecision::Met(_), AdmissionDecision::Undecided(_)) => doubtful.push(image),
             (AdmissionDecision::Undecided(_), _) | (_, AdmissionDecision::Undecided(_)) => {
                 findings.undecided.push(after);
             }
             (before, _) if before.is_allowed() => findings.lost.push(after),
-            _ if after.namespaces.iter().any(begins_to_enforce) => findings.newly_enforced.push(after),
+            _ if is_enforced => findings.newly_enforced.push(after),
             _ => {}
         }
     }
@@ -272,6 +271,30 @@ pub(crate) async fn compare_answers(
         if !after.answer.is_allowed() {
             let list = if is_caused_by_settings { &mut findings.lost } else { &mut findings.undecided };
             list.push(after);
+        }
+    }
+    list_each_image_once(findings)
+}
+
+/// A Pod and the template of its workload are judged separately, because only the Pod has the digest that runs. The most
+/// severe finding stands for both.
+fn list_each_image_once(mut findings: UpgradeFindings) -> UpgradeFindings {
+    let mut listed = BTreeSet::new();
+    for list in [&mut findings.lost, &mut findings.newly_enforced, &mut findings.undecided] {
+        list.retain(|affected| !listed.contains(&affected.image));
+        list.sort_by(|one, other| one.image.cmp(&other.image));
+        list.dedup_by(|repeated, first| {
+            let is_same_image = repeated.image == first.image;
+            if is_same_image {
+                first.namespaces.append(&mut repeated.namespaces);
+            }
+            is_same_image
+        });
+
+        for affected in list {
+            affected.namespaces.sort();
+            affected.namespaces.dedup();
+            listed.insert(affected.image.clone());
         }
     }
     findings
@@ -293,4 +316,32 @@ async fn judge_by_kept_votes(
         answers.pop().filter(|one| !matches!(one.answer, AdmissionDecision::Undecided(_)))
     };
     Some((decide(installed).await?, decide(new).await?))
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_types::error::ErrorKind;
+
+    use super::*;
+
+    #[test]
+    fn an_image_is_listed_once_with_its_most_severe_finding() {
+        let affected = |(image, namespace): (&str, &str)| AffectedImage {
+            image: image.to_owned(),
+            answer: AdmissionDecision::Undecided(ErrorKind::Request),
+            detail: String::new(),
+            namespaces: vec![namespace.to_owned()],
+        };
+        let findings = list_each_image_once(UpgradeFindings {
+            lost: [("web", "shop"), ("pay", "shop"), ("web", "lab"), ("web", "shop")].map(affected).into(),
+            undecided: [("web", "shop"), ("mail", "shop")].map(affected).into(),
+            ..UpgradeFindings::default()
+        });
+
+        let describe = |list: &[AffectedImage]| -> Vec<String> {
+            list.iter().map(|one| format!("{} in {}", one.image, one.namespaces.join(", "))).collect()
+        };
+        assert_eq!(describe(&findings.lost), ["pay in shop", "web in lab, shop"]);
+        assert_eq!(describe(&findings.undecided), ["mail in shop"]);
+    }
 }

@@ -87,6 +87,14 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
     let longer_outage = CLUSTER_TOML.replacen('\n', "\nstale = \"3d\"\n", 1);
     assert_eq!(count_findings(&check(&policy, &longer_outage, "--refuse-loss").exits(0)), [0, 0, 2]);
 
+    // The exempt image gets a rule, but the registry that has its votes is down.
+    let with_rule = format!(
+        "{policy}\n[[image]]\nrepository = \"docker.io/library/nginx\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n"
+    );
+    let mirrored =
+        format!("{no_exemption}[[mirror]]\nregistry = \"docker.io\"\nlocation = \"{}\"\n", env.host());
+    assert_eq!(count_findings(&check(&with_rule, &mirrored, "--refuse-loss").exits(1)), [1, 0, 2]);
+
     // A new replica could not start without this TUF repository.
     env.write("tuf-root.json", Tuf::start(&env.bed.trusted_root()).first_root());
     let trust = format!("[trust.default]\ntuf = \"http://{}\"\ntuf_root = \"tuf-root.json\"\n", env.host());
