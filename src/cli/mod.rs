@@ -41,7 +41,6 @@ mod trust;
 mod typed_command;
 mod value_parsers;
 mod verify;
-mod vote_ref;
 mod vote_signer;
 mod webhook;
 

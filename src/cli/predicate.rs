@@ -9,6 +9,7 @@ use super::command::{CliCommand, CommandOutput};
 use super::help::HelpPage;
 use super::session::CommandSession;
 use super::timeouts;
+use crate::ops::attest::vote_content::{VoteInputs, VotedRelease};
 
 /// Print the predicate of a vote, for another signing tool
 ///
@@ -27,10 +28,17 @@ impl CliCommand for PredicateArgs {
     const HELP: &[HelpPage] = &[HelpPage::new("predicate", &["builder", "system", "result"])];
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let build = self
-            .build
-            .resolve_single_build(&session.registry_client(timeouts::TRANSFER_SECONDS)?, session.printer)
+        let registry = &session.registry_client(timeouts::TRANSFER_SECONDS)?;
+        let inputs =
+            VoteInputs::read(registry, self.build.to_stated_build(), None, VotedRelease::default()).await?;
+        let builds = inputs
+            .resolve_builds(registry, |text| session.print_note(text), |text| session.warn(text))
             .await?;
+        self.build.print_derived_values(&builds, None, session.printer);
+
+        let [build] = &builds[..] else {
+            return Err(Error::invalid_request("only the build of one platform is allowed here"));
+        };
         let json = build
             .without_logins()
             .to_predicate()

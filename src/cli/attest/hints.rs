@@ -135,7 +135,7 @@ impl AttestArgs {
             }
         }
 
-        if self.build.lacks_result() && self.digests.is_none() {
+        if self.build.to_stated_build().lacks_result() && self.digests.is_none() {
             for file in self.list_result_files(policy) {
                 add("--result", file);
             }

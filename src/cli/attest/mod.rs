@@ -15,10 +15,10 @@ use quorate_system::ci;
 use quorate_system::files::find_default_policy;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
-use quorate_types::oci::{Reference, Repository, Slot, TagOrDigest};
+use quorate_types::oci::{Reference, Repository, Slot};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{AcceptedSigner, NamedTrusts, PublicKey};
-use quorate_verify::policy::{AgreementLevel, ImageRule, Policy};
+use quorate_verify::policy::{AgreementLevel, Policy};
 
 use super::build_args::BuildArgs;
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -35,11 +35,12 @@ use crate::judge::context::{JudgingContext, VotePurpose};
 use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::attest::pushed_builds::PushedBuilds;
 use crate::ops::attest::restore::restore_votes;
+use crate::ops::attest::stated_build::StatedBuild;
+use crate::ops::attest::vote_content::{VoteInputs, VotedRelease};
 use crate::ops::attest::{
     AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_fetched_image, explain_mismatch,
     needs_contract_signature,
 };
-use crate::ops::compare::CompareSource;
 use crate::ops::sign::{SigningSetup, slot_for_builder};
 
 /// Vote for an image: sign the result of your own build
@@ -242,11 +243,15 @@ impl AttestArgs {
         let repository = &self.image.repository;
         self.announce_access(registry, vote_repository)?;
         let pushed = self.read_pushed_builds(registry, policy, session).await?;
-        let build = self.build_under(policy, pushed.as_ref()).with_detected_systems(registry).await?;
-        let builds = build.resolve_builds(builder.as_deref(), registry, session.printer).await?;
+        let stated = StatedBuild { builder: builder.clone(), ..self.build.to_stated_build() };
+        let inputs =
+            VoteInputs::read(registry, stated, pushed.as_ref(), VotedRelease::new(&self.image, policy))
+                .await?;
+        let warn = |text: &str| session.warn(text);
+        let builds = inputs.resolve_builds(registry, |text| session.print_note(text), warn).await?;
         let found_policy = policy.filter(|_| self.policy.is_none()).and_then(|_| find_default_policy());
         self.build.print_derived_values(&builds, found_policy.as_deref(), session.printer);
-        for path in build.list_result_paths() {
+        for path in inputs.stated.list_result_paths() {
             if let Some(warning) = describe_downloaded_paths(path).await {
                 session.warn(&warning);
             }
@@ -287,10 +292,9 @@ impl AttestArgs {
         let signing = SigningSetup { hand: method, services: &services, service: &service, trust: &trust };
         let load_trusts =
             async |policy: &Policy| self.trust.load_policy_trusts(policy, registry, session).await;
-        let warn = |text: &str| session.warn(text);
         let mut reports =
             attest_fetched_image(registry, &signing, (&request, &image), policy, load_trusts, warn).await?;
-        Box::pin(self.explain_mismatches(&mut reports, (&build, pushed.as_ref()), registry, session)).await;
+        Box::pin(self.explain_mismatches(&mut reports, &inputs, registry, session)).await;
 
         let has_failed = |report: &AttestOutcome| {
             matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_))
@@ -308,17 +312,13 @@ impl AttestArgs {
     async fn explain_mismatches(
         &self,
         reports: &mut [AttestOutcome],
-        (build, pushed): (&BuildArgs, Option<&PushedBuilds<'_>>),
+        inputs: &VoteInputs<'_>,
         registry: &Registry,
         session: &CommandSession,
     ) {
         for report in reports {
             let AttestOutcome::Differs(mismatch) = report else { continue };
-            let built = match pushed {
-                Some(pushed) => pushed.find_image(mismatch.system).map(CompareSource::Place),
-                None => build.find_built_image(mismatch.system).cloned().map(CompareSource::Built),
-            };
-            let Some(built) = built else { continue };
+            let Some(built) = inputs.find_built_image(mismatch.system) else { continue };
 
             if let Err(error) = explain_mismatch(registry, &self.image.repository, &built, mismatch).await {
                 let (platform, why) = (mismatch.system.platform(), error.to_string_with_causes());
@@ -351,27 +351,6 @@ impl AttestArgs {
             Some(system) => pushed.select_system(system).map(Some),
             None => Ok(Some(pushed)),
         }
-    }
-
-    /// The options of the build, with the names and the git tags that `policy` has for the image.
-    fn build_under(&self, policy: Option<&Policy>, pushed: Option<&PushedBuilds<'_>>) -> BuildArgs {
-        let repository = &self.image.repository;
-        let mut build = self.build.clone();
-        if let Some(pushed) = pushed {
-            build.pushed_config_digests = pushed.list_config_digests();
-        }
-        if let TagOrDigest::Tag(tag) = &self.image.target {
-            build.candidate_tag = Some(tag.clone());
-        }
-
-        if let Some(policy) = policy {
-            let names =
-                policy.rules_for_repository(repository).into_iter().flat_map(ImageRule::accepted_names);
-            build.release_repositories = names.cloned().collect();
-            build.git_tags = policy.git_tags_for(repository);
-        }
-        build.release_repositories.push(repository.clone());
-        build
     }
 
     /// The policy, or `None` with a warning if it cannot be read. A builder can vote without one.

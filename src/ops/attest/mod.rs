@@ -11,6 +11,9 @@ pub(crate) mod pushed_builds;
 pub(crate) mod restore;
 mod room;
 mod signed_bundle;
+pub(crate) mod stated_build;
+pub(crate) mod vote_content;
+mod vote_ref;
 
 use std::path::PathBuf;
 

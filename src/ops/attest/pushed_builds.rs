@@ -71,11 +71,15 @@ impl<'a> PushedBuilds<'a> {
         Ok(Self { folder, images })
     }
 
-    pub(crate) fn list_config_digests(&self) -> BTreeMap<NixSystem, Digest> {
-        self.images.iter().map(|(system, build)| (*system, build.config_digest)).collect()
+    pub(super) fn list_systems(&self) -> Vec<NixSystem> {
+        self.images.keys().copied().collect()
     }
 
-    pub(crate) fn find_image(&self, system: NixSystem) -> Option<ImageLocation> {
+    pub(super) fn find_config_digest(&self, system: NixSystem) -> Option<Digest> {
+        self.images.get(&system).map(|build| build.config_digest)
+    }
+
+    pub(super) fn find_image(&self, system: NixSystem) -> Option<ImageLocation> {
         self.images.get(&system).map(|build| ImageLocation::Registry(build.manifest.clone()))
     }
 

@@ -7,13 +7,11 @@ use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
 use quorate_verify::policy::model::version::{GitTagTemplate, list_versions_in_candidate_tag};
 
-use crate::terminal::Printer;
-
 /// Finds and checks the git ref of a vote for one commit.
 pub(super) struct VoteRefFinder<'a> {
     pub(super) commit: &'a CommitHash,
     pub(super) git_tags: &'a GitTagTemplate,
-    pub(super) printer: Printer,
+    pub(super) warn: &'a dyn Fn(&str),
 }
 
 impl VoteRefFinder<'_> {
@@ -77,6 +75,6 @@ impl VoteRefFinder<'_> {
     }
 
     fn warn(&self, text: &str) {
-        self.printer.print_warning(&to_printable_line(text));
+        (self.warn)(&to_printable_line(text));
     }
 }

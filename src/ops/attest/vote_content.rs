@@ -1,0 +1,332 @@
+//! Chooses the content of a vote: from the builder's options, its build results, the CI job and the checkout.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use quorate_clients::registry::Registry;
+use quorate_storage::build_output::BuildOutput;
+use quorate_storage::{pushed_config, tree};
+use quorate_system::ci::origin::{self, BuildOrigin};
+use quorate_types::error::Error;
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag, TagOrDigest};
+use quorate_verify::attestation::{BuildContent, BuildPredicate, CommitHash};
+use quorate_verify::policy::model::version::GitTagTemplate;
+use quorate_verify::policy::{ImageRule, Policy};
+
+use super::pushed_builds::PushedBuilds;
+use super::stated_build::StatedBuild;
+use super::vote_ref::VoteRefFinder;
+use crate::ops::compare::CompareSource;
+
+const MISSING_RESULT: &str = "one of `--result`, `--nar-hash` and `--build-metadata` is required";
+
+/// What the request and the policy state about the image that gets the vote. `predicate` has neither.
+#[derive(Default)]
+pub(crate) struct VotedRelease {
+    /// Its repositories. No build result is read from there.
+    repositories: Vec<Repository>,
+    /// The form of git tags, by which a short `--ref` is read.
+    git_tags: GitTagTemplate,
+    /// The tag by which the request names the image.
+    candidate_tag: Option<Tag>,
+}
+
+/// All inputs from which the content of a builder's votes is chosen.
+pub(crate) struct VoteInputs<'a> {
+    pub(crate) stated: StatedBuild,
+    /// The images of `--digests`.
+    pushed: Option<&'a PushedBuilds<'a>>,
+    release: VotedRelease,
+    /// The configuration digests of the images that were read to find their system.
+    known_config_digests: BTreeMap<NixSystem, Digest>,
+}
+
+/// The options for the build of one system.
+struct SystemBuildOptions<'a> {
+    system: NixSystem,
+    nar_hash: Option<NarHash>,
+    result: Option<&'a BuildOutput>,
+    built_image: Option<&'a BuildOutput>,
+    metadata: Option<&'a PathBuf>,
+    release_repositories: &'a [Repository],
+    config_digest: Option<Digest>,
+    /// The configuration digest of the image, if it was read before.
+    known_config_digest: Option<Digest>,
+    /// The configuration digest of the image in `--digests`.
+    pushed_config_digest: Option<Digest>,
+}
+
+impl VotedRelease {
+    pub(crate) fn new(image: &Reference, policy: Option<&Policy>) -> Self {
+        let repository = &image.repository;
+        let rules = policy.map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
+        let names = rules.iter().copied().flat_map(ImageRule::accepted_names);
+
+        Self {
+            repositories: names.chain([repository]).cloned().collect(),
+            git_tags: policy.map(|policy| policy.git_tags_for(repository)).unwrap_or_default(),
+            candidate_tag: match &image.target {
+                TagOrDigest::Tag(tag) => Some(tag.clone()),
+                TagOrDigest::Digest(_) => None,
+            },
+        }
+    }
+}
+
+impl<'a> VoteInputs<'a> {
+    /// Reads the built images, to find their systems.
+    pub(crate) async fn read(
+        registry: &Registry,
+        mut stated: StatedBuild,
+        pushed: Option<&'a PushedBuilds<'a>>,
+        release: VotedRelease,
+    ) -> Result<Self, Error> {
+        let known_config_digests = stated.detect_systems(registry).await?;
+        let mut inputs = Self { stated, pushed, release, known_config_digests };
+
+        // Values without a system belong to the only system.
+        if let [system] = inputs.list_systems()[..] {
+            inputs.stated.system = Some(system);
+        }
+        Ok(inputs)
+    }
+
+    /// The image that was built for a system, if an option names it.
+    pub(crate) fn find_built_image(&self, system: NixSystem) -> Option<CompareSource> {
+        if let Some(pushed) = self.pushed {
+            return pushed.find_image(system).map(CompareSource::Place);
+        }
+
+        let options = self.options_for_system(system).ok()?;
+        // With `--config-digest`, the result need not be an image.
+        let built = options.built_image.or(options.result.filter(|_| options.config_digest.is_none()));
+        built.cloned().map(CompareSource::Built)
+    }
+
+    /// The build of each system, with computed values for missing options.
+    pub(crate) async fn resolve_builds(
+        &self,
+        registry: &Registry,
+        print_note: impl Fn(&str),
+        warn: impl Fn(&str),
+    ) -> Result<Vec<BuildPredicate>, Error> {
+        let origin = origin::complete_build_origin(self.stated.origin.clone(), self.stated.may_infer).await;
+        self.require_options(origin.as_ref().err())?;
+
+        if let Some(target) =
+            self.stated.target.as_ref().filter(|target| NixSystem::is_named_in_attribute(target))
+        {
+            return Err(Error::invalid_request(format!("`--target {target}` names a platform"))
+                .hint("use a name without it: all platforms of a release have the same target"));
+        }
+
+        let origin = origin?;
+        for note in &origin.notes {
+            print_note(note);
+        }
+        if self.stated.may_infer
+            && let Some(mistake) = origin::describe_origin_mistake(&origin).await
+        {
+            warn(&mistake);
+        }
+
+        let BuildOrigin { commit, sequence, source_uri, git_ref, .. } = origin;
+        let git_ref = self.resolve_ref(git_ref, &commit, &warn).await;
+
+        let mut builds = Vec::new();
+        for system in self.list_systems() {
+            let options = self.options_for_system(system)?;
+            let config_digest = options.resolve_config_digest(registry).await?;
+            let content = BuildContent { config_digest, nar_hash: options.resolve_nar_hash(config_digest)? };
+
+            let build = BuildPredicate {
+                commit: commit.clone(),
+                system,
+                content,
+                builder: self.stated.builder.clone().unwrap_or_default(),
+                sequence,
+                source_uri: source_uri.clone(),
+                git_ref: git_ref.clone(),
+                target: self.stated.target.clone(),
+                remarks: self.stated.collect_remarks(system)?,
+            };
+
+            // An invalid statement must not be signed.
+            let predicate = build.to_predicate();
+            predicate.map_err(|why| {
+                Error::invalid_request(format!("these values do not make a valid vote: {why}"))
+            })?;
+            builds.push(build);
+        }
+
+        Ok(builds)
+    }
+
+    /// Reports all missing options at once, together with those that `origin_error` names.
+    fn require_options(&self, origin_error: Option<&Error>) -> Result<(), Error> {
+        let mut problems = Vec::new();
+        let mut hints = Vec::new();
+
+        if self.stated.builder.is_none() {
+            problems.push("`--builder` must be given".to_owned());
+            hints.push("`--builder` is the name in the policy, and a CI job must always give it");
+        }
+        if self.stated.lacks_result() && self.pushed.is_none() {
+            problems.push(MISSING_RESULT.to_owned());
+            hints.push("`--result` names the image of your own build");
+        } else if self.list_systems().is_empty() {
+            problems.push("`--platform` must be given".to_owned());
+            hints.push("`--result amd64=PATH` also sets the platform");
+        }
+        if problems.is_empty() {
+            return Ok(());
+        }
+
+        problems.extend(origin_error.map(ToString::to_string));
+        hints.extend(origin_error.and_then(Error::hint_text));
+        Err(Error::invalid_request(problems.join("; ")).hint(hints.join("; ")))
+    }
+
+    /// The git ref of the vote. `found` is the value of `--ref`, or else the ref of the CI job or of the checkout.
+    async fn resolve_ref(
+        &self,
+        found: Option<String>,
+        commit: &CommitHash,
+        warn: &dyn Fn(&str),
+    ) -> Option<String> {
+        let finder = VoteRefFinder { commit, git_tags: &self.release.git_tags, warn };
+        let git_ref = found.map(|name| finder.expand_ref(name));
+        if !self.stated.may_infer {
+            return git_ref;
+        }
+        if self.stated.origin.git_ref.is_some() {
+            finder.warn_of_other_commit(git_ref.as_deref()?).await;
+            return git_ref;
+        }
+        // The certificate of a CI job names the ref of the job.
+        if git_ref.is_some() && origin::has_job_ref() {
+            return git_ref;
+        }
+
+        if let Some(candidate) = &self.release.candidate_tag
+            && let Some(tag) = finder.find_tag_of_candidate(candidate).await
+        {
+            return Some(tag);
+        }
+
+        let Some(branch) = git_ref else { return finder.find_only_version_tag().await };
+        finder.warn_of_unnamed_version(&branch).await;
+        Some(branch)
+    }
+
+    fn options_for_system(&self, system: NixSystem) -> Result<SystemBuildOptions<'_>, Error> {
+        Ok(SystemBuildOptions {
+            system,
+            nar_hash: self
+                .stated
+                .find_value_for_system("--nar-hash", &self.stated.nar_hash, system)?
+                .copied(),
+            result: self.stated.find_value_for_system("--result", &self.stated.result, system)?,
+            built_image: self.stated.find_value_for_system(
+                "--built-image",
+                &self.stated.built_image,
+                system,
+            )?,
+            metadata: self.stated.find_value_for_system(
+                "--build-metadata",
+                &self.stated.build_metadata,
+                system,
+            )?,
+            release_repositories: &self.release.repositories,
+            config_digest: self
+                .stated
+                .find_value_for_system("--config-digest", &self.stated.config_digest, system)?
+                .copied(),
+            known_config_digest: self.known_config_digests.get(&system).copied(),
+            pushed_config_digest: self.pushed.and_then(|pushed| pushed.find_config_digest(system)),
+        })
+    }
+
+    /// The systems of the pushed images and of the options, each once.
+    fn list_systems(&self) -> Vec<NixSystem> {
+        let pushed = self.pushed.map(PushedBuilds::list_systems).unwrap_or_default();
+        let mut stated = self.stated.list_systems();
+        stated.retain(|system| !pushed.contains(system));
+        [pushed, stated].concat()
+    }
+}
+
+impl SystemBuildOptions<'_> {
+    /// The given or the computed narHash. They must be equal. A build that left only metadata or a digest has the narHash of
+    /// its image ID, unless one is given: the metadata of buildx differs in each run.
+    fn resolve_nar_hash(&self, config_digest: Digest) -> Result<NarHash, Error> {
+        let computed = self.result.map(BuildOutput::path).map(|path| {
+            let failed =
+                |error| Error::invalid_request(format!("cannot hash `{}`", path.display())).caused_by(error);
+            tree::resolve_store_path(path).and_then(|path| tree::compute_nar_hash(&path)).map_err(failed)
+        });
+
+        match (self.nar_hash, computed.transpose()?) {
+            (Some(given), Some(computed)) if given != computed => {
+                Err(Error::invalid_request(format!("`--nar-hash` is {given}, but `--result` has {computed}")))
+            }
+            (_, Some(hash)) | (Some(hash), None) => Ok(hash),
+            (None, None) if self.metadata.is_some() || self.pushed_config_digest.is_some() => {
+                Ok(pushed_config::hash_image_id(config_digest))
+            }
+            (None, None) => Err(Error::invalid_request(MISSING_RESULT)),
+        }
+    }
+
+    /// The given or the computed configuration digest. They must be equal.
+    async fn resolve_config_digest(&self, registry: &Registry) -> Result<Digest, Error> {
+        let (option, built) = match (self.built_image, self.result) {
+            (Some(built), _) => ("--built-image", built.clone()),
+            (None, Some(built)) => ("--result", built.clone()),
+            (None, None) => return self.resolve_config_digest_without_image(registry).await,
+        };
+
+        let computed = match self.known_config_digest {
+            Some(known) => Some(known),
+            None => built.config_digest(registry, self.system).await?,
+        };
+
+        match (self.config_digest, computed) {
+            (Some(given), Some(computed)) if given != computed => Err(Error::invalid_request(format!(
+                "`--config-digest` is {given}, but `{option}` has {computed}"
+            ))
+            .hint("leave out `--config-digest`; it must come from your own build, not from the registry")),
+            (_, Some(digest)) => Ok(digest),
+            // Every path has a narHash, but not every path is an image.
+            (Some(given), None) if self.built_image.is_none() => Ok(given),
+            (_, None) => Err(built.unknown_format_error()),
+        }
+    }
+
+    /// Takes the digest from `--build-metadata`, `--digests` or `--config-digest`.
+    async fn resolve_config_digest_without_image(&self, registry: &Registry) -> Result<Digest, Error> {
+        let from_metadata = match self.metadata {
+            Some(path) => Some(
+                pushed_config::fetch_pushed_config_digest(
+                    registry,
+                    path,
+                    self.system,
+                    self.release_repositories,
+                )
+                .await?,
+            ),
+            None => self.pushed_config_digest,
+        };
+
+        match (self.config_digest, from_metadata) {
+            (Some(given), Some(read)) if given != read => Err(Error::invalid_request(format!(
+                "`--config-digest` is {given}, but `--build-metadata` has {read}"
+            ))),
+            (given, read) => read.or(given).ok_or_else(|| {
+                Error::invalid_request("the image configuration of the build is not known")
+                    .hint("add one of `--result`, `--built-image`, `--build-metadata` and `--config-digest`")
+            }),
+        }
+    }
+}
