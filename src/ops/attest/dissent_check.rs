@@ -56,6 +56,13 @@ impl DissentCheck<'_> {
             return Err(refuse(DissentMistake::Rejected(reason, detail)));
         }
 
+        if self.policy.is_some_and(|policy| policy.rules_for_repository(repository).is_empty()) {
+            warn(&format!(
+                "the policy has no `[[image]]` for `{repository}`, so this dissent may block nothing; check the name of the \
+                 image, and `--policy`"
+            ));
+        }
+
         // The dissent may state a former name, but the rules are those of the repository that has the image.
         let statement = &Statement { name: repository.clone(), ..statement.clone() };
         let Some(voted) = self.find_voted_build(statement, load_trusts).await else { return Ok(()) };

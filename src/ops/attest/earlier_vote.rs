@@ -7,7 +7,9 @@ use quorate_types::oci::Digest;
 use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::bundle::Bundle;
 use quorate_verify::attestation::verify::verify_attestation;
-use quorate_verify::attestation::{AcceptedSigner, BuildContent, BuildRemarks, SigstoreTrust, Statement};
+use quorate_verify::attestation::{
+    AcceptedSigner, BuildContent, BuildRemarks, SigstoreTrust, Statement, StatementClaim,
+};
 use quorate_verify::policy::{AgreementLevel, Policy};
 
 use super::to_signed_vote_report;
@@ -55,9 +57,10 @@ pub(super) fn find_earlier_vote(
             let same = to_signed_vote_report(&attestation, bundle.log_index(), None);
             return EarlierVote::Same(Box::new(same), bytes.clone());
         }
-        if policy
-            .is_some_and(|policy| policy.find_waiver(attestation.payload_digest(), clock::now()).is_some())
-        {
+        // A conflict blocks the release, and that is the purpose of a dissent.
+        let is_dissent = matches!(statement.claim, StatementClaim::Dissent { .. });
+        let waiver = policy.and_then(|policy| policy.find_waiver(attestation.payload_digest(), clock::now()));
+        if is_dissent || waiver.is_some() {
             continue;
         }
 

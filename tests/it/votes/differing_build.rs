@@ -194,3 +194,27 @@ fn a_check_finds_a_dissent_that_the_registry_does_not_list_yet() {
     dissent(&env, &release, &[]).exits(0).notes("does not list");
     assert_blocked(&env, &release);
 }
+
+#[test]
+fn a_builder_can_dissent_from_a_build_for_which_it_has_voted() {
+    let (env, release) = start_with_votes(RegistryOptions::default(), &["github", "garnix", "basement"]);
+    env.quorate(&["verify", &release.reference]).exits(0);
+
+    for outcome in ["dissent-recorded", "already"] {
+        let run = dissent(&env, &release, &["--target", "app", "--source-uri", SOURCE, "-o", "json"]);
+        assert_eq!(run.exits(0).json()["outcome"], outcome);
+    }
+    let report = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
+    assert_eq!(report["verdict"], "equivocation");
+}
+
+#[test]
+fn a_dissent_about_a_repository_without_a_rule_is_signed_with_a_warning() {
+    let (env, release) = start_with_quorum();
+    env.write("other.toml", env.policy_text(2).replace("acme/app", "acme/other"));
+
+    dissent(&env, &release, &["--policy", "other.toml"])
+        .exits(0)
+        .notes("warning: the policy has no `[[image]]`");
+    assert_blocked(&env, &release);
+}
