@@ -6,6 +6,7 @@ mod build_check;
 mod dissent_check;
 mod earlier_vote;
 mod existing_votes;
+mod labelled_commit;
 mod new_bundle;
 pub(crate) mod pushed_builds;
 pub(crate) mod restore;

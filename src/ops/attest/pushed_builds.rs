@@ -9,7 +9,9 @@ use quorate_image::release::{self, AssemblyRefusal, SourceImage};
 use quorate_system::files::build_outputs::read_digest_folder;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Platform, Reference, Repository, media_type};
+use quorate_verify::attestation::BuildPredicate;
 
+use super::labelled_commit::LabelledCommit;
 use crate::ops::assemble::sources::{MAX_SOURCE_IMAGES, read_sources};
 use crate::ops::early_stop::RefusalOrError;
 
@@ -26,6 +28,8 @@ pub(crate) struct PushedBuilds<'a> {
 struct PushedBuild {
     manifest: Reference,
     config_digest: Digest,
+    /// From the labels of the configuration, and from the annotations of the manifest.
+    labelled_commits: Vec<LabelledCommit>,
 }
 
 impl<'a> PushedBuilds<'a> {
@@ -93,6 +97,30 @@ impl<'a> PushedBuilds<'a> {
         Ok(self)
     }
 
+    /// Refuses a build if the labels of its image state another commit.
+    pub(super) async fn check_labelled_commit(
+        &self,
+        build: &BuildPredicate,
+        policy_sources: &[String],
+    ) -> Result<(), Error> {
+        let Some(image) = self.images.get(&build.system) else { return Ok(()) };
+        for labelled in &image.labelled_commits {
+            if labelled.contradicts(build, policy_sources).await {
+                let (platform, hash, commit) = (build.system.platform(), &labelled.hash, &build.commit);
+                return Err(Error::invalid_request(format!(
+                    "nothing was signed: the image for {platform} is labelled with the commit {hash}, but the vote would \
+                     be for {commit}"
+                ))
+                .hint(format!(
+                    "check out the commit that the build jobs have built, and give it as `--commit`. That option also \
+                     overrides a wrong label. If `{}` is left from an earlier run, empty it before the download",
+                    self.folder.display()
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Refuses an image with other platforms than the folder. Votes for a part of it would look like a complete run.
     pub(crate) fn check_same_platforms(&self, image: &Reference, raw: &RawManifest) -> Result<(), Error> {
         let folder = self.folder.display();
@@ -130,6 +158,11 @@ impl<'a> PushedBuilds<'a> {
 
 impl PushedBuild {
     fn new(image: &SourceImage, repository: &Repository) -> Self {
-        Self { manifest: repository.at_digest(image.manifest.digest()), config_digest: image.config.digest }
+        let labels = [&image.config.labels, &image.manifest.annotations];
+        Self {
+            manifest: repository.at_digest(image.manifest.digest()),
+            config_digest: image.config.digest,
+            labelled_commits: labels.into_iter().filter_map(LabelledCommit::parse).collect(),
+        }
     }
 }

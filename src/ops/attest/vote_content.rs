@@ -26,6 +26,8 @@ const MISSING_RESULT: &str = "one of `--result`, `--nar-hash` and `--build-metad
 pub(crate) struct VotedRelease {
     /// Its repositories. No build result is read from there.
     repositories: Vec<Repository>,
+    /// The git repositories from which the policy accepts builds.
+    sources: Vec<String>,
     /// The form of git tags, by which a short `--ref` is read.
     git_tags: GitTagTemplate,
     /// The tag by which the request names the image.
@@ -65,6 +67,7 @@ impl VotedRelease {
 
         Self {
             repositories: names.chain([repository]).cloned().collect(),
+            sources: rules.iter().flat_map(|rule| rule.sources.iter().cloned()).collect(),
             git_tags: policy.map(|policy| policy.git_tags_for(repository)).unwrap_or_default(),
             candidate_tag: match &image.target {
                 TagOrDigest::Tag(tag) => Some(tag.clone()),
@@ -157,6 +160,11 @@ impl<'a> VoteInputs<'a> {
             predicate.map_err(|why| {
                 Error::invalid_request(format!("these values do not make a valid vote: {why}"))
             })?;
+            if let Some(pushed) = self.pushed
+                && self.stated.origin.commit.is_none()
+            {
+                pushed.check_labelled_commit(&build, &self.release.sources).await?;
+            }
             builds.push(build);
         }
 
@@ -174,7 +182,7 @@ impl<'a> VoteInputs<'a> {
         }
         if self.stated.lacks_result() && self.pushed.is_none() {
             problems.push(MISSING_RESULT.to_owned());
-            hints.push("`--result` names the image of your own build");
+            hints.push("`--result` names the image of your own build, and a merge job uses `attest --digests` instead");
         } else if self.list_systems().is_empty() {
             problems.push("`--platform` must be given".to_owned());
             hints.push("`--result amd64=PATH` also sets the platform");

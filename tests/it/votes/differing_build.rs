@@ -200,7 +200,7 @@ fn a_builder_can_dissent_from_a_build_for_which_it_has_voted() {
     let (env, release) = start_with_votes(RegistryOptions::default(), &["github", "garnix", "basement"]);
     env.quorate(&["verify", &release.reference]).exits(0);
 
-    for outcome in ["dissent-recorded", "already"] {
+    for outcome in ["attested", "already"] {
         let run = dissent(&env, &release, &["--target", "app", "--source-uri", SOURCE, "-o", "json"]);
         assert_eq!(run.exits(0).json()["outcome"], outcome);
     }

@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use quorate_support::{COMMIT, ProgramOutput, TestEnv, build_image, describe_cell};
+use quorate_support::{COMMIT, ProgramOutput, SOURCE, TestEnv, build_image, describe_cell, run_git};
+use serde_json::{Value, json};
 
 use crate::images::assemble::push_with_provenance;
 use crate::promotion::former_release::edit_policy;
@@ -129,4 +130,66 @@ fn the_variable_of_assemble_does_not_change_a_vote() {
     let command = ["attest", &release.reference, "--builder", "github", "--key", "github.key"];
     let build = ["--result", "amd64.tar", "--commit", COMMIT, "--sequence", "1"];
     env.quorate_with(&[&command[..], &build].concat(), &[("QUORATE_DIGESTS", "digests")]).exits(0);
+}
+
+/// A merge job with a shallow checkout of `main`. Its origin has `v1.0.0` on the previous commit, and `v1.1.0` on `main`.
+fn start_merge_job() -> TestEnv {
+    let env = start_env();
+    run_git(env.folder(), &["init", "--quiet", "--initial-branch=main", "origin"]);
+    for tag in ["v1.0.0", "v1.1.0"] {
+        run_git(&env.path("origin"), &["commit", "--quiet", "--allow-empty", "--message", tag]);
+        run_git(&env.path("origin"), &["tag", "--annotate", "--message", tag, tag]);
+    }
+
+    fs::create_dir(env.path("digests")).unwrap();
+    run_git(env.folder(), &["init", "--quiet"]);
+    run_git(env.folder(), &["remote", "add", "origin", env.path("origin").to_str().unwrap()]);
+    run_git(env.folder(), &["fetch", "--quiet", "--depth=1", "--no-tags", "origin", "main"]);
+    run_git(env.folder(), &["checkout", "--quiet", "FETCH_HEAD"]);
+    env
+}
+
+/// Pushes an image with these labels, and votes for it.
+fn attest_labelled(env: &TestEnv, source: &str, revision: &str, more: &[&str]) -> ProgramOutput {
+    let image = build_image("amd64", "hello");
+    let mut config: Value = serde_json::from_slice(&image.config).unwrap();
+    config["config"]["Labels"] =
+        json!({"org.opencontainers.image.source": source, "org.opencontainers.image.revision": revision});
+    let image = image.with_config(config.to_string().into_bytes());
+    image.push(&env.host(), "acme/app", &image.manifest_digest).unwrap();
+
+    let reference = format!("{}@{}", env.repository(), image.manifest_digest);
+    env.write("digests/amd64", &reference);
+    let vote = ["attest", &reference, "--digests=digests", "--builder=github", "--key=github.key"];
+    env.quorate(&[&vote[..], &["--source-uri", SOURCE], more].concat())
+}
+
+#[test]
+fn images_with_the_labels_of_another_commit_get_no_vote() {
+    let env = start_merge_job();
+    let [old, old_tag, head] =
+        ["main~", "v1.0.0", "main"].map(|name| run_git(&env.path("origin"), &["rev-parse", name]));
+    let address = SOURCE.strip_prefix("git+").unwrap();
+
+    for (source, revision) in [(address, &*old), (address, &old_tag), (&format!("{address}.git"), &old[..12])]
+    {
+        attest_labelled(&env, source, revision, &["--ref=v1.0.0"]).exits(2).notes(revision).notes(&head);
+    }
+    assert_eq!(env.bed.log.size(), 0);
+
+    attest_labelled(&env, address, &old, &["--commit", &head]).exits(0);
+}
+
+#[test]
+fn other_labels_do_not_stop_a_vote() {
+    let env = start_merge_job();
+    let [head, tag] = ["main", "v1.1.0"].map(|name| run_git(&env.path("origin"), &["rev-parse", name]));
+
+    for revision in [&head, &head[..7], &head.to_uppercase(), &tag, "v1.0.0", "20261230", "cafe", ""] {
+        attest_labelled(&env, SOURCE, revision, &["--ref=v1.1.0"]).exits(0);
+    }
+    attest_labelled(&env, "https://github.com/vendor/base", COMMIT, &[]).exits(0);
+
+    run_git(env.folder(), &["fetch", "--quiet", "origin", "tag", "v1.1.0"]);
+    attest_labelled(&env, SOURCE, &tag[..12], &["--ref=main"]).exits(0);
 }

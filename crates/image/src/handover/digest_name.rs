@@ -1,5 +1,6 @@
 //! The files in the folder of `--digests`, one for each image. In docker's multi-platform example, a file is empty, and
-//! named by the 64 hex digits of the digest. A file of `push --digest-file` has any name, and contains the digest.
+//! named by the 64 hex digits of the digest. A file of `push --digest-file` has any name, and contains the digest. ko and
+//! kaniko write `REPOSITORY@DIGEST`.
 
 use quorate_types::oci::{Digest, Repository};
 use quorate_types::text::decode_byte_order_mark;
@@ -22,13 +23,22 @@ pub fn parse_digest_file(
     }
 
     // The message does not repeat the content, because a file that is there by mistake may be a secret.
-    let digest: Digest = content
-        .parse()
-        .map_err(|_| HandoverFileError::new("its content is not one digest, such as `sha256:5f1c…`"))?;
+    let digest = parse_digest_line(&content)
+        .ok_or_else(|| HandoverFileError::new("its content is not one digest, such as `sha256:5f1c…`"))?;
     if format!("sha256:{name}").parse().is_ok_and(|named: Digest| named != digest) {
         return Err(HandoverFileError::new("its name and its content are different digests"));
     }
     Ok(ImageSource::in_repository(repository, digest, StatedImageProperties::default()))
+}
+
+/// A digest, with or without `sha256:`. A repository before it is ignored, so a file cannot choose where the image is read.
+fn parse_digest_line(line: &str) -> Option<Digest> {
+    if line.contains(char::is_whitespace) {
+        return None;
+    }
+
+    let digest = line.split_once('@').map_or(line, |(_, digest)| digest);
+    digest.parse().ok().or_else(|| Digest::from_hex(digest).ok())
 }
 
 /// The image of `repository` that a file of this name and size stands for.
@@ -77,7 +87,12 @@ mod tests {
             ("amd64.txt", String::new(), false),
             ("amd64.txt", format!("{digest}\n{other}"), false),
             ("amd64.txt", "r.example/app:1-amd64".to_owned(), false),
-            ("amd64.txt", format!("r.example/other@{digest}"), false),
+            ("amd64.txt", format!("r.example/other@{digest}"), true),
+            ("amd64.txt", format!("r.example/app:1-amd64@{digest}\n"), true),
+            (&hex, hex.clone(), true),
+            (&hex, format!("r.example/app@{other}"), false),
+            ("amd64.txt", format!("{other}\nr.example/app@{digest}"), false),
+            ("amd64.txt", format!("r.example/app@{other},r.example/app@{digest}"), false),
         ] {
             let expected = is_read.then(|| format!("r.example/app@{digest}"));
             assert_eq!(parse_place(name, content.as_bytes()), expected, "{name}: {content:?}");
@@ -88,8 +103,8 @@ mod tests {
         #![proptest_config(ProptestConfig { failure_persistence: None, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
         #[test]
-        fn only_white_space_may_surround_a_digest(before in "[ \n\ra:@]{0,2}", after in "[ \n\ra:@]{0,2}") {
-            let content = format!("{before}{}{after}", Digest::of(b"1"));
+        fn only_white_space_may_surround_a_reference(before in "[ \n\r@]{0,2}", after in "[ \n\ra:@]{0,2}") {
+            let content = format!("{before}r.example/app@{}{after}", Digest::of(b"1"));
             let is_padding = format!("{before}{after}").trim().is_empty();
             prop_assert_eq!(parse_place("amd64", content.as_bytes()).is_some(), is_padding);
         }

@@ -77,6 +77,23 @@ pub(super) async fn find_commit_of_tag_object(id: &CommitHash) -> Option<CommitH
     commit.parse().ok().filter(|commit| commit != id)
 }
 
+/// Whether the full or short `hash` is the ID of an annotated tag of `commit`. A shallow checkout may lack that object, so
+/// `git_ref` is also looked up at the remote `origin`.
+pub async fn is_tag_object_of(hash: &str, commit: &CommitHash, git_ref: Option<&str>) -> bool {
+    if let Ok(found) = read_git_line(&["rev-parse", "--verify", &format!("{hash}^{{commit}}")]).await {
+        return found == commit.as_str();
+    }
+
+    let Some(tag) = git_ref.filter(|name| name.starts_with("refs/tags/")) else { return false };
+    let tagged_commit = format!("{tag}^{{}}");
+    let Ok(listed) = run_git(&["ls-remote", "origin", tag, &tagged_commit]).await else { return false };
+    let is_listed = |id: &str, name: &str| {
+        let mut refs = listed.stdout.lines().filter_map(|line| line.split_once('\t'));
+        refs.any(|(listed_id, listed_name)| listed_name == name && listed_id.starts_with(id))
+    };
+    is_listed(hash, tag) && is_listed(commit.as_str(), &tagged_commit)
+}
+
 /// The full names of the git tags of `commit`, if it is checked out.
 pub async fn list_tags_of_head(commit: &CommitHash) -> Vec<String> {
     if find_head_commit().await.as_ref() != Some(commit) {

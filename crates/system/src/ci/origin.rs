@@ -156,8 +156,17 @@ async fn derive_sequence(commit: &CommitHash, may_use_git: bool) -> Result<u64, 
     })?;
 
     time.ok_or_else(|| {
-        Error::invalid_request("`--sequence` must be given")
-            .hint("the usual value is the output of `git show --no-patch --format=%ct COMMIT`")
+        let usual_value = "the usual value is the output of `git show --no-patch --format=%ct COMMIT`";
+        if !may_use_git {
+            return Error::invalid_request("`--sequence` must be given").hint(usual_value);
+        }
+
+        Error::invalid_request(format!(
+            "the commit {commit} is not checked out here, so `--sequence` must be given"
+        ))
+        .hint(format!(
+            "check out this commit first, in a CI job with a checkout step. For `--sequence`, {usual_value}"
+        ))
     })
 }
 
