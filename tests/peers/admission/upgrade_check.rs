@@ -5,6 +5,7 @@ use quorate_bed::{Fault, Tuf};
 use quorate_support::peers::api_server::{ApiServer, CLUSTER_TOML};
 use quorate_support::peers::vote_store::VoteStore;
 use quorate_support::{ProgramOutput, TestEnv};
+use serde_json::json;
 
 pub(crate) fn check_upgrades(cluster: &ApiServer) {
     let env = TestEnv::start();
@@ -87,18 +88,19 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
     let longer_outage = CLUSTER_TOML.replacen('\n', "\nstale = \"3d\"\n", 1);
     assert_eq!(count_findings(&check(&policy, &longer_outage, "--refuse-loss").exits(0)), [0, 0, 2]);
 
-    // The exempt image gets a rule, but the registry that has its votes is down.
-    let with_rule = format!(
-        "{policy}\n[[image]]\nrepository = \"docker.io/library/nginx\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n"
-    );
-    let mirrored =
-        format!("{no_exemption}[[mirror]]\nregistry = \"docker.io\"\nlocation = \"{}\"\n", env.host());
-    assert_eq!(count_findings(&check(&with_rule, &mirrored, "--refuse-loss").exits(1)), [1, 0, 2]);
-
     // A new replica could not start without this TUF repository.
     env.write("tuf-root.json", Tuf::start(&env.bed.trusted_root()).first_root());
     let trust = format!("[trust.default]\ntuf = \"http://{}\"\ntuf_root = \"tuf-root.json\"\n", env.host());
     check(&format!("{policy}\n{trust}"), CLUSTER_TOML, "").exits(3);
+
+    // The outage goes on. An upgrade may add an exemption, but not end one.
+    let exempting =
+        format!("{CLUSTER_TOML}[[exempt]]\nrepository = {:?}\nreason = \"outage\"\n", env.repository());
+    let wide_policy = policy.replace("acme/app", "acme/*");
+    assert_eq!(count_findings(&check(&wide_policy, &exempting, "--refuse-loss").exits(0)), [0, 0, 0]);
+    let patch = json!({"data": {"quorate.toml": wide_policy, "cluster.toml": exempting}}).to_string();
+    cluster.kubectl(&["patch", "configmap/quorate", "--namespace=quorate", "--patch", &patch]);
+    assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "--refuse-loss").exits(1)), [2, 0, 0]);
 }
 
 /// The numbers of the lost, the newly enforced and the undecided images.
