@@ -11,7 +11,7 @@ use quorate_report::policy::{
 };
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
-use quorate_types::oci::{Reference, Repository, TagOrDigest};
+use quorate_types::oci::{NixSystem, Reference, Repository, TagOrDigest};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::advice::warn_of_unconfirmed_versions;
 use quorate_verify::policy::model::version::ReleaseVersion;
@@ -263,9 +263,14 @@ impl NewPolicyArgs {
         };
         let text = policy.to_string();
         Policy::parse(&text, |file| Err(format!("`{file}` is not expected"))).map_err(|error| {
-            Error::invalid_request("these options do not make a valid policy").caused_by(error).hint(
-                "give at least as many keys as `--quorum`, in files that are named after their builders",
-            )
+            let has_known_platforms =
+                policy.platforms.iter().all(|platform| NixSystem::for_platform(platform).is_some());
+            let hint = if has_known_platforms {
+                "give at least as many keys as `--quorum`, in files that are named after their builders"
+            } else {
+                "give `--platform` only supported platforms, such as `linux/amd64,linux/arm64`"
+            };
+            Error::invalid_request("these options do not make a valid policy").caused_by(error).hint(hint)
         })?;
 
         let note = "each key counts as an independent operator; give builders of one organisation the same `operator`";

@@ -164,3 +164,14 @@ fn equal_images_with_different_nar_hashes_get_the_line_for_the_policy() {
     edit_policy(&env, "quorum", &format!("{}\nquorum", last_line(&refused)));
     env.quorate(&["promote", &release.reference]).exits(0);
 }
+
+#[test]
+fn the_hint_for_an_invalid_first_policy_names_the_wrong_option() {
+    let env = TestEnv::start();
+    let create =
+        |option| env.quorate(&["policy", "new", "r.example/app", "--public-key=github.key.pub", option]);
+
+    create("--platform=linux/amd64").exits(0);
+    create("--platform=windows/amd64").exits(2).notes("hint: give `--platform`");
+    create("--quorum=2").exits(2).notes("as many keys as `--quorum`");
+}
