@@ -63,6 +63,23 @@ jobs:
       - name: Keep only dependencies
         run: if [ -d target ]; then find target -maxdepth 4 -name '*quorate*' -prune -exec rm -r {} +; fi
 
+  # A release stops if the program does not compile for macOS.
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with:
+          persist-credentials: false
+      - name: Rust
+        run: |
+          rustup toolchain install stable --profile minimal --target x86_64-apple-darwin
+          rustup default stable
+      - name: The program compiles for both processors, and starts
+        run: |
+          cargo build --locked --bin quorate --target x86_64-apple-darwin
+          cargo run --locked --bin quorate -- --version
+
   # The gate cannot fetch nixpkgs, so it uses stand-ins.
   flakes:
     runs-on: ubuntu-24.04
