@@ -7,6 +7,7 @@ mod cache_entries;
 pub(crate) mod command_line;
 mod facts;
 mod generate;
+mod late_votes;
 #[rustfmt::skip]
 mod paths_5dcaff4;
 #[rustfmt::skip]
@@ -28,7 +29,7 @@ use std::path::{Path, PathBuf};
 use facts::{Facts, lost_facts};
 
 /// The commits of the releases.
-const RELEASES: [&str; 6] = ["af3bda1", "eafd272", "680d4ad", "f11bfe7", "2bfd921", "5dcaff4"];
+const RELEASES: [&str; 7] = ["af3bda1", "eafd272", "680d4ad", "f11bfe7", "2bfd921", "5dcaff4", "4cb4cfa3"];
 /// The commit of the last release.
 const LAST_RELEASE: &str = RELEASES[RELEASES.len() - 1];
 
@@ -131,6 +132,12 @@ fn a_work_list_of_rebuild_opens() {
 #[test]
 fn a_changed_cache_entry_approves_nothing() {
     releases_since("f11bfe7").for_each(|release| cache_entries::check_changed_entries(&release));
+}
+
+#[test]
+#[ignore = "it needs bash and jq"]
+fn slow_each_released_script_finds_a_late_version() {
+    releases_since("5dcaff4").for_each(|release| late_votes::check_script(&release));
 }
 
 /// Writes the lists of what this commit offers. Run it only for a commit that is a release.
