@@ -190,7 +190,8 @@ jobs:
     if: needs.find.outputs.images != '[]'
     name: quorate for ${{ matrix.system }}
     runs-on: ${{ matrix.runs-on }}
-    permissions: {}
+    permissions:
+      contents: read # to download the actions from a private repository
     strategy:
       matrix:
         include: ${{ fromJSON(inputs.systems) }}
