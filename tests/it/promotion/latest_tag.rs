@@ -299,3 +299,34 @@ fn a_release_outlives_its_candidate_tags() {
         env.quorate(&["verify", &format!("{}@{}", env.repository(), release.digest)]).exits(0);
     }
 }
+
+#[test]
+fn an_old_image_without_statements_only_gets_the_advice_to_adopt_it() {
+    let env =
+        start_env("tag = [{ name = '{version}', rule = 'immutable' }, { name = 'latest', rule = 'newest' }]");
+    let children = ["amd64", "arm64"].map(|architecture| {
+        let image = env.push(&format!("old-{architecture}"), architecture, "old");
+        serde_json::json!({
+            "mediaType": "application/vnd.oci.image.manifest.v1+json",
+            "digest": image.manifest_digest,
+            "size": image.manifest.len(),
+            "platform": {"os": "linux", "architecture": architecture},
+        })
+    });
+    let index =
+        serde_json::json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": children}).to_string();
+    assert_eq!(
+        client::put_manifest(&env.host(), "acme/app", "latest", INDEX, index.as_bytes()).unwrap(),
+        201
+    );
+    let release = voted_build(&env, "refs/tags/v1.3.5", "10");
+
+    let run = promote(&env, &release, &[]).exits(1).fails_with("--adopt sha256:");
+    assert_eq!(tag_result(&run.json(), "latest")["reason"], "tag-unverified");
+    assert!(!run.stderr.contains("`optional`") && !run.stdout.contains("platform-extra"), "{}", run.stderr);
+
+    // With a higher version tag, the image may be a release that has lost its votes.
+    move_tag_by_hand(&env, "latest", "v2.0.0", "");
+    let run = promote(&env, &release, &[]).exits(1).fails_with("`optional`");
+    assert!(!run.stderr.contains("--adopt"), "{}", run.stderr);
+}

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
-use quorate_verify::policy::Verdict;
 use quorate_verify::policy::plan::CurrentTag;
 use quorate_verify::policy::plan::former_release::suggest_repair;
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
+use quorate_verify::policy::{Verdict, VoteStatus};
 
 use super::{PromoteReport, TagAction, TagReport};
 use crate::printed_command::PrintedCommand;
@@ -38,13 +38,31 @@ impl UnapprovedImage {
             _ => return None,
         };
 
+        let digest = verdict.digest;
+        let release_name = current.higher_version_tag.as_ref().map(ToString::to_string).or(name_in_votes);
+
+        // Such an image is from before the first vote, so no change of the policy would approve it.
+        if release_name.is_none() && has_no_statements(verdict) {
+            let may_hide_votes = (verdict.refusals.first())
+                .is_some_and(|refusal| matches!(refusal.reason, Reason::NotAnIndex | Reason::ChildAbsent));
+            let cause = if may_hide_votes { describe_refusal(verdict) } else { "it has no votes".to_owned() };
+            return Some(Self { digest, release_name, cause, repair: None });
+        }
         Some(Self {
-            digest: verdict.digest,
-            release_name: current.higher_version_tag.as_ref().map(ToString::to_string).or(name_in_votes),
+            digest,
+            release_name,
             cause: describe_refusal(verdict),
             repair: describe_repair(verdict),
         })
     }
+}
+
+fn has_no_statements(verdict: &Verdict) -> bool {
+    let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
+    verdict.group.is_none()
+        && verdict.ignored.is_empty()
+        && verdict.waived.is_empty()
+        && cells.all(|cell| cell.status == VoteStatus::Missing)
 }
 
 impl PromoteReport {
