@@ -8,7 +8,7 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use clap::Args;
-use clap::builder::BoolishValueParser;
+use clap::builder::{BoolishValueParser, NonEmptyStringValueParser};
 use quorate_clients::http::service::ServiceClient;
 use quorate_clients::registry::Access;
 use quorate_clients::registry::tag_writer::CandidateTag;
@@ -33,7 +33,7 @@ use url::Url;
 use super::anchor::{check_log_keys, load_log_keys};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::policy_args::ApprovalArgs;
+use super::policy_args::{ApprovalArgs, NO_REQUIREMENT};
 use super::pushed_tags::MissingIndex;
 use super::session::CommandSession;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
@@ -66,6 +66,12 @@ pub(super) struct PromoteArgs {
     /// Tag for the image. May be repeated [default: all tags of the policy]
     #[arg(long = "tag", value_name = "TAG", env = "QUORATE_PROMOTE_TAG")]
     tags: Vec<SeparatedList<Tag>>,
+    /// Git tag to release, if the commit has several, or `any`
+    ///
+    /// `promote` only waits for the version in this git tag, and only writes its tags. A version in `--tag` or in the tag of
+    /// the image takes precedence. A branch, or a moving git tag such as `v1`, selects no version.
+    #[arg(long = "ref", value_name = "REF", value_parser = NonEmptyStringValueParser::new(), env = "QUORATE_PROMOTE_REF")]
+    git_ref: Option<String>,
     #[command(flatten)]
     approval: ApprovalArgs,
     /// Move the tag only if it names this image now, or does not exist (`absent`). May be repeated
@@ -211,6 +217,8 @@ impl CliCommand for PromoteArgs {
             no_attachments: self.no_attachments,
             raised_quorum,
             commit: self.approval.expect_commit.0.clone(),
+            git_ref: self.expand_git_ref(),
+            only_versions: Vec::new(),
             // The checkout only tells which votes to wait for.
             checked_out_commit: if self.wait.is_some() { git::find_head_commit().await } else { None },
             expect_old,
@@ -287,6 +295,11 @@ impl PromoteArgs {
         let copy_timeout =
             self.to.as_ref().map(|_| timeout.unwrap_or(Duration::from_secs(timeouts::TRANSFER_SECONDS)));
         self.wait.unwrap_or_default() + copy_timeout.unwrap_or_default() + step_timeout * MAX_TIMED_STEPS
+    }
+
+    fn expand_git_ref(&self) -> Option<String> {
+        let name = self.git_ref.as_deref().filter(|name| *name != NO_REQUIREMENT)?;
+        Some(if name.starts_with("refs/") { name.to_owned() } else { format!("refs/tags/{name}") })
     }
 
     fn collect_expected_tags(&self) -> Result<BTreeMap<Tag, ExpectedTagTarget>, Error> {

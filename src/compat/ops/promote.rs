@@ -64,6 +64,8 @@ impl<'a> From<&'a Request<'a>> for PromoteRequest<'a> {
         Self {
             image: request.image.clone(),
             pinned_tag: None,
+            git_ref: None,
+            only_versions: Vec::new(),
             evidence_from: request.evidence_from.clone(),
             to: request.to.clone(),
             no_attachments: false,

@@ -8,17 +8,16 @@ use quorate_clients::registry::is_registry_limit_error;
 use quorate_clients::registry::tag_writer::is_attachment_tag;
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::verdict::describe_refusal;
-use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_verify::checked_release::CheckedRelease;
+use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::plan::newest_release::{
     MAX_RIVAL_TAGS, NewestRelease, NewestReleaseSearch, RivalImage, SearchRequest, SearchStep,
 };
-use quorate_verify::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictPurpose, decide};
+use quorate_verify::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictPurpose};
 
 use super::{ApprovedImage, PromotionRun};
-use crate::judge::image_parts::GatheredImage;
 use crate::judge::tagged_release::{CheckedRival, JudgedRival, TagReader};
 
 /// The most tags that a message lists.
@@ -141,14 +140,16 @@ impl PromotionRun<'_> {
         newest: NewestRelease<CheckedRival>,
     ) -> Result<NewerRelease, Error> {
         let NewestRelease { found_by, approval, kept: CheckedRival { checked, gathered } } = newest;
-        let GatheredImage { candidate, evidence, .. } = gathered;
 
         let commit = Some(approval.commit().clone());
         let purpose = VerdictPurpose::Promote(vec![tag.clone()]);
         let expected = ReleaseExpectations { commit, purpose, ..self.expected.clone() };
-        let verdict = decide(self.context.policy, &candidate, &evidence, clock::now(), &expected);
+        // The commit may have further versions, which were never released.
+        let only_versions = approval.refs_by_version().keys().cloned().collect();
+        let hints = CommitHints { only_versions, ..CommitHints::default() };
+        let verdict = self.context.clone().with_commit_hints(&hints).decide(&gathered, &expected);
         if let Some(approval) = verdict.approval().filter(|newer| newer.is_newer_than(promoted, tag)) {
-            let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate });
+            let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate: gathered.candidate });
             return Ok(NewerRelease { tag: found_by, image, checked });
         }
 

@@ -36,6 +36,12 @@ impl PromotionRun<'_> {
         tags: &VersionTags,
     ) -> String {
         let OtherVersion { version, commit, .. } = other;
+        // Its git tag may have been a mistake, so the note has no command.
+        if other.shares_commit {
+            return format!(
+                "the votes also state {version} for this commit; it was not requested, so it got no tag"
+            );
+        }
         if !other.is_approved {
             return format!("{version} has the same image, but no quorum, so it got no tag");
         }

@@ -10,6 +10,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::RequiredQuorum;
+use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::steps::PlannedPromotion;
 use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun};
@@ -21,6 +22,9 @@ use crate::judge::image_parts::fetch_required_manifest;
 pub(crate) struct PromoteArguments {
     pub(crate) image: Reference,
     pub(crate) commit: Option<CommitHash>,
+    pub(crate) git_ref: Option<String>,
+    /// The versions of the commit that count. No option sets them, so a printed command needs `git_ref`.
+    pub(crate) only_versions: Vec<ReleaseVersion>,
     pub(crate) tags: Vec<Tag>,
     pub(crate) adopt: Vec<Digest>,
     pub(crate) raised_quorum: Option<RequiredQuorum>,
@@ -28,7 +32,15 @@ pub(crate) struct PromoteArguments {
 
 impl PromoteArguments {
     pub(crate) fn new(image: Reference) -> Self {
-        Self { image, commit: None, tags: Vec::new(), adopt: Vec::new(), raised_quorum: None }
+        Self {
+            image,
+            commit: None,
+            git_ref: None,
+            only_versions: Vec::new(),
+            tags: Vec::new(),
+            adopt: Vec::new(),
+            raised_quorum: None,
+        }
     }
 
     pub(crate) fn to_command(&self) -> PrintedCommand {
@@ -46,6 +58,8 @@ impl PromoteArguments {
             tags: self.tags.clone(),
             raised_quorum: self.raised_quorum.clone(),
             commit: self.commit.clone(),
+            git_ref: self.git_ref.clone(),
+            only_versions: self.only_versions.clone(),
             checked_out_commit: None,
             expect_old: [].into(),
             allow_rollback: false,

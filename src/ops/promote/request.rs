@@ -13,7 +13,7 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::promotion::CommitHints;
-use quorate_verify::policy::model::version::{GitTagTemplate, ReleaseVersion};
+use quorate_verify::policy::model::version::{GitTagTemplate, ReleaseVersion, suggest_rule_name};
 use quorate_verify::policy::plan::TagMoveOptions;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use quorate_verify::policy::{Approval, Policy, RequiredQuorum, TagKind};
@@ -42,6 +42,10 @@ pub(crate) struct PromoteRequest<'a> {
     pub(crate) raised_quorum: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
     pub(crate) commit: Option<CommitHash>,
+    /// The full git ref whose version is released.
+    pub(crate) git_ref: Option<String>,
+    /// In a plan for the scheduled job: the versions of the commit that count.
+    pub(crate) only_versions: Vec<ReleaseVersion>,
     /// The commit that is checked out in the current folder.
     pub(crate) checked_out_commit: Option<CommitHash>,
     /// The expected current values of tags.
@@ -107,12 +111,17 @@ impl PromoteRequest<'_> {
         }
     }
 
+    fn image_name(&self) -> ImageName {
+        ImageName { reference: self.image.clone(), pinned_tag: self.pinned_tag.clone() }
+    }
+
     pub(super) fn commit_hints(&self) -> CommitHints {
-        let image = ImageName { reference: self.image.clone(), pinned_tag: self.pinned_tag.clone() };
         CommitHints {
             checked_out_commit: self.checked_out_commit.clone(),
             waits_for_votes: self.wait.is_some(),
-            ..CommitHints::for_image(&image)
+            git_ref: self.git_ref.clone(),
+            only_versions: self.only_versions.clone(),
+            ..CommitHints::for_image(&self.image_name())
         }
     }
 
@@ -130,9 +139,10 @@ impl PromoteRequest<'_> {
 
     /// The main options of this request as a command, with other values for `--tag` and `--adopt`.
     pub(super) fn to_command(&self, tags: &[Tag], adopt: &BTreeSet<Digest>) -> PrintedCommand {
-        PrintedCommand::new("promote", &self.image)
+        PrintedCommand::new("promote", self.image_name())
             .with_options("--to", &self.to)
             .with_options("--expect-commit", &self.commit)
+            .with_options("--ref", &self.git_ref)
             .with_options("--votes-from", &self.evidence_from)
             .with_options("--tag", tags)
             .with_options("--adopt", adopt)
@@ -170,8 +180,9 @@ impl PromoteRequest<'_> {
                     self.destination()
                 ))
                 .hint(format!(
-                    "check the name of the tag, or add `[[image.tag]]` with `name = \"{tag}\"`; the \
-                     first such rule replaces the default rules for `latest` and versions"
+                    "check the name of the tag, or add `[[image.tag]]` with `name = \"{}\"`; the \
+                     first such rule replaces the default rules for `latest` and versions",
+                    suggest_rule_name(tag)
                 ))
             })?;
 

@@ -104,15 +104,18 @@ impl StatusRun<'_> {
         let quorum =
             RequestedQuorum { operators: options.quorum, environment: options.environment.as_deref() };
         let purpose = VerdictPurpose::Promote(options.tags.clone());
-        let arguments = PromoteArguments {
+        let mut arguments = PromoteArguments {
             image: repository.at_digest(digest),
             commit: Some(commit.clone()),
+            only_versions: job.list_planned_versions(&commit, &version),
+            git_ref: None,
             tags: options.tags.clone(),
             adopt: options.adopt.clone(),
             raised_quorum: quorum.resolve(self.context.policy, repository, &purpose)?,
         };
 
         let mut refusal = None;
+        let mut commit_versions = Vec::new();
         let state = match (row.state, &row.promotion) {
             (ReleaseState::Disputed, _) if row.release_tags().next().is_some() => {
                 JobReleaseState::DisputedRelease
@@ -124,6 +127,11 @@ impl StatusRun<'_> {
                     return Err(error);
                 }
 
+                commit_versions.clone_from(&report.verdict.commit_versions);
+                if job.has_deleted_version(&commit, &commit_versions) {
+                    arguments.git_ref.clone_from(&report.verdict.git_ref);
+                }
+
                 let of_log = promotion.log_refusal.is_some().then(|| promotion.summarize_refusal().detail);
                 refusal = of_log.or_else(|| describe_blocked_plan(&report));
                 JobReleaseState::Approved {
@@ -133,10 +141,12 @@ impl StatusRun<'_> {
                 }
             }
             (ReleaseState::Released, _) => JobReleaseState::Released,
+            (ReleaseState::Waiting, _) => JobReleaseState::Waiting,
             _ => return Ok(None),
         };
 
-        let release = JobRelease { digest, commit, version, sequence, candidate_tags, state };
+        let release =
+            JobRelease { digest, commit, version, commit_versions, sequence, candidate_tags, state };
         Ok(Some((release, JobPromotion { arguments, refusal })))
     }
 

@@ -84,7 +84,7 @@ impl<'a> JobImages<'a> {
         let mut version_tags: Vec<(VersionTagName, Digest)> = Vec::new();
         for image in &images {
             let names = image.tags.iter().filter_map(|tag| VersionTagName::parse(rules, &tag.name));
-            version_tags.extend(names.map(|name| (name, image.digest)));
+            version_tags.extend(names.filter(|name| name.is_governed).map(|name| (name, image.digest)));
         }
         version_tags.sort_by(|(one, _), (other, _)| other.version.cmp(&one.version));
 
@@ -114,7 +114,7 @@ impl<'a> JobImages<'a> {
             // The word after `git-` may be an abbreviated commit.
             let words = tags.iter().flat_map(|tag| tag.as_str().split('-'));
             let hashes = commits.iter().map(CommitHash::as_str).chain(words);
-            let versions = hashes.filter_map(|hash| tagged.find_highest(hash));
+            let versions = hashes.flat_map(|hash| tagged.list_due_versions(hash));
             let unreleased = versions.filter(|version| !self.has_version_tag(version)).max();
             candidates.extend(unreleased.map(|version| (Reverse(version), image.digest)));
         }
@@ -125,10 +125,11 @@ impl<'a> JobImages<'a> {
     /// The images that may be open candidates, although no git tag shows that.
     fn list_other_candidates(&self) -> Vec<TaggedImage> {
         let prefixes = self.tags.list_candidate_prefixes();
+        let released: BTreeSet<Digest> = self.version_tags.iter().map(|(_, digest)| *digest).collect();
         let is_open = |image: &&TaggedImage| {
             let commits = list_commits(image);
             let is_decided_by_git = self.job.tagged_versions.is_some() && !commits.is_empty();
-            if self.job.image_versions.contains_key(&image.digest) {
+            if released.contains(&image.digest) {
                 return !is_decided_by_git && self.may_have_further_version(image);
             }
 

@@ -134,7 +134,7 @@ impl StatusRun<'_> {
 
         for tag in image.tags.iter().filter(|tag| tag.kind.is_none()) {
             let arguments = PromoteArguments::new(repository.at_tag(tag.name.clone()));
-            let report = preview_promotion(&self.context.with_own_memory(), &arguments).await?;
+            let (arguments, report) = Box::pin(self.preview_all_versions(arguments)).await?;
 
             let mut verdicts = vec![report.verdict.clone()];
             if let Some(context) = &self.new_context {
@@ -158,10 +158,12 @@ impl StatusRun<'_> {
 
         for release in &mut found.releases {
             if let Some(arguments) = release.name_without_candidate_tag() {
-                let report = preview_promotion(&self.context.with_own_memory(), &arguments).await?;
+                let (arguments, report) = Box::pin(self.preview_all_versions(arguments)).await?;
                 release.offer_promotion(self.describe_promotion(arguments, report).await);
             }
         }
+
+        Box::pin(self.separate_deleted_versions(repository, &mut found.releases)).await?;
         Ok(found)
     }
 
@@ -267,7 +269,12 @@ impl FoundRelease {
     fn covers(&self, verdict: &Verdict) -> bool {
         let [own, other] =
             [&self.verdict, verdict].map(|verdict| verdict.group.as_ref().map(|group| &group.commit));
-        own == other && self.verdict.version >= verdict.version
+        // The approval of a lower version must not hide a candidate that waits.
+        let is_overtaken = verdict.approval().is_some()
+            && self.verdict.approval().is_none()
+            && self.verdict.version != verdict.version
+            && self.tags.iter().all(|tag| tag.kind.is_none());
+        own == other && self.verdict.version >= verdict.version && !is_overtaken
     }
 
     /// Of the plans for several candidate tags, the first one that advances the release counts.

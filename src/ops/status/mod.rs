@@ -8,6 +8,7 @@
 //! | `tags` | lists and resolves the tags |
 //! | `selection` | chooses the images to read |
 //! | `judge`, `plan` | the verdicts of `verify` and the plans of `promote` for one image |
+//! | `versions` | the plans and rows of a commit with several versions |
 //! | `state` | the row of one release |
 //! | `overview` | the order of the rows, and the images that are no releases |
 //! | `next_step` | the next command, and the remedies for unapproved tags |
@@ -25,6 +26,7 @@ mod plan;
 mod selection;
 mod state;
 mod tags;
+mod versions;
 
 use std::collections::BTreeSet;
 

@@ -950,6 +950,8 @@ class Group:
     def __init__(self, policy, rule, n, raised, image, group, declared, backings):
         found = image.found
         self.raised = raised
+        # The orders of the versions that count. Empty: all of them.
+        self.named = []
         # policy.md, "What builders agree on"
         for s in declared + backings:
             s.st.nar = s.st.stated if rule.agree == "build" else None
@@ -1064,9 +1066,12 @@ class Group:
         """promote-to.md, "Use environments": a tag needs the quorum of its own environment. `--quorum` can raise it."""
         return min(self.n, max(rule.bar(tag), self.raised))
 
+    def counts(self, version: Version) -> bool:
+        return not self.named or version.order in self.named
+
     def versions(self, rule, n=None):
         refs = {ref for declared in self.ballots.values() for _, ref in declared}
-        stated = {v.text: v for v in (version_of(ref, rule.git_tags) for ref in refs) if v}
+        stated = {v.text: v for v in (version_of(ref, rule.git_tags) for ref in refs) if v and self.counts(v)}
 
         def is_one(version):
             def says(ref):
@@ -1097,7 +1102,7 @@ class Group:
     def stated_versions(self, rule: "Rule") -> list[Version]:
         """The versions that at least one counted vote states."""
         refs = {ref for declared in self.ballots.values() for _, ref in declared}
-        return [v for v in (version_of(ref, rule.git_tags) for ref in refs) if v]
+        return [v for v in (version_of(ref, rule.git_tags) for ref in refs) if v and self.counts(v)]
 
     def is_ordered(self, n: int) -> bool:
         return all(have >= n for have in self.full.values())
@@ -1146,8 +1151,17 @@ class Commits:
             return fits_version(name, g.stated_versions(self.rule))
         return True
 
+    def only_takes_other_versions(self, g: Group, tag: Tag, n: int) -> bool:
+        """Whether a tag only accepts the commit for the git tags of versions that the promotion does not name."""
+        accepted = g.accepted_by(tag)
+        accepted.named = []
+        versions = accepted.versions(self.rule, n)
+        if tag.refs is None or accepted.states(lambda ref: not version_of(ref, self.rule.git_tags), n):
+            return False
+        return bool(versions) and not any(map(g.counts, versions))
+
     def mismatch(self, g: Group, tag: Tag, name: str, for_refs: int) -> str | None:
-        if not g.takes(tag, for_refs):
+        if not g.takes(tag, for_refs) or self.only_takes_other_versions(g, tag, for_refs):
             return "tag-feed"
         if tag.by_version and not self.named_versions(g, tag, name):
             return "tag-version"
@@ -1265,6 +1279,15 @@ class Commits:
             or any(fits_version(name, g.version_names(self.rule)) for name in lines)
         ]
         return max(losing, key=self.rank) if losing else None
+
+    def limit_to_named(self, g: Group) -> Group:
+        """promotion-rules.md, "One commit with several versions": a promotion only counts the versions that it names."""
+        stated = g.version_names(self.rule)
+        whole = [v for v in stated if not fits_version(v.text, [w for w in stated if w.order > v.order])]
+        named = [v.order for v in whole if any(self.is_named([v], name) for name in self.names)]
+        limited = copy.copy(g)
+        limited.named = named if self.promotes else []
+        return limited
 
     def tags(self, g: Group) -> dict[str, str]:
         """The tags that the policy gives the release, and how each may move."""
@@ -1384,6 +1407,7 @@ def decide_under(case, pol, rules, rule):
         word = "refused"
     if word != "met":
         return answer(word, group, platforms, refusals + notes)
+    best = commits.limit_to_named(best)
     versions = best.versions(rule)
     tag = expect.get("tag") and (ruled(rules, expect["tag"])[1] or commits.find_tag(expect["tag"]))
     if tag and (refusal := commits.refusal(best, tag, expect["tag"])):

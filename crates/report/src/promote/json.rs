@@ -1,5 +1,6 @@
 //! The result of `promote` as JSON.
 
+use quorate_verify::policy::Approval;
 use quorate_verify::unread_votes::is_pending;
 use serde_json::Value;
 
@@ -16,6 +17,8 @@ json_types! {
         outcome: &'static str as Words(&["moved", "unchanged", "refused", "undecided"]),
         /// Whether the version only waits for the votes of other builders. Each of its platforms has a counted vote.
         pending: bool as AddedLater,
+        /// The versions of the commit that this promotion releases. Empty if the release is not approved.
+        versions: Vec<PromotedVersionJson> as AddedLater,
         dry_run: bool,
         tags: Vec<TagJson<'a>>,
         untagged: Vec<UntaggedJson<'a>>,
@@ -37,6 +40,11 @@ json_types! {
         allowed: Option<&'static str>,
         reason: Option<&'static str> as Reason,
         detail: Option<&'a String>,
+    }
+    struct PromotedVersionJson {
+        version: String,
+        /// The git tags by which the votes state this version, such as `refs/tags/v1.4.2`.
+        refs: Vec<String>,
     }
     struct UntaggedJson<'a> {
         tag: &'a str,
@@ -71,10 +79,14 @@ pub fn render_promote_json(report: &PromoteReport) -> Value {
         detail: if let TagRemoval::Kept(why) = removal { Some(why) } else { None },
     });
 
+    let versions = (report.verdict.approval().into_iter().flat_map(Approval::refs_by_version))
+        .map(|(version, refs)| PromotedVersionJson { version: version.to_string(), refs: refs.clone() });
+
     let body = PromoteJson {
         verdict: to_verdict_json(&report.verdict),
         outcome: report.outcome().as_str(),
         pending: is_pending(&report.verdict),
+        versions: versions.collect(),
         dry_run: report.dry_run,
         tags: report.tags.iter().map(to_tag_json).collect(),
         untagged: untagged.collect(),

@@ -8,6 +8,7 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Platform, Tag};
 
 use crate::attestation::{Attestation, BundleRejection, CommitHash, Provenance};
+use crate::policy::model::version::ReleaseVersion;
 
 /// All signed statements that were found for an image, verified or not.
 #[derive(Debug, Clone, Default)]
@@ -110,6 +111,10 @@ pub struct CommitHints {
     pub checked_out_commit: Option<CommitHash>,
     /// Whether the promotion has `--wait`.
     pub waits_for_votes: bool,
+    /// The full git ref whose job runs the promotion.
+    pub git_ref: Option<String>,
+    /// For the scheduled job: if the commit has one of these versions, its other versions do not count.
+    pub only_versions: Vec<ReleaseVersion>,
 }
 
 impl CommitHints {

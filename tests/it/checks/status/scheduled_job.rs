@@ -5,8 +5,8 @@ use quorate_support::{Release, TestEnv};
 use serde_json::{Value, json};
 
 use super::{
-    INDEX, approve, dissent, list_rows, push_index_without_votes, release, run_printed_command, run_status,
-    start_with_line_tags, start_with_quorum_of_two, withdraw,
+    INDEX, approve, dissent, list_rows, list_states, push_index_without_votes, release, run_printed_command,
+    run_status, start_with_line_tags, start_with_quorum_of_two, withdraw,
 };
 use crate::promotion::former_release::edit_policy;
 use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
@@ -190,4 +190,79 @@ fn a_final_version_is_found_on_the_index_of_its_pre_release() {
     for variables in [&git_tags[..], &[]] {
         assert_eq!(plan_job(&env, variables), ["1.1.0 promote 1.1.0,latest"]);
     }
+}
+
+#[test]
+fn a_deleted_version_neither_holds_up_nor_hides_the_other_version_of_its_commit() {
+    const SKIPPED: &str = "1.43.0 skip git-tag-missing";
+    for builders in [&["github"][..], &["github", "garnix"]] {
+        let env = start_with_line_tags();
+        let earlier = release(&env, "1.4.2", "10");
+        let fix = approve(&env, "1.4.3", "20");
+        for builder in builders {
+            vote(&env, &fix, builder, "refs/tags/v1.43.0", "20");
+        }
+        let unknown_to_git = (builders.len() == 2).then_some("1.43.0 promote 1,1.4.3,1.43.0,latest");
+        assert_eq!(plan_job(&env, &[]), unknown_to_git.as_slice());
+
+        let git_tags = write_git_tags(&env, &[("1.4.2", "10"), ("1.4.3", "20")]);
+        assert_eq!(plan_job(&env, &git_tags), [SKIPPED, "1.4.3 promote 1,1.4.3,latest"]);
+        promote(&env, &fix, &["--tag", "1,1.4.3,latest"]).exits(0);
+        assert_eq!(plan_job(&env, &git_tags), [SKIPPED]);
+
+        promote(&env, &earlier, &["--tag", "latest", "--allow-rollback"]).exits(0);
+        assert_eq!(plan_job(&env, &git_tags), [SKIPPED, "1.4.3 fail tags-behind"]);
+        let report = env.quorate_with(&PLAN, &git_tags).exits(0).json();
+        let remedies =
+            [&list_rows(&report)[1]["job"], &report["repositories"][0]].map(|owner| &owner["remedies"]);
+        for remedy in remedies.into_iter().flat_map(|list| list.as_array().unwrap()) {
+            run_printed_command(&env, &remedy["command"]).exits(0);
+        }
+        assert_eq!([env.tag_digest("latest"), env.tag_digest("1.43.0")], [Some(fix.digest.clone()), None]);
+
+        dissent(&env, &fix, "1.4.3", "20");
+        assert_eq!(plan_job(&env, &git_tags), [SKIPPED, "1.4.3 fail dissent"]);
+    }
+}
+
+#[test]
+fn a_late_version_is_found_below_a_released_version_of_its_commit() {
+    let env = start_with_quorum_of_two();
+    let shared = release(&env, "1.5.0", "10");
+    move_tag_by_hand(&env, &shared.digest, &format!("git-{}", format_commit("10")), "");
+    release(&env, "1.6.0", "20");
+    for builder in ["github", "garnix"] {
+        vote(&env, &shared, builder, "refs/tags/v1.4.3", "10");
+    }
+
+    let git_tags = write_git_tags(&env, &[("1.4.3", "10"), ("1.5.0", "10"), ("1.6.0", "20")]);
+    assert_eq!(plan_job(&env, &git_tags), ["1.5.0 promote 1.4.3"]);
+}
+
+#[test]
+fn a_version_tag_without_a_rule_protects_an_adopted_image_and_hides_no_candidate() {
+    let env = start_with_line_tags();
+    push_index_without_votes(&env, "latest");
+    let earlier = env.tag_digest("latest").unwrap();
+    let adopt = [("QUORATE_ADOPT", earlier.as_str())];
+    move_tag_by_hand(&env, &approve(&env, "1.9.1", "10").digest, "v1.9.1", "");
+    assert_eq!(plan_job(&env, &adopt), ["1.9.1 promote 1,1.9.1,latest"]);
+
+    move_tag_by_hand(&env, &earlier, "v2.0.0", "");
+    assert_eq!(plan_job(&env, &adopt), ["1.9.1 promote 1,1.9.1"]);
+}
+
+#[test]
+fn each_candidate_tag_of_a_corrected_version_keeps_its_row() {
+    let env = start_with_quorum_of_two();
+    let fix = approve(&env, "1.4.3", "10");
+    vote(&env, &fix, "github", "refs/tags/v1.43.0", "10");
+    for suffix in ["", "-v1.4.3", "-v1.43.0"] {
+        move_tag_by_hand(&env, &fix.digest, &format!("git-{}{suffix}", format_commit("10")), "");
+    }
+
+    assert_eq!(list_states(&run_status(&env, 0, &[])), json!([["1.43.0", "waiting"], ["1.4.3", "ready"]]));
+    assert_eq!(plan_job(&env, &[]), [""; 0]);
+    let expected = ["1.43.0 skip git-tag-missing", "1.4.3 promote 1.4.3,latest"];
+    assert_eq!(plan_job(&env, &write_git_tags(&env, &[("1.4.3", "10")])), expected);
 }

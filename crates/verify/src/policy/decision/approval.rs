@@ -13,6 +13,7 @@ use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
 use crate::policy::model::tag::{
     ReleaseOrder, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule, derive_version_tags,
 };
+use crate::policy::model::tag_role::is_final_version_tag;
 use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
 
 /// Permission to move the tags of the policy to one digest. Only [`decide`](crate::policy::decide()) creates it.
@@ -32,16 +33,19 @@ pub struct Approval {
     pub(in crate::policy) git_ref: Option<String>,
     /// A git tag that the quorum states, but that the policy reads no version from.
     pub(in crate::policy) unparsed_git_tag: Option<String>,
+    pub(in crate::policy) refs_by_version: BTreeMap<ReleaseVersion, Vec<String>>,
     pub(in crate::policy) counted_statements: BTreeSet<InputAttestation>,
     pub(in crate::policy) other_versions: Vec<OtherVersion>,
 }
 
-/// An approved or waiting release of the same images, which an approval does not cover.
+/// An approved or waiting version of the same images, which an approval does not cover.
 #[derive(Debug, Clone)]
 pub struct OtherVersion {
     pub version: ReleaseVersion,
     pub commit: CommitHash,
     pub is_approved: bool,
+    /// Whether the approval covers another version of this commit.
+    pub shares_commit: bool,
     /// The tags that would have this version in their names.
     pub tags: Vec<Tag>,
 }
@@ -91,6 +95,12 @@ impl Approval {
     /// The versions that the quorum states.
     pub(crate) fn approved_versions(&self) -> impl Iterator<Item = &ReleaseVersion> {
         self.release.confirmed.versions.iter()
+    }
+
+    /// The approved versions of the reported commit, each with the git refs by which its votes state it.
+    #[doc(hidden)]
+    pub fn refs_by_version(&self) -> &BTreeMap<ReleaseVersion, Vec<String>> {
+        &self.refs_by_version
     }
 
     #[doc(hidden)]
@@ -305,8 +315,9 @@ impl Approval {
         let Some(rule) = self.rule_for_tag(tag).filter(|rule| rule.feed.accepts_git_tags()) else {
             return Vec::new();
         };
-        let version_in = |tag: &Tag| {
-            self.rule_for_tag(tag)?.guess_version_in_tag(tag).filter(|version| !version.is_single_number())
+        let version_in = |tag: &Tag| match self.rule_for_tag(tag) {
+            Some(rule) => rule.guess_version_in_tag(tag).filter(|version| !version.is_single_number()),
+            None => ReleaseVersion::from_tag(tag).filter(|_| is_final_version_tag(tag)),
         };
 
         let own_version = self.version().cloned().or_else(|| requested.iter().filter_map(version_in).max());

@@ -31,12 +31,15 @@ use self::approval::{Approval, OtherVersion};
 use self::candidate::{Candidate, PlatformImage};
 use self::collected_votes::{CollectedVotes, RowInput};
 use self::commits::{judge_commits, list_other_dissents};
+use self::ownership::limit_to_tagged_versions;
 use self::platforms::PlatformRules;
 use self::refusal::Refusal;
 use self::release::Release;
 use self::repairs::RepairFinder;
 use self::selection::{AwaitedVersion, ReleaseSelector, Selection};
-use self::stated_facts::{ReleaseFinder, find_unparsed_git_tag, main_git_ref};
+use self::stated_facts::{
+    ReleaseFinder, find_unparsed_git_tag, group_refs_by_version, main_git_ref, select_refs,
+};
 use self::tally::{GroupOutcome, JudgedGroup};
 use self::verdict::{PlatformRow, Verdict, VerdictOutcome};
 use self::vote::VoteGroup;
@@ -128,7 +131,8 @@ impl DecisionInput<'_> {
         let mut requested_images = images.clone();
         requested_images.retain(|platform, _| expected.includes_platform(platform));
         let finder = ReleaseFinder::new(rule, &requested_images, expected, required.quorum);
-        let releases = finder.list_releases(&commits);
+        let releases =
+            limit_to_tagged_versions(finder.list_releases(&commits), rule, candidate, &expected.purpose);
 
         let (withdrawals, is_withdrawal_confirmed) =
             find_withdrawal(policy, candidate.digest(), &collected, &releases);
@@ -141,7 +145,7 @@ impl DecisionInput<'_> {
 
         let judged = release.as_ref().and_then(|release| commits.get_key_value(&release.group));
         let version = extra.version.or_else(|| release.as_ref()?.version()).cloned();
-        let outcome = match release.zip(judged) {
+        let outcome = match release.as_ref().zip(judged) {
             None => VerdictOutcome::Short,
             Some((release, (group, votes))) => match release.outcome {
                 GroupOutcome::Short => VerdictOutcome::Short,
@@ -153,10 +157,8 @@ impl DecisionInput<'_> {
                 }
                 GroupOutcome::Met => {
                     let counted = finder.counted_votes(votes);
-                    let mut refs = counted.confirmed_refs(finder.release_quorum);
-                    refs.retain(|(version, _)| {
-                        version.iter().all(|version| release.confirmed.versions.contains(version))
-                    });
+                    let versions = &release.confirmed.versions;
+                    let refs = select_refs(counted.confirmed_refs(finder.release_quorum), versions);
 
                     let approval = Approval {
                         repository: candidate.repository().clone(),
@@ -165,9 +167,10 @@ impl DecisionInput<'_> {
                         required_quorum: required.clone(),
                         git_ref: main_git_ref(&refs),
                         unparsed_git_tag: find_unparsed_git_tag(&refs),
+                        refs_by_version: group_refs_by_version(&counted.stated_refs(), versions),
                         counted_statements: counted.iter().map(|vote| vote.summary_input.clone()).collect(),
-                        other_versions: list_other_versions(rule, &releases, &release, &also_named),
-                        release,
+                        other_versions: list_other_versions(rule, &releases, release, &also_named),
+                        release: release.clone(),
                         also_named,
                     };
                     VerdictOutcome::Met(if platforms.covers_all_platforms() {
@@ -186,8 +189,11 @@ impl DecisionInput<'_> {
         verdict.version = version;
         verdict.is_withdrawal_disputed = is_withdrawal_disputed;
         verdict.group = judged.map(|(group, _)| group.clone());
-        verdict.git_ref =
-            judged.and_then(|(_, votes)| main_git_ref(&finder.counted_votes(votes).stated_refs()));
+        if let Some((release, (_, votes))) = release.zip(judged) {
+            let refs = select_refs(finder.counted_votes(votes).stated_refs(), &release.stated.versions);
+            verdict.git_ref = main_git_ref(&refs);
+            verdict.commit_versions = release.list_whole_versions().cloned().collect();
+        }
         verdict.other_dissents = list_other_dissents(&commits, &releases, verdict.group.as_ref());
         verdict.platforms =
             build_platform_rows(policy, &collected, finder.release_quorum, &platforms, judged, &selector);
@@ -281,7 +287,7 @@ fn build_platform_rows(
     rows
 }
 
-/// The highest version of each release that the request does not mean.
+/// The further versions of the selected commits, and the highest version of each other release.
 fn list_other_versions(
     rule: &ImageRule,
     releases: &[Release],
@@ -290,18 +296,32 @@ fn list_other_versions(
 ) -> Vec<OtherVersion> {
     let mut others = Vec::new();
     for release in releases {
+        let describe = |version: &ReleaseVersion| OtherVersion {
+            version: version.clone(),
+            commit: release.group.commit.clone(),
+            is_approved: release.is_approved() && release.confirmed.versions.contains(version),
+            shares_commit: also_named
+                .iter()
+                .chain([selected])
+                .any(|own| own.group.commit == release.group.commit),
+            tags: derive_version_tags(rule.tag_rules(), release.group.target.as_deref(), version),
+        };
+
+        if let Some(own) = also_named.iter().chain([selected]).find(|own| own.group == release.group) {
+            let is_left_out = |version: &&ReleaseVersion| {
+                release.stated.versions.contains(version) && !own.stated.versions.contains(version)
+            };
+            others.extend(release.list_whole_versions().filter(is_left_out).map(describe));
+            continue;
+        }
+
         let Some(version) = release.version() else { continue };
         if also_named.iter().chain([selected]).any(|own| own.version_names.contains(version)) {
             continue;
         }
 
         if matches!(release.outcome, GroupOutcome::Met | GroupOutcome::Short) {
-            others.push(OtherVersion {
-                version: version.clone(),
-                commit: release.group.commit.clone(),
-                is_approved: release.is_approved(),
-                tags: derive_version_tags(rule.tag_rules(), release.group.target.as_deref(), version),
-            });
+            others.push(describe(version));
         }
     }
     others
@@ -367,6 +387,7 @@ fn new_verdict(
         platforms: Vec::new(),
         ignored: Vec::new(),
         version: None,
+        commit_versions: Vec::new(),
         other_dissents: Vec::new(),
         repairs: Vec::new(),
         is_withdrawal_disputed: false,

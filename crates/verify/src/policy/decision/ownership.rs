@@ -9,12 +9,13 @@ use quorate_types::oci::{Repository, Tag};
 
 use super::approval::Approval;
 use super::candidate::Candidate;
+use super::release::Release;
 use crate::attestation::Statement;
 use crate::policy::model::builder::Builder;
 use crate::policy::model::tag::derive_version_tags;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
-use crate::policy::question::ImageEvidence;
+use crate::policy::question::{ImageEvidence, VerdictPurpose};
 
 impl Candidate {
     /// Counts the version tags of a promoted release as written. So the plan of a promotion is the same before and after its
@@ -80,6 +81,19 @@ impl<'a> IndexOwnership<'a> {
         }
     }
 
+    /// Those of the versions of one commit whose tags point to this index.
+    pub(crate) fn list_tagged_versions(
+        &self,
+        target: Option<&str>,
+        versions: &[ReleaseVersion],
+    ) -> Vec<ReleaseVersion> {
+        let whole = versions.iter().filter(|version| !version.is_line_among(versions));
+        whole
+            .filter(|version| self.find_tag_target(target, version) == VersionTagTarget::ThisIndex)
+            .cloned()
+            .collect()
+    }
+
     pub(super) fn find_tag_target(&self, target: Option<&str>, version: &ReleaseVersion) -> VersionTagTarget {
         let tags = derive_version_tags(self.rule.tag_rules(), target, version);
         let digests: Vec<_> =
@@ -93,6 +107,29 @@ impl<'a> IndexOwnership<'a> {
             VersionTagTarget::OtherIndex
         }
     }
+}
+
+/// For the index under a tag: if some versions of a commit have their tags on this index, only they count. Otherwise the
+/// votes for a deleted git tag `v1.43.0` would keep `latest` from every later 1.x.
+///
+/// A check reads no version tags, so its releases stay as they are.
+pub(super) fn limit_to_tagged_versions(
+    releases: Vec<Release>,
+    rule: &ImageRule,
+    candidate: &Candidate,
+    purpose: &VerdictPurpose,
+) -> Vec<Release> {
+    if !matches!(purpose, VerdictPurpose::Leave(_)) {
+        return releases;
+    }
+
+    let ownership = IndexOwnership::new(rule, candidate, std::iter::empty());
+    let limit = |release: &Release| {
+        // One builder must not take its version from an approved release.
+        let facts = if release.is_approved() { &release.confirmed } else { &release.stated };
+        release.limited_to(&ownership.list_tagged_versions(release.group.target.as_deref(), &facts.versions))
+    };
+    releases.iter().map(limit).collect()
 }
 
 /// The tags that [`Candidate::set_version_tags`] needs. If the votes leave no choice, no tag must be read.

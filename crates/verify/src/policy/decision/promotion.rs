@@ -19,7 +19,7 @@ pub fn decide_promotion(input: &DecisionInput<'_>, hints: &CommitHints) -> Verdi
             ExtraRequirements { group: Some(&awaited.group), version: Some(&awaited.version), quorum: None };
         let for_version = input.decide(&CommitHints::default(), extra).verdict;
         if for_version.approval().is_none() {
-            return for_version;
+            return Verdict { commit_versions: verdict.commit_versions, ..for_version };
         }
     }
 

@@ -50,12 +50,15 @@ pub(crate) struct ReleaseFacts {
 
 /// The facts about a release for one tag rule.
 #[derive(Debug, Clone)]
+#[allow(clippy::struct_excessive_bools, reason = "each is an independent fact")]
 pub(crate) struct TagRuleFacts {
     pub rule: Arc<TagRule>,
     /// Whether the release has the quorum of the rule's environment.
     pub has_quorum: bool,
     /// Whether the rule accepts builds of the commit's target and git ref.
     pub passes_build_filter: bool,
+    /// Whether the rule accepts the commit whichever versions it has, for example as the build of a branch.
+    pub accepts_ref_without_version: bool,
     pub is_sequence_confirmed: bool,
     pub versions: Vec<ReleaseVersion>,
     pub maturity: Maturity,
@@ -100,6 +103,21 @@ impl Release {
     /// The version that reports show. An approved release only has the versions that its quorum states.
     pub(super) fn version(&self) -> Option<&ReleaseVersion> {
         if self.is_approved() { self.confirmed.versions.last() } else { self.stated.versions.last() }
+    }
+
+    /// The stated versions, except for those of moving git tags such as `v1`.
+    pub(super) fn list_whole_versions(&self) -> impl Iterator<Item = &ReleaseVersion> {
+        self.version_names.iter().filter(|version| !version.is_line_among(&self.version_names))
+    }
+
+    /// The release as if no builder had voted for its other versions. An empty list sets no limit.
+    pub(super) fn limited_to(&self, versions: &[ReleaseVersion]) -> Self {
+        let mut limited = self.clone();
+        if !versions.is_empty() {
+            limited.confirmed.limit_to(versions);
+            limited.stated.limit_to(versions);
+        }
+        limited
     }
 
     /// The release in a message: its version, then its commit.
@@ -196,9 +214,8 @@ impl ReleaseFacts {
 
             let highest = rule.highest_version(versions);
             for version in versions {
-                let is_line =
-                    versions.iter().any(|other| other > version && version.equals_or_is_line_of(other));
-                let is_superseded = is_line || version.is_prerelease() && Some(version) != highest;
+                let is_superseded =
+                    version.is_line_among(versions) || version.is_prerelease() && Some(version) != highest;
                 if rule.accepts_version(version) && !is_superseded {
                     tags.extend(rule.derive_tag(Some(version)));
                 }
@@ -221,6 +238,20 @@ impl ReleaseFacts {
         for facts in &mut self.by_rule {
             facts.versions.retain(&is_kept);
         }
+    }
+
+    /// Removes the other versions, and with them each tag that only accepts the commit for their git tags.
+    fn limit_to(&mut self, versions: &[ReleaseVersion]) {
+        let is_kept = |version: &ReleaseVersion| versions.contains(version);
+        for facts in &mut self.by_rule {
+            facts.passes_build_filter &= facts.accepts_ref_without_version
+                || facts.versions.is_empty()
+                || facts.versions.iter().any(is_kept);
+            if let Some(nameable) = &mut facts.nameable_versions {
+                nameable.retain(is_kept);
+            }
+        }
+        self.retain_versions(is_kept);
     }
 
     /// The refusal for a tag that does not accept the release. `None` if the policy has no rule for the tag.

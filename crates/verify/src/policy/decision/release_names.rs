@@ -48,7 +48,24 @@ impl<'a> ReleaseName<'a> {
             .or_else(|| after_git.filter(|digits| is_commit_hash(digits)).map(Self::Commit))
     }
 
-    fn of_stated_version(version: &ReleaseVersion, releases: &'a [Release]) -> Option<Self> {
+    /// The version that the tag of a promoted image names, also beside a commit, as in `git-5f1c2d9-v1.4.3`.
+    pub(super) fn of_version_in_source_tag(
+        tag: &'a Tag,
+        rule: &ImageRule,
+        releases: &'a [Release],
+    ) -> Option<Self> {
+        let name = Self::in_source_tag(tag, rule, releases)?;
+        let Self::Commit(digits) = name else { return Some(name) };
+
+        // The digits of the commit are no version, unless a pre-release contains them.
+        let (before, after) = tag.as_str().split_once(digits)?;
+        let in_whole_tag = ReleaseVersion::find_in_name(tag.as_str()).filter(|(at, _)| *at < before.len());
+        let beside = [after, before.trim_end_matches(['-', '_', '.'])].map(ReleaseVersion::find_in_name);
+        (in_whole_tag.iter().chain(beside.iter().flatten()))
+            .find_map(|(_, version)| Self::of_stated_version(version, releases))
+    }
+
+    pub(super) fn of_stated_version(version: &ReleaseVersion, releases: &'a [Release]) -> Option<Self> {
         let mut stated = releases.iter().flat_map(|release| &release.version_names);
         stated.find(|stated| version.is_whole_name_of(stated)).map(Self::Version)
     }

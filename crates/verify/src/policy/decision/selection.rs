@@ -3,8 +3,10 @@
 //!
 //! If the request names a release, that release decides. Otherwise the release with the highest [`Preference`] does.
 //! An approved release only replaces a disputed one by facts that its quorum states: see [`disputes`].
+//! A promotion may only mean some versions of the selected commit: see [`versions`].
 
 mod disputes;
+mod versions;
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -129,6 +131,13 @@ impl<'a> ReleaseSelector<'a> {
         let by_tags =
             expected.named_tags().iter().filter_map(|tag| ReleaseName::in_release_tag(tag, rule, releases));
 
+        let mut names: Vec<_> = by_option.into_iter().chain(by_source).chain(by_tags).collect();
+        if names.is_empty()
+            && let Some(version) = versions::parse_version_of_job(rule, hints)
+        {
+            names.extend(ReleaseName::of_stated_version(&version, releases));
+        }
+
         Self {
             rule,
             candidate,
@@ -140,7 +149,7 @@ impl<'a> ReleaseSelector<'a> {
                 candidate,
                 releases.iter().map(|release| release.group.sequence),
             ),
-            names: by_option.into_iter().chain(by_source).chain(by_tags).collect(),
+            names,
             has_approved_release: releases.iter().any(Release::is_approved),
         }
     }
@@ -157,7 +166,7 @@ impl<'a> ReleaseSelector<'a> {
 
         let unapproved = selected.iter().copied().find(|release| !release.is_approved());
         if let Some(unapproved) = unapproved.or_else(|| self.find_bypassed_dispute(&selected, settled)) {
-            return Selection { release: Some(unapproved.clone()), ..Selection::default() };
+            return self.select_unapproved(unapproved);
         }
 
         let conflict = self.refuse_shared_index(&selected);
@@ -165,15 +174,29 @@ impl<'a> ReleaseSelector<'a> {
         if self.expected.commit.is_some() {
             selected.truncate(1);
         }
-        selected.sort_by_key(|release| Reverse((release.version(), &release.group)));
+        let limit = |release: &Release| release.limited_to(&self.list_counted_versions(release));
+        selected.sort_by_cached_key(|release| Reverse((limit(release).version().cloned(), &release.group)));
 
-        let mut releases = selected.iter().map(|release| self.without_versions_of_other_indexes(release));
+        let mut releases =
+            selected.iter().map(|release| self.without_versions_of_other_indexes(&limit(release)));
         Selection {
             release: releases.next(),
             also_named: releases.collect(),
             refusal: conflict.or_else(|| self.refuse_tag_of_image(&selected)),
             awaited: self.find_awaited_version(&selected),
         }
+    }
+
+    /// If the commit lacks votes, the report only counts and advises those for the promoted version.
+    fn select_unapproved(&self, release: &Release) -> Selection {
+        let versions = self.list_counted_versions(release);
+        let limited = release.limited_to(&versions);
+        let has_other_versions = limited.stated.versions != release.stated.versions;
+
+        let awaited = (versions.into_iter().max())
+            .filter(|_| has_other_versions && release.outcome == GroupOutcome::Short)
+            .map(|version| AwaitedVersion { version, group: release.group.clone() });
+        Selection { release: Some(limited), awaited, ..Selection::default() }
     }
 
     /// Whether a vote for this commit is about the commit that the request names, if it names one.
@@ -403,39 +426,36 @@ impl<'a> ReleaseSelector<'a> {
         });
 
         selected.iter().find_map(|release| {
-            let version = (self.find_unconfirmed_version(release, &open_tags).cloned())
+            let version = (self.find_unconfirmed_version(release, &open_tags))
                 .or_else(|| self.find_unvoted_version(release, &open_tags))?;
             Some(AwaitedVersion { version, group: release.group.clone() })
         })
     }
 
-    /// A version that the promotion needs, and that some votes for the release state, but too few.
-    fn find_unconfirmed_version(
-        &self,
-        release: &'a Release,
-        open_tags: &[&Tag],
-    ) -> Option<&'a ReleaseVersion> {
-        let Release { confirmed, stated, .. } = release;
-        let named: Vec<_> = self
-            .names
-            .iter()
-            .filter(|name| name.matches(release))
-            .filter_map(|name| name.version())
-            .collect();
-        let unconfirmed_name = named.iter().copied().find(|version| !confirmed.versions.contains(version));
+    /// A version that the promotion needs, and that too few votes for the release state.
+    fn find_unconfirmed_version(&self, release: &Release, open_tags: &[&Tag]) -> Option<ReleaseVersion> {
+        let mut named = self.list_named_versions(release);
+        if named.is_empty() {
+            // A moving git tag such as `v1.4` limits nothing, but needs its votes if the request names it.
+            let names = self.names.iter().filter(|name| name.matches(release));
+            named.extend(names.filter_map(|name| name.version()).cloned());
+        }
 
+        let Release { confirmed, stated, .. } = release.limited_to(&self.list_counted_versions(release));
+        let is_unconfirmed = |version: &&ReleaseVersion| !confirmed.versions.contains(version);
+        let unconfirmed_name = named.iter().find(is_unconfirmed);
         if open_tags.iter().any(|tag| stated.position_for_tag(tag).is_ok()) {
-            return unconfirmed_name.or(stated.versions.last());
+            return unconfirmed_name.or(stated.versions.last()).cloned();
         }
 
         let derives_tags = self.expected.named_tags().is_empty();
-        let version = match unconfirmed_name {
-            // The votes for another version of the commit, such as a pre-release, do not approve the named one.
-            Some(version) if derives_tags || !confirmed.versions.is_empty() => version,
-            None if derives_tags && named.is_empty() => stated.versions.last()?,
-            _ => return None,
-        };
-        (stated.versions.contains(version) && !confirmed.versions.contains(version)).then_some(version)
+        if named.is_empty() {
+            return stated.versions.last().filter(|version| derives_tags && is_unconfirmed(version)).cloned();
+        }
+
+        // The votes for another version of the commit, such as a pre-release, do not approve the named one.
+        let facts = if derives_tags { &release.stated } else { &release.confirmed };
+        unconfirmed_name.filter(|_| !facts.versions.is_empty()).cloned()
     }
 
     /// With `--wait`: a whole version in a tag, for which no builder has voted yet.

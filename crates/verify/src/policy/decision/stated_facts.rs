@@ -161,6 +161,10 @@ impl<'a> ReleaseFinder<'a> {
             rule: rule.clone(),
             has_quorum: counted.has_quorum(rule.bar.quorum.get() as usize, |_| true),
             passes_build_filter: has_accepted_ref && rule.feed.accepts_target(group.target.as_deref()),
+            accepts_ref_without_version: rule.feed.accepts_any_ref()
+                || accepted.has_quorum(quorum_for_refs, |vote| {
+                    vote.git_ref.is_none_or(|name| self.lacks_version(name))
+                }),
             is_sequence_confirmed: accepted.has_quorum(quorum, |vote| vote.states_sequence),
             versions: accepted.confirmed_versions(quorum),
             maturity: self.find_maturity(rule, votes),
@@ -179,11 +183,17 @@ impl<'a> ReleaseFinder<'a> {
             rule: rule.clone(),
             has_quorum: true,
             passes_build_filter: has_accepted_ref && rule.feed.accepts_target(group.target.as_deref()),
+            accepts_ref_without_version: rule.feed.accepts_any_ref()
+                || accepted.iter().any(|git_ref| self.lacks_version(git_ref)),
             is_sequence_confirmed: true,
             nameable_versions: (rule.tags == TagPattern::Version).then(|| versions.clone()),
             versions,
             maturity: Maturity::Regular,
         }
+    }
+
+    fn lacks_version(&self, git_ref: &str) -> bool {
+        self.rule.git_tags.parse_version(git_ref).is_none()
     }
 
     /// How well the votes for a commit state a version, for the default rule of version tags.
@@ -335,6 +345,30 @@ fn parse_versions(rule: &ImageRule, refs: &BTreeSet<&str>) -> Vec<ReleaseVersion
     versions.sort_by(|one, other| one.cmp(other).then_with(|| other.is_semver().cmp(&one.is_semver())));
     versions.dedup();
     versions
+}
+
+/// The refs that have one of these versions, or no version.
+pub(super) fn select_refs<'a>(
+    mut refs: VersionedGitRefs<'a>,
+    versions: &[ReleaseVersion],
+) -> VersionedGitRefs<'a> {
+    refs.retain(|(version, _)| version.iter().all(|version| versions.contains(version)));
+    refs
+}
+
+/// The git refs of each of these versions. Moving git tags such as `v1` are left out.
+pub(super) fn group_refs_by_version(
+    refs: &VersionedGitRefs<'_>,
+    versions: &[ReleaseVersion],
+) -> BTreeMap<ReleaseVersion, Vec<String>> {
+    let mut groups = BTreeMap::new();
+    for version in versions.iter().filter(|version| !version.is_line_among(versions)) {
+        let own = refs
+            .iter()
+            .filter(|(stated, _)| stated.as_ref().is_some_and(|stated| stated.is_same_as(version)));
+        groups.insert(version.clone(), own.map(|(_, git_ref)| (*git_ref).to_owned()).collect());
+    }
+    groups
 }
 
 /// The git ref that represents a commit: the ref with the highest version. Pre-releases come last.

@@ -44,6 +44,9 @@ pub struct Verdict {
     /// The version of the release. If the release is not approved, it may rest on a single statement.
     #[doc(hidden)]
     pub version: Option<ReleaseVersion>,
+    /// All versions that a vote or dissent states for the commit, also if the request does not mean them.
+    #[doc(hidden)]
+    pub commit_versions: Vec<ReleaseVersion>,
     /// The dissents about other releases of the image.
     #[doc(hidden)]
     pub other_dissents: Vec<OtherDissent>,

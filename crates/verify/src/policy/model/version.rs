@@ -202,6 +202,17 @@ impl ReleaseVersion {
         self == stated && (!self.is_release_line() || self.numbers.len() >= stated.numbers.len())
     }
 
+    /// Whether both are the same version. `2.0` has the order of `2.0.0`, but may only be its line.
+    #[doc(hidden)]
+    pub fn is_same_as(&self, other: &Self) -> bool {
+        self.is_whole_name_of(other) && other.is_whole_name_of(self)
+    }
+
+    /// Whether it comes from a moving git tag, such as `v1.4` on a commit that also has the version 1.4.2.
+    pub(crate) fn is_line_among(&self, versions: &[Self]) -> bool {
+        versions.iter().any(|other| other > self && self.equals_or_is_line_of(other))
+    }
+
     /// The first three numbers, for version ranges.
     pub(super) fn to_semver(&self) -> semver::Version {
         let number = |at: usize| self.numbers.get(at).map_or(0, |(number, _)| *number);
@@ -298,6 +309,33 @@ pub fn list_versions_in_candidate_tag(tag: &Tag) -> Vec<ReleaseVersion> {
     let versions = endings.flat_map(|ending| list_versions_in_tag(&ending));
     // The digits in a commit hash or a build number are no version.
     versions.filter(|version| version.numbers.len() > 1).collect()
+}
+
+/// The name of a tag rule for this tag, and for the same tag of later releases: `v{version}` for `v1.0.1`.
+pub fn suggest_rule_name(tag: &Tag) -> String {
+    let name = tag.as_str();
+    let replace_version = |at: usize| {
+        let (prefix, rest) = name.split_at(at);
+        // The shortest reading leaves the name of a variant, such as `-alpine`.
+        let version = list_versions_in_tag(&rest.parse().ok()?).pop()?;
+        let suffix = rest.strip_prefix(&*version.text)?;
+
+        let is_word = prefix
+            .strip_suffix('v')
+            .unwrap_or(prefix)
+            .chars()
+            .next_back()
+            .is_none_or(|c| !c.is_alphanumeric());
+        let placeholder = match version.numbers.len() {
+            _ if !is_word => return None,
+            1 if matches!(prefix, "" | "v") && suffix.is_empty() => "{major}",
+            1 => return None,
+            _ if version.is_release_line() => "{major}.{minor}",
+            _ => "{version}",
+        };
+        Some(format!("{prefix}{placeholder}{suffix}"))
+    };
+    list_number_starts(name).find_map(replace_version).unwrap_or_else(|| name.to_owned())
 }
 
 /// The positions in a name at which a version can begin.
@@ -592,6 +630,22 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_suggested_rule_also_fits_later_versions() {
+        for (tag, name) in [
+            ("v1.0.1", "v{version}"),
+            ("v1.5.0-rc.1", "v{version}"),
+            ("s3-proxy-1.0.1-alpine3.20", "s3-proxy-{version}-alpine3.20"),
+            ("v1.0", "v{major}.{minor}"),
+            ("1", "{major}"),
+            ("stable", "stable"),
+            ("pr-12", "pr-12"),
+            ("latest-cuda12.4", "latest-cuda12.4"),
+        ] {
+            assert_eq!(suggest_rule_name(&tag.parse().unwrap()), name);
+        }
+    }
 
     #[test]
     fn a_version_tag_names_a_version_or_its_line() {

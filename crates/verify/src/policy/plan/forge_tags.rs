@@ -1,6 +1,6 @@
 //! The git tags that a project has now, as `git ls-remote --tags` prints them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::str::FromStr;
 
 use crate::attestation::CommitHash;
@@ -20,7 +20,7 @@ pub struct ForgeTagsError(usize);
 
 /// The versions that git tags give each commit.
 #[derive(Debug, Clone, Default)]
-pub struct TaggedVersions(BTreeMap<String, BTreeSet<ReleaseVersion>>);
+pub struct TaggedVersions(BTreeMap<String, Vec<ReleaseVersion>>);
 
 impl FromStr for ForgeTags {
     type Err = ForgeTagsError;
@@ -47,13 +47,20 @@ impl FromStr for ForgeTags {
 }
 
 impl ForgeTags {
+    /// The git tags that point to this commit.
+    #[must_use]
+    pub fn pointing_to(&self, commit: &CommitHash) -> Self {
+        let own = self.0.iter().filter(|(_, target)| *target == commit);
+        Self(own.map(|(name, target)| (name.clone(), target.clone())).collect())
+    }
+
     /// The versions in the git tags whose votes these rules accept.
     pub fn list_versions(&self, rules: &[&ImageRule]) -> TaggedVersions {
         let mut versions = TaggedVersions::default();
         for (git_ref, commit) in &self.0 {
             let accepting = rules.iter().filter(|rule| rule.allows_ref(Some(git_ref)));
             for version in accepting.filter_map(|rule| rule.git_tags.parse_version(git_ref)) {
-                versions.0.entry(commit.to_string()).or_default().insert(version);
+                versions.0.entry(commit.to_string()).or_default().push(version);
             }
         }
         versions
@@ -61,14 +68,27 @@ impl ForgeTags {
 }
 
 impl TaggedVersions {
-    pub(super) fn contains(&self, commit: &CommitHash, version: &ReleaseVersion) -> bool {
-        self.0.get(commit.as_str()).is_some_and(|versions| versions.contains(version))
+    pub fn of_commit(&self, commit: &CommitHash) -> &[ReleaseVersion] {
+        self.0.get(commit.as_str()).map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// The highest version of the commit that begins with these digits.
-    pub fn find_highest(&self, digits: &str) -> Option<&ReleaseVersion> {
-        let (commit, versions) = self.0.range(digits.to_owned()..).next()?;
-        versions.last().filter(|_| digits.len() >= MIN_COMMIT_DIGITS && commit.starts_with(digits))
+    pub fn contains(&self, commit: &CommitHash, version: &ReleaseVersion) -> bool {
+        self.of_commit(commit).iter().any(|tagged| tagged.is_same_as(version))
+    }
+
+    /// The versions that the scheduled job would release for the commit that begins with these digits. It leaves out moving
+    /// git tags, and a pre-release whose commit has a higher version.
+    pub fn list_due_versions(&self, digits: &str) -> Vec<&ReleaseVersion> {
+        let next = self.0.range(digits.to_owned()..).next();
+        let found =
+            next.filter(|(commit, _)| digits.len() >= MIN_COMMIT_DIGITS && commit.starts_with(digits));
+        let Some((_, versions)) = found else { return Vec::new() };
+
+        let is_due = |version: &&ReleaseVersion| {
+            !version.is_line_among(versions)
+                && (!version.is_prerelease() || versions.iter().max() == Some(*version))
+        };
+        versions.iter().filter(is_due).collect()
     }
 }
 

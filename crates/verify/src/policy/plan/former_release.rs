@@ -9,10 +9,10 @@ use crate::attestation::{BuildPredicate, CommitHash, Statement, StatementClaim};
 use crate::policy::decision::candidate::Candidate;
 use crate::policy::decision::ownership::{IndexOwnership, list_builder_statements};
 use crate::policy::decision::verdict::{Verdict, VerdictOutcome};
-use crate::policy::model::Policy;
 use crate::policy::model::builder::Builder;
 use crate::policy::model::tag::TagKind;
 use crate::policy::model::version::ReleaseVersion;
+use crate::policy::model::{ImageRule, Policy};
 use crate::policy::question::ImageEvidence;
 
 pub(super) struct FormerRelease {
@@ -46,7 +46,11 @@ pub(super) fn find_former_release(
             let git_ref = build.git_ref.as_deref();
             let stated = git_ref.and_then(|git_ref| rule.git_tags.parse_version(git_ref));
             let stated = stated.filter(|_| tag_rule.feed.accepts_git_tags());
-            let can_own = ownership.can_belong_to(build.sequence, build.target.as_deref(), stated.as_slice());
+            let target = build.target.as_deref();
+            let tagged =
+                ownership.list_tagged_versions(target, &list_versions_of_commit(rule, builds, &build.commit));
+            let can_own = ownership.can_belong_to(build.sequence, target, stated.as_slice())
+                && (tagged.is_empty() || stated.iter().all(|version| tagged.contains(version)));
 
             let has_accepted_ref = tag_rule.feed.accepts_ref(git_ref);
             let version = stated.filter(|_| has_accepted_ref);
@@ -65,6 +69,16 @@ pub(super) fn find_former_release(
         find_newest(&all_builds).into_iter().chain(by_quorum).max_by_key(|(_, order, _)| order.clone());
     let (_, (_, _, sequence, commit), version) = newest?;
     Some(FormerRelease { sequence, commit, version })
+}
+
+fn list_versions_of_commit(
+    rule: &ImageRule,
+    builds: &[&BuildPredicate],
+    commit: &CommitHash,
+) -> Vec<ReleaseVersion> {
+    let own = builds.iter().filter(|build| build.commit == *commit);
+    let refs: BTreeSet<&str> = own.filter_map(|build| build.git_ref.as_deref()).collect();
+    refs.into_iter().filter_map(|git_ref| rule.git_tags.parse_version(git_ref)).collect()
 }
 
 /// A vote for each commit and git ref that `quorum` operators have voted for.

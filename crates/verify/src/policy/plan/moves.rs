@@ -374,6 +374,7 @@ mod tests {
             rule: rule.into(),
             has_quorum: true,
             passes_build_filter: true,
+            accepts_ref_without_version: true,
             is_sequence_confirmed,
             versions: versions.clone(),
             maturity: Maturity::Regular,
@@ -403,6 +404,7 @@ mod tests {
             also_named: Vec::new(),
             git_ref: None,
             unparsed_git_tag: None,
+            refs_by_version: [].into(),
             counted_statements: std::collections::BTreeSet::new(),
             other_versions: Vec::new(),
         }

@@ -7,7 +7,8 @@ use quorate_types::oci::{Digest, Tag};
 
 use crate::policy::decision::approval::Approval;
 use crate::policy::model::ImageRule;
-use crate::policy::model::tag::{TagKind, TagRule, find_tag_rule};
+use crate::policy::model::tag::{TagKind, TagRule};
+use crate::policy::model::tag_role::{TagRole, find_tag_role};
 use crate::policy::model::version::ReleaseVersion;
 
 /// The tags that point to a release after its promotion.
@@ -29,7 +30,7 @@ pub enum TagForm {
     Version,
     /// A moving tag whose name follows from the version, such as `1.4`.
     Line,
-    /// A moving tag such as `latest`. The build of a branch can get it too.
+    /// A moving tag such as `latest`. The build of a branch, or another version of the commit, can get it too.
     Channel,
 }
 
@@ -49,9 +50,13 @@ pub enum TagChange {
 impl ReleaseTag {
     pub fn new(approval: &Approval, name: Tag, change: TagChange) -> Self {
         let rule = approval.rule_for_tag(&name);
+        let fits_other_version = |rule: &TagRule| {
+            let mut others = approval.other_versions().iter().filter(|other| other.shares_commit);
+            others.any(|other| rule.derive_tag(Some(&other.version)).as_ref() == Some(&name))
+        };
         let form = match rule {
             Some(rule) if rule.kind == TagKind::Immutable => TagForm::Version,
-            Some(rule) if rule.is_template() => TagForm::Line,
+            Some(rule) if rule.is_template() && !fits_other_version(rule) => TagForm::Line,
             _ => TagForm::Channel,
         };
 
@@ -88,17 +93,30 @@ impl ReleaseTags {
 /// What the name of a version tag suggests. Only votes prove it.
 pub struct VersionTagName {
     pub version: ReleaseVersion,
+    /// Whether a tag rule governs the tag. Otherwise `promote` has not written it, so its version may still be due.
+    pub is_governed: bool,
     /// The moving tags that would take a release of this version.
     pub moving_tags: Vec<Tag>,
 }
 
 impl VersionTagName {
-    /// `None` unless one of these rules makes the tag immutable, and its name has a version.
+    /// `None` unless the tag is immutable under these rules, and its name has a version.
     pub fn parse(rules: &[&ImageRule], tag: &Tag) -> Option<Self> {
-        let (image_rule, own_rule) = rules
-            .iter()
-            .find_map(|image| Some((image, find_tag_rule(image.tag_rules(), |rule| rule, tag)?)))?;
-        let version = own_rule.parse_version_in_tag(tag).filter(|_| own_rule.kind == TagKind::Immutable)?;
+        match find_tag_role(tag, rules) {
+            TagRole::Release(TagKind::Immutable) => Self::parse_governed(rules, tag),
+            TagRole::Version => Some(Self {
+                version: ReleaseVersion::from_tag(tag)?,
+                is_governed: false,
+                moving_tags: Vec::new(),
+            }),
+            TagRole::Release(_) | TagRole::PlatformImage(_) | TagRole::Candidate => None,
+        }
+    }
+
+    fn parse_governed(rules: &[&ImageRule], tag: &Tag) -> Option<Self> {
+        let (image_rule, own_rule) =
+            rules.iter().find_map(|image| Some((image, image.find_tag_rule(tag)?)))?;
+        let version = own_rule.parse_version_in_tag(tag)?;
 
         let takes_version = |rule: &&TagRule| {
             rule.kind != TagKind::Immutable
@@ -108,6 +126,6 @@ impl VersionTagName {
         };
         let moving_rules = image_rule.tag_rules().iter().filter(takes_version);
         let moving_tags = moving_rules.filter_map(|rule| rule.derive_tag(Some(&version))).collect();
-        Some(Self { version, moving_tags })
+        Some(Self { version, is_governed: true, moving_tags })
     }
 }

@@ -32,12 +32,15 @@ pub struct JobRelease {
     pub digest: Digest,
     pub commit: CommitHash,
     pub version: ReleaseVersion,
+    /// All versions that the votes state for the commit. Only an approved release needs them.
+    pub commit_versions: Vec<ReleaseVersion>,
     pub sequence: u64,
     pub candidate_tags: Vec<Tag>,
     pub state: JobReleaseState,
 }
 
 pub enum JobReleaseState {
+    Waiting,
     DisputedCandidate,
     DisputedRelease,
     /// `verify` approves the release, but its votes are too old for a promotion.
@@ -103,7 +106,14 @@ impl ScheduledJob {
         let mut planned = BTreeSet::new();
         let mut written = BTreeSet::new();
         for (index, release) in by_preference {
-            if !self.owns(&release.candidate_tags) || !planned.insert((release.digest, &release.commit)) {
+            // The versions that git has at one commit share a step. Each deleted version has its own.
+            let deleted =
+                Some(&release.version).filter(|version| !self.has_git_tag(&release.commit, version));
+            let only_waits = deleted.is_none() && matches!(release.state, JobReleaseState::Waiting);
+            if only_waits
+                || !self.owns(&release.candidate_tags)
+                || !planned.insert((release.digest, &release.commit, deleted))
+            {
                 continue;
             }
 
@@ -146,13 +156,34 @@ impl ScheduledJob {
         candidate_tags.is_empty() || self.owns(candidate_tags)
     }
 
+    /// The versions to which the plan for one version of a commit is limited. Empty if the git tags are not known.
+    pub fn list_planned_versions(
+        &self,
+        commit: &CommitHash,
+        version: &ReleaseVersion,
+    ) -> Vec<ReleaseVersion> {
+        match &self.tagged_versions {
+            Some(tagged) if tagged.contains(commit, version) => tagged.of_commit(commit).to_vec(),
+            Some(_) => vec![version.clone()],
+            None => Vec::new(),
+        }
+    }
+
+    /// Whether the votes state a version that git does not have at this commit. Then a promotion must name its version.
+    pub fn has_deleted_version(&self, commit: &CommitHash, versions: &[ReleaseVersion]) -> bool {
+        versions.iter().any(|version| !self.has_git_tag(commit, version))
+    }
+
     fn plan_release(&self, release: &JobRelease, releases: &[JobRelease]) -> JobStep {
         let (by_policy, by_job, is_refused) = match &release.state {
             JobReleaseState::DisputedRelease => return JobStep::Fail(FailureCause::Dissent),
             JobReleaseState::DisputedCandidate => {
                 return self.fail_while_wanted(release, releases, FailureCause::Dissent);
             }
-            JobReleaseState::Released => return JobStep::Nothing,
+            JobReleaseState::Waiting if self.is_commit_tagged(&release.commit, releases) => {
+                return JobStep::Skip(SkipCause::GitTagMissing(release.version.clone()));
+            }
+            JobReleaseState::Waiting | JobReleaseState::Released => return JobStep::Nothing,
             JobReleaseState::Approved { by_policy, by_job, is_refused } => (by_policy, by_job, *is_refused),
         };
 
@@ -181,7 +212,7 @@ impl ScheduledJob {
             JobStep::Nothing
         } else if writes.iter().any(|tag| tag.change == TagChange::Create) {
             // Without `--tag`, the promotion of a fix would also move `latest` to the newest release.
-            JobStep::Promote(list_names(&|_| true))
+            JobStep::Promote(self.list_promoted_tags(release, by_job, &writes))
         } else if let Some(tag) = without_git_tag.first() {
             JobStep::Skip(SkipCause::GitTagMissing(release.version_of(tag).clone()))
         } else if writes.is_empty() {
@@ -189,6 +220,32 @@ impl ScheduledJob {
         } else {
             JobStep::Skip(SkipCause::NoVersionTag(list_names(&|_| true)))
         }
+    }
+
+    /// The value of `--tag` for these writes. Its version tags tell `promote` which versions of the commit count, so it may
+    /// need one that exists already.
+    fn list_promoted_tags(
+        &self,
+        release: &JobRelease,
+        plan: &ReleaseTags,
+        writes: &[&ReleaseTag],
+    ) -> Vec<Tag> {
+        let named: Vec<_> =
+            writes.iter().filter(|tag| tag.form == TagForm::Version).map(|tag| &tag.version).collect();
+        let names_versions =
+            !named.is_empty() || self.has_deleted_version(&release.commit, &release.commit_versions);
+
+        let is_listed = |tag: &&ReleaseTag| {
+            let adds_version =
+                names_versions && tag.form == TagForm::Version && !named.contains(&&tag.version);
+            writes.iter().any(|write| write.name == tag.name || adds_version && write.version == tag.version)
+        };
+        plan.0.iter().filter(is_listed).map(|tag| tag.name.clone()).collect()
+    }
+
+    /// Whether a release of this commit has its git tag.
+    fn is_commit_tagged(&self, commit: &CommitHash, releases: &[JobRelease]) -> bool {
+        releases.iter().any(|release| release.commit == *commit && self.has_git_tag(commit, &release.version))
     }
 
     /// Whether the job should write a tag of its plan. A tag only goes back to a lower version if it leaves a withdrawn
@@ -242,7 +299,9 @@ impl JobRelease {
     /// Whether the release is approved, and this one of its versions was promoted.
     fn is_version_released(&self, version: &ReleaseVersion) -> bool {
         match &self.state {
-            JobReleaseState::DisputedCandidate | JobReleaseState::DisputedRelease => false,
+            JobReleaseState::Waiting
+            | JobReleaseState::DisputedCandidate
+            | JobReleaseState::DisputedRelease => false,
             JobReleaseState::Released => true,
             JobReleaseState::Approved { by_policy, by_job, .. } => {
                 by_policy.is_released(Some(version)) || by_job.is_released(Some(version))

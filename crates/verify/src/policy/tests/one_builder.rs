@@ -103,8 +103,11 @@ fn build_policy(tag_rules: &str) -> Policy {
 fn list_requests() -> Vec<(ReleaseExpectations, CommitHints)> {
     let with_purpose = |purpose| ReleaseExpectations { purpose, ..ReleaseExpectations::default() };
     let promotion = with_purpose(VerdictPurpose::Promote(Vec::new()));
-    let waiting_in_checkout =
-        CommitHints { source_tag: None, checked_out_commit: Some(sample_commit('b')), waits_for_votes: true };
+    let waiting_in_checkout = CommitHints {
+        checked_out_commit: Some(sample_commit('b')),
+        waits_for_votes: true,
+        ..CommitHints::default()
+    };
 
     let mut requests =
         vec![(promotion.clone(), CommitHints::default()), (promotion.clone(), waiting_in_checkout)];

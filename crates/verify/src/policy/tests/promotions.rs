@@ -6,6 +6,7 @@ use quorate_types::oci::{Digest, Tag};
 use serde::Deserialize;
 
 use crate::policy::decision::promotion::{CommitHints, decide_promotion};
+use crate::policy::model::version::ReleaseVersion;
 use crate::policy::plan::moves::CurrentTagTarget;
 use crate::policy::plan::planner::{PlanStep, TagPlanner};
 use crate::policy::plan::{CurrentTag, NewerReleaseResult, TagMoveOptions, TagStep};
@@ -34,6 +35,8 @@ struct PromotionCase {
     options: Vec<String>,
     candidate: Option<String>,
     checkout: Option<char>,
+    git_ref: Option<String>,
+    in_git: Vec<String>,
     expect_commit: Option<char>,
     result: String,
     steps: BTreeMap<String, String>,
@@ -94,6 +97,8 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
         source_tag: case.candidate.as_ref().map(|tag| tag.parse().unwrap()),
         checked_out_commit: case.checkout.map(sample_commit),
         waits_for_votes: has_option("wait"),
+        git_ref: case.git_ref.clone(),
+        only_versions: case.in_git.iter().map(|version| ReleaseVersion::parse(version).unwrap()).collect(),
     };
     let verdict = decide_promotion(&image("new").to_decision_input(&policy, &expected), &hints);
     let Some(approval) = verdict.approval() else {

@@ -8,16 +8,29 @@ use crate::policy::plan::forge_tags::ForgeTags;
 use crate::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange, TagForm};
 
 #[test]
-fn seven_digits_of_a_commit_find_its_highest_version() {
-    let lines = [('b', "v1.9.0"), ('b', "v1.10.0"), ('c', "v2.0.0")]
-        .map(|(digit, name)| format!("{}\trefs/tags/{name}", sample_commit(digit)));
+fn seven_digits_of_a_commit_find_its_due_versions() {
+    let lines = [
+        ('b', "v1.9.0"),
+        ('b', "v1.10.0"),
+        ('b', "v1.10.0-rc.1"),
+        ('c', "v2.0.1"),
+        ('c', "v2.0"),
+        ('e', "v3.0.0-rc.1"),
+    ]
+    .map(|(digit, name)| format!("{}\trefs/tags/{name}", sample_commit(digit)));
     let forge_tags: ForgeTags = lines.join("\n").parse().unwrap();
     let versions = forge_tags.list_versions(&[&sample_policy("quorum = 2", "").image_rules()[0]]);
 
-    for (digits, expected) in
-        [("bbbbbbb", "1.10.0"), ("cccccccc", "2.0.0"), ("bbbbbb", ""), ("aaaaaaa", ""), ("ddddddd", "")]
-    {
-        assert_eq!(versions.find_highest(digits), ReleaseVersion::parse(expected).as_ref(), "{digits}");
+    for (digits, expected) in [
+        ("bbbbbbb", "1.10.0 1.9.0"),
+        ("cccccccc", "2.0.1"),
+        ("eeeeeee", "3.0.0-rc.1"),
+        ("bbbbbb", ""),
+        ("aaaaaaa", ""),
+        ("ddddddd", ""),
+    ] {
+        let due: Vec<_> = versions.list_due_versions(digits).iter().map(ToString::to_string).collect();
+        assert_eq!(due.join(" "), expected, "{digits}");
     }
 }
 

@@ -33,6 +33,7 @@ struct JobCase {
 #[serde(deny_unknown_fields)]
 struct ReleaseCase {
     version: String,
+    further_version: Option<String>,
     commit: u64,
     index: Option<String>,
     prefix: Option<String>,
@@ -82,6 +83,7 @@ impl ReleaseCase {
         let state = match self.state.as_deref() {
             Some("disputed candidate") => JobReleaseState::DisputedCandidate,
             Some("disputed release") => JobReleaseState::DisputedRelease,
+            Some("waiting") => JobReleaseState::Waiting,
             Some("released") => JobReleaseState::Released,
             Some("refused") | None => JobReleaseState::Approved {
                 by_policy: self.parse_plan(plan),
@@ -97,6 +99,12 @@ impl ReleaseCase {
             digest: Digest::of(self.index.as_ref().unwrap_or(&commit).as_bytes()),
             commit: commit.parse().unwrap(),
             version: parse_version(&self.version),
+            commit_versions: self
+                .further_version
+                .iter()
+                .chain([&self.version])
+                .map(|text| parse_version(text))
+                .collect(),
             sequence: self.commit,
             candidate_tags: prefix
                 .iter()
@@ -187,4 +195,5 @@ fn a_version_tag_suggests_the_moving_tags_of_its_release() {
     assert_eq!(list("1.4.2").as_deref(), Some("1.4,latest"));
     assert_eq!(list("1.5.0-rc.1").as_deref(), Some(""));
     assert_eq!([list("1.4"), list("latest"), list("git-1.4.2")], [None, None, None]);
+    assert_eq!([list("v2.0.0"), list("v2.0"), list("1.4.2-amd64")], [Some(String::new()), None, None]);
 }

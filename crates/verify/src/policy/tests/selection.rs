@@ -49,6 +49,7 @@ fn judge(rules: &str, image: &SampleImage, request: &str) -> String {
             source_tag: option("from").map(|tag| tag.parse().unwrap()),
             checked_out_commit: option("checkout").map(|digit| sample_commit(digit.parse().unwrap())),
             waits_for_votes: option("checkout").is_some(),
+            ..CommitHints::default()
         };
         decide_promotion(&image.to_decision_input(&policy(rules), &expected), &hints)
     };

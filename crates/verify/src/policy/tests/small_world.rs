@@ -5,6 +5,7 @@
 //! target of the votes, or come from a fork, and all rules must still hold.
 
 mod rival_releases;
+mod several_versions;
 mod tag_holders;
 
 use std::collections::BTreeSet;
@@ -217,6 +218,7 @@ impl Rules {
                     source_tag: source.as_deref().map(parse_tag),
                     checked_out_commit,
                     waits_for_votes,
+                    ..CommitHints::default()
                 };
                 verdicts.push(self.promote(image, request, &hints));
             }
@@ -260,8 +262,11 @@ impl Rules {
 
         for checkout in world.iter().map(Some).chain([None]) {
             let checked_out_commit = checkout.map(|commit| sample_commit(commit.digit));
-            let hints =
-                CommitHints { source_tag: None, waits_for_votes: checkout.is_some(), checked_out_commit };
+            let hints = CommitHints {
+                waits_for_votes: checkout.is_some(),
+                checked_out_commit,
+                ..CommitHints::default()
+            };
             let verdict = self.promote(image, &promote_to(&[]), &hints);
             let Some(group) = &verdict.group else { continue };
 

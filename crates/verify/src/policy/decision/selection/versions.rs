@@ -1,0 +1,78 @@
+//! Which versions of the selected commit a promotion waits for, and gives their tags.
+//!
+//! Votes outlast their git tag. If `v1.43.0` was a mistake, and `v1.4.3` has replaced it, the commit keeps both versions.
+
+use super::ReleaseSelector;
+use crate::policy::decision::release::Release;
+use crate::policy::decision::release_names::ReleaseName;
+use crate::policy::model::ImageRule;
+use crate::policy::model::version::ReleaseVersion;
+use crate::policy::question::CommitHints;
+
+/// The version that the git ref of a job has for the image of this rule.
+pub(super) fn parse_version_of_job(rule: &ImageRule, hints: &CommitHints) -> Option<ReleaseVersion> {
+    let git_ref = hints.git_ref.as_deref().filter(|git_ref| rule.allows_ref(Some(git_ref)))?;
+    rule.git_tags.parse_version(git_ref)
+}
+
+impl ReleaseSelector<'_> {
+    /// The versions of a release that count for the request. Empty if all of them count.
+    pub(super) fn list_counted_versions(&self, release: &Release) -> Vec<ReleaseVersion> {
+        let named = self.list_named_versions(release);
+        if !named.is_empty() {
+            return named;
+        }
+
+        let is_listed = |version: &&ReleaseVersion| {
+            self.hints.only_versions.iter().any(|listed| listed.is_same_as(version))
+        };
+        release.list_whole_versions().filter(is_listed).cloned().collect()
+    }
+
+    /// The versions of a release that a promotion names: in `--tag`, or else in its source tag, or else in `--ref`.
+    pub(super) fn list_named_versions(&self, release: &Release) -> Vec<ReleaseVersion> {
+        if !self.is_promotion() {
+            return Vec::new();
+        }
+
+        let tags = self.expected.named_tags().iter();
+        let names = tags.filter_map(|tag| ReleaseName::in_release_tag(tag, self.rule, self.releases));
+        let in_tags: Vec<_> = names.filter_map(|name| find_whole_version(name, release)).collect();
+        if !in_tags.is_empty() {
+            return in_tags;
+        }
+
+        Vec::from_iter(self.find_version_of_source(release).or_else(|| self.find_version_of_job(release)))
+    }
+
+    fn find_version_of_source(&self, release: &Release) -> Option<ReleaseVersion> {
+        let tag = self.hints.source_tag.as_ref()?;
+        let name = ReleaseName::of_version_in_source_tag(tag, self.rule, self.releases)?;
+        let version = find_whole_version(name, release)?;
+
+        // In `promote app:1.5.0-rc.1 --tag latest`, the tag can only mean the final version of the commit.
+        let own = release.limited_to(std::slice::from_ref(&version));
+        let needs_other_version = self.expected.named_tags().iter().any(|tag| {
+            self.find_mismatch(&own.stated, tag).is_some()
+                && self.find_mismatch(&release.stated, tag).is_none()
+        });
+        (!needs_other_version).then_some(version)
+    }
+
+    fn find_version_of_job(&self, release: &Release) -> Option<ReleaseVersion> {
+        let version = parse_version_of_job(self.rule, self.hints)?;
+        if let Some(name) = ReleaseName::of_stated_version(&version, std::slice::from_ref(release)) {
+            return find_whole_version(name, release);
+        }
+
+        // Before the first vote for its git tag, a job must not derive the tags of another version.
+        let would_release_other =
+            self.expected.named_tags().is_empty() && !release.stated.versions.is_empty();
+        let is_moving = release.version_names.iter().any(|stated| version.equals_or_is_line_of(stated));
+        (would_release_other && !is_moving).then_some(version)
+    }
+}
+
+fn find_whole_version(name: ReleaseName<'_>, release: &Release) -> Option<ReleaseVersion> {
+    release.list_whole_versions().find(|version| name.version() == Some(*version)).cloned()
+}
