@@ -297,6 +297,7 @@ jobs:
           ANCHOR_KEY: ${{ secrets.anchor-key }}
           QUORATE_CREDS_ENV: ${{ secrets.REGISTRY_PASSWORD && format('{0}=LOGIN', inputs.registry) }}
           QUORATE_ANCHOR: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
+          QUORATE_PROMOTE_REF: ${{ github.ref || 'any' }}
           QUORATE_PROMOTE_TAG: ${{ inputs.tags }}
           QUORATE_POLICY: ${{ inputs.policy }}
           QUORATE_POLICY_DIGEST: ${{ inputs.policy-digest }}

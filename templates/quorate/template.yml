@@ -70,7 +70,8 @@ spec:
     allow-pending:
       description: >-
         If a version still lacks the votes of other builders after `wait`, the pipeline succeeds and moves no tag. Later
-        jobs then get an empty file `quorate-index`. Only set this together with a scheduled pipeline
+        jobs with `dependencies: ["quorate:promote"]` then get an empty file `quorate-index`. Only set this together with a
+        scheduled pipeline
       type: boolean
       default: false
     commit-prefix:
@@ -827,9 +828,10 @@ quorate:promote:
                 ls-remote --tags -- "$LATE_VOTES_REMOTE"
         }
 
-        # Sets `rows`, oldest first, and the exit code `status`: read_plan REPOSITORY PREFIX
+        # Sets `git_tags`, the exit code `status`, and `rows`, oldest first: read_plan REPOSITORY PREFIX
         read_plan() {
-            local git_tags='' report
+            local report
+            git_tags=''
             if [ -n "${LATE_VOTES_REMOTE-}" ] && ! git_tags="$(list_git_tags)"; then
                 fail 3 'cannot list the git tags, so no version is released' 'check that the job can read the git repository'
             fi
@@ -849,6 +851,26 @@ quorate:promote:
             rows="$(jq --arg digest "$digest" --arg commit "$2" 'map(select(.digest == $digest and .commit == $commit))' <<<"$rows")"
         }
 
+        # The plan of the job leaves out most released images, and one commit can have rows of several versions. So this replaces
+        # its warnings about git tags with those for the versions in TAGS: check_git_tags IMAGE COMMIT TAGS
+        check_git_tags() {
+            local report code=0 hash name tagged=''
+            report="$(quorate promote --quiet --dry-run --output=json "--expect-commit=$2" "--tag=$3" -- "$1")" || code=$?
+            # 0.5.0 does not report the versions, so its plan decides.
+            if ! jq --exit-status '.versions[0]' <<<"${report:-null}" >/dev/null; then
+                if ! has_action skip; then status="$code"; fi
+                return
+            fi
+
+            while read -r hash name; do
+                if [ "$hash" = "$2" ]; then tagged+=" ${name%^*}"; fi
+            done <<<"$git_tags"
+            rows="$(jq --slurp --arg commit "$2" --arg tagged "$tagged" '(.[0] | map(select(.job.cause != "git-tag-missing")))
+                + [.[1].versions[] | select(.refs - ($tagged | split(" ")) == .refs)
+                    | "\(.version) is skipped: its git tag was deleted, or no longer points to \($commit[:7])"
+                    | {job: {action: "skip", detail: ., remedies: []}}]' <<<"$rows$report")"
+        }
+
         has_action() { jq --exit-status --arg action "$1" 'any(.[]; .job.action == $action)' <<<"$rows" >/dev/null; }
 
         print_rows() { jq --raw-output "$@" <<<"$rows"; }
@@ -866,7 +888,7 @@ quorate:promote:
         fi
 
         # A workflow cannot leave out a variable, and `quorate` refuses an empty one.
-        for name in QUORATE_{ADOPT,ANCHOR,CREDS_ENV,EVIDENCE_FROM,PROMOTE_TAG,TRUSTED_ROOT}; do
+        for name in QUORATE_{ADOPT,ANCHOR,CREDS_ENV,EVIDENCE_FROM,PROMOTE_REF,PROMOTE_TAG,TRUSTED_ROOT}; do
             if [ -z "${!name-}" ]; then unset "$name"; fi
         done
         export QUORATE_CI=none
@@ -886,6 +908,7 @@ quorate:promote:
             ;;
         'repeat 4')
             read_plan_of_release "$2" "$3"
+            if [ "$status" = 0 ] && [ -n "${LATE_VOTES_REMOTE-}" ]; then check_git_tags "$2" "$3" "$4"; fi
             if [ "$status" = 0 ] && ! has_action skip; then echo "$4"; else finish; fi
             ;;
         'is-pending 3')
@@ -906,20 +929,24 @@ quorate:promote:
     - *policy
     - |
       mkdir -p quorate-pages
-      failed=0 dry_run='' commit="$CI_COMMIT_SHA" wait="$QUORATE_JOB_WAIT"
+      failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA" wait="$QUORATE_JOB_WAIT"
       if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
+      # The commit may have further versions. Unlike its option, the variable does not stop a program before 0.6.0.
+      if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
       # A manual job promotes an existing release again, which moves tags away from a withdrawn release.
       if [ -n "${QUORATE_JOB_MANUAL-}" ]; then
         commit=any wait=''
         mkdir -p quorate-indexes
         quorate resolve -- "$QUORATE_JOB_REPOSITORY:${RELEASE:?set this variable to the image tag of a valid release}" \
           >quorate-indexes/image
+        source_tag=":${RELEASE%@*}"
+        unset QUORATE_PROMOTE_REF
       fi
       if [ "$QUORATE_JOB_DRY_RUN" != false ]; then dry_run=yes; fi
       # Promotes a release, creates its page, and copies it: promote_release IMAGE COMMIT TAGS
       promote_release() {
-        local repository="${1%@*}" page url options
-        page="quorate-pages/${repository##*/}.html"
+        local name="${1##*/}" page url options
+        page="quorate-pages/${name%%[:@]*}.html"
         url="${QUORATE_PAGE_URL:-$CI_JOB_URL/artifacts/file/$page}"
         options=(${3:+"--tag=$3"} "--policy=$QUORATE_JOB_POLICY" "--policy-digest=$QUORATE_JOB_POLICY_DIGEST"
           "--expect-commit=$2" ${wait:+"--wait=$wait"} ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} ${dry_run:+--dry-run})
@@ -943,9 +970,9 @@ quorate:promote:
         if [ ! -f "$index" ]; then continue; fi
         repository="$QUORATE_JOB_REPOSITORY" has_index=yes
         if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
-        image="$repository@$(cat "$index")"
+        image="$repository$source_tag@$(cat "$index")"
         if [ "$QUORATE_JOB_ALLOW_PENDING" = true ] && check_pending is-pending "$image"; then
-          # The artifacts of this job replace those of `quorate:assemble`, so later jobs get no digest.
+          # A later job that only takes the artifacts of this job gets no digest.
           : >"$index"
           if [ -f quorate-index ]; then : >quorate-index; fi
           continue
@@ -964,6 +991,7 @@ quorate:promote:
       if [ "$QUORATE_JOB_ALLOW_PENDING" = true ] || { [ -z "$has_index" ] && [ -n "$QUORATE_JOB_PACKAGE" ]; }; then
         releases="$(late_votes list "$QUORATE_JOB_REPOSITORY" "$QUORATE_JOB_PREFIX")" || failed=$?
         wait=5m
+        unset QUORATE_PROMOTE_REF
         while read -r image commit tags version && [ -n "$image" ]; do
           promote_release "$image" "$commit" "$tags" </dev/null && continue
           failed=$?
@@ -984,7 +1012,8 @@ quorate:wait:
   rules:
     - if: $[[ inputs.promote-if ]]
       when: on_success
-  resource_group: quorate-wait-$CI_PIPELINE_ID
+  # Each pipeline has its own group. GitLab has not set CI_PIPELINE_ID yet when it expands this name.
+  resource_group: quorate-wait-$CI_PIPELINE_IID
   # These are repeated for tools that do not resolve `extends`.
   variables:
     QUORATE_JOB_SOURCE: { value: "$[[ inputs.compile-from ]]", expand: false }
@@ -1003,6 +1032,7 @@ quorate:wait:
     - |
       # With all votes, the next job only has to outlast an outage.
       echo 5m >quorate-wait
+      if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
       invalid='' judged=''
       for index in quorate-indexes/*; do
         if [ ! -f "$index" ]; then continue; fi

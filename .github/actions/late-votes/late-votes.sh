@@ -37,9 +37,10 @@ list_git_tags() {
         ls-remote --tags -- "$LATE_VOTES_REMOTE"
 }
 
-# Sets `rows`, oldest first, and the exit code `status`: read_plan REPOSITORY PREFIX
+# Sets `git_tags`, the exit code `status`, and `rows`, oldest first: read_plan REPOSITORY PREFIX
 read_plan() {
-    local git_tags='' report
+    local report
+    git_tags=''
     if [ -n "${LATE_VOTES_REMOTE-}" ] && ! git_tags="$(list_git_tags)"; then
         fail 3 'cannot list the git tags, so no version is released' 'check that the job can read the git repository'
     fi
@@ -59,6 +60,26 @@ read_plan_of_release() {
     rows="$(jq --arg digest "$digest" --arg commit "$2" 'map(select(.digest == $digest and .commit == $commit))' <<<"$rows")"
 }
 
+# The plan of the job leaves out most released images, and one commit can have rows of several versions. So this replaces
+# its warnings about git tags with those for the versions in TAGS: check_git_tags IMAGE COMMIT TAGS
+check_git_tags() {
+    local report code=0 hash name tagged=''
+    report="$(quorate promote --quiet --dry-run --output=json "--expect-commit=$2" "--tag=$3" -- "$1")" || code=$?
+    # 0.5.0 does not report the versions, so its plan decides.
+    if ! jq --exit-status '.versions[0]' <<<"${report:-null}" >/dev/null; then
+        if ! has_action skip; then status="$code"; fi
+        return
+    fi
+
+    while read -r hash name; do
+        if [ "$hash" = "$2" ]; then tagged+=" ${name%^*}"; fi
+    done <<<"$git_tags"
+    rows="$(jq --slurp --arg commit "$2" --arg tagged "$tagged" '(.[0] | map(select(.job.cause != "git-tag-missing")))
+        + [.[1].versions[] | select(.refs - ($tagged | split(" ")) == .refs)
+            | "\(.version) is skipped: its git tag was deleted, or no longer points to \($commit[:7])"
+            | {job: {action: "skip", detail: ., remedies: []}}]' <<<"$rows$report")"
+}
+
 has_action() { jq --exit-status --arg action "$1" 'any(.[]; .job.action == $action)' <<<"$rows" >/dev/null; }
 
 print_rows() { jq --raw-output "$@" <<<"$rows"; }
@@ -76,7 +97,7 @@ if [[ $(quorate status --help) != *--scheduled-job* ]]; then
 fi
 
 # A workflow cannot leave out a variable, and `quorate` refuses an empty one.
-for name in QUORATE_{ADOPT,ANCHOR,CREDS_ENV,EVIDENCE_FROM,PROMOTE_TAG,TRUSTED_ROOT}; do
+for name in QUORATE_{ADOPT,ANCHOR,CREDS_ENV,EVIDENCE_FROM,PROMOTE_REF,PROMOTE_TAG,TRUSTED_ROOT}; do
     if [ -z "${!name-}" ]; then unset "$name"; fi
 done
 export QUORATE_CI=none
@@ -96,6 +117,7 @@ case "${1-} $#" in
     ;;
 'repeat 4')
     read_plan_of_release "$2" "$3"
+    if [ "$status" = 0 ] && [ -n "${LATE_VOTES_REMOTE-}" ]; then check_git_tags "$2" "$3" "$4"; fi
     if [ "$status" = 0 ] && ! has_action skip; then echo "$4"; else finish; fi
     ;;
 'is-pending 3')

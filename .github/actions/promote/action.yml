@@ -23,7 +23,9 @@ inputs:
       The number of operators that must agree, if it is higher than in the policy. `any` keeps the quorum of the policy
     default: any
   expect-commit:
-    description: The commit that the release must be built from. `any` accepts every commit
+    description: >-
+      The commit that the release must be built from. `any` accepts every commit. With the commit of the run, the job of a
+      git tag only releases the version of this git tag
     default: ${{ github.sha }}
   wait:
     description: The maximum time to wait for missing votes, such as `30m`
@@ -114,6 +116,8 @@ runs:
         POLICY_DIGEST: ${{ inputs.policy-digest }}
         QUORUM: ${{ inputs.quorum }}
         COMMIT: ${{ inputs.expect-commit }}
+        # Unlike its option, the variable does not stop a program before 0.6.0.
+        QUORATE_PROMOTE_REF: ${{ inputs.expect-commit == github.sha && github.ref || 'any' }}
         WAIT: ${{ inputs.wait }}
         ADOPT: ${{ inputs.adopt }}
         DRY_RUN: ${{ inputs.dry-run != 'false' && inputs.dry-run || '' }}

@@ -68,7 +68,8 @@ spec:
     allow-pending:
       description: >-
         If a version still lacks the votes of other builders after `wait`, the pipeline succeeds and moves no tag. Later
-        jobs then get an empty file `quorate-index`. Only set this together with a scheduled pipeline
+        jobs with `dependencies: ["quorate:promote"]` then get an empty file `quorate-index`. Only set this together with a
+        scheduled pipeline
       type: boolean
       default: false
     commit-prefix:
@@ -285,7 +286,8 @@ quorate:wait:
   rules:
     - if: $[[ inputs.promote-if ]]
       when: on_success
-  resource_group: quorate-wait-$CI_PIPELINE_ID
+  # Each pipeline has its own group. GitLab has not set CI_PIPELINE_ID yet when it expands this name.
+  resource_group: quorate-wait-$CI_PIPELINE_IID
   # These are repeated for tools that do not resolve `extends`.
   variables:
     QUORATE_JOB_SOURCE: { value: "$[[ inputs.compile-from ]]", expand: false }

@@ -1,19 +1,23 @@
 # shellcheck shell=bash disable=SC2153 # the job sets the variables
 mkdir -p quorate-pages
-failed=0 dry_run='' commit="$CI_COMMIT_SHA" wait="$QUORATE_JOB_WAIT"
+failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA" wait="$QUORATE_JOB_WAIT"
 if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
+# The commit may have further versions. Unlike its option, the variable does not stop a program before 0.6.0.
+if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
 # A manual job promotes an existing release again, which moves tags away from a withdrawn release.
 if [ -n "${QUORATE_JOB_MANUAL-}" ]; then
   commit=any wait=''
   mkdir -p quorate-indexes
   quorate resolve -- "$QUORATE_JOB_REPOSITORY:${RELEASE:?set this variable to the image tag of a valid release}" \
     >quorate-indexes/image
+  source_tag=":${RELEASE%@*}"
+  unset QUORATE_PROMOTE_REF
 fi
 if [ "$QUORATE_JOB_DRY_RUN" != false ]; then dry_run=yes; fi
 # Promotes a release, creates its page, and copies it: promote_release IMAGE COMMIT TAGS
 promote_release() {
-  local repository="${1%@*}" page url options
-  page="quorate-pages/${repository##*/}.html"
+  local name="${1##*/}" page url options
+  page="quorate-pages/${name%%[:@]*}.html"
   url="${QUORATE_PAGE_URL:-$CI_JOB_URL/artifacts/file/$page}"
   options=(${3:+"--tag=$3"} "--policy=$QUORATE_JOB_POLICY" "--policy-digest=$QUORATE_JOB_POLICY_DIGEST"
     "--expect-commit=$2" ${wait:+"--wait=$wait"} ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} ${dry_run:+--dry-run})
@@ -37,9 +41,9 @@ for index in quorate-indexes/*; do
   if [ ! -f "$index" ]; then continue; fi
   repository="$QUORATE_JOB_REPOSITORY" has_index=yes
   if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
-  image="$repository@$(cat "$index")"
+  image="$repository$source_tag@$(cat "$index")"
   if [ "$QUORATE_JOB_ALLOW_PENDING" = true ] && check_pending is-pending "$image"; then
-    # The artifacts of this job replace those of `quorate:assemble`, so later jobs get no digest.
+    # A later job that only takes the artifacts of this job gets no digest.
     : >"$index"
     if [ -f quorate-index ]; then : >quorate-index; fi
     continue
@@ -58,6 +62,7 @@ if [ "${QUORATE_JOB_PARENT_SOURCE:-${CI_PIPELINE_SOURCE-}}" != schedule ]; then 
 if [ "$QUORATE_JOB_ALLOW_PENDING" = true ] || { [ -z "$has_index" ] && [ -n "$QUORATE_JOB_PACKAGE" ]; }; then
   releases="$(late_votes list "$QUORATE_JOB_REPOSITORY" "$QUORATE_JOB_PREFIX")" || failed=$?
   wait=5m
+  unset QUORATE_PROMOTE_REF
   while read -r image commit tags version && [ -n "$image" ]; do
     promote_release "$image" "$commit" "$tags" </dev/null && continue
     failed=$?

@@ -1,6 +1,7 @@
 # shellcheck shell=bash
 # With all votes, the next job only has to outlast an outage.
 echo 5m >quorate-wait
+if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
 invalid='' judged=''
 for index in quorate-indexes/*; do
   if [ ! -f "$index" ]; then continue; fi

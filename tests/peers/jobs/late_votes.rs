@@ -149,6 +149,18 @@ impl<'a> Project<'a> {
         self.run(&words)
     }
 
+    /// Adds votes for a further version of the checked-out commit.
+    fn vote_for_deleted_git_tag(&self, version: &str, builders: &[&str]) {
+        let candidate =
+            self.checkout.env.reference(&format!("git-{}", self.checkout.git(&["rev-parse", "HEAD"])));
+        let git_ref = format!("--ref=refs/tags/v{version}");
+        let stated = ["--result=builds/app", "--source-uri", self.origin, &git_ref, "--target=app"];
+        for builder in builders {
+            self.run(&[&["attest", &candidate, &format!("--key=../{builder}.key")][..], &stated].concat())
+                .exits(0);
+        }
+    }
+
     fn resolve_in_mirror(&self, tag: &str) -> Option<String> {
         let run = self.run(&["resolve", &self.mirror.reference(tag), "--creds-env=LOGIN"]);
         (run.code == 0).then(|| run.stdout.trim().to_owned())
@@ -175,6 +187,8 @@ impl<'a> Project<'a> {
             start_pending(Image::Main, version);
             self.attest(Image::Main, "builds/app").exits(0);
         }
+        self.vote_for_deleted_git_tag("11.0.0", &["github", "garnix"]);
+        self.vote_for_deleted_git_tag("12.0.0", &["github"]);
         start_pending(Image::Cuda, "1.1.0");
         self.attest(Image::Cuda, "builds/app-cuda").exits(0);
         assert_eq!(env.tag_digest("latest"), None);
@@ -199,6 +213,11 @@ impl<'a> Project<'a> {
 
         run(Image::Cuda, Trigger::Schedule).assert_passed();
         self.run(&["verify", &env.reference("1.1.0-cuda"), "--policy=quorate.toml"]).exits(0);
+
+        // The job of a git tag neither waits for the other versions of its commit, nor releases them.
+        self.checkout.git(&["reset", "--quiet", "--hard", "v1.1.0"]);
+        run(Image::Main, Trigger::Bot("v1.1.0")).assert_passed();
+        assert_eq!([env.tag_digest("11.0.0"), self.resolve_in_mirror("11.0.0")], [None, None]);
 
         // After a rollback, a fix for the older version gets its vote late, and the next version gets a dissent.
         self.run(&["promote", &env.reference("1.0.0"), "--tag=latest", "--allow-rollback"]).exits(0);
@@ -406,4 +425,15 @@ fn run_script(bash: &Path) {
     project.run(&["promote", &candidate]).exits(0);
     assert_eq!(late_votes(".", &["tags", &image, &commit]).exits(0).stdout, "");
     assert_eq!(late_votes(".", &repeat).exits(0).stdout, "1.0.0,latest\n");
+
+    // The commit has another version, whose git tag is deleted.
+    project.vote_for_deleted_git_tag("10.0.0", &["github", "garnix"]);
+    assert_eq!(late_votes(".", &repeat).exits(0).stdout, "1.0.0,latest\n");
+    let both = ["repeat", &image, &commit, "1.0.0,10.0.0"];
+    assert_eq!(late_votes(".", &both).exits(0).notes("warning: 10.0.0 is skipped").stdout, "");
+
+    project.checkout.git(&["tag", "--delete", "v1.0.0"]);
+    project.checkout.git(&["tag", "v1.0"]);
+    assert_eq!(late_votes(".", &repeat).exits(0).notes("warning: 1.0.0 is skipped").stdout, "");
+    assert_eq!(late_votes("", &repeat).exits(0).stdout, "1.0.0,latest\n");
 }
