@@ -45,6 +45,11 @@ fn is_stack_frame(line: &str) -> bool {
     line.starts_with([' ', '\t']) && line.trim_start().starts_with("at ") && line.ends_with(')')
 }
 
+/// The last error of Nix. An excerpt of the source, or the log of a step, may follow it.
+pub(crate) fn find_nix_error(lines: &[String]) -> Option<&str> {
+    lines.iter().rev().find_map(|line| line.trim_start().strip_prefix("error: "))
+}
+
 /// The program in a shell's message `sh: 1: make: not found`.
 pub(crate) fn find_missing_program(lines: &[String]) -> Option<&str> {
     lines.iter().rev().find_map(|line| {

@@ -1,5 +1,11 @@
 //! The next step after a build has failed, from the last lines of its log.
 
+use std::path::Path;
+
+use quorate_system::files;
+
+use crate::build_log::find_missing_program;
+
 /// Parts of messages in lower case, and the hint for their cause. The first match applies.
 const CAUSES: [(&[&str], &str); 3] = [
     (
@@ -64,6 +70,21 @@ pub(crate) fn find_hint_in_log(log: &[String]) -> Option<&str> {
 /// The hint for a known message of Nix.
 pub(crate) fn find_nix_hint(log: &[String]) -> Option<&'static str> {
     NIX_CAUSES.iter().find(|(parts, _)| mentions_any(log, parts)).map(|(_, hint)| *hint)
+}
+
+/// The script that a build command could not start, because the commit does not have it.
+pub(crate) fn find_missing_script<'a>(command: &'a str, checkout: &Path, log: &[String]) -> Option<&'a str> {
+    let mut words = command.split_whitespace().map(|word| word.trim_matches(['"', '\'', ';']));
+    let script = match words.find(|word| !word.contains('='))? {
+        "sh" | "bash" => words.find(|word| !word.starts_with('-'))?,
+        program if program.contains('/') => program,
+        _ => return None,
+    };
+
+    let is_reported = log.last()?.contains(script) && mentions_any(log, &MISSING_FILE_ERRORS);
+    let is_missing = Path::new(script).is_relative() && files::is_absent(&checkout.join(script));
+    // With `sh -c make`, the word is a program on `PATH`.
+    (is_reported && is_missing && find_missing_program(log).is_none()).then_some(script)
 }
 
 /// The option that allows what the sandbox may have denied.

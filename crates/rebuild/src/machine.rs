@@ -12,9 +12,10 @@ use quorate_types::oci::{Digest, NixSystem};
 use quorate_verify::attestation::CommitHash;
 use tokio::process::Command;
 
+use crate::build_log::find_nix_error;
 use crate::caveat::BuildCaveat;
 use crate::checkout::CheckoutParts;
-use crate::failure_hint::find_hint_in_log;
+use crate::failure_hint::{find_hint_in_log, find_missing_script};
 use crate::id_mapping::IdMapping;
 use crate::job::{RebuildJob, ResultRefScope};
 use crate::mirror::GitMirror;
@@ -231,10 +232,18 @@ impl BuildMachine {
         // The next build removes what is left.
         let _ = self.remove_folder(&folder.out_folder()).await;
 
-        Err(match folder.last_log_lines().into_iter().rfind(|line| !line.starts_with("hint: ")) {
-            Some(last) if error.causes().is_empty() => error.caused_by(last),
+        Err(match self.find_cause_in_log(&folder.last_log_lines()) {
+            Some(cause) if error.causes().is_empty() => error.caused_by(cause),
             _ => error,
         })
+    }
+
+    fn find_cause_in_log<'a>(&self, log: &'a [String]) -> Option<&'a str> {
+        let last_line = log.iter().map(String::as_str).rfind(|line| !line.starts_with("hint: "));
+        match self.recipe {
+            BuildRecipe::Flake(_) => find_nix_error(log).or(last_line),
+            BuildRecipe::Command(_) => last_line,
+        }
     }
 
     async fn run_recipe(
@@ -287,7 +296,9 @@ impl BuildMachine {
 
         if let Err(error) = run_logged(shell.arg(script), &folder.log_path()).await {
             let log = folder.last_log_lines();
-            let hint = describe_noexec_fix(folder.path())
+            let hint = find_missing_script(script, &folder.source_folder(), &log)
+                .map(|missing| describe_missing_script(missing, order))
+                .or_else(|| describe_noexec_fix(folder.path()))
                 .or_else(|| find_hint_in_log(&log).map(str::to_owned))
                 .or_else(|| self.sandbox.as_ref()?.describe_limits(&log))
                 .unwrap_or_else(|| format!("read the log `{}`", folder.log_path().display()));
@@ -296,6 +307,16 @@ impl BuildMachine {
 
         self.take_ownership(&folder.out_folder()).await
     }
+}
+
+fn describe_missing_script(script: &str, order: &BuildOrder<'_>) -> String {
+    let fix = match order.job {
+        Some(_) => {
+            "leave out earlier releases with `--since TIME`, the time of the commit that added the script"
+        }
+        None => "commit the script",
+    };
+    format!("the commit has no `{script}`: {fix}. For a flake, use `--package NAME` instead of `--build`")
 }
 
 /// The free space of the file system that has a folder. `None` if it is not known.
