@@ -54,8 +54,9 @@ use crate::ops::sign::{SigningSetup, slot_for_builder};
 
 /// Be a second builder: build each release again, and vote
 ///
-/// Finds the branches and tags whose candidate `git-COMMIT` has a vote of another builder. Builds each commit, compares
-/// the images, and votes if they are identical. Git, the policy and these options decide what is built, never a vote.
+/// Finds the branches and tags whose candidate, `git-COMMIT` or `git-TAG`, has a vote of another builder. Builds each
+/// commit, compares the images, and votes if they are identical. Git, the policy and these options decide what is built,
+/// never a vote.
 ///
 /// A flake is built in the sandbox of Nix, a command in bubblewrap. Neither can read the key or the registry login.
 #[derive(Args)]
@@ -286,7 +287,7 @@ impl RebuildArgs {
                 .map_err(unwritable_path_error(&builds))?,
             published_folder: folder.path().join("published"),
             given_jobs: match &self.work {
-                Some(path) if self.build_only.is_some() => Some(read_jobs(path)?),
+                Some(path) if self.build_only.is_some() => Some(self.scope.select_jobs(read_jobs(path)?)),
                 _ => None,
             },
             dry_run: self.dry_run,

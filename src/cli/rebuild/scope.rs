@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 use std::num::NonZeroU8;
 
 use clap::Args;
-use jiff::SignedDuration;
+use jiff::civil::DateTime;
+use jiff::tz::Offset;
+use jiff::{SignedDuration, Timestamp};
+use quorate_rebuild::job::RebuildJob;
 use quorate_types::error::Error;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Reference, Repository};
@@ -16,7 +19,7 @@ use quorate_verify::policy::{Builder, Glob, Policy};
 use crate::cli::value_parsers::{
     NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, normalize_image_name, parse_any_duration,
 };
-use crate::ops::rebuild::{RebuildProject, RebuildScope};
+use crate::ops::rebuild::{RebuildProject, RebuildScope, TagTimeLimit};
 
 #[derive(Args)]
 pub(super) struct RebuildScopeArgs {
@@ -40,16 +43,19 @@ pub(super) struct RebuildScopeArgs {
     /// May be repeated. The default is `refs` of the policy. Short forms are read as in a policy: `v*` matches git tags, and `main` is a branch.
     #[arg(long = "ref", value_name = "PATTERN", env = "QUORATE_REBUILD_REF")]
     refs: Vec<SeparatedList<String>>,
-    /// Leave out git tags that are older than this. `any` sets no limit
-    #[arg(long, value_name = "DURATION", default_value = "30d", value_parser = parse_max_age, env = "QUORATE_SINCE")]
-    since: SignedDuration,
+    /// Leave out git tags that are older than this duration, date or time. `any` sets no limit
+    ///
+    /// Examples: `8w`, `2026-12-30`, `2026-12-30T09:41:07+01:00`. Without an offset, a date or time is in UTC. A git tag
+    /// without an annotation has the time of its commit, unless this builder saw it appear.
+    #[arg(long, value_name = "WHEN", default_value = "30d", value_parser = parse_since, env = "QUORATE_SINCE")]
+    since: TagTimeLimit,
     /// Check at most so many tags, and so many branches
     #[arg(long, value_name = "N", default_value_t = 200, env = "QUORATE_NEWEST")]
     newest: usize,
     /// Divide the commits between machines with one key: `1/2` on one, `2/2` on the other
     #[arg(long, value_name = "K/N", default_value = "1/1", value_parser = parse_machine_share, env = "QUORATE_SHARE")]
     share: (u8, NonZeroU8),
-    /// Text before the commit in the tag of a candidate
+    /// Text before the commit or git tag in the tag of a candidate
     #[arg(long, value_name = "TEXT", default_value = "git-", env = "QUORATE_COMMIT_PREFIX")]
     commit_prefix: String,
     /// Digits of the commit in the tag of a candidate, at least 7 [default: all]
@@ -65,11 +71,25 @@ fn parse_repository_or_candidate(text: &str) -> Result<(Repository, Option<Refer
     }
 }
 
-fn parse_max_age(text: &str) -> Result<SignedDuration, &'static str> {
+fn parse_since(text: &str) -> Result<TagTimeLimit, &'static str> {
+    let text = text.trim();
     if text == crate::cli::policy_args::NO_REQUIREMENT {
-        return Ok(SignedDuration::MAX);
+        return Ok(TagTimeLimit::MaxAge(SignedDuration::MAX));
     }
-    parse_any_duration(text).ok_or("use a duration such as `12h`, `30d` or `8w`, or `any`")
+
+    let age = parse_any_duration(text).map(TagTimeLimit::MaxAge);
+    age.or_else(|| parse_time(text).map(TagTimeLimit::Fixed)).ok_or(
+        "use a duration such as `12h` or `30d`, a date such as `2026-12-30`, a time such as `2026-12-30T09:41:07Z`, or `any`",
+    )
+}
+
+/// Reads a date, a time of RFC 3339, or a time as `git log` prints it.
+fn parse_time(text: &str) -> Option<Timestamp> {
+    const GIT_FORMATS: [&str; 2] = ["%Y-%m-%d %H:%M:%S %z", "%a %b %e %H:%M:%S %Y %z"];
+
+    let from_git = || GIT_FORMATS.iter().find_map(|format| Timestamp::strptime(format, text).ok());
+    let in_utc = || Offset::UTC.to_timestamp(text.trim_end_matches(" UTC").parse::<DateTime>().ok()?).ok();
+    text.parse().ok().or_else(from_git).or_else(in_utc)
 }
 
 fn parse_machine_share(text: &str) -> Result<(u8, NonZeroU8), &'static str> {
@@ -138,12 +158,19 @@ impl RebuildScopeArgs {
             projects,
             systems: self.select_systems(builder)?,
             target: self.target.clone(),
-            max_tag_age: self.since,
+            since: self.since,
             max_refs: self.newest,
             machine_share: self.share,
             commit_prefix: self.commit_prefix.clone(),
             commit_length: self.commit_length.unwrap_or(ALL_DIGITS).into(),
         })
+    }
+
+    /// The jobs of `--work` for this machine. Without `--platform`, these are all jobs.
+    pub(super) fn select_jobs(&self, mut jobs: Vec<RebuildJob>) -> Vec<RebuildJob> {
+        let systems = flatten_lists(&self.system);
+        jobs.retain(|job| systems.is_empty() || systems.contains(&job.system));
+        jobs
     }
 
     /// A warning for each value of `--ref` that meant branches in an earlier version.

@@ -9,7 +9,8 @@ use quorate_clients::registry::RawManifest;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::mirror::{GitMirror, GitRef};
 use quorate_rebuild::source_check::SourceCheck;
-use quorate_report::rebuild::{RebuildRow, RebuildStatus};
+use quorate_report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
+use quorate_report::style::format_count;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag};
@@ -21,7 +22,7 @@ use quorate_verify::policy::rebuild::{
 use quorate_verify::policy::rejected_votes::find_rejected_votes;
 use quorate_verify::policy::{AgreementLevel, Glob};
 
-use super::{RebuildProject, RebuildRun, RebuildTask};
+use super::{RebuildProject, RebuildRun, RebuildTask, TagTimeLimit};
 use crate::judge::image_parts::{GatheredImage, fetch_required_manifest};
 use crate::ops::attest::fetch_platform_manifest;
 
@@ -98,14 +99,14 @@ impl RebuildRun<'_> {
 
         let tag_time =
             |git_ref: &GitRef| new_tags.get(&git_ref.name).map_or(git_ref.created, |seen| seen.as_second());
-        let oldest = clock::now().as_second().saturating_sub(self.scope.max_tag_age.as_secs());
         let (machine_number, machine_count) = self.scope.machine_share;
         let is_ours = |commit: &CommitHash| {
             let hash_byte = Digest::of(commit.as_str().as_bytes()).as_bytes()[0];
             let assigned_machine = hash_byte % machine_count + 1;
             assigned_machine == machine_number
         };
-        refs.retain(|git_ref| is_ours(&git_ref.commit) && (!git_ref.is_tag() || tag_time(git_ref) >= oldest));
+        refs.retain(|git_ref| is_ours(&git_ref.commit));
+        self.remove_old_tags(&mut refs, new_tags);
         refs.sort_by_key(|git_ref| Reverse((tag_time(git_ref), git_ref.created)));
 
         let (tags, branches): (Vec<_>, Vec<_>) = refs.into_iter().partition(|git_ref| git_ref.is_tag());
@@ -117,6 +118,22 @@ impl RebuildRun<'_> {
         }
         [self.take_newest(branches, project, mirror).await, self.take_newest(tags, project, mirror).await]
             .concat()
+    }
+
+    fn remove_old_tags(&self, refs: &mut Vec<&GitRef>, new_tags: &BTreeMap<String, Timestamp>) {
+        let now = clock::now();
+        let earlier_count = refs.len();
+        refs.retain(|git_ref| {
+            !git_ref.is_tag()
+                || self.scope.since.includes_tag(git_ref, new_tags.get(&git_ref.name).copied(), now)
+        });
+
+        if let TagTimeLimit::Fixed(time) = self.scope.since
+            && refs.len() < earlier_count
+        {
+            let tags = format_count(earlier_count - refs.len(), "git tag");
+            (self.progress)(&format!("note: `--since` leaves out {tags} from before {time}"));
+        }
     }
 
     /// The first refs that pass the checks of the source, and as many that do not. Anyone who can push can create refs of
@@ -167,9 +184,11 @@ impl RebuildRun<'_> {
         }
 
         let mut refs = self.allowed_refs(project, mirror);
-        refs.retain(|GitRef { commit, .. }| {
-            votes.iter().any(|vote| vote.statement().build.commit == *commit)
-                || self.candidate_tag(commit).is_ok_and(|tag| project.repository.at_tag(tag) == *candidate)
+        refs.retain(|git_ref| {
+            let mut tags =
+                self.candidate_tag(&git_ref.commit).into_iter().chain(self.candidate_tag_of_git_tag(git_ref));
+            votes.iter().any(|vote| vote.statement().build.commit == git_ref.commit)
+                || tags.any(|tag| project.repository.at_tag(tag) == *candidate)
         });
         if refs.is_empty() {
             return Err(Error::refusal(format!("no allowed branch or tag names the commit of `{candidate}`"))
@@ -185,24 +204,27 @@ impl RebuildRun<'_> {
         })
     }
 
-    /// The candidate of a commit. If a clean-up has removed its tag, a version tag names the same index.
-    async fn fetch_candidate_or_release(
-        &self,
-        candidate: &Reference,
-        refs: &[&GitRef],
-    ) -> Result<Option<RawManifest>, Error> {
-        let repository = &candidate.repository;
-        let mut references = vec![candidate.clone()];
-        if let Some(context) = &self.context {
-            let tags = refs
-                .iter()
-                .flat_map(|git_ref| list_version_tags_of_ref(context.policy, repository, &git_ref.name));
-            references.extend(tags.map(|tag| repository.at_tag(tag)));
-        }
+    /// The tag that a merge job gives its candidate, such as `git-v1.4.2`.
+    fn candidate_tag_of_git_tag(&self, git_ref: &GitRef) -> Option<Tag> {
+        let name = git_ref.name.strip_prefix("refs/tags/")?;
+        format!("{}{}", self.scope.commit_prefix, to_tag_characters(name)).parse().ok()
+    }
 
+    /// If a clean-up has removed the tag of a candidate, these tags point to the same index.
+    fn list_version_tags(&self, repository: &Repository, git_ref: &GitRef) -> Vec<Tag> {
+        let Some(context) = &self.context else { return Vec::new() };
+        list_version_tags_of_ref(context.policy, repository, &git_ref.name).into_iter().collect()
+    }
+
+    /// The image under the first of these tags that exists.
+    async fn fetch_first_image(
+        &self,
+        repository: &Repository,
+        tags: impl IntoIterator<Item = Tag>,
+    ) -> Result<Option<RawManifest>, Error> {
         let registry = self.step_registry();
-        for reference in &references {
-            if let Some(image) = registry.fetch_manifest(reference).await? {
+        for tag in tags {
+            if let Some(image) = registry.fetch_manifest(&repository.at_tag(tag)).await? {
                 return Ok(Some(image));
             }
         }
@@ -224,16 +246,13 @@ impl RebuildRun<'_> {
             return Ok(None);
         }
 
-        let short_name = git_ref.name.splitn(3, '/').last().unwrap_or_default();
-        let to_tag_character = |byte: u8| {
-            if byte.is_ascii_alphanumeric() || b"._".contains(&byte) { char::from(byte) } else { '-' }
-        };
-        let suffix: String = short_name.bytes().take(MAX_REF_IN_TAG).map(to_tag_character).collect();
-        let Ok(tag) = format!("{}-{suffix}", self.candidate_tag(&git_ref.commit)?).parse() else {
-            return Ok(None);
-        };
+        let suffix = to_tag_characters(short_ref_name(&git_ref.name));
+        let with_ref = format!("{}-{suffix:.MAX_REF_IN_TAG$}", self.candidate_tag(&git_ref.commit)?);
+        let mut tags = Vec::from_iter(with_ref.parse::<Tag>().ok());
+        tags.extend(self.list_version_tags(repository, git_ref));
+        tags.extend(self.candidate_tag_of_git_tag(git_ref));
 
-        let found = self.fetch_candidate_or_release(&repository.at_tag(tag), &[git_ref]).await?;
+        let found = self.fetch_first_image(repository, tags).await?;
         let Some(image) = found.filter(|image| image.digest != shared.candidate.digest()) else {
             return Ok(None);
         };
@@ -248,21 +267,43 @@ impl RebuildRun<'_> {
         refs: &[&GitRef],
         all_ref_names: &[&str],
     ) -> Result<Vec<RebuildTask>, Error> {
-        let registry = self.step_registry();
-        let candidate = match &project.candidate {
-            Some(candidate) => candidate.clone(),
-            None => project.repository.at_tag(self.candidate_tag(commit)?),
-        };
-        let Some(image) = self.fetch_candidate_or_release(&candidate, refs).await? else {
-            // Most branches never get a candidate.
-            let tags = refs.iter().filter(|git_ref| git_ref.is_tag());
-            let waiting = |tag| {
-                new_report_row(project, tag, None)
-                    .with_status(RebuildStatus::Waiting, "waiting for its candidate")
-            };
-            return Ok(tags.map(|tag| RebuildTask::Report(waiting(tag))).collect());
-        };
+        let repository = &project.repository;
+        let plan = |image, refs| Box::pin(self.plan_image_tasks(project, image, refs, all_ref_names));
+        if let Some(candidate) = &project.candidate {
+            return plan(fetch_required_manifest(&self.step_registry(), candidate).await?, refs).await;
+        }
 
+        let mut shared_tags = vec![self.candidate_tag(commit)?];
+        shared_tags.extend(refs.iter().flat_map(|git_ref| self.list_version_tags(repository, git_ref)));
+        if let Some(image) = self.fetch_first_image(repository, shared_tags.clone()).await? {
+            return plan(image, refs).await;
+        }
+
+        let mut tasks = Vec::new();
+        // Most branches never get a candidate, so they get no row.
+        for git_ref in refs.iter().filter(|git_ref| git_ref.is_tag()) {
+            let own_tag = self.candidate_tag_of_git_tag(git_ref);
+            if let Some(image) = self.fetch_first_image(repository, own_tag.clone()).await? {
+                tasks.extend(plan(image, std::slice::from_ref(git_ref)).await?);
+            } else {
+                let tried: Vec<&str> = shared_tags.iter().chain(&own_tag).map(Tag::as_str).collect();
+                let detail = format!("waiting for its candidate; looked for {}", tried.join(", "));
+                let row = new_report_row(project, git_ref, None).with_status(RebuildStatus::Waiting, detail);
+                tasks.push(RebuildTask::Report(row));
+            }
+        }
+        Ok(tasks)
+    }
+
+    /// The tasks for refs of one commit whose candidate is `image`.
+    async fn plan_image_tasks(
+        &self,
+        project: &RebuildProject,
+        image: RawManifest,
+        refs: &[&GitRef],
+        all_ref_names: &[&str],
+    ) -> Result<Vec<RebuildTask>, Error> {
+        let registry = self.step_registry();
         let votes = match &self.context {
             Some(context) => Some((
                 context.policy,
@@ -299,7 +340,7 @@ impl RebuildRun<'_> {
                     builder: &self.voter.name,
                     source: project.source_uri.as_deref(),
                     git_ref: &git_ref.name,
-                    commit,
+                    commit: &git_ref.commit,
                     refs_of_commit: all_ref_names,
                     sequence: self.voter.sequence.unwrap_or(git_ref.committer_time),
                     target: target.as_deref(),
@@ -316,6 +357,7 @@ impl RebuildRun<'_> {
                 work
             } else {
                 // Without a policy, no vote can be verified: every candidate is work.
+                let candidate = project.repository.at_digest(image.digest);
                 let (_, manifest) = fetch_platform_manifest(&registry, &candidate, &image, system).await?;
                 let config_digest = manifest.config.digest;
                 vec![RebuildAction::Build(Box::new(RebuildOrder {
@@ -371,6 +413,14 @@ impl RebuildRun<'_> {
             }
         })
     }
+}
+
+/// Replaces each byte that an image tag cannot contain by `-`.
+fn to_tag_characters(name: &str) -> String {
+    let replace = |byte: u8| {
+        if byte.is_ascii_alphanumeric() || b"._".contains(&byte) { char::from(byte) } else { '-' }
+    };
+    name.bytes().map(replace).collect()
 }
 
 fn new_report_row(project: &RebuildProject, git_ref: &GitRef, system: Option<NixSystem>) -> RebuildRow {

@@ -7,6 +7,7 @@ mod difference;
 mod find;
 mod former_sources;
 mod run;
+mod since;
 mod vote;
 
 use std::collections::btree_map::Entry;
@@ -28,6 +29,7 @@ use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_verify::policy::{AgreementLevel, Glob};
+pub(crate) use since::TagTimeLimit;
 pub(crate) use vote::{SignVoteCallback, VoterSettings, uncounted_vote_error};
 
 use crate::judge::context::JudgingContext;
@@ -53,8 +55,7 @@ pub(crate) struct RebuildScope {
     pub(crate) projects: Vec<RebuildProject>,
     pub(crate) systems: Vec<NixSystem>,
     pub(crate) target: Option<String>,
-    /// The age of the oldest tag.
-    pub(crate) max_tag_age: SignedDuration,
+    pub(crate) since: TagTimeLimit,
     /// The most tags, and the most branches, of one project.
     pub(crate) max_refs: usize,
     /// The number of this machine, from 1, and the number of machines that divide the commits.
@@ -260,7 +261,8 @@ impl RebuildRun<'_> {
         let now = clock::now();
         let state = &mut folder.state;
         state.new_tags.retain(|_, seen| {
-            now.duration_since(*seen) < self.scope.max_tag_age.max(REMOVE_UNUSED_BUILD_AFTER)
+            now.duration_since(*seen) < REMOVE_UNUSED_BUILD_AFTER
+                || self.scope.since.includes_time(seen.as_second(), now)
         });
 
         let is_old =

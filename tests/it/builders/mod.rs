@@ -9,4 +9,5 @@ mod init_old_job;
 mod init_parts;
 pub(crate) mod rebuild;
 pub(crate) mod rebuild_access;
+mod rebuild_search;
 pub(crate) mod rebuild_submodules;

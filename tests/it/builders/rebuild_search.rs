@@ -1,0 +1,143 @@
+//! Which releases `rebuild` finds: the tags of candidates, `--since`, and the platforms of `--work`.
+
+use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
+use quorate_support::{AMD64, ARM64, ProgramOutput, build_image};
+use serde_json::Value;
+
+use super::rebuild::{new_project, publish_and_vote};
+
+const IMAGE: &str = "origin/x86_64-linux.tar";
+/// All commits and annotated tags of the tests are one second older.
+const AFTER_THE_COMMITS: &str = "2025-11-21T04:40:01Z";
+/// With this prefix, `rebuild` does not find the tag `git-COMMIT`.
+const OTHER_PREFIX: [&str; 2] = ["--commit-prefix", "ci-"];
+
+/// Publishes an image with its first vote, and gives the candidate a further tag.
+fn publish_as(project: &UpstreamProject, git_tag: &str, image: &str, candidate: &str) {
+    let commit = project.git(&["rev-parse", "HEAD"]);
+    project.publish(&commit, &[image]);
+    project.vote(&commit, &format!("refs/tags/{git_tag}"), image, &[]);
+
+    let pushed = project.env.reference("pushed");
+    project.env.quorate(&["push", image, &pushed]).exits(0);
+    project.env.quorate(&["assemble", &project.env.reference(candidate), &pushed]).exits(0);
+}
+
+#[test]
+fn a_candidate_is_found_by_its_git_tag() {
+    for (git_tag, candidate) in [("v1.4.2", "ci-v1.4.2"), ("web/v1.4.2", "ci-web-v1.4.2")] {
+        let project = new_project();
+        let commit = publish_and_vote(&project, git_tag);
+        let detail = first_build_detail(&project.rebuild(&OTHER_PREFIX).exits(0));
+        assert!(detail.contains(&format!("ci-{commit}, ")) && detail.ends_with(candidate), "{detail}");
+
+        publish_as(&project, git_tag, IMAGE, candidate);
+        assert_eq!(list_build_statuses(&project.rebuild(&OTHER_PREFIX).exits(0)), ["v1.4.2 voted"]);
+        assert!(project.is_approved(&commit));
+
+        // After a move of the git tag, the candidate is the build of another commit.
+        project.commit_and_tag(git_tag);
+        assert_eq!(list_build_statuses(&project.rebuild(&OTHER_PREFIX).exits(0)), ["v1.4.2 waiting"]);
+    }
+}
+
+#[test]
+fn the_candidate_of_the_commit_comes_before_the_candidate_of_the_git_tag() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.4.2");
+    project.env.quorate(&["push", "other.tar", &project.env.reference("git-v1.4.2")]).exits(0);
+    assert_eq!(list_build_statuses(&project.rebuild(&[]).exits(0)), ["v1.4.2 voted"]);
+}
+
+#[test]
+fn each_git_tag_of_a_commit_has_its_own_candidate() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.4.2");
+    publish_as(&project, "v1.4.2", IMAGE, "ci-v1.4.2");
+    project.git(&["tag", "v1.5.0"]);
+    let rebuild = |code| list_build_statuses(&project.rebuild(&OTHER_PREFIX).exits(code));
+    assert_eq!(rebuild(0), ["v1.4.2 voted", "v1.5.0 waiting"]);
+
+    project.env.quorate(&["promote", &project.env.reference("ci-v1.4.2"), "--tag", "1.4.2"]).exits(0);
+    publish_as(&project, "v1.5.0", "other.tar", "ci-v1.5.0");
+    assert_eq!(rebuild(1), ["v1.4.2 already", "v1.5.0 differs"]);
+}
+
+#[test]
+fn since_takes_a_date_or_time_and_includes_it() {
+    let project = new_project();
+    project.commit_and_tag("v1.0.0");
+    for (included, left_out) in [
+        ("2025-11-21", "2025-11-22"),
+        ("2025-11-21T04:40:00Z", AFTER_THE_COMMITS),
+        ("2025-11-21T05:40:00+01:00", "2025-11-20T23:40:01-05:00"),
+        ("2025-11-21 04:40", "2025-11-21 04:41 UTC"),
+        ("2025-11-21 05:40:00 +0100", "2025-11-21 05:40:01 +0100"),
+        ("Fri Nov 21 05:40:00 2025 +0100", "Mon Dec 1 05:40:00 2025 +0100"),
+    ] {
+        let run = project.rebuild(&["--since", included]).exits(0);
+        assert_eq!(list_build_statuses(&run), ["v1.0.0 waiting"], "{included}");
+        let run = project.rebuild(&["--since", left_out]).exits(0).notes("leaves out 1 git tag");
+        assert!(list_build_statuses(&run).is_empty(), "{left_out}");
+    }
+    for invalid in ["2025-13-01", "21.11.2025", "30"] {
+        project.rebuild(&["--since", invalid]).exits(2).notes("a date such as");
+    }
+}
+
+#[test]
+fn a_late_tag_on_an_earlier_commit_gets_its_vote_after_any_pause() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    let rebuild = || list_build_statuses(&project.rebuild(&["--since", AFTER_THE_COMMITS]).exits(0));
+    assert!(rebuild().is_empty());
+    project.git(&["tag", "v1.1.0"]);
+    assert_eq!(rebuild(), ["v1.1.0 waiting"]);
+
+    // That round was months ago.
+    let mut state: Value = serde_json::from_str(&project.read("state/state.json")).unwrap();
+    state["newTags"]["refs/tags/v1.1.0"] = AFTER_THE_COMMITS.into();
+    project.env.write("state/state.json", state.to_string());
+    project.vote(&commit, "refs/tags/v1.1.0", IMAGE, &[]);
+    assert_eq!(rebuild(), ["v1.1.0 voted"]);
+}
+
+#[test]
+fn only_a_commit_without_the_script_gets_the_advice_since() {
+    let project = new_project();
+    project.env.write("origin/present", "cat absent");
+    publish_and_vote(&project, "v1.0.0");
+    for (command, is_missing) in [
+        ("sh ./build-image", true),
+        ("A=1 sh -eu build-image", true),
+        ("./build-image", true),
+        ("sh ./present", false),
+        ("sh -c absent", false),
+        ("/absent/build-image", false),
+    ] {
+        let run = project.build_only(&["--build", command]).exits(3);
+        assert_eq!(run.stderr.contains("--since"), is_missing, "{command}: {}", run.stderr);
+    }
+}
+
+#[test]
+fn a_runner_builds_only_its_platform_of_the_work() {
+    let project = new_project();
+    let images = [IMAGE, "origin/aarch64-linux.tar"];
+    for (image, (architecture, _)) in images.into_iter().zip([AMD64, ARM64]) {
+        project.env.write(image, build_image(architecture, "one").docker_archive());
+    }
+    let commit = project.commit_and_tag("v1.0.0");
+    project.publish(&commit, &images);
+    for image in images {
+        project.vote(&commit, "refs/tags/v1.0.0", image, &[]);
+    }
+    project.rebuild(&["--sign-only", "builds", "--work", "work.json", "--platform", "amd64,arm64"]).exits(0);
+
+    project.build_only(&["--work", "work.json", "--platform", "arm64"]).exits(0);
+    assert_eq!(project.read("builds.log"), ".#packages.aarch64-linux.app\n");
+
+    let mut all = project.rebuild_command_without_key(&["--build-only", "builds", "--work", "work.json"]);
+    let run = project.without_key_files(|| ProgramOutput::from_command(all.env_remove("QUORATE_SYSTEM")));
+    assert_eq!(list_build_statuses(&run.exits(0)), ["v1.0.0 built", "v1.0.0 built"]);
+}
