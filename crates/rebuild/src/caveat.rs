@@ -3,13 +3,15 @@
 use quorate_types::error::{Error, ErrorKind};
 
 use crate::checkout::MissingSubmodules;
-use crate::nix::LocationEffect;
+use crate::nix::{LocationEffect, export_attributes_error};
 
 /// Why a finished build may differ from the build of an honest builder.
 pub enum BuildCaveat {
     MissingSubmodules(MissingSubmodules),
     /// This machine's Nix has changed the path of the flake.
     StoreLocation(LocationEffect),
+    /// This machine's Nix has applied `export-subst` or `export-ignore` to the source of the flake.
+    ExportAttributes,
 }
 
 impl BuildCaveat {
@@ -17,6 +19,7 @@ impl BuildCaveat {
     pub fn explain_difference(&self) -> Option<Error> {
         match self {
             Self::MissingSubmodules(missing) => missing.explain("the image differs"),
+            Self::ExportAttributes => Some(export_attributes_error()),
             Self::StoreLocation(effect) => {
                 Some(effect.to_error(ErrorKind::Undecided, "the image cannot be compared"))
             }

@@ -9,7 +9,7 @@ use quorate_types::nix::Installable;
 use tokio::process::Command;
 
 use super::NO_FLAKE_HINT;
-use super::machine_store::CheckedInputs;
+use super::machine_store::{CheckedInputs, foreign_path_error};
 use super::store::{NixStore, StoreKind};
 use crate::build_log::read_last_lines;
 use crate::failure_hint::find_nix_hint;
@@ -28,7 +28,7 @@ pub(super) struct FlakeBuild<'a> {
     store: &'a NixStore<'a>,
     installable: Installable,
     folder: &'a BuildFolder,
-    attempt: BuildAttempt,
+    may_build_remotely: bool,
     /// Variables for the git that Nix runs.
     git_settings: Vec<(String, String)>,
 }
@@ -42,7 +42,9 @@ impl<'a> FlakeBuild<'a> {
     ) -> Result<Self, Error> {
         let git_settings = point_at_submodules(written, &folder.source_folder()).await?;
         let installable = written.for_system(order.system);
-        let build = Self { store, installable, folder, attempt: order.attempt, git_settings };
+        // In a build that is compared with another build of this machine, a remote builder would return its stored output.
+        let may_build_remotely = order.job.is_some() && order.attempt != BuildAttempt::Second;
+        let build = Self { store, installable, folder, may_build_remotely, git_settings };
 
         if let Some(installable) = written.as_nested_package(order.system) {
             let nested = Self { installable, ..build.clone() };
@@ -94,6 +96,40 @@ impl<'a> FlakeBuild<'a> {
         Ok(output)
     }
 
+    /// A build of `--check` in the store of the machine. After `collect` has read the output, the build deletes the paths that
+    /// it has made, so the next build or check makes them again.
+    pub(super) async fn check_in_machine_store(
+        &self,
+        obstacle: &str,
+        collect: impl AsyncFnOnce(&str) -> Result<(), Error>,
+    ) -> Result<(), Error> {
+        let evaluate = async || self.list_derivations().await;
+        let inputs = CheckedInputs::prepare_without_deleting(self.store, evaluate, obstacle).await?;
+
+        let build = async {
+            let mut output = self.run_nix_build(&[]).await?;
+            if inputs.was_in_store(&output) {
+                // An allowed cache has signed this output.
+                self.run_nix_build(&["--rebuild"])
+                    .await
+                    .map_err(|_| foreign_path_error(&output, obstacle))?;
+            } else if !self.is_built_here(&output).await? {
+                output = self.repeat_last_step(output).await?;
+            }
+            inputs.check_new_paths(&output).await?;
+            collect(&output).await?;
+            self.remove_link()
+        };
+        let built = Box::pin(build).await;
+        built.and(inputs.delete_new_outputs().await)
+    }
+
+    /// Lets Nix delete the output.
+    fn remove_link(&self) -> Result<(), Error> {
+        let link = self.folder.store_link();
+        fs::remove_file(&link).map_err(unwritable_path_error(&link))
+    }
+
     async fn is_built_here(&self, output: &str) -> Result<bool, Error> {
         let entries = self.store.query_paths(&[output.to_owned()]).await?;
         Ok(entries.get(output).is_some_and(|info| info.is_built_here))
@@ -106,8 +142,7 @@ impl<'a> FlakeBuild<'a> {
             return Ok(output);
         }
 
-        let link = self.folder.store_link();
-        fs::remove_file(&link).map_err(unwritable_path_error(&link))?;
+        self.remove_link()?;
         self.store.delete_paths(&[output]).await?;
         self.run_nix_build(&["--option", "substitute", "false"]).await
     }
@@ -150,8 +185,7 @@ impl<'a> FlakeBuild<'a> {
         // A cached evaluation can depend on outputs that were deleted since.
         nix.args(["--no-update-lock-file", "--no-eval-cache"]);
         nix.args(["--option", "accept-flake-config", "false", "--option", "pure-eval", "true"]);
-        if self.attempt == BuildAttempt::Second {
-            // A remote builder would return the output that it already has.
+        if !self.may_build_remotely {
             nix.args(["--option", "builders", ""]);
         }
         nix

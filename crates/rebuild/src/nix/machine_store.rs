@@ -52,12 +52,49 @@ impl<'a> CheckedInputs<'a> {
         Err(changing_store_error())
     }
 
+    /// For `--check`, which signs nothing, and so has no reason to delete the user's builds. `obstacle` is why it has no store
+    /// of its own.
+    pub(super) async fn prepare_without_deleting(
+        store: &'a NixStore<'a>,
+        evaluate: impl AsyncFn() -> Result<Vec<String>, Error>,
+        obstacle: &str,
+    ) -> Result<Self, Error> {
+        let earlier_paths = store.list_paths().await?;
+        let inputs =
+            Self { store, derivations: evaluate().await?, earlier_paths, own_outputs: BTreeMap::new() };
+
+        match inputs.find_unproven_paths().await?.keys().find(|path| inputs.was_in_store(path)) {
+            Some(path) => Err(foreign_path_error(path, obstacle)),
+            None => Ok(inputs),
+        }
+    }
+
+    /// Deletes the outputs that this build has made, unless a path of another build refers to one of them.
+    pub(super) async fn delete_new_outputs(&self) -> Result<(), Error> {
+        let mut outputs: Vec<String> = self.find_unproven_paths().await?.into_keys().collect();
+        outputs.retain(|path| !self.was_in_store(path));
+
+        let closure = self.list_closure().await?;
+        let referrers = self.store.run_for_paths(&["--query", "--referrers-closure"], &outputs).await?;
+        if !referrers.iter().all(|path| closure.contains(path)) {
+            return Err(changing_store_error());
+        }
+        self.store.delete_paths(&outputs).await
+    }
+
     pub(super) fn was_in_store(&self, path: &str) -> bool {
         self.earlier_paths.contains(path)
     }
 
-    /// Checks the paths that have entered the store during the build of `output`, and records the built ones.
+    /// Records the paths that the build of `output` has made, so that later builds can use them.
     pub(super) async fn record_build(mut self, output: &str) -> Result<(), Error> {
+        let built = self.check_new_paths(output).await?;
+        self.own_outputs.extend(built);
+        self.store.folder.write_record(OUTPUTS_FILE, &self.own_outputs)
+    }
+
+    /// Checks the paths that have entered the store during the build of `output`. Returns the narHash of each built path.
+    pub(super) async fn check_new_paths(&self, output: &str) -> Result<BTreeMap<String, String>, Error> {
         // Nix knows no output paths of content-addressed derivations, so it would not list these inputs.
         let outputs = self.store.run_for_paths(&["--query", "--outputs"], &self.derivations).await;
         let outputs = outputs.map_err(|error| {
@@ -71,21 +108,27 @@ impl<'a> CheckedInputs<'a> {
             return Err(changing_store_error());
         }
 
+        let mut built = BTreeMap::new();
         for (path, info) in self.find_unproven_paths().await? {
             if !info.is_built_here {
                 return Err(unknown_origin_error()
                     .caused_by(format!("`{path}` was copied into the store during the build"))
                     .hint("if it comes from a remote builder, allow the key of this builder with `--cache-key KEY`"));
             }
-            self.own_outputs.insert(path, info.nar_hash);
+            built.insert(path, info.nar_hash);
         }
-        self.store.folder.write_record(OUTPUTS_FILE, &self.own_outputs)
+        Ok(built)
+    }
+
+    /// The derivations of the build, with their inputs and outputs in the store.
+    async fn list_closure(&self) -> Result<BTreeSet<String>, Error> {
+        let query = ["--query", "--requisites", "--include-outputs"];
+        Ok(BTreeSet::from_iter(self.store.run_for_paths(&query, &self.derivations).await?))
     }
 
     /// The inputs and outputs in the store that have no content hash, no allowed signature and no record.
     async fn find_unproven_paths(&self) -> Result<BTreeMap<String, StorePathInfo>, Error> {
-        let query = ["--query", "--requisites", "--include-outputs"];
-        let closure = BTreeSet::from_iter(self.store.run_for_paths(&query, &self.derivations).await?);
+        let closure = self.list_closure().await?;
         let contents: Vec<String> = closure.into_iter().filter(|path| !is_derivation(path)).collect();
 
         let mut unproven = self.store.query_paths(&contents).await?;
@@ -124,6 +167,18 @@ impl<'a> CheckedInputs<'a> {
         };
         info.content_address.is_some() || info.signatures.iter().any(names_allowed_key)
     }
+}
+
+/// The refusal of a check that could only build a path after deleting it.
+pub(super) fn foreign_path_error(path: &str, obstacle: &str) -> Error {
+    Error::invalid_request(format!(
+        "`--check` cannot have a Nix store of its own, and would have to delete `{path}` from the store of the machine"
+    ))
+    .caused_by(obstacle)
+    .hint(
+        "run the check before `nix build`, as on a new CI runner. For a store of its own, it needs the sandbox of Nix for \
+         this user, and a `--state DIR` that can hold programs",
+    )
 }
 
 fn unknown_origin_error() -> Error {

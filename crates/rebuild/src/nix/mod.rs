@@ -1,21 +1,23 @@
 //! Builds flakes. A vote rests only on store paths that `rebuild` built, that a hash names, or that an allowed cache signed.
 //!
 //! ```text
-//! recipe          which output is built, and in which store
-//! flake_build     runs `nix build`
-//! flake_image     makes an image of the output
-//! folder          the store and the caches of Nix, below the state folder
-//! command         starts Nix without secrets
-//! store           runs Nix on one store, with only the allowed caches
-//! changed_paths   finds a build that has written to its inputs
-//! sandbox_paths   the emulators of the machine, for a build in another store
-//! store_location  Nix before 2.27 shows a flake where the store is
-//! store_choice    whether this machine can have a store of its own
-//! machine_store   if it cannot: the origin of the paths in the store of the machine
+//! recipe             which output is built, and in which store
+//! flake_build        runs `nix build`
+//! flake_image        makes an image of the output
+//! folder             the store and the caches of Nix, below the state folder
+//! command            starts Nix without secrets
+//! store              runs Nix on one store, with only the allowed caches
+//! changed_paths      finds a build that has written to its inputs
+//! sandbox_paths      the emulators of the machine, for a build in another store
+//! store_location     Nix before 2.27 shows a flake where the store is
+//! export_attributes  Nix before 2.20 applies `export-subst` and `export-ignore`
+//! store_choice       whether this machine can have a store of its own
+//! machine_store      if it cannot: the origin of the paths in the store of the machine
 //! ```
 
 mod changed_paths;
 mod command;
+mod export_attributes;
 mod flake_build;
 mod flake_image;
 mod folder;
@@ -26,6 +28,7 @@ mod store;
 mod store_choice;
 mod store_location;
 
+pub(crate) use export_attributes::export_attributes_error;
 pub use recipe::FlakeRecipe;
 use serde::{Deserialize, Serialize};
 pub(crate) use store_location::LocationEffect;

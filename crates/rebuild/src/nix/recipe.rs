@@ -10,6 +10,7 @@ use tokio::sync::OnceCell;
 
 use super::changed_paths::{is_unchecked, mark_as_unchecked, remove_store_if_changed};
 use super::command::{nix_command_without_store, store_directory};
+use super::export_attributes::{add_upgrade_hint, may_change_derivation};
 use super::flake_build::FlakeBuild;
 use super::flake_image::collect_image;
 use super::folder::NixFolder;
@@ -192,18 +193,30 @@ async fn build_image(
         None
     };
     let build = FlakeBuild::new(mounted.as_ref().unwrap_or(store), installable, order, folder).await?;
+    let collect = async |output: &str| collect_image(store, Path::new(output), order, folder).await;
+    if let (None, Some(obstacle)) = (order.job, &choice.obstacle) {
+        return Box::pin(build.check_in_machine_store(obstacle, collect)).await.map(|()| None);
+    }
+
     let effect = if choice.shows_location && mounted.is_none() {
         find_location_effect(&build, &folder.scratch_folder().join("location")).await
     } else {
         None
     };
 
-    let output = build.run().await.map_err(|error| match (effect, order.job) {
+    let built = build.run().await;
+    // Both builds of `--check` have the same Nix.
+    let has_changed_source =
+        if order.job.is_some() { Box::pin(may_change_derivation(&build, folder)).await } else { Ok(false) };
+    let output = built.map_err(|error| match (effect, order.job) {
+        (None, _) if matches!(has_changed_source, Ok(true)) => add_upgrade_hint(error),
         (None, _) => error,
         // A job is only retried with growing pauses if it is undecided.
         (Some(effect), Some(_)) => effect.to_error(ErrorKind::Undecided, "the build failed"),
         (Some(effect), None) => effect.to_error(ErrorKind::Request, "the build failed"),
     })?;
-    collect_image(store, Path::new(&output), order, folder).await?;
-    Ok(effect.map(BuildCaveat::StoreLocation))
+    collect(&output).await?;
+    Ok(effect
+        .map(BuildCaveat::StoreLocation)
+        .or(has_changed_source?.then_some(BuildCaveat::ExportAttributes)))
 }

@@ -25,6 +25,8 @@ const TRIAL_BUILD: &str = r#"let trial = derivation {
 #[derive(Debug)]
 pub(super) struct StoreChoice {
     pub(super) kind: StoreKind,
+    /// Why this machine cannot have [`StoreKind::Own`].
+    pub(super) obstacle: Option<String>,
     /// Whether a store also passes on the outputs of content-addressed derivations, without a signature.
     pub(super) has_content_addressed_derivations: bool,
     /// Whether Nix makes hard links of inputs that are one file, as version 2.8 does.
@@ -38,9 +40,7 @@ pub(super) struct StoreChoice {
 struct NixConfig(String);
 
 impl StoreChoice {
-    /// Chooses `own_store` if it works. Otherwise, a build for a vote uses the store of the machine, after a warning.
-    ///
-    /// Builds in that store delete paths, which only a vote justifies.
+    /// Chooses `own_store` if it works. Otherwise, the store of the machine is used after a warning.
     pub(super) async fn make(
         own_store: &NixStore<'_>,
         is_for_vote: bool,
@@ -50,6 +50,7 @@ impl StoreChoice {
         let features = config.find_setting("experimental-features");
         let in_machine_store = Self {
             kind: StoreKind::Machine,
+            obstacle: None,
             has_content_addressed_derivations: features.split(' ').any(|name| name == "ca-derivations"),
             links_input_files: false,
             shows_location: false,
@@ -72,16 +73,17 @@ impl StoreChoice {
                     ..in_machine_store
                 });
             }
-            Err(obstacle) if is_for_vote => obstacle,
-            Err(obstacle) => {
-                return Err(Error::invalid_request("`--check` cannot have a Nix store of its own")
-                    .caused_by(obstacle)
-                    .hint("it needs the sandbox of Nix for this user, and a `--state DIR` that can hold programs"));
-            }
+            Err(obstacle) => obstacle,
+        };
+
+        let deleted = if is_for_vote {
+            "paths of an unknown origin that they need"
+        } else {
+            "only the outputs of this check"
         };
         progress(&format!(
-            "warning: flakes are built in the Nix store of the machine, and paths of an unknown origin that they need are \
-             deleted from it. A store of `rebuild` is not possible, because {obstacle}"
+            "warning: flakes are built in the Nix store of the machine, and {deleted} are deleted from it. A store of \
+             `rebuild` is not possible, because {obstacle}"
         ));
 
         // The Nix daemon ignores the options of an untrusted user.
@@ -93,7 +95,7 @@ impl StoreChoice {
                  `--sign-only DIR`",
             ));
         }
-        Ok(in_machine_store)
+        Ok(Self { obstacle: Some(obstacle), ..in_machine_store })
     }
 }
 

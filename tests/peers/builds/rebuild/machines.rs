@@ -21,7 +21,10 @@ const IMPORTS_AND_BRANCHES: &str = r#"word = import (step "word" "echo '\"code\"
 const NEEDED_VERSION: &str = "Nix 2.27 or later";
 
 pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
-    let tests: [(&str, fn()); 4] = [
+    let tests: [(&str, fn()); 7] = [
+        ("export_attributes_cause_no_dissent_and_cost_no_vote", export_attributes),
+        ("export_attributes_without_an_effect_hide_no_dissent", unused_export_attributes),
+        ("the_cause_of_a_failed_evaluation_is_the_error_of_nix", failed_evaluation),
         ("a_nix_that_cannot_hide_the_store_names_the_version_that_can", unmounted_store),
         ("a_path_outside_of_the_image_gets_its_vote_with_each_nix", path_outside_of_the_image),
         ("other_differences_are_dissents_with_each_nix", other_difference),
@@ -84,6 +87,56 @@ fn emulated_build() {
     assert!(upstream.is_approved(&commit) && !run.stderr.contains("warning"), "{}", run.stderr);
 }
 
+fn is_nix_before(project: &FlakeProject, version: &str) -> bool {
+    let script = format!("nix eval --expr 'builtins.compareVersions builtins.nixVersion \"{version}\"'");
+    project.run_shell(&script).stdout.trim() == "-1"
+}
+
+fn project_with_attributes(file: &str, attributes: &str, packages: &str) -> FlakeProject {
+    let project = FlakeProject::new();
+    project.write_flake(packages);
+    project.run_shell("mkdir -p origin/data origin/.git/info; echo '$Format:%H$' >origin/data/version");
+    project.upstream.env.write(&format!("origin/{file}"), attributes);
+    project
+}
+
+fn export_attributes() {
+    for (file, attributes, script) in [
+        ("data/.gitattributes", "version export-subst", "cat ${./data/version} >program"),
+        (".gitattributes", "/data export-ignore", "ls ${./.} >program"),
+    ] {
+        let project = project_with_attributes(file, attributes, &format!(r#"app = image "{script}";"#));
+        project.release("v1.0.0");
+        // The first builder now reads the commit as Nix 2.20 does.
+        project.upstream.env.write("origin/.git/info/attributes", "* -export-subst -export-ignore");
+        project.release("v1.1.0");
+
+        let run = project.rebuild(&["--record-dissent"]);
+        if is_nix_before(&project, "2.20") {
+            assert_eq!(list_build_statuses(&run), ["v1.0.0 voted", "v1.1.0 failed"], "{attributes}");
+            assert!(run.exits(3).stdout.contains("Nix 2.20 or later"));
+        } else {
+            assert_eq!(list_build_statuses(&run.exits(0)), ["v1.0.0 voted", "v1.1.0 voted"]);
+        }
+    }
+}
+
+fn unused_export_attributes() {
+    let packages = r#"word = builtins.readFile (step "word" "printf code >$out");
+        app = image ": ${word}; cat ${./tools.nix} /machine/code >program";"#;
+    let project = project_with_attributes(".gitattributes", "/data export-ignore", packages);
+    project.upstream.env.write("machine/code", "other");
+    project.release("v1.0.0");
+    project.upstream.env.write("machine/code", "code");
+    assert_eq!(list_build_statuses(&project.rebuild(&["--record-dissent"]).exits(0)), ["v1.0.0 dissented"]);
+}
+
+fn failed_evaluation() {
+    let project = FlakeProject::new();
+    project.write_flake("app = misspelt;");
+    project.check(&["--package", "app"]).exits(3).notes("caused by: undefined variable 'misspelt'");
+}
+
 fn unmounted_store() {
     for (packages, old_check_code) in
         [(CHECKS_ITS_PATH, 2), (CONTAINS_ITS_PATH, 2), (BRANCHES_ON_ITS_PATH, 0), (IMPORTS_AND_BRANCHES, 0)]
@@ -92,12 +145,9 @@ fn unmounted_store() {
         project.write_flake(packages);
         let commit = project.release("v1.0.0");
         project.upstream.env.bed.registry.clear_requests();
-        let is_old =
-            project.run_shell("nix eval --expr 'builtins.compareVersions builtins.nixVersion \"2.27\"'");
-        let is_old = is_old.stdout.trim() == "-1";
 
         let run = project.rebuild(&["--record-dissent"]);
-        if !is_old {
+        if !is_nix_before(&project, "2.27") {
             run.exits(0);
             assert!(project.upstream.is_approved(&commit));
             continue;

@@ -18,7 +18,7 @@ const IMPORTING_APP: &str = r#"app = image "echo '${builtins.readFile library}' 
 const WARNING: &str = "warning: flakes are built in the Nix store of the machine";
 
 pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
-    let tests: [(&str, fn()); 15] = [
+    let tests: [(&str, fn()); 16] = [
         ("the_store_is_kept_until_a_retry", kept_store),
         ("nothing_of_a_cache_is_used_once_it_is_not_allowed", withdrawn_cache),
         ("a_cache_needs_its_allowed_key", cache_without_key),
@@ -31,6 +31,7 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
         ("the_machine_s_store_keeps_only_proven_paths", proven_paths),
         ("a_path_in_use_stops_the_vote_until_its_root_is_removed", path_in_use),
         ("the_check_deletes_nothing_in_the_machine_s_store", check_beside_builds),
+        ("the_check_works_in_the_store_of_a_new_machine", check_in_machine_store),
         ("a_state_folder_keeps_the_files_of_its_user", shared_state_folder),
         ("a_remote_builder_needs_its_allowed_key", remote_builder),
         ("a_container_without_user_namespaces_builds_with_a_warning", without_namespaces),
@@ -291,6 +292,34 @@ fn check_beside_builds() {
         .notes("a Nix store of its own")
         .notes("/machine");
     assert_eq!(list_store(), before);
+}
+
+/// The state folder is mounted `noexec`, so it cannot hold a store. Nix cannot build as the root that mounts it.
+fn check_in_machine_store() {
+    let project = FlakeProject::new();
+    project.run_shell("mkdir state");
+    let check = |packages: &str| {
+        project.write_flake(&format!("{LIBRARY} {packages}"));
+        project.upstream.commit_and_tag("v1.0.0");
+        let script = "unshare --map-root-user --mount sh -euc 'mount -t tmpfs -o noexec state state; cd origin; \
+                      unshare --map-user=1 --map-group=1 quorate rebuild --check --package app --state ../state'";
+        ProgramOutput::from_command(&mut project.shell_command(script)).notes(WARNING)
+    };
+
+    for app in [APP, IMPORTING_APP] {
+        check(app).exits(0);
+        assert_eq!(project.take_steps(), "library image library image");
+    }
+    check(r#"app = image "cat ${library} absent";"#).exits(3);
+    check(r#"app = image "cat ${library} ${step "random" "head -c 16 /dev/urandom >$out"} >program";"#)
+        .exits(1);
+
+    // No link protects this build of the user.
+    project.run_shell("nix build ./origin#library --no-link");
+    project.take_steps();
+    check(APP).exits(2).notes("-library").notes("noexec");
+    assert_eq!(project.take_steps(), "");
+    project.run_shell("test -e nix/store/*-library");
 }
 
 fn shared_state_folder() {
