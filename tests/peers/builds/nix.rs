@@ -742,8 +742,11 @@ fn check_example(program: &Path) {
     let recipes = all["recipes"].as_str().unwrap();
     assert!(recipes.contains("'promote' '--creds' 'gcp'"), "{recipes}");
     let policy = fs::read_to_string(format!("{ROOT}/examples/jackpkgs/quorate.toml")).unwrap();
-    let rule = policy.lines().find_map(|line| line.strip_prefix("repository = \"")?.strip_suffix("/*\""));
-    assert_eq!(rule, all["plans"]["klotho"]["repository"].as_str().unwrap().strip_suffix("/klotho"));
+    for name in ["klotho", "poseidon"] {
+        let repository = format!("repository = {}\n", all["plans"][name]["repository"]);
+        let rule = policy.split("[[image]]").find(|rule| rule.contains(&repository)).unwrap();
+        assert!(rule.contains(&format!("targets = [\"{name}-image\"]")), "{rule}");
+    }
 
     let seed = format!("import {ROOT}/tests/peers/nix/example.nix {ROOT}/examples/nix-seed/flake.nix");
     let made = "{ names = builtins.attrNames flake.images; plan = flake.imageManifests.nix-seed; }";
