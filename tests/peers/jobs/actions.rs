@@ -954,7 +954,9 @@ fn check_with_workflow_parser(node: &Path, modules: &Path) {
     let folders = [".github", ".forgejo", "examples", "tests/peers/actions"];
     let mut all = folders.map(|folder| files_below(&Path::new(ROOT).join(folder))).concat();
     all.retain(|file| file.extension().is_some_and(|extension| extension == "yml"));
-    all.retain(|file| !file.ends_with("gitlab-ci.yml") && !file.ends_with("dependabot.yml"));
+    all.retain(|file| {
+        !["gitlab-ci.yml", "gitlab-ci-flake.yml", "dependabot.yml"].iter().any(|name| file.ends_with(name))
+    });
     assert!(all.len() > 20, "{all:?}");
     let folder = tempfile::tempdir().unwrap();
     let file = folder.path().join("release.yml");
@@ -1028,7 +1030,9 @@ fn check_with_schemas(check: &Path) {
             schema_command(check, "gitlab-ci").args(["--data-transform", "gitlab-ci"]).arg(&file),
         );
     }
-    run_successfully(schema_command(check, "gitlab-ci").args(below("examples", "/gitlab-ci.yml")));
+    for file in ["/gitlab-ci.yml", "/gitlab-ci-flake.yml"] {
+        run_successfully(schema_command(check, "gitlab-ci").args(below("examples", file)));
+    }
     // The schema must reject an action without `runs`.
     let file = folder.path().join("action.yml");
     fs::write(&file, "name: a\ndescription: b\n").unwrap();

@@ -67,6 +67,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(&name("all_images_of_a_flake"), [Peer::Act, Peer::Nix], release_all_images),
         peers.trial(&name("example_toolbox"), [Peer::Act, Peer::Nix], release_toolbox),
         peers.trial(&name("reproducible.md"), [Peer::Act, Peer::Buildkit, Peer::Bwrap], check_pull_request),
+        peers.trial(&name("the_check_of_a_flake"), [Peer::Act, Peer::Nix, Peer::Bwrap], check_flake),
         peers.trial(&name("each_job_of_the_manual_has_a_test"), [], |[]| check_all_jobs_are_run()),
     ]);
     trials
@@ -427,6 +428,23 @@ fn check_pull_request([act, buildkit, _]: [&Path; 3]) {
     let (page, text) = PULL_REQUEST_JOB;
     project
         .run("pull_request", &read_printed_block(page, text))
+        .exits(0)
+        .logs("two builds gave the same image");
+}
+
+fn check_flake([act, nix, _]: [&Path; 3]) {
+    let mut project = PrintedProject::new(act);
+    let variables = super::ci_builder::install_nix(&mut project.checkout, nix);
+    project.checkout.environment.extend(variables);
+    project.write("flake.nix", &super::ci_builder::format_flake("./builds"));
+
+    let (page, text) = PULL_REQUEST_JOB;
+    let job = read_printed_block(page, text);
+    let (first_steps, _) = job.split_once("      - run:").unwrap();
+    let pin = pinned_actions().into_iter().find(|pin| pin.starts_with("cachix/install-nix-action@")).unwrap();
+    let steps = read_printed_block(page, "--package image").replace("cachix/install-nix-action@v31", &pin);
+    project
+        .run("pull_request", &format!("{first_steps}{steps}"))
         .exits(0)
         .logs("two builds gave the same image");
 }

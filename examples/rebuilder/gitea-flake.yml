@@ -1,0 +1,85 @@
+# .gitea/workflows/rebuild.yml of a repository with the files `quorate`, `quorate.toml` and `allowed_signers`.
+# It rebuilds a flake, with a runner for each platform. So it also needs the program for arm64, as `quorate-arm64`.
+# All runners need git, node and ssh-keygen. `linux-amd64` and `linux-arm64` also need Nix, and are other machines.
+name: second builder
+on:
+  schedule:
+    - cron: 7 * * * *
+  workflow_dispatch:
+env:
+  QUORATE_POLICY: quorate.toml
+  QUORATE_BUILDER: basement
+  QUORATE_BUILD_PLATFORM: amd64,arm64
+  # The package of the flake. If the policy has `targets`, remove this line.
+  QUORATE_REBUILD_PACKAGE: image
+  QUORATE_REBUILD_REF: refs/tags/*
+  QUORATE_SIGNED_BY: allowed_signers
+  QUORATE_VOTES_TO: git.example/home/votes
+  QUORATE_REBUILD_STATE: state
+jobs:
+  plan:
+    runs-on: quorate
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      # A refused release must not stop the other ones. The job `sign` reports it.
+      - run: |
+          mkdir plan
+          ./quorate rebuild --sign-only builds --work plan/work.json --dry-run || test -s plan/work.json
+        env:
+          QUORATE_CREDS_ENV: git.example=LOGIN
+          LOGIN: ${{ secrets.VOTES_LOGIN }}
+      - uses: actions/upload-artifact@ff15f0306b3f739f7b6fd43fb5d26cd321bd4de5 # v3.2.1
+        with: { name: plan, path: plan, retention-days: 1 }
+  build:
+    needs: plan
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { arch: amd64, runner: linux-amd64 }
+          - { arch: arm64, runner: linux-arm64 }
+    runs-on: ${{ matrix.runner }}
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
+        with: { name: plan, path: plan }
+      - if: matrix.arch != 'amd64'
+        run: mv "quorate-$ARCH" quorate
+        env:
+          ARCH: ${{ matrix.arch }}
+      - run: |
+          unset ACTIONS_RUNTIME_TOKEN GITEA_TOKEN GITHUB_TOKEN
+          exec ./quorate rebuild --build-only builds --work plan/work.json
+        env:
+          QUORATE_BUILD_PLATFORM: ${{ matrix.arch }}
+      - if: always()
+        run: mkdir -p builds results && tar -cf results/builds.tar -C builds .
+      - if: always()
+        uses: actions/upload-artifact@ff15f0306b3f739f7b6fd43fb5d26cd321bd4de5 # v3.2.1
+        with: { name: "results-${{ matrix.arch }}", path: results, retention-days: 1 }
+      # The runner cannot remove the read-only folders of a Nix store.
+      - if: always()
+        run: chmod -R u+w .
+  sign:
+    needs: build
+    if: always()
+    # Each archive gets a job of its own. In a shared folder, one archive could write through the links of another.
+    strategy:
+      fail-fast: false
+      matrix:
+        arch: [amd64, arm64]
+    runs-on: quorate
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
+        with: { name: "results-${{ matrix.arch }}", path: results }
+      - run: mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner
+      - run: ./quorate rebuild --sign-only builds --key env:BUILDER_KEY
+        env:
+          QUORATE_CREDS_ENV: git.example=LOGIN
+          LOGIN: ${{ secrets.VOTES_LOGIN }}
+          BUILDER_KEY: ${{ secrets.BUILDER_KEY }}
+          QUORATE_BUILD_PLATFORM: ${{ matrix.arch }}

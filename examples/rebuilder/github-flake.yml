@@ -1,0 +1,85 @@
+# .github/workflows/rebuild.yml of a repository with the files `quorate`, `quorate.toml` and `allowed_signers`.
+# It rebuilds a flake, with a runner for each platform. So it also needs the program for arm64, as `quorate-arm64`.
+name: second builder
+on:
+  schedule:
+    - cron: 7,37 * * * *
+  workflow_dispatch:
+concurrency: rebuild
+permissions: {}
+env:
+  QUORATE_POLICY: quorate.toml
+  QUORATE_BUILDER: basement
+  QUORATE_BUILD_PLATFORM: amd64,arm64
+  # The package of the flake. If the policy has `targets`, remove this line.
+  QUORATE_REBUILD_PACKAGE: image
+  QUORATE_REBUILD_REF: refs/tags/*
+  QUORATE_SIGNED_BY: allowed_signers
+  QUORATE_VOTES_TO: ghcr.io/home/votes
+jobs:
+  plan:
+    runs-on: ubuntu-24.04
+    permissions: { contents: read, packages: read }
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      # A refused release must not stop the other ones. The job `sign` reports it.
+      - run: |
+          mkdir plan
+          ./quorate rebuild --sign-only builds --work plan/work.json --dry-run || test -s plan/work.json
+        env:
+          GITHUB_TOKEN: ${{ github.token }}
+      - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with: { name: plan, path: plan, retention-days: 1 }
+  build:
+    needs: plan
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { arch: amd64, runner: ubuntu-24.04 }
+          - { arch: arm64, runner: ubuntu-24.04-arm }
+    runs-on: ${{ matrix.runner }}
+    permissions: { contents: read }
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with: { name: plan, path: plan }
+      - if: matrix.arch != 'amd64'
+        run: mv "quorate-$ARCH" quorate
+        env:
+          ARCH: ${{ matrix.arch }}
+      - uses: cachix/install-nix-action@8aa03977d8d733052d78f4e008a241fd1dbf36b3 # v31.10.6
+      # `rebuild` has a Nix store of its own, which needs user namespaces.
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      # The runner is logged in to Docker Hub, and `--build-only` refuses each login for the registry of the image.
+      - run: docker logout
+      - run: ./quorate rebuild --build-only builds --work plan/work.json
+        env:
+          QUORATE_BUILD_PLATFORM: ${{ matrix.arch }}
+      - if: always()
+        run: mkdir -p builds results && tar -cf results/builds.tar -C builds .
+      - if: always()
+        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with: { name: "results-${{ matrix.arch }}", path: results, retention-days: 1 }
+  sign:
+    needs: build
+    if: always()
+    # Each archive gets a job of its own. In a shared folder, one archive could write through the links of another.
+    strategy:
+      fail-fast: false
+      matrix:
+        arch: [amd64, arm64]
+    runs-on: ubuntu-24.04
+    permissions: { contents: read, packages: write, id-token: write }
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with: { name: "results-${{ matrix.arch }}", path: results }
+      - run: mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner
+      - run: ./quorate rebuild --sign-only builds
+        env:
+          GITHUB_TOKEN: ${{ github.token }}
+          QUORATE_BUILD_PLATFORM: ${{ matrix.arch }}
