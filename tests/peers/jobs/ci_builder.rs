@@ -48,9 +48,10 @@ pub(super) fn install_nix(checkout: &mut Checkout<'_>, nix: &Path) -> Vec<(&'sta
 
     let folder = checkout.path("nix").display().to_string();
     fs::create_dir_all(checkout.path("nix/store")).unwrap();
+    // Like an unprivileged container, the runner of Gitea cannot start the sandbox. The store of `rebuild` ignores this setting.
     checkout.env.write(
         "nix/nix.conf",
-        "build-users-group =\nflake-registry =\nsandbox-paths = /bin /usr /lib /lib64?\n",
+        "build-users-group =\nflake-registry =\nsandbox = false\nsandbox-paths = /bin /usr /lib /lib64?\n",
     );
     vec![
         ("QUORATE_REBUILD_CACHE", "none".to_owned()),
@@ -222,6 +223,9 @@ fn vote_on_github(act: &Path, nix: Option<&Path>) {
     let variables: Value = checkout.environment.drain(..).collect();
     let example = read_example("github", nix)
         .replace("id-token: write }", &format!("id-token: write }}\n    env: {variables}"));
+
+    // Under act, all jobs have one home folder.
+    let example = example.replace("fail-fast: false", "max-parallel: 1");
 
     let host = checkout.env.host();
     let mut builder = SecondBuilder::new(checkout, "github.com", &host, nix);
