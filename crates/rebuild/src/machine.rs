@@ -312,7 +312,7 @@ impl BuildMachine {
 fn describe_missing_script(script: &str, order: &BuildOrder<'_>) -> String {
     let fix = match order.job {
         Some(_) => {
-            "leave out earlier releases with `--since TIME`, the time of the commit that added the script"
+            "leave out earlier releases with `--since TIME`, the commit time at which the script was added"
         }
         None => "commit the script",
     };
