@@ -355,7 +355,7 @@ deploy:
         assert_eq!(run.log.contains("quorate:build"), source != "schedule", "{}", run.log);
         assert_eq!(
             run.log.contains("deploys nothing"),
-            source != "schedule" && run.has_passed,
+            source != "schedule" && run.has_passed && image == Image::Cuda,
             "{}",
             run.log
         );

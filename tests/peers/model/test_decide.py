@@ -743,6 +743,15 @@ class Releases(Case):
         self.say("one", ref="refs/tags/v2.0.0")
         self.assertEqual(self.check("met")["version"], "1.10.0")
 
+    def test_a_promotion_only_has_the_versions_that_it_names(self):
+        self.released("refs/tags/v1.4.3")
+        for who in ("one", "two"):
+            self.say(who, ref="refs/tags/v1.43.0")
+        for named, version, tags in (("1.4.3", "1.4.3", {"1.4.3"}), ("latest", "1.43.0", {"1.4.3", "1.43.0"})):
+            self.expect.update(purpose="promote", tags=[named])
+            verdict = self.check("met")
+            self.assertEqual((verdict["version"], set(verdict["tags"])), (version, {"latest", *tags}))
+
     def test_tags(self):
         for ref, rule, tags in (
             ("refs/tags/v1.4.2", "", {"latest", "1.4.2"}),
