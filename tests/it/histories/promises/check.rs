@@ -6,7 +6,7 @@ use super::{CheckResult, check_exit_code};
 use crate::histories::faults::Fault;
 use crate::histories::git::GitRef;
 use crate::histories::model::{
-    Completeness, Fit, Image, LogEntry, Model, Policy, Position, StoredVote, TagKind, Vote,
+    Completeness, Fit, Image, LogEntry, Model, Policy, Position, StoredVote, TagKind, TagRules, Vote,
 };
 use crate::histories::process::Outcome;
 use crate::histories::steps::RepositoryRole;
@@ -200,7 +200,9 @@ impl Question<'_> {
             return if is_doubtful { Answer::Unspecified } else { Answer::Approved };
         }
         // A release that was only promoted to staging does not outdate the tags of production.
-        let quorum_of_tag = if tag == "staging" { 1 } else { model.policy.setup.quorum };
+        let setup = model.policy.setup;
+        let logged_quorum = if setup.tag_rules == TagRules::Environments { setup.quorum } else { 1 };
+        let quorum_of_tag = if tag == "staging" { 1 } else { logged_quorum };
         let is_newer = |entry: &&LogEntry| {
             let version = entry.git_ref.version().filter(|_| kind == TagKind::Newest);
             entry.quorum >= quorum_of_tag && Position { version, commit: entry.commit } > position
@@ -222,7 +224,7 @@ impl Question<'_> {
                     && !release.commits_with_quorum.is_empty()
             };
             entry.place == self.place
-                && entry.quorum >= model.policy.setup.quorum
+                && entry.quorum >= logged_quorum
                 && model.policy.setup.tag_rules.accepts_ref(tag, entry.git_ref)
                 && model.policy.withdrawals.iter().all(|withdrawal| withdrawal.commit != Some(entry.commit))
                 && model.find_image(self.place, &entry.image).is_some_and(is_disputed)

@@ -221,7 +221,9 @@ impl ImageRule {
         let rule = self.find_tag_rule(tag).filter(|rule| rule.kind != TagKind::Immutable)?;
         let is_allowed =
             self.allows_target(target) && self.allows_ref(git_ref) && self.allows_sequence(sequence);
-        if !is_allowed || quorum < rule.bar.quorum.get() {
+        // Without environments, a lower quorum only shows that the policy has changed since the release.
+        let is_for_lower_environment = !self.environments.is_empty() && quorum < rule.bar.quorum.get();
+        if !is_allowed || is_for_lower_environment {
             return None;
         }
 

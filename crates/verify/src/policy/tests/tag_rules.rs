@@ -104,7 +104,7 @@ fn a_logged_release_only_has_a_position_if_both_the_image_rule_and_the_tag_take_
     for (tag, target, branch, sequence, quorum, has_position) in [
         ("any", "cuda", "next", 5, 2, true),
         ("any", "cuda", "next", 5, 3, true),
-        ("any", "cuda", "next", 5, 1, false),
+        ("any", "cuda", "next", 5, 1, true),
         ("any", "cuda", "next", 4, 2, false),
         ("any", "cuda", "other", 5, 2, false),
         ("any", "debug", "next", 5, 2, false),
@@ -118,6 +118,15 @@ fn a_logged_release_only_has_a_position_if_both_the_image_rule_and_the_tag_take_
             has_position.then_some((None, sequence)),
             "{tag}: {target}, {branch}, sequence {sequence}, quorum {quorum}"
         );
+    }
+}
+
+#[test]
+fn a_release_that_is_only_logged_for_a_lower_environment_has_no_position() {
+    let policy = sample_policy("environments = { staging = 1, production = 2 }", "");
+    for (quorum, has_position) in [(1, false), (2, true), (3, true)] {
+        let order = policy.image_rules()[0].release_order_for(&parse_tag("latest"), (None, None), 5, quorum);
+        assert_eq!(order.is_some(), has_position, "quorum {quorum}");
     }
 }
 
