@@ -111,6 +111,7 @@ impl CliCommand for StatusArgs {
 
         let report = StatusReport {
             next_command: run.suggest_next_step(&statuses).filter(|_| new_policy.is_none()),
+            shows_history: self.all,
             repositories: statuses,
             policy: policy.digest(),
             new_policy: new_policy.as_ref().map(Policy::digest),
@@ -186,7 +187,7 @@ impl StatusArgs {
                 return Some(fail(format!("the registry has no repository `{repository}`")).hint(hint));
             }
 
-            let tag = &find_unjudged_row(status)?.release_tags().next()?.name;
+            let tag = &find_unjudged_row(status)?.release_tags().find(|tag| !tag.is_history)?.name;
             Some(fail(format!("neither policy approves `{repository}:{tag}`")).hint(
                 "give the preview the options of `verify`, such as `--votes-from` and `--trusted-root`. If the release \
                  has lost its votes, restore them, or withdraw it",
@@ -251,7 +252,8 @@ fn find_unjudged_row(status: &RepositoryStatus) -> Option<&ReleaseRow> {
             || matches!(row.state, ReleaseState::Disputed | ReleaseState::Withdrawn)
             || row.promotion.is_some() && !row.tags.iter().any(RowTag::is_alarm)
     };
-    let mut tagged = status.rows.iter().filter(|row| row.release_tags().next().is_some());
+    let mut tagged =
+        status.rows.iter().filter(|row| row.release_tags().next().is_some() && !row.is_history());
 
     // Next to judged releases, versions from before the first vote and lasting refusals are no sign of a missing option.
     let has_judged_release = tagged.clone().any(is_judged);

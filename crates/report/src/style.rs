@@ -37,6 +37,10 @@ impl TextStyle {
         self.apply(anstyle::Style::new().bold(), text)
     }
 
+    pub(crate) fn dim(self, text: &str) -> String {
+        self.apply(anstyle::Style::new().dimmed(), text)
+    }
+
     pub fn apply(self, style: anstyle::Style, text: &str) -> String {
         if self.color { format!("{style}{text}{style:#}") } else { text.to_owned() }
     }

@@ -254,7 +254,7 @@ impl ImageReleases {
             release.change = change;
         }
 
-        release.tags.push(RowTag::new(tag.name.clone(), tag.kind, RefusalSummary::of(verdict)));
+        release.tags.push(RowTag::new(tag.name.clone(), tag.kind, Some(verdict)));
         Some(release)
     }
 

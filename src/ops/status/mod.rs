@@ -11,10 +11,12 @@
 //! | `versions` | the plans and rows of a commit with several versions |
 //! | `state` | the row of one release |
 //! | `overview` | the order of the rows, and the images that are no releases |
+//! | `history` | the releases from before the quorum was raised |
 //! | `next_step` | the next command, and the remedies for unapproved tags |
 //! | `job_selection`, `job` | the images that the scheduled job needs, and its task for each row |
 //! | `keep`, `keep_gaps` | the lists for a clean-up, and why they may be incomplete |
 
+mod history;
 mod job;
 mod job_selection;
 mod judge;
@@ -112,6 +114,7 @@ impl<'a> StatusRun<'a> {
             status.rows.push(state::to_unreadable_row(None, std::slice::from_ref(tag), error.clone()));
         }
 
+        history::mark_history(&mut status.rows, &self.context.policy.rules_for_repository(repository));
         overview::arrange_rows(&mut status, self.reads_all || job.is_some());
         if let Some((options, job)) = &job {
             Box::pin(self.plan_job(options, job, &mut status)).await;

@@ -25,6 +25,8 @@ pub struct StatusReport {
     pub policy: Digest,
     /// The policy of `--new-policy`.
     pub new_policy: Option<Digest>,
+    /// Whether the releases from before a raised quorum keep their rows in the text.
+    pub shows_history: bool,
     pub next_command: Option<PrintedCommand>,
     pub now: Timestamp,
 }

@@ -109,7 +109,13 @@ fn push_table(text: &mut String, rows: &[RowText], style: TextStyle) {
         }
 
         for remark in remarks {
-            push_wrapped_line(text, "  ", 4, &shorten_digests(&to_printable_line(remark)));
+            let mut lines = String::new();
+            push_wrapped_line(&mut lines, "  ", 4, &shorten_digests(&to_printable_line(remark)));
+            // Only explanations are dimmed. A remark with a mark is a result of its own.
+            let has_mark = remark.starts_with(['✗', '✓', '!']);
+            for line in lines.lines() {
+                let _ = writeln!(text, "{}", if has_mark { line.to_owned() } else { style.dim(line) });
+            }
         }
     }
 }
@@ -125,7 +131,12 @@ fn describe_rows(report: &StatusReport, status: &RepositoryStatus) -> Vec<RowTex
     };
     let describe =
         |row| RowText { cells: list_cells(row, report.now), remarks: list_remarks(row, report.now) };
-    status.rows.iter().filter(is_shown).map(describe).collect()
+    status.rows.iter().filter(|row| !is_folded(report, row)).filter(is_shown).map(describe).collect()
+}
+
+/// Whether a release from before a raised quorum is only counted below the table.
+fn is_folded(report: &StatusReport, row: &ReleaseRow) -> bool {
+    row.is_history() && !report.shows_history && !row.is_affected_by_new_policy()
 }
 
 fn list_remedies<'s>(report: &StatusReport, status: &'s RepositoryStatus) -> &'s [Remedy] {
@@ -151,6 +162,7 @@ fn list_cells(row: &ReleaseRow, now: Timestamp) -> [TableCell; HEADER.len()] {
         _ => state.code(),
     };
     let tone = match state {
+        _ if row.is_history() => None,
         ReleaseState::Ready if !row.list_tags_behind().is_empty() => Some(ResultTone::Pending),
         ReleaseState::Ready | ReleaseState::Released => Some(ResultTone::Good),
         ReleaseState::Waiting | ReleaseState::Unreadable => Some(ResultTone::Pending),
@@ -259,7 +271,8 @@ fn describe_job_task(JobTask { step, detail, .. }: &JobTask) -> Option<String> {
 
 /// The sentences below the table of a repository.
 fn describe_repository(report: &StatusReport, status: &RepositoryStatus) -> Vec<String> {
-    let releases = status.rows.iter().filter(|row| row.state != ReleaseState::Other);
+    let releases =
+        status.rows.iter().filter(|row| row.state != ReleaseState::Other && !is_folded(report, row));
 
     let mut lines = Vec::new();
     if let Some(error) = &status.error {
@@ -280,13 +293,13 @@ fn describe_repository(report: &StatusReport, status: &RepositoryStatus) -> Vec<
         ));
     }
 
-    lines.extend(describe_other_images(status));
+    lines.extend(describe_other_images(report, status));
     lines.extend(describe_left_out(status));
     lines
 }
 
-/// One line for the images of other jobs, and for the versions from before the first vote.
-fn describe_other_images(status: &RepositoryStatus) -> Option<String> {
+/// One line for the images of other jobs, and for the versions from before the first vote or a raised quorum.
+fn describe_other_images(report: &StatusReport, status: &RepositoryStatus) -> Option<String> {
     let others = status.rows.iter().filter(|row| row.state == ReleaseState::Other);
     let (versions, of_other_jobs): (Vec<_>, Vec<_>) =
         others.partition(|row| row.release_tags().next().is_some());
@@ -299,6 +312,10 @@ fn describe_other_images(status: &RepositoryStatus) -> Option<String> {
     }
     if !versions.is_empty() {
         parts.push(format!("{} without votes", format_count(versions.len(), "version")));
+    }
+    let folded = status.rows.iter().filter(|row| is_folded(report, row)).count();
+    if folded > 0 {
+        parts.push(format!("{} below today's quorum", format_count(folded, "earlier version")));
     }
     (!parts.is_empty()).then(|| format!("not shown: {}", parts.join(", ")))
 }

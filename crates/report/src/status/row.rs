@@ -81,6 +81,10 @@ pub struct RowTag {
     pub refusal: Option<RefusalSummary>,
     /// Whether the release has the quorum of this tag, and only lacks the higher one that `verify` requires.
     pub is_for_lower_environment: bool,
+    /// Whether the tag is left from the time before the quorum was raised.
+    pub is_history: bool,
+    /// The version in the verdict on this tag. A commit can have several.
+    pub version: Option<ReleaseVersion>,
 }
 
 /// The result of a dry run of `promote`.
@@ -153,6 +157,11 @@ impl ReleaseRow {
         self.error.is_none() && self.tags.iter().any(RowTag::is_approved_release_tag)
     }
 
+    /// Whether the release is from before the quorum was raised, and none of its tags needs attention.
+    pub fn is_history(&self) -> bool {
+        self.tags.iter().any(|tag| tag.is_history) && !self.tags.iter().any(RowTag::is_alarm)
+    }
+
     pub fn candidate_tag(&self) -> Option<&Tag> {
         self.tags.iter().find(|tag| tag.kind.is_none()).map(|tag| &tag.name)
     }
@@ -194,8 +203,10 @@ impl ReleaseState {
 }
 
 impl RowTag {
-    pub fn new(name: Tag, kind: Option<TagKind>, refusal: Option<RefusalSummary>) -> Self {
-        Self { name, kind, refusal, is_for_lower_environment: false }
+    pub fn new(name: Tag, kind: Option<TagKind>, verdict: Option<&Verdict>) -> Self {
+        let refusal = verdict.and_then(RefusalSummary::of);
+        let version = verdict.and_then(|verdict| verdict.version.clone());
+        Self { name, kind, refusal, version, is_for_lower_environment: false, is_history: false }
     }
 
     pub fn is_approved_release_tag(&self) -> bool {
@@ -204,7 +215,7 @@ impl RowTag {
 
     /// Whether it is a release tag that must not name this image.
     pub fn is_alarm(&self) -> bool {
-        self.kind.is_some() && self.refusal.is_some() && !self.is_for_lower_environment
+        self.kind.is_some() && self.refusal.is_some() && !self.is_for_lower_environment && !self.is_history
     }
 }
 

@@ -3,6 +3,7 @@
 mod clean_up;
 mod cost;
 mod ended_disputes;
+mod history;
 mod next_command;
 mod other_tags;
 mod rollback;

@@ -107,13 +107,17 @@ fn no_command_overwrites_a_chart_under_a_version_tag() {
 #[test]
 fn a_lost_vote_is_named_although_its_manifest_is_in_the_cache() {
     let env = start_with_quorum_of_two();
+    release(&env, "0.9.0", "5");
     let first = release(&env, "1.0.0", "10");
     release(&env, "1.1.0", "20");
     assert!(!read_text(&env).contains("no quorum"));
 
     env.bed.registry.add_fault(Fault::manifest_unknown().path(&list_votes(&env, &first)[0]));
     let report = run_status(&env, 0, &[]);
-    assert_eq!(list_states(&report), json!([["1.1.0", "released"], ["1.0.0", "unapproved"]]));
+    assert_eq!(
+        list_states(&report),
+        json!([["1.1.0", "released"], ["1.0.0", "unapproved"], ["0.9.0", "released"]])
+    );
     assert_eq!(report["next"], Value::Null);
     assert!(read_text(&env).contains("`1.0.0` has no quorum"));
 }

@@ -7,7 +7,7 @@ use quorate_types::oci::{NixSystem, Repository, Tag};
 
 use super::ImageRule;
 use super::tag::{TagKind, TagRule, is_version_tag};
-use super::version::{ReleaseVersion, TagTemplate};
+use super::version::{ReleaseVersion, TagTemplate, list_versions_in_tag};
 
 /// What a tag is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +48,12 @@ pub fn find_tag_role(tag: &Tag, rules: &[&ImageRule]) -> TagRole {
         None if rules.is_empty() && is_version_tag(tag) && !is_of_platform => TagRole::Version,
         None => TagRole::Candidate,
     }
+}
+
+/// Whether the name of a tag has this version or one of its lines, as `1.4.2` and `1.4` do for 1.4.2.
+pub fn is_tag_named_after(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRule]) -> bool {
+    let in_name = rules.iter().find_map(|rule| rule.find_tag_rule(tag)?.guess_version_in_tag(tag));
+    in_name.into_iter().chain(list_versions_in_tag(tag)).any(|in_name| in_name.equals_or_is_line_of(version))
 }
 
 /// Whether a tag is a final version of three or more numbers, such as `2.0.7` or `v2.0.7`.

@@ -4,6 +4,7 @@ use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
 use super::samples::{SampleImage, sample_policy};
+use crate::policy::model::tag_role::is_tag_named_after;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::{ImageRule, ReleaseExpectations, TagKind};
 
@@ -155,5 +156,19 @@ fn the_text_of_a_template_is_no_part_of_the_version_in_a_tag() {
             ReleaseVersion::parse(expected),
             "{pattern}"
         );
+    }
+}
+
+#[test]
+fn a_tag_is_named_after_a_version_or_its_line() {
+    let rule = parse_rule(
+        "tag = [{ name = 'web-{major}.{minor}', rule = 'newest' }, { name = 'latest', rule = 'newest' }]",
+    );
+    let version = ReleaseVersion::from_tag(&parse_tag("1.4.2")).unwrap();
+
+    for (tag, expected) in
+        [("web-1.4", true), ("web-1.5", false), ("v1.4.2", true), ("1.4.3", false), ("latest", false)]
+    {
+        assert_eq!(is_tag_named_after(&parse_tag(tag), &version, &[&rule]), expected, "{tag}");
     }
 }

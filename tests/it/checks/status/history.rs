@@ -1,0 +1,101 @@
+//! The releases from before the quorum was raised.
+
+use quorate_support::{ProgramOutput, Release, TestEnv};
+use serde_json::json;
+
+use super::{dissent, list_states, read_text, release, run_status};
+use crate::promotion::former_release::edit_policy;
+use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
+
+const LINES: &str = "tag = [{ name = '{version}', rule = 'immutable' }, { name = '{major}.{minor}', rule = 'newest' }, \
+                     { name = '{major}', rule = 'newest' }, { name = 'latest', rule = 'newest' }]";
+
+/// Releases two versions with one vote, and raises the quorum.
+fn start_with_history(tag_rules: &str, versions: [&str; 2]) -> (TestEnv, [Release; 2]) {
+    let env = start_env(tag_rules);
+    let releases = [(versions[0], "10"), (versions[1], "20")].map(|(version, sequence)| {
+        let build = voted_build(&env, &format!("refs/tags/v{version}"), sequence);
+        promote(&env, &build, &[]).exits(0);
+        build
+    });
+    edit_policy(&env, "quorum = 1", "quorum = 2");
+    (env, releases)
+}
+
+fn preview(env: &TestEnv, quorum: usize) -> ProgramOutput {
+    let policy = std::fs::read_to_string(env.path("quorate.toml")).unwrap();
+    env.write("new.toml", policy.replace("quorum = 2", &format!("quorum = {quorum}")));
+    env.quorate(&["status", "--new-policy", "new.toml"])
+}
+
+#[track_caller]
+fn assert_alarms(env: &TestEnv, expected: &[&str]) {
+    let text = read_text(env);
+    let alarms: Vec<_> = text.split("✗ `").skip(1).filter_map(|rest| rest.split('`').next()).collect();
+    assert_eq!(alarms, expected, "{text}");
+}
+
+#[test]
+fn earlier_releases_are_folded_once_a_release_has_the_new_quorum() {
+    for tag_rules in ["", LINES] {
+        let (env, _) = start_with_history(tag_rules, ["1.4.2", "1.5.0-rc.1"]);
+        assert!(read_text(&env).contains("✗ `1.4.2`"));
+        preview(&env, 2).exits(3);
+
+        release(&env, "1.5.0", "30");
+        let text = read_text(&env);
+        assert!(text.ends_with("not shown: 2 earlier versions below today's quorum"), "{text}");
+        assert!(!text.contains("1.4"), "{text}");
+        let all = env.quorate(&["status", "--all"]).exits(0).stdout;
+        assert!(all.contains("1.4.2") && !all.contains('✗') && !all.contains("not shown"), "{all}");
+        assert_eq!(
+            list_states(&run_status(&env, 0, &[])),
+            json!([["1.5.0", "released"], ["1.5.0-rc.1", "unapproved"], ["1.4.2", "unapproved"]])
+        );
+
+        preview(&env, 2).exits(0);
+        preview(&env, 3).exits(1);
+        assert_eq!(preview(&env, 1).exits(0).stdout.matches("gains its approval").count(), 2);
+        env.quorate(&["verify", &env.reference("1.4.2")]).exits(1);
+    }
+}
+
+#[test]
+fn an_earlier_release_with_the_image_of_an_approved_release_is_folded() {
+    let (env, [_, old]) = start_with_history(LINES, ["1.4.1", "1.4.2"]);
+    move_tag_by_hand(&env, &old.digest, "git-v1.5.0", "");
+    for builder in ["github", "garnix"] {
+        vote(&env, &old, builder, "refs/tags/v1.5.0", "30");
+    }
+    env.quorate(&["promote", &env.reference("git-v1.5.0")]).exits(0);
+
+    assert_alarms(&env, &[]);
+    preview(&env, 2).exits(0);
+}
+
+#[test]
+fn a_tag_that_does_not_belong_to_an_earlier_release_keeps_its_alarm() {
+    let (env, [_, old]) = start_with_history(LINES, ["1.4.1", "1.4.2"]);
+    let new = release(&env, "1.5.0", "30");
+
+    for tag in ["latest", "1", "1.5", "1.5.0", "1.3.9"] {
+        move_tag_by_hand(&env, &old.digest, tag, "");
+        assert_alarms(&env, &[tag]);
+        preview(&env, 2).exits(3).notes(&env.reference(tag));
+        move_tag_by_hand(&env, &new.digest, tag, "");
+    }
+}
+
+#[test]
+fn a_dispute_and_a_release_after_an_approved_one_keep_their_alarms() {
+    let (env, [first, second]) = start_with_history("", ["1.4.1", "1.4.2"]);
+    release(&env, "1.5.0", "30");
+    vote(&env, &first, "garnix", "refs/tags/v1.4.1", "10");
+    assert_alarms(&env, &["1.4.2"]);
+    preview(&env, 2).exits(3);
+
+    dissent(&env, &first, "1.4.1", "10");
+    assert_alarms(&env, &["1.4.1"]);
+    dissent(&env, &second, "1.4.2", "20");
+    assert_alarms(&env, &["1.4.2", "1.4.1"]);
+}
