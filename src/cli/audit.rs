@@ -15,11 +15,13 @@ use quorate_cluster::{
     find_image_coverage,
 };
 use quorate_report::audit::{self as report, AuditReport, AuditResult, ExemptionsReport};
+use quorate_report::style::quote_for_shell;
 use quorate_system::files::manifests;
 use quorate_system::files::manifests::KubernetesManifestFile;
 use quorate_system::{clock, files};
-use quorate_types::error::{Error, ErrorKind};
+use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository};
+use quorate_types::printed_command::PrintedCommand;
 use quorate_types::text::decode_byte_order_mark;
 use quorate_verify::policy::{Policy, VerdictPurpose};
 
@@ -111,7 +113,7 @@ impl PodSelectionArgs {
                 .await
                 .map_err(|error| {
                     let hint = error.hint_text().unwrap_or("check the kubeconfig");
-                    let hint = format!("{hint}. To check manifests, name their files");
+                    let hint = format!("to check manifests, name their files. To check a cluster: {hint}");
                     error.hint(hint)
                 })?;
 
@@ -174,7 +176,7 @@ impl CliCommand for AuditArgs {
             self.judge_workloads(session, &policy, cluster.as_ref(), workloads, pods.as_ref()).await?;
         let audit = AuditResult { unchecked, ..audit };
 
-        let error = to_audit_error(&audit);
+        let error = to_audit_error(&audit, self.to_exempt_command(), session);
         let mut notes = Vec::new();
         if audit.images.is_empty() {
             let what = if audit.unchecked.is_empty() { "uses an image" } else { "was checked" };
@@ -204,6 +206,17 @@ impl CliCommand for AuditArgs {
 }
 
 impl AuditArgs {
+    /// The command that prints the exemptions for the same files or Pods.
+    fn to_exempt_command(&self) -> PrintedCommand {
+        PrintedCommand::without_arguments("audit")
+            .with_arguments(self.files.iter().map(|file| file.display()))
+            .with_switch("--exempt")
+            .with_options("--kubeconfig", self.pods.kubeconfig.as_deref().map(Path::display))
+            .with_options("--context", &self.pods.context)
+            .with_options("--namespace", flatten_lists(&self.pods.namespace))
+            .with_options("--leave-out", flatten_lists(&self.pods.leave_out))
+    }
+
     fn read_manifest_files(&self, session: &CommandSession) -> Result<Vec<ParsedManifestFile>, Error> {
         let manifest_files: Vec<ParsedManifestFile> = manifests::read_kubernetes_manifests(&self.files)?
             .into_iter()
@@ -266,10 +279,7 @@ impl AuditArgs {
             })
         };
 
-        let objects = objects.map_err(|error| {
-            let hint = unreadable_objects_hint(&error, &text);
-            Error::invalid_request(format!("cannot read the objects of `{name}`")).caused_by(error).hint(hint)
-        })?;
+        let objects = objects.map_err(|error| unreadable_objects_error(error, &name, &text))?;
         Ok(Some(ParsedManifestFile { path, text, objects }))
     }
 
@@ -333,17 +343,23 @@ impl AuditArgs {
     }
 }
 
-fn unreadable_objects_hint(error: &KubernetesObjectError, text: &str) -> &'static str {
-    let has_no_kind = matches!(error, KubernetesObjectError::NoKind(_));
+fn unreadable_objects_error(cause: KubernetesObjectError, file: &str, text: &str) -> Error {
+    let has_no_kind = matches!(cause, KubernetesObjectError::NoKind(_));
+    let error = Error::invalid_request(format!("cannot read the objects of `{file}`")).caused_by(cause);
+    let audit = PrintedCommand::new("audit", "-");
 
     if has_no_kind && text.lines().any(|line| line.trim_end() == "services:") {
-        "this is a Compose file: check its images one by one with `quorate verify IMAGE`"
+        let verify = PrintedCommand::new("verify", "IMAGE");
+        error.hint_with_command("this is a Compose file: check its images one by one:\n", verify)
     } else if text.contains("{{") {
-        "this is a Helm template: run `helm template CHART | quorate audit -`"
+        error.hint_with_command("this is a Helm template:\nhelm template CHART | ", audit)
     } else if has_no_kind {
-        "use the manifests that you apply, such as the output of `helm template` or `kustomize build`"
+        error.hint(
+            "use the manifests that you apply, such as the output of `helm template` or `kustomize build`",
+        )
     } else {
-        "or let `kubectl` read the file: `kubectl create --dry-run=client -o yaml -f FILE | quorate audit -`"
+        let read = format!("kubectl create --dry-run=client -o yaml -f {}", quote_for_shell(file));
+        error.hint_with_command(&format!("or let `kubectl` read the file:\n{read} | "), audit)
     }
 }
 
@@ -463,20 +479,27 @@ fn explain_old_replica_sets(audit: &AuditResult) -> Option<String> {
 }
 
 /// The error if an image would not run.
-fn to_audit_error(audit: &AuditResult) -> Option<Error> {
+fn to_audit_error(audit: &AuditResult, exempt: PrintedCommand, session: &CommandSession) -> Option<Error> {
     let worst = audit.most_severe().filter(|image| !image.answer.is_allowed())?;
-
-    let (kind, hint) = match worst.answer {
-        AdmissionDecision::Undecided(kind) => {
-            (kind, "the output has the error of each image; the other results are valid")
-        }
-        AdmissionDecision::Uncovered => {
-            (ErrorKind::No, "`quorate audit --exempt` prints an exemption for each repository without a rule")
-        }
-        _ => (ErrorKind::No, "`quorate verify IMAGE` shows its votes"),
-    };
-
     let count = audit.images.iter().filter(|image| !image.answer.is_allowed()).count();
     let message = format!("{count} of {} images would not run", audit.images.len());
-    Some(Error::new(kind, message).hint(hint))
+
+    Some(match (worst.answer, worst.judged_name()) {
+        (AdmissionDecision::Undecided(kind), _) => Error::new(kind, message)
+            .hint("the output has the error of each image; the other results are valid"),
+        (AdmissionDecision::Uncovered, _) => Error::refusal(message).hint_with_command(
+            "this command prints an exemption for each repository without a rule:\n",
+            exempt,
+        ),
+        (_, Some(image)) => {
+            let commits = session.typed.list_values(&["--expect-commit"]);
+            let verify = PrintedCommand::new("verify", &image).with_options("--expect-commit", commits);
+            Error::refusal(message).hint(format!(
+                "these commands show the votes of a refused image, and the next step:\n{}\n{}",
+                session.format_command(verify),
+                session.format_command(PrintedCommand::new("status", &image.reference.repository))
+            ))
+        }
+        (_, None) => Error::refusal(message).hint("the output has the reason for each image"),
+    })
 }

@@ -15,6 +15,7 @@ use quorate_report::node::{NodeCheckReport, NodeVerifyReport, is_pull_allowed};
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
+use quorate_types::printed_command::PrintedCommand;
 use quorate_verify::policy::Policy;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -292,8 +293,10 @@ impl NodeVerifyArgs {
 
     fn parse_pulled_image(&self) -> Result<ImagePull, Error> {
         let (name, digest) = self.image.rsplit_once('@').ok_or_else(|| {
-            Error::invalid_request(format!("`{}` has no digest", self.image))
-                .hint("`quorate resolve IMAGE` prints the digest")
+            Error::invalid_request(format!("`{}` has no digest", self.image)).hint_with_command(
+                "this command prints the digest: ",
+                PrintedCommand::new("resolve", &self.image),
+            )
         })?;
 
         let digest = digest

@@ -14,10 +14,11 @@ use quorate_clients::registry::Access;
 use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_clients::sigstore::signer::KeySource;
 use quorate_clients::sigstore::signing_config::SigningServices;
+use quorate_report::printed_command::KEY_PLACEHOLDER;
 use quorate_report::promote::{
     self as report, PromoteReport, PromotionOutcome, RELEASE_LINE_RULES_HINT, TagReport,
 };
-use quorate_report::verdict::to_refusal_error;
+use quorate_report::verdict::to_refusal_error_at;
 use quorate_system::ci::git;
 use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
@@ -242,7 +243,9 @@ impl CliCommand for PromoteArgs {
         };
 
         let image = &self.image.reference;
-        let for_candidate = |candidate: &Reference| session.typed.with_image(image, candidate);
+        let lacks_log_key = log_keys.is_none() && !policy.release_logs_for(destination).is_empty();
+        let for_candidate =
+            |candidate: &Reference| format_for_candidate(session, image, candidate, lacks_log_key);
         let missing_index = MissingIndex { image, has_policy: true, for_candidate: &for_candidate };
         let mut report = match result {
             // With `--untag`, an earlier run may have removed the tag.
@@ -271,6 +274,17 @@ impl CliCommand for PromoteArgs {
     }
 }
 
+/// The user's own request, with the candidate instead of an image that does not exist.
+fn format_for_candidate(
+    session: &CommandSession,
+    image: &Reference,
+    candidate: &Reference,
+    lacks_log_key: bool,
+) -> Option<String> {
+    let command = session.typed.with_image(image, candidate)?;
+    Some(if lacks_log_key { format!("{command} --release-log-key {KEY_PLACEHOLDER}") } else { command })
+}
+
 fn to_command_output(report: PromoteReport) -> CommandOutput {
     let error = match report.outcome() {
         PromotionOutcome::Moved | PromotionOutcome::Unchanged => {
@@ -280,7 +294,7 @@ fn to_command_output(report: PromoteReport) -> CommandOutput {
         }
         PromotionOutcome::Undecided => report.unfinished.clone(),
         PromotionOutcome::Refused => {
-            to_refusal_error(&report.verdict).or_else(|| to_tag_refusal_error(&report))
+            to_refusal_error_at(&report.verdict, &report.source).or_else(|| to_tag_refusal_error(&report))
         }
     };
 

@@ -130,7 +130,10 @@ impl MissingIndex<'_> {
         let candidate = self.image.repository.at_tag(candidate_tag.clone());
         if pushed.0.contains(&candidate_tag) {
             let command = (self.for_candidate)(&candidate).filter(|_| candidate != *self.image)?;
-            return Some(format!("the candidate of this release is `{candidate_tag}`:\n{command}"));
+            let mut same_version = pushed.0.iter().filter(|other| find_version(other) == find_version(tag));
+            let released = same_version.find(|other| is_version_tag(other));
+            let start = released.map(|other| format!("the registry has `{other}`, and ")).unwrap_or_default();
+            return Some(format!("{start}the candidate of this release is `{candidate_tag}`:\n{command}"));
         }
 
         let found = pushed.find_platform_tags(tag)?;

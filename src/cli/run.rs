@@ -59,11 +59,14 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
     let repository = settings.repository.clone();
     let session = CommandSession { options, printer, interrupt: Arc::default(), typed, repository };
     let mut outputs = ReportOutputs::new(&session, ci);
+    let complete_hint = |error: Error| error.with_user_options(&session.typed.to_user_options());
     let finished = outputs
         .check_writable(settings.report_file.as_deref())
         .and_then(|()| former_names::refuse_conflicting_variables())
         .and_then(|()| crate::init())
         .and_then(|()| run_command(&command, &settings, &session))
+        .map(|output| CommandOutput { error: output.error.map(complete_hint), ..output })
+        .map_err(complete_hint)
         .unwrap_or_else(|error| {
             CommandOutput::new(
                 UndecidedReport { media_type: settings.media_type, error: error.clone() },

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_clients::registry::Access;
-use quorate_report::printed_command::UserOptions;
+use quorate_report::printed_command::{PrintedCommand, UserOptions};
 use quorate_report::status::{
     ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, RowTag, StatusReport,
 };
@@ -19,7 +19,6 @@ use quorate_types::reason::Reason;
 use quorate_verify::policy::{ImageRule, Policy};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
-use super::former_names::is_variable_set;
 use super::help::HelpPage;
 use super::option_files::format_path;
 use super::policy_args::PolicySourceArgs;
@@ -105,12 +104,11 @@ impl CliCommand for StatusArgs {
             lists_kept_objects: session.options.output == OutputFormat::Json && job.is_none(),
             job,
             user_options: self.to_user_options(session),
-            has_log_keys: is_variable_set("QUORATE_RELEASE_LOG_KEY"),
         };
         let statuses = run.read_repositories(&repositories).await;
 
         let report = StatusReport {
-            next_command: run.suggest_next_step(&statuses).filter(|_| new_policy.is_none()),
+            next_command: run.suggest_next_step(&statuses),
             shows_history: self.all,
             repositories: statuses,
             policy: policy.digest(),
@@ -141,7 +139,10 @@ impl StatusArgs {
         for repository in &self.repositories {
             if policies.iter().all(|policy| policy.find_image_rule(repository).is_none()) {
                 return Err(Error::invalid_request(format!("the policy has no rule for `{repository}`"))
-                    .hint("check the name; `quorate policy check` lists the repositories of the policy"));
+                    .hint_with_command(
+                        "check the name. This command lists the repositories of the policy:\n",
+                        PrintedCommand::without_arguments("policy check"),
+                    ));
             }
         }
         if !self.repositories.is_empty() {
@@ -161,7 +162,7 @@ impl StatusArgs {
 
         if exact.is_empty() {
             return Err(Error::invalid_request("the policy only has rules with `*`")
-                .hint("name the repositories: `quorate status REPOSITORY…`"));
+                .hint("add the repositories to this command, as arguments"));
         }
         Ok(exact)
     }
@@ -175,7 +176,7 @@ impl StatusArgs {
             && let Some(pattern) = patterns.find(|pattern| !matches!(pattern, RepositoryPattern::Exact(_)))
         {
             let error = fail(format!("it does not cover `{pattern}`"));
-            return Some(error.hint("name the repositories: `quorate status REPOSITORY…`"));
+            return Some(error.hint("add the repositories to this command, as arguments"));
         }
 
         let mut governed =

@@ -7,9 +7,12 @@ use std::sync::LazyLock;
 use clap::CommandFactory as _;
 use quorate_report::printed_command::{CommandOption, UserOptions};
 use quorate_report::style::quote_for_shell;
+use quorate_system::files;
 use quorate_types::oci::Reference;
 
 use super::Cli;
+use super::former_names::is_variable_set;
+use super::option_files::format_path;
 use super::value_parsers::parse_image_name;
 
 /// The options that another command needs to reach the same registry and the same verdict.
@@ -59,7 +62,31 @@ impl TypedCommand {
         if self.words.iter().any(|word| word == SHARED_SWITCH) {
             options.push(CommandOption { name: SHARED_SWITCH, value: None });
         }
-        UserOptions::new(options, has_option)
+        self.add_log_keys(self.add_options_for_checks(UserOptions::new(options, has_option)))
+    }
+
+    fn add_options_for_checks(&self, mut options: UserOptions) -> UserOptions {
+        // A check takes no policy from the current folder, as the running command has.
+        let has_policy = is_variable_set("QUORATE_POLICY") || !self.list_values(&["--policy"]).is_empty();
+        if !has_policy && let Some(policy) = files::find_default_policy() {
+            options = options.with_option_for_checks("--policy", format_path(&policy));
+        }
+
+        for name in ["--cluster", "--votes"] {
+            for value in self.list_values(&[name]) {
+                options = options.with_option_for_checks(name, value.to_owned());
+            }
+        }
+        options
+    }
+
+    fn add_log_keys(&self, options: UserOptions) -> UserOptions {
+        let keys = self.list_values(&["--release-log-key", "--anchor"]);
+        let are_known = !keys.is_empty() || is_variable_set("QUORATE_RELEASE_LOG_KEY");
+        if !are_known || keys.iter().any(|key| may_be_secret("--release-log-key", key)) {
+            return options;
+        }
+        options.with_log_keys(keys.into_iter().map(str::to_owned).collect())
     }
 
     /// The values of the options with one of these names.

@@ -7,14 +7,14 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use quorate_clients::registry::{Access, Registry};
 use quorate_report::printed_command::PrintedCommand;
-use quorate_report::verdict::{self as report, to_refusal_error};
+use quorate_report::verdict as report;
 use quorate_report::verify::VerifyReport;
 use quorate_system::files;
 use quorate_system::files::BundleFiles;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Reference, Repository};
-use quorate_verify::policy::{Policy, Verdict, VerdictOutcome, VerdictPurpose};
+use quorate_verify::policy::{Policy, Verdict, VerdictPurpose};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, POLICY_REQUIRED_HELP};
@@ -140,17 +140,11 @@ impl CliCommand for VerifyArgs {
                 return Err(advise_on_unreleased_tag(error.clone(), image, session).await);
             }
             [(_, Err(error))] => return Err(error.clone()),
-            [(_, Ok(verified))] => match to_refusal_error(&verified.verdict) {
+            [(_, Ok(verified))] => match verified.to_refusal_error() {
                 Some(error)
                     if matches!(source, VerifySource::Registry) && is_refused_as_platform_image(verified) =>
                 {
                     Some(add_parent_index_hint(error, &registry, &verified.verdict).await)
-                }
-                Some(error)
-                    if self.explain_dissent
-                        && matches!(verified.verdict.outcome, VerdictOutcome::Dissent) =>
-                {
-                    Some(error.hint("find the cause of each difference above before you trust either build"))
                 }
                 error => error,
             },
@@ -211,13 +205,11 @@ impl VerifyArgs {
     }
 }
 
-/// Adds the next step of the release to the error about a tag that does not exist.
+/// Adds the next step to the error about a tag that does not exist. Only the plan of `status` shows whether the promotion
+/// of its candidate would undo a rollback.
 async fn advise_on_unreleased_tag(error: Error, image: &Reference, session: &CommandSession) -> Error {
     let for_candidate = |candidate: &Reference| {
-        let commits = session.typed.list_values(&["--expect-commit"]);
-        Some(session.format_command(
-            PrintedCommand::new("promote", candidate).with_options("--expect-commit", commits),
-        ))
+        Some(session.format_command(PrintedCommand::new("status", &candidate.repository)))
     };
     MissingIndex { image, has_policy: true, for_candidate: &for_candidate }
         .advise_on_missing_tag(error, session)
@@ -243,7 +235,7 @@ async fn add_parent_index_hint(refusal: Error, registry: &Registry, verdict: &Ve
 fn most_severe_error(results: &[report::ImageVerifyResult]) -> Option<Error> {
     match report::find_most_severe_result(results)? {
         (image, Ok(verified)) => {
-            let error = to_refusal_error(&verified.verdict)?;
+            let error = verified.to_refusal_error()?;
             let hint = error.hint_text().unwrap_or_default().to_owned();
 
             let refused = results.iter().filter(|(_, result)| {

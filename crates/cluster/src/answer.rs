@@ -43,7 +43,10 @@ impl AdmissionDecision {
     pub fn hint_text(self, image: &str) -> Option<String> {
         Some(match self {
             Self::Met(_) | Self::Exempt(_) => return None,
-            Self::Refused(_) => format!("`quorate verify {}` shows the votes", to_printable_line(image)),
+            Self::Refused(_) => format!(
+                "`quorate verify {}` shows the votes, and `quorate status` the releases",
+                to_printable_line(image)
+            ),
             Self::Uncovered => "ask the cluster administrator for a rule or an exemption".to_owned(),
             Self::Undecided(ErrorKind::Request) => "check the name and the tag of the image".to_owned(),
             Self::Undecided(_) => {

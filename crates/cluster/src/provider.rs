@@ -152,7 +152,7 @@ mod tests {
             { "key": "app:1", "value": format!("app:1@{digest}") },
             { "key": whole, "value": whole },
             { "key": "nginx", "value": "nginx" },
-            { "key": "old:1", "error": "because of; next: `quorate verify old:1` shows the votes" },
+            { "key": "old:1", "error": "because of; next: `quorate verify old:1` shows the votes, and `quorate status` the releases" },
         ]);
         assert_eq!(response["response"]["items"], expected);
     }

@@ -66,7 +66,8 @@ pub struct AuditedImage {
 }
 
 impl AuditedImage {
-    fn judged_name(&self) -> Option<ImageName> {
+    #[doc(hidden)]
+    pub fn judged_name(&self) -> Option<ImageName> {
         Some(ImageName { reference: self.by.clone()?, pinned_tag: self.pinned_tag.clone() })
     }
 }

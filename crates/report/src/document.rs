@@ -10,7 +10,7 @@ use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 use crate::anchor::describe_log_entry;
 use crate::split::PlatformDifferences;
 use crate::style::{ReportHeadline, ResultTone, format_commit};
-use crate::verdict::{VerifiedImage, format_vote_count, to_refusal_error, verdict_headline};
+use crate::verdict::{VerifiedImage, format_vote_count, to_refusal_error_at, verdict_headline};
 use crate::vote_command::{VoteCommandSettings, VoteCommands};
 
 /// Everything that a report shows about a verdict. All text in it is untrusted.
@@ -87,7 +87,8 @@ impl<'a> VerdictDocument<'a> {
             tag: None,
             policy: verdict.policy,
             build_lines: describe_build(verdict),
-            problem: to_refusal_error(verdict),
+            problem: to_refusal_error_at(verdict, commands.repository)
+                .map(|error| error.with_user_options(&commands.settings.user_options)),
             refusals: verdict.refusals.iter().map(|one| format!("{}: {}", one.reason, one.detail)).collect(),
             votes: build_vote_table(verdict),
             remarks: collect_vote_remarks(verdict),
@@ -111,6 +112,7 @@ impl<'a> VerdictDocument<'a> {
             VoteCommands { repository: &verdict.repository, tag: tag.as_ref(), settings: vote_commands };
         Self {
             tag: tag.as_ref(),
+            problem: verified.to_refusal_error(),
             splits: splits.unwrap_or_default(),
             notes,
             ..Self::with_vote_commands(verdict, &commands)
@@ -161,6 +163,14 @@ impl BuildDisagreement {
             field("narHash", |content| content.nar_hash.to_string()),
             field("configuration", |content| content.config_digest.to_string()),
         ]
+    }
+
+    /// The digest of each statement, with its label.
+    pub(crate) fn label_statements(&self) -> impl Iterator<Item = (String, &Digest)> {
+        (1..).zip(&self.statements).map(|(number, digest)| match self.statements.len() {
+            1 => ("digest for a waiver".to_owned(), digest),
+            _ => (format!("digest for a waiver of statement {number}"), digest),
+        })
     }
 
     /// The results side by side.

@@ -220,8 +220,8 @@ impl HtmlWriter {
                 .add_text(&disagreement.title)
                 .add_markup("</h3>\n")
                 .add_table(&disagreement.to_table());
-            for (number, statement) in (1..).zip(&disagreement.statements) {
-                self.add_facts([(&*format!("statement {number}"), Some(TableCell::code(statement)))]);
+            for (label, statement) in disagreement.label_statements() {
+                self.add_facts([(label.as_str(), Some(TableCell::code(statement)))]);
             }
         }
 

@@ -34,7 +34,6 @@ pub mod pack;
 pub mod page;
 pub mod policy;
 pub mod predicate;
-pub mod printed_command;
 pub mod promote;
 pub mod push;
 pub mod rebuild;
@@ -54,6 +53,7 @@ pub mod webhook;
 
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
+pub use quorate_types::printed_command;
 use serde_json::Value;
 
 use self::json::{

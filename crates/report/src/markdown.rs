@@ -71,6 +71,9 @@ pub(crate) fn render_document_markdown(document: &VerdictDocument) -> String {
     for disagreement in document.remarks.iter().filter_map(|remark| remark.disagreement.as_ref()) {
         let _ = writeln!(text, "\n#### {}", escape_markdown(&disagreement.title));
         render_markdown_table(&mut text, &disagreement.to_table());
+        for (label, statement) in disagreement.label_statements() {
+            let _ = writeln!(text, "\n{label}: `{statement}`");
+        }
     }
 
     render_markdown_list(&mut text, &document.build_lines);

@@ -6,10 +6,13 @@ use quorate_diagnosis::CauseGroup;
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
 use quorate_types::oci::{Digest, Platform};
 use quorate_types::text::to_printable_line;
+use quorate_verify::policy::Verdict;
 
 use crate::causes::{CauseJson, describe_causes, list_causes};
 use crate::json::json_types;
+use crate::printed_command::{PrintedCommand, UserOptions};
 use crate::style::{push_wrapped_line, shorten_digests};
+use crate::vote_command::name_result_file;
 
 /// The builders that got another image for one platform. All of them got the same image.
 #[derive(Debug, Clone)]
@@ -44,6 +47,32 @@ impl PlatformDifferences {
     pub fn format_builders(&self) -> String {
         self.builders.join(", ")
     }
+}
+
+/// The commands that show the differing files, if the image of a builder could not be read. A dissent only identifies
+/// uncompressed layers, so other layers can only be found by a tag.
+pub(crate) fn advise_on_unread_images(
+    splits: &[PlatformDifferences],
+    verdict: &Verdict,
+    options: &UserOptions,
+) -> Option<String> {
+    let is_unread = |split: &&PlatformDifferences| {
+        split.differences.iter().any(|difference| difference.cause == DifferenceCauseCode::Unknown)
+    };
+    let split = splits.iter().find(is_unread)?;
+    let system = verdict.platforms.iter().find(|row| row.platform == split.platform)?.system?;
+    let commit = verdict.group.as_ref()?.commit.as_str();
+
+    let theirs = format!("{}:rebuild-{commit:.7}-{}", verdict.repository, system.tag_suffix());
+    let push = PrintedCommand::new("push", name_result_file(system)).with_arguments([&theirs]);
+    let compare = PrintedCommand::new("compare", verdict.repository.at_digest(verdict.digest))
+        .with_arguments([&theirs]);
+    Some(format!(
+        "To see the files that differ, have {} push its build result:\n{}\nThen compare both images:\n{}",
+        to_printable_line(split.builders.first()?),
+        options.format(push),
+        options.format(compare)
+    ))
 }
 
 /// The differences as text.

@@ -5,6 +5,7 @@ use std::sync::OnceLock;
 
 use anstyle::AnsiColor;
 use jiff::Timestamp;
+pub use quorate_types::printed_command::quote_for_shell;
 use quorate_verify::attestation::CommitHash;
 
 /// The columns that a line must fit, if stdout is no terminal.
@@ -135,15 +136,6 @@ pub(crate) fn sequence_as_time(sequence: u64) -> Option<Timestamp> {
         return None;
     }
     Timestamp::from_second(sequence.try_into().ok()?).ok()
-}
-
-/// Text as one word of a shell command.
-pub fn quote_for_shell(text: &str) -> String {
-    if !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:@,".contains(c)) {
-        return text.to_owned();
-    }
-
-    format!("'{}'", text.replace('\'', "'\\''"))
 }
 
 /// A shell command that continues in the next line before an option that does not fit.

@@ -8,8 +8,8 @@ use quorate_verify::policy::{Verdict, VerdictOutcome};
 use crate::document::{BuildDisagreement, ReportTable, TableCell, VerdictDocument};
 use crate::split;
 use crate::style::{
-    ReportHeadline, ResultTone, STDOUT_COLUMNS, TextStyle, format_count, push_wrapped_line, shorten_digests,
-    text_columns,
+    ReportHeadline, ResultTone, SHORT_HASH_DIGITS, STDOUT_COLUMNS, TextStyle, format_count,
+    push_wrapped_line, shorten_digests, text_columns,
 };
 use crate::verdict::{ImageVerifyResult, VerifiedImage, describe_missing_votes, format_version_suffix};
 
@@ -154,20 +154,21 @@ fn render_details(document: &VerdictDocument, style: TextStyle) -> String {
     text
 }
 
-/// The different results, each value on its own line, and the statements that contain them.
+/// The different results, and the statements that contain them. Only the digests that a waiver needs are shown in full.
 fn render_disagreement(text: &mut String, disagreement: &BuildDisagreement) {
+    let shown = "sha256:".len() + SHORT_HASH_DIGITS;
     for (name, differs, values) in disagreement.compared_fields() {
         if differs {
             for ((side, _), value) in disagreement.sides.iter().zip(values) {
-                let _ = writeln!(text, "  ≠ {name} of {}\n    {value}", to_printable_line(side));
+                let _ = writeln!(text, "  ≠ {name} of {}: {value:.shown$}…", to_printable_line(side));
             }
         } else if let Some(value) = values.first() {
-            let _ = writeln!(text, "  = {name}\n    {value}");
+            let _ = writeln!(text, "  = {name}: {value:.shown$}…");
         }
     }
 
-    for (number, statement) in (1..).zip(&disagreement.statements) {
-        let _ = writeln!(text, "  statement {number}\n    {statement}");
+    for (label, statement) in disagreement.label_statements() {
+        let _ = writeln!(text, "  {label}\n    {statement}");
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::error::{Error, ErrorKind};
-use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_types::reason::Reason;
 pub use quorate_types::reason::VerdictNoteCode;
 use quorate_types::text::to_printable_line;
@@ -15,7 +15,8 @@ use quorate_verify::policy::{
 };
 
 use crate::missing_votes::{MissingVotesText, find_missing_votes, has_vote_to_fix, lacks_required_platform};
-use crate::split::PlatformDifferences;
+use crate::printed_command::{KEY_PLACEHOLDER, PrintedCommand};
+use crate::split::{PlatformDifferences, advise_on_unread_images};
 use crate::style::{ReportHeadline, ResultTone, join_with_conjunction};
 use crate::vote_command::VoteCommandSettings;
 
@@ -74,6 +75,24 @@ impl VerifiedImage {
             release,
             vote_commands: VoteCommandSettings::for_policy(policy),
         }
+    }
+
+    /// The error if the image is not approved. Its commands have the options of the user.
+    #[doc(hidden)]
+    pub fn to_refusal_error(&self) -> Option<Error> {
+        let options = &self.vote_commands.user_options;
+        let error = to_refusal_error(&self.verdict)?.with_user_options(options);
+        let (Some(splits), VerdictOutcome::Dissent | VerdictOutcome::Equivocation) =
+            (&self.split, &self.verdict.outcome)
+        else {
+            return Some(error);
+        };
+
+        let (_, hint) = refusal_reason_and_hint(&self.verdict)?;
+        Some(match advise_on_unread_images(splits, &self.verdict, options) {
+            Some(advice) => error.hint(format!("{hint}. {advice}")),
+            None => error.hint(hint),
+        })
     }
 }
 
@@ -156,6 +175,11 @@ pub fn describe_refusal(verdict: &Verdict) -> String {
 
 /// The error of a release that is not approved, in one line; the report has the details.
 pub fn to_refusal_error(verdict: &Verdict) -> Option<Error> {
+    to_refusal_error_at(verdict, &verdict.repository)
+}
+
+/// Like [`to_refusal_error`], for an image that is still in `source`, as before the copy of `promote --to`.
+pub fn to_refusal_error_at(verdict: &Verdict, source: &Repository) -> Option<Error> {
     let (what, hint) = refusal_reason_and_hint(verdict)?;
     let message = match (&verdict.outcome, describe_refusal_cause(verdict)) {
         (VerdictOutcome::Short, _) => describe_missing_votes(verdict),
@@ -164,8 +188,52 @@ pub fn to_refusal_error(verdict: &Verdict) -> Option<Error> {
     };
 
     let repairs = describe_repairs(verdict);
-    let hint = if repairs.is_empty() { hint.to_owned() } else { format!("{hint}. {repairs}") };
-    Some(Error::refusal(message).hint(hint))
+    let error = Error::refusal(message);
+    let Some((purpose, command)) = suggest_command(verdict, source) else {
+        return Some(error.hint(if repairs.is_empty() {
+            hint.to_owned()
+        } else {
+            format!("{hint}. {repairs}")
+        }));
+    };
+
+    let start = if repairs.is_empty() { format!("{hint}. ") } else { format!("{hint}. {repairs}\n") };
+    Some(error.hint_with_command(&format!("{start}{purpose}:\n"), command))
+}
+
+/// The command that follows a refusal, with its purpose. A verdict has no plan, so it never advises a promotion.
+fn suggest_command(verdict: &Verdict, source: &Repository) -> Option<(&'static str, PrintedCommand)> {
+    if matches!(verdict.outcome, VerdictOutcome::Dissent) && !is_only_about_nar_hashes(verdict) {
+        // Another commit of the image may be approved.
+        let command = PrintedCommand::new("verify", source.at_digest(verdict.digest))
+            .with_switch("--explain-dissent")
+            .with_options("--expect-commit", verdict.group.as_ref().map(|group| &group.commit));
+        return Some(("To see what differs", command));
+    }
+
+    match verdict.refusals.first()?.reason {
+        Reason::Withdrawn
+        | Reason::AnchorMissing
+        | Reason::TagOutdated
+        | Reason::TagFeed
+        | Reason::TagPrerelease
+        | Reason::TagVersion => {
+            Some(("To see the releases", PrintedCommand::new("status", &verdict.repository)))
+        }
+        Reason::AnchorStale => Some((
+            "With the key of the log",
+            PrintedCommand::without_arguments("anchor renew").with_option("--key", KEY_PLACEHOLDER),
+        )),
+        Reason::AnchorContradiction => Some((
+            "To see the entries",
+            PrintedCommand::without_arguments("anchor status").with_option("--output", "json"),
+        )),
+        _ => None,
+    }
+}
+
+fn is_only_about_nar_hashes(verdict: &Verdict) -> bool {
+    verdict.repairs.is_empty() && verdict.platforms.iter().all(has_only_equal_images)
 }
 
 /// The changes of the policy that may get the release approved, with each field on its own line.
@@ -193,18 +261,16 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
         }
         VerdictOutcome::Equivocation => (
             "conflicting votes",
-            "find out why one builder signed two results for one build, before you trust it again",
+            "find out why one builder signed two results for one build, before you trust it again. If one is a mistake, add \
+             a waiver (`[[waive]]`) to the policy",
         ),
-        VerdictOutcome::Dissent if verdict.repairs.is_empty() && rows.iter().all(has_only_equal_images) => (
+        VerdictOutcome::Dissent if is_only_about_nar_hashes(verdict) => (
             "a builder dissents",
-            "the builders got equal images, and only the narHashes of their results differ, as with two archives of one image \
-             (see `quorate verify --explain-dissent`). To accept this, add this line to `[[image]]` in the policy:\n\
+            "the builders got equal images, and only the narHashes of their results differ, as with two archives of one image. \
+             To accept this, add this line to `[[image]]` in the policy:\n\
              agree = \"image\"",
         ),
-        VerdictOutcome::Dissent => (
-            "a builder dissents",
-            "`quorate verify --explain-dissent` names the field, layer or file that differs",
-        ),
+        VerdictOutcome::Dissent => ("a builder dissents", DISSENT_HINT),
         VerdictOutcome::Short if verdict.group.is_none() && rows.iter().any(has_rejected_vote) => {
             (MISSING, FIX_VOTES_HINT)
         }
@@ -233,6 +299,8 @@ fn has_only_equal_images(row: &PlatformRow) -> bool {
         .all(|cell| cell.reason == Some(Reason::ContentDiffers) && configs.len() == 1 && nar_hashes.len() > 1)
 }
 
+const DISSENT_HINT: &str = "find the cause before you trust either build. If the dissent is a mistake, add a waiver \
+                            (`[[waive]]`) to the policy";
 const FIX_VOTES_HINT: &str = "fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and \
                          the fix of each code in the report";
 

@@ -6,6 +6,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict};
 use serde_json::Value;
 
+use crate::document::VerdictDocument;
 use crate::json::{
     FileDigestJson, ImageJson, NoteJson, NullVerdictJson, UndecidedJson, WithMediaType, json_types,
     to_json_document, to_optional_string, to_strings, with_media_type,
@@ -275,7 +276,7 @@ impl RenderReport for VerifyReport {
 
     fn render_markdown(&self) -> Option<String> {
         let summaries = self.results.iter().map(|(_, result)| match result {
-            Ok(verified) => markdown::render_verdict_markdown(&verified.verdict),
+            Ok(verified) => markdown::render_document_markdown(&VerdictDocument::from_verified(verified)),
             Err(error) => markdown::render_error_markdown(error),
         });
         Some(summaries.collect::<Vec<_>>().join("\n"))

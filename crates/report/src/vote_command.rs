@@ -128,10 +128,7 @@ fn is_plain_ref(git_ref: &str) -> bool {
 
 /// The command with its options on continuation lines that fit the terminal.
 fn format_wrapped(printed: &PrintedCommand) -> String {
-    // The shell joins both lines to one word, so the digest stays whole. Inside of quotes, it would not.
-    let start = printed.format_start();
-    let mut command = if start.contains('\'') { start } else { start.replacen('@', "@\\\n", 1) };
-
+    let mut command = printed.format_start();
     let mut line = String::new();
     for option in printed.options().iter().map(ToString::to_string) {
         let width_with_option = line.len() + " ".len() + option.len() + " \\".len();

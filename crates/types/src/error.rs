@@ -4,6 +4,8 @@ use std::error::Error as StdError;
 use std::fmt;
 use std::sync::Arc;
 
+use crate::printed_command::{PrintedCommand, UserOptions};
+
 /// An error with its causes and a hint. A refusal is an error too, next to its report.
 #[derive(Debug, Clone)]
 pub struct Error {
@@ -12,6 +14,8 @@ pub struct Error {
     /// Clones share the cause, so it keeps its type.
     source: Option<Arc<dyn StdError + Send + Sync>>,
     hint: Option<String>,
+    /// The command in the hint, until it has the options of the user.
+    command: Option<Box<PrintedCommand>>,
     condition: Option<ErrorCondition>,
     is_awaitable: bool,
 }
@@ -39,7 +43,15 @@ pub enum ErrorKind {
 impl Error {
     /// An error of the given kind.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), source: None, hint: None, condition: None, is_awaitable: false }
+        Self {
+            kind,
+            message: message.into(),
+            source: None,
+            hint: None,
+            command: None,
+            condition: None,
+            is_awaitable: false,
+        }
     }
 
     /// A refusal.
@@ -85,6 +97,26 @@ impl Error {
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
+        self
+    }
+
+    /// Adds a hint that ends with a command.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn hint_with_command(self, start: &str, command: PrintedCommand) -> Self {
+        Self { hint: Some(format!("{start}{command}")), command: Some(Box::new(command)), ..self }
+    }
+
+    /// Gives the command in the hint the options of the user. Callers may have added lines around it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_user_options(mut self, options: &UserOptions) -> Self {
+        if let (Some(command), Some(hint)) = (self.command.take(), &self.hint)
+            && let Some((before, after)) = hint.rsplit_once(&command.to_string())
+            && (after.is_empty() || after.starts_with('\n'))
+        {
+            self.hint = Some(format!("{before}{}{after}", options.format(*command)));
+        }
         self
     }
 

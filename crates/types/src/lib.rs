@@ -14,6 +14,7 @@ pub mod glob;
 pub mod limits;
 pub mod nix;
 pub mod oci;
+pub mod printed_command;
 pub mod reason;
 mod released;
 pub mod text;

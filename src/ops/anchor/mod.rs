@@ -14,6 +14,7 @@ use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::media_type::LOG_PROOF;
 use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository};
+use quorate_types::printed_command::{KEY_PLACEHOLDER, PrintedCommand};
 use quorate_types::reason::Reason;
 use quorate_verify::anchor::log::{
     ReleaseLog, ReleaseLogEntry, verify_checkpoint_time, verify_release_proof,
@@ -37,6 +38,8 @@ use crate::judge::log_check::{
     parse_log_proof,
 };
 use crate::judge::requirements::build_requirements;
+
+const MISSING_LOG_HINT: &str = "the first promotion with `--release-log-key` creates the log";
 
 /// After a witness conflict, the run gives up if the log has not grown for this long.
 const GIVE_UP_WITHOUT_PROGRESS: Duration = Duration::from_secs(20);
@@ -126,7 +129,7 @@ impl ReleaseLogKeys {
                     "there is no log `{key}` at `{}`",
                     anchor.reference()
                 ))
-                .hint("the first release creates it: `quorate promote --release-log-key KEY`"));
+                .hint(MISSING_LOG_HINT));
             }
 
             let writer = match &mut writer {
@@ -520,9 +523,7 @@ pub async fn fetch_release_log_status(registry: &Registry, policy: &Policy) -> R
             Err(ReleaseLogProblem::Refused(refusal)) => {
                 return Err(Error::new(ErrorKind::No, format!("{} ({})", refusal.detail, refusal.reason))
                     .hint(match refusal.reason {
-                        Reason::AnchorMissing => {
-                            "the first release creates it: `quorate promote --release-log-key KEY`"
-                        }
+                        Reason::AnchorMissing => MISSING_LOG_HINT,
                         _ => "the log was tampered with, or is signed with another key than the policy names",
                     }));
             }
@@ -562,7 +563,10 @@ pub async fn fetch_inclusion_proofs(
                 image.repository.at_digest(digest),
                 Reason::AnchorMissing
             ))
-            .hint("`quorate anchor submit` adds it, if it is approved")
+            .hint_with_command(
+                "if it is an approved release, add it:\n",
+                PrintedCommand::new("anchor submit", image).with_option("--key", KEY_PLACEHOLDER),
+            )
         })?;
         let seen = verify_checkpoint_time(proof.signed_checkpoint(), anchor).map_err(|why| {
             Error::refusal(format!("the log `{}`: {why} ({})", anchor.key(), Reason::AnchorInvalid))

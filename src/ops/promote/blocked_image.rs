@@ -84,8 +84,7 @@ impl PromotionRun<'_> {
                 error.hint("the blocked release has a higher version: promote a fix with a version above it")
             );
         }
-        let command =
-            self.request.user_options.format(self.request.to_command(&requested, &adopted.collect()));
+        let command = self.amend_request(&requested, &adopted.collect());
         Err(error.hint(format!("{advice}, run this command with your other options:\n{command}")))
     }
 
@@ -103,7 +102,7 @@ impl PromotionRun<'_> {
         if !immutable.is_empty() {
             hint = format!(
                 "{hint}. To release only the version:\n{}",
-                self.request.user_options.format(self.request.to_command(&immutable, &BTreeSet::new()))
+                self.amend_request(&immutable, &BTreeSet::new())
             );
         }
         Error::undecided(format!("no tag moved: the registry blocks the image that `{tag}` names"))

@@ -14,8 +14,10 @@
 //! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
 //! | `unmoved_tags` | where tags such as `latest` stay after a refusal |
 //! | `preview` | the steps up to the plan, for `status` |
+//! | `advice` | the `promote` commands that reports and hints print |
 //! | `untag`, `wait` | the options of these names |
 
+mod advice;
 mod blocked_image;
 mod copy;
 mod current_tags;
@@ -31,6 +33,7 @@ mod unmoved_tags;
 mod untag;
 mod wait;
 
+pub(crate) use advice::PromotionAdvisor;
 pub(crate) use preview::{PromoteArguments, preview_promotion};
 use quorate_clients::registry::{RawManifest, Registry};
 use quorate_report::promote::PromoteReport;

@@ -162,7 +162,7 @@ impl PromotionRun<'_> {
         .caused_by(why.unwrap_or_else(|| "too few votes state its version".to_owned()))
         .hint(format!(
             "`{}` shows what it lacks; then run this command again",
-            self.request.user_options.format(command)
+            self.advisor().advise_dry_run(command)
         )))
     }
 }

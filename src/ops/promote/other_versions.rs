@@ -49,17 +49,19 @@ impl PromotionRun<'_> {
         let source = &self.request.image.repository;
         let by_digest = source.at_digest(candidate.digest());
         let (advice, image) = match other.tags.iter().find(|tag| tags.at_source.contains_key(tag)) {
-            Some(tag) => ("to copy it", source.at_tag(tag.clone())),
+            Some(tag) => ("it can be copied", source.at_tag(tag.clone())),
             None if candidate.commit_time().is_some() => {
                 ("run its release job; only if it has no index of its own, give it this one", by_digest)
             }
-            None => ("to release it", by_digest),
+            None => ("it needs a promotion of its own", by_digest),
         };
 
         let command = PrintedCommand::new("promote", image)
             .with_option("--expect-commit", commit)
             .with_options("--to", &self.request.to);
-        let command = self.request.user_options.format(command);
-        format!("{version} is approved for the same image, but has no tag; {advice}:\n{command}")
+        let command = self.advisor().advise_dry_run(command);
+        format!(
+            "{version} is approved for the same image, but has no tag; {advice}. This command shows the plan:\n{command}"
+        )
     }
 }

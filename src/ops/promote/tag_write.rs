@@ -321,6 +321,7 @@ impl TagWrite {
             action,
             allowed: if is_cancelled { None } else { self.planned_move.required_allowance() },
             refusal,
+            is_passed_to_newer_release: false,
             has_left_withdrawn_release: false,
             unapproved_before: self.unapproved_before.clone(),
         }
@@ -345,6 +346,7 @@ impl TagWrite {
         TagReport {
             action: TagAction::Skipped,
             refusal: Some((Reason::TagNotNewest, format!("`{newer}` {result}"))),
+            is_passed_to_newer_release: true,
             has_left_withdrawn_release: self.withdrawn_image().is_some(),
             ..report
         }

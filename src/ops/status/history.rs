@@ -41,7 +41,7 @@ fn mark_own_tags(tags: &mut [RowTag], approved: &[ReleaseVersion], rules: &[&Ima
 
     for tag in tags.iter_mut().filter(|tag| tag.is_alarm()) {
         let is_in_name = |version: &ReleaseVersion| is_tag_named_after(&tag.name, version, rules);
-        // The tag of the version 1.5.0-rc.1 also reads as 1.5.0 with a suffix, and that of 2026.3 as a line.
+        // The tag of the version 2026.3 also reads as the line of 2026.3.1.
         let is_whole_version = tag.kind == Some(TagKind::Immutable)
             && own.iter().any(|version| {
                 tag.name.as_str().contains(&version.to_string()) && !approved.contains(version)

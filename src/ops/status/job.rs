@@ -39,6 +39,8 @@ pub(crate) struct JobOptions {
 struct JobPromotion {
     arguments: PromoteArguments,
     refusal: Option<String>,
+    /// The command that carries out its plan.
+    command: Option<PrintedCommand>,
 }
 
 impl StatusRun<'_> {
@@ -116,6 +118,7 @@ impl StatusRun<'_> {
 
         let mut refusal = None;
         let mut commit_versions = Vec::new();
+        let mut command = None;
         let state = match (row.state, &row.promotion) {
             (ReleaseState::Disputed, _) if row.release_tags().next().is_some() => {
                 JobReleaseState::DisputedRelease
@@ -134,6 +137,7 @@ impl StatusRun<'_> {
 
                 let of_log = promotion.log_refusal.is_some().then(|| promotion.summarize_refusal().detail);
                 refusal = of_log.or_else(|| describe_blocked_plan(&report));
+                command = self.advisor(repository).advise(&arguments, &report).filter(|_| refusal.is_none());
                 JobReleaseState::Approved {
                     by_policy: promotion.release_tags.clone(),
                     by_job: list_release_tags(&report),
@@ -147,7 +151,7 @@ impl StatusRun<'_> {
 
         let release =
             JobRelease { digest, commit, version, commit_versions, sequence, candidate_tags, state };
-        Ok(Some((release, JobPromotion { arguments, refusal })))
+        Ok(Some((release, JobPromotion { arguments, refusal, command })))
     }
 
     fn describe_step(
@@ -155,11 +159,9 @@ impl StatusRun<'_> {
         step: JobStep,
         JobRelease { version, commit, .. }: &JobRelease,
         row: &ReleaseRow,
-        JobPromotion { arguments, refusal }: &JobPromotion,
+        JobPromotion { arguments, refusal, command }: &JobPromotion,
     ) -> JobTask {
         let image = &arguments.image;
-        let promote =
-            self.user_options.complete(self.add_log_key_option(arguments.to_command(), &image.repository));
         let remedy = |detail: &str, command: PrintedCommand| Remedy {
             detail: detail.to_owned(),
             command: command.to_string(),
@@ -189,7 +191,10 @@ impl StatusRun<'_> {
                 let detail = format!(
                     "{version} is skipped: the job writes no version tag, so moving {tags} could undo a rollback"
                 );
-                (detail, vec![remedy("to release it, run", promote)])
+                (
+                    detail,
+                    command.iter().map(|command| remedy("to release it, run", command.clone())).collect(),
+                )
             }
             JobStep::Fail(FailureCause::Dissent) => {
                 let verify = PrintedCommand::new("verify", image).with_option("--expect-commit", commit);
@@ -198,11 +203,12 @@ impl StatusRun<'_> {
                 (problem, [explanation].into_iter().chain(withdrawal("to give up this version")).collect())
             }
             JobStep::Fail(FailureCause::Refused) => {
-                (problem, vec![remedy("this command shows the next step", promote.with_switch("--dry-run"))])
+                let dry_run = self.advisor(&image.repository).advise_dry_run(arguments.to_command());
+                (problem, vec![remedy("this command shows the next step", dry_run)])
             }
             JobStep::Fail(FailureCause::TagsBehind(tags)) => (
                 describe_tags_behind(tags, row),
-                self.list_choices(tags, &image.repository, row, Some(promote)),
+                self.list_choices(tags, &image.repository, row, command.clone()),
             ),
         };
         JobTask { step, detail: Some(detail), remedies }

@@ -35,7 +35,7 @@ use std::collections::BTreeSet;
 use futures_util::future::join;
 use futures_util::stream::{self, StreamExt as _};
 use quorate_clients::registry::{are_pulls_reserved, is_registry_limit_error};
-use quorate_report::printed_command::{PrintedCommand, UserOptions};
+use quorate_report::printed_command::UserOptions;
 use quorate_report::status::RepositoryStatus;
 use quorate_system::progress;
 use quorate_types::error::Error;
@@ -47,6 +47,7 @@ use self::selection::ImageSelection;
 pub(crate) use self::state::ends_soon;
 use self::tags::{RepositoryTags, TaggedImage};
 use crate::judge::context::JudgingContext;
+use crate::ops::promote::PromotionAdvisor;
 
 /// Enough to read the releases that are shown by default, and some candidates, in one round.
 const MAX_CONCURRENT_IMAGES: usize = 32;
@@ -65,8 +66,6 @@ pub(crate) struct StatusRun<'a> {
     pub(crate) lists_kept_objects: bool,
     /// The options that a suggested command needs to reach the same registry and the same verdict.
     pub(crate) user_options: UserOptions,
-    /// Whether the environment gives `promote` the keys of the release logs.
-    pub(crate) has_log_keys: bool,
 }
 
 /// The rows of a repository, and the tags that they were made from.
@@ -164,10 +163,8 @@ impl<'a> StatusRun<'a> {
         }
     }
 
-    /// Adds the option with which `promote` adds a release to the release logs, if the command needs it.
-    fn add_log_key_option(&self, promote: PrintedCommand, repository: &Repository) -> PrintedCommand {
-        let has_logs = !self.context.policy.release_logs_for(repository).is_empty();
-        promote.with_options("--release-log-key", (has_logs && !self.has_log_keys).then_some("KEY_FILE"))
+    fn advisor<'r>(&'r self, repository: &'r Repository) -> PromotionAdvisor<'r> {
+        PromotionAdvisor { policy: self.context.policy, repository, user_options: &self.user_options }
     }
 
     /// The context of the policy, and of the new policy.

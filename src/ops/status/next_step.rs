@@ -6,13 +6,18 @@ use quorate_report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, Reposi
 use quorate_report::style::join_with_conjunction;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::policy::TagKind;
+use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
 
 use super::StatusRun;
 use super::overview::{find_first_voted_version, is_from_before};
 
 impl StatusRun<'_> {
-    /// The most urgent command for these repositories.
+    /// The most urgent command for these repositories. A preview has none, and the plan of the scheduled job replaces it.
     pub(crate) fn suggest_next_step(&self, repositories: &[RepositoryStatus]) -> Option<PrintedCommand> {
+        if self.new_context.is_some() || self.job.is_some() {
+            return None;
+        }
+
         let mut plans = repositories.iter().flat_map(|status| &status.rows).flat_map(|row| &row.promotion);
         if let Some(command) = plans.find_map(|promotion| promotion.command.clone()) {
             return Some(command);
@@ -39,22 +44,21 @@ impl StatusRun<'_> {
                     && row.can_reach_quorum
                     && (row.version.is_none() || row.version.as_ref() > undecided_version) =>
             {
-                Some(self.add_log_key_option(to_wait_command(status, row)?, &status.repository))
+                Some(self.advisor(&status.repository).advise_wait(to_awaited_promotion(status, row)?))
             }
             _ => None,
         })
     }
 }
 
-fn to_wait_command(status: &RepositoryStatus, row: &ReleaseRow) -> Option<PrintedCommand> {
-    let command = match (&row.promotion, &row.environment) {
+fn to_awaited_promotion(status: &RepositoryStatus, row: &ReleaseRow) -> Option<PrintedCommand> {
+    Some(match (&row.promotion, &row.environment) {
         // Without the option, the quorum of the lower environment would end the wait.
         (Some(promotion), Some(environment)) => {
             PrintedCommand::new("promote", &promotion.image).with_option("--environment", environment)
         }
         _ => PrintedCommand::new("promote", status.repository.at_tag(row.candidate_tag()?.clone())),
-    };
-    Some(command.with_option("--wait", "1h"))
+    })
 }
 
 /// The command that explains why a release tag is refused. It would have nothing to add about missing votes.
@@ -90,7 +94,10 @@ impl StatusRun<'_> {
 
         for row in status.rows.iter().filter(|row| row.state != ReleaseState::Other && !row.is_artifact) {
             let behind = row.list_tags_behind();
-            if !behind.is_empty() {
+            // The plans of the rows ignore git. So with the scheduled job, only its tasks advise a promotion.
+            if let Some(task) = &row.job {
+                remedies.extend(task.remedies.iter().cloned());
+            } else if !behind.is_empty() {
                 let command =
                     row.promotion.as_ref().and_then(|promotion| promotion.completing_command.clone());
                 remedies.extend(self.list_choices(&behind, &status.repository, row, command));
@@ -107,6 +114,7 @@ impl StatusRun<'_> {
                     remedies.push(restore_immutable_tag(&tag.name, promotion));
                 } else if !plans.iter().any(|plan| plan.has_command() && plan.rollback_command.is_none()) {
                     let rollback = plans.iter().find_map(|plan| plan.rollback_command.clone());
+                    let rollback = rollback.filter(|_| self.job.is_none());
                     remedies.extend(rollback.map(|command| move_tag_back(&tag.name, &command)));
                     unexplained.push((is_immutable, &tag.name));
                 }
@@ -197,7 +205,10 @@ fn name_release(row: &ReleaseRow) -> String {
 
 /// The plans that would give a tag to their release, if nothing blocked it. The newest release comes first.
 fn list_plans_for_tag<'s>(status: &'s RepositoryStatus, tag: &'s Tag) -> impl Iterator<Item = &'s Promotion> {
-    let plans = status.rows.iter().flat_map(|row| &row.promotion);
+    let is_stopped = |row: &ReleaseRow| {
+        row.job.as_ref().is_some_and(|task| matches!(task.step, JobStep::Skip(SkipCause::GitTagMissing(_))))
+    };
+    let plans = status.rows.iter().filter(move |row| !is_stopped(row)).flat_map(|row| &row.promotion);
     plans.filter(move |promotion| {
         let planned = promotion.tags.iter().find(|planned| planned.name == *tag);
         planned.is_some_and(|planned| matches!(planned.action, TagAction::Moved | TagAction::Refused))

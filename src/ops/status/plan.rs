@@ -1,33 +1,18 @@
 //! The plan of `promote` for a release, and the command that advances it. A command is only suggested if its own dry run
 //! writes a tag.
 
-use std::collections::BTreeSet;
-
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::{PromoteReport, PromotionOutcome, TagAction, TagReport};
 use quorate_report::status::{PlannedTag, Promotion};
 use quorate_types::error::Error;
 use quorate_types::reason::Reason;
 use quorate_verify::anchor::release::ReleaseRecord;
-use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange};
-use quorate_verify::policy::{Approval, Refusal, TagKind, Verdict};
+use quorate_verify::policy::{Refusal, TagKind, Verdict};
 
 use super::StatusRun;
-use crate::judge::log_check::{
-    RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _, collect_repository_names,
-};
+use crate::judge::log_check::{RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _};
 use crate::ops::promote::{PromoteArguments, preview_promotion};
-
-/// What the release logs of the policy mean for a promotion.
-enum LogState {
-    /// No log lacks the release.
-    Logged,
-    /// `promote` needs the key of a log to add the release.
-    Unlogged,
-    /// A log is invalid, or has another result of the same build.
-    Refused(Refusal),
-}
 
 impl StatusRun<'_> {
     /// The result of a dry run with these arguments. `None` if it does not approve the release.
@@ -41,12 +26,8 @@ impl StatusRun<'_> {
             return Some(Err(error.clone()));
         }
 
-        let other_commits = approval.other_commits_for(report.tags.iter().map(|tag| &tag.tag));
-        let commits: Vec<_> = other_commits.into_keys().chain([approval.commit()]).collect();
-        let (is_unlogged, log_refusal) = match self.read_log_state(&report.verdict, &commits).await {
-            Ok(LogState::Logged) => (false, None),
-            Ok(LogState::Unlogged) => (true, None),
-            Ok(LogState::Refused(refusal)) => (false, Some(refusal)),
+        let log_refusal = match self.find_log_refusal(&report.verdict).await {
+            Ok(refusal) => refusal,
             Err(error) => return Some(Err(error)),
         };
 
@@ -71,47 +52,28 @@ impl StatusRun<'_> {
             return Some(Ok(promotion));
         }
 
-        // The promotion of a fix also moves `latest` to the newest release, which would undo a rollback.
-        let own_tags = report.tags.iter().filter(|tag| tag.action != TagAction::Skipped);
-        let own_tags = own_tags.map(|tag| tag.tag.clone()).collect();
-        let advances_other_release = report.tags.iter().any(|tag| is_passed_to_newer_release(tag, approval));
-        let arguments =
-            if advances_other_release { PromoteArguments { tags: own_tags, ..arguments } } else { arguments };
-
-        if report.outcome() == PromotionOutcome::Moved {
-            promotion.command = Some(arguments.to_command());
-        } else if promotion.find_blocking_tag().is_some_and(|tag| !tag.is_immutable) {
+        promotion.command = self.advisor(approval.repository()).advise(&arguments, &report);
+        if promotion.find_blocking_tag().is_some_and(|tag| !tag.is_immutable) {
             Box::pin(self.find_way_past_blocking_tags(arguments, &report, &mut promotion)).await;
         }
 
-        for command in promotion.command.iter_mut().chain(&mut promotion.rollback_command) {
-            if is_unlogged {
-                *command = self.add_log_key_option(command.clone(), approval.repository());
-            }
-            *command = self.user_options.complete(command.clone());
-        }
         if !promotion.release_tags.list_tags_behind().is_empty() {
             promotion.completing_command = promotion.command.take();
         }
         Some(Ok(promotion))
     }
 
-    /// `promote` checks the release logs after its plan, when it adds an entry for each of these `commits`. Without
-    /// its own entry, a commit that shares its image with an earlier release could be rolled back unnoticed.
-    async fn read_log_state(&self, verdict: &Verdict, commits: &[&CommitHash]) -> Result<LogState, Error> {
+    /// Why a release log would not take the release. `promote` only checks that after its plan.
+    async fn find_log_refusal(&self, verdict: &Verdict) -> Result<Option<Refusal>, Error> {
         let context = &self.context;
         let source = RegistryLogSource::new(context);
 
-        let mut state = LogState::Logged;
         for rule in context.policy.release_logs_for(&verdict.repository) {
             let log = match source.fetch_log(rule, false).await {
                 Ok(log) => log,
                 // The first promotion creates the log.
-                Err(ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorMissing, .. })) => {
-                    state = LogState::Unlogged;
-                    continue;
-                }
-                Err(ReleaseLogProblem::Refused(refusal)) => return Ok(LogState::Refused(refusal)),
+                Err(ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorMissing, .. })) => continue,
+                Err(ReleaseLogProblem::Refused(refusal)) => return Ok(Some(refusal)),
                 Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
             };
 
@@ -120,20 +82,10 @@ impl StatusRun<'_> {
             if let Some(other) = record.and_then(|record| log.find_contradiction(&record, agreement)) {
                 let detail =
                     format!("the log `{}` has another result of the same build as entry {other}", rule.key());
-                return Ok(LogState::Refused(Refusal { reason: Reason::AnchorContradiction, detail }));
-            }
-
-            let names = collect_repository_names(context.policy, verdict);
-            let entries = log.releases().iter();
-            let logged: BTreeSet<_> = entries
-                .filter(|entry| entry.contains_image(verdict.digest) && entry.has_name_in(&names))
-                .map(ReleaseRecord::commit)
-                .collect();
-            if !commits.iter().all(|commit| logged.contains(commit)) {
-                state = LogState::Unlogged;
+                return Ok(Some(Refusal { reason: Reason::AnchorContradiction, detail }));
             }
         }
-        Ok(state)
+        Ok(None)
     }
 
     /// Tries to adopt the unapproved images under the blocking tags, and then to leave these tags out.
@@ -172,7 +124,7 @@ impl StatusRun<'_> {
     /// The command with these arguments, if it would write a tag.
     async fn try_command(&self, arguments: &PromoteArguments) -> Option<PrintedCommand> {
         let report = preview_promotion(&self.context.with_own_memory(), arguments).await.ok()?;
-        (report.outcome() == PromotionOutcome::Moved).then(|| arguments.to_command())
+        self.advisor(&arguments.image.repository).advise(arguments, &report)
     }
 }
 
@@ -190,11 +142,4 @@ pub(super) fn list_release_tags(report: &PromoteReport) -> ReleaseTags {
         Some(ReleaseTag::new(report.verdict.approval()?, tag.tag.clone(), change))
     };
     ReleaseTags(report.tags.iter().filter_map(to_release_tag).collect())
-}
-
-/// Whether a plan moves a tag from an older, approved release to a newer one than its own.
-fn is_passed_to_newer_release(tag: &TagReport, approval: &Approval) -> bool {
-    tag.is_before_approved
-        && matches!(tag.refusal, Some((Reason::TagNotNewest, _)))
-        && tag.before_version.as_ref() < approval.version_for(&tag.tag)
 }

@@ -157,6 +157,5 @@ async fn compare_with_other_result(
 
 fn not_in_registry_difference(what: &str, digest: Option<Digest>) -> BuildDifference {
     let named = digest.map(|digest| digest.to_string()).unwrap_or_default();
-    let hint = "let the builder push its image there, with `quorate push --compress none`";
-    unknown_difference(what, format!("{named} is not in the registry: {hint}"))
+    unknown_difference(what, format!("{named} is not in the registry: let the builder push its image"))
 }

@@ -19,6 +19,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::pack::{ImageParts, PackError};
 use quorate_types::oci::{Digest, Platform, Reference, Repository, Tag, TagOrDigest};
+use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{CommitHash, NamedTrusts};
 use quorate_verify::offline;
@@ -284,16 +285,17 @@ async fn fetch_attached_offline_bundle(registry: &Registry, image: &Reference) -
     };
 
     let image = image.repository.at_digest(digest);
+    let attach = || PrintedCommand::new("pack", &image).with_switch("--attach");
     let bytes = registry.fetch_pack(&image.repository, digest).await?.ok_or_else(|| {
         Error::invalid_request(format!("no offline bundle is attached to `{image}`"))
-            .hint("attach one with `quorate pack --attach`, or verify without `--votes-in offline-bundle`")
+            .hint_with_command("verify without `--votes-in offline-bundle`, or attach one:\n", attach())
     })?;
 
     let unusable = |error: PackError| {
         let reason = error.reason();
         Error::undecided(format!("the offline bundle attached to `{image}` cannot be used ({reason})"))
             .caused_by(error)
-            .hint("attach a new one with `quorate pack --attach`, or verify without `--votes-in offline-bundle`")
+            .hint_with_command("verify without `--votes-in offline-bundle`, or attach a new one:\n", attach())
     };
     let parts = ImageParts::from_offline_bundle(bytes).map_err(unusable)?;
     let bundle_digest = parts.digest();

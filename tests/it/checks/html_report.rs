@@ -71,7 +71,7 @@ fn the_page_shows_missing_and_disagreeing_builders() {
     }
 }
 
-/// Asserts that the text, the JSON, the Markdown and the page show both results in full.
+/// Asserts that the JSON, the Markdown and the page show both results in full, and the text their first digits.
 #[track_caller]
 fn assert_all_formats_show(env: &TestEnv, arguments: &[&str], output: &[&str]) -> String {
     let summary = env.path("summary.md");
@@ -82,9 +82,10 @@ fn assert_all_formats_show(env: &TestEnv, arguments: &[&str], output: &[&str]) -
     let json = env.quorate(&[&verify[..], &["-o", "json"]].concat()).exits(1).json().to_string();
     let page = text_of(&fs::read_to_string(env.path("report.html")).unwrap());
     let markdown = fs::read_to_string(summary).unwrap();
-    for form in [&text, &json, &page, &markdown] {
+    for form in [&json, &page, &markdown] {
         for content in output {
             assert!(form.contains(content), "{content}: {form}");
+            assert!(text.contains(&format!("{content:.19}…")), "{content}: {text}");
         }
     }
     assert!(text.contains('≠') && page.contains('≠') && markdown.contains('≠'), "{text}{page}{markdown}");
@@ -103,19 +104,18 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
     let text =
         assert_all_formats_show(&env, &[&against.reference], &[OTHER_NAR_HASH, quorate_support::NAR_HASH]);
     assert!(
-        text.contains("≠ narHash of basement\n    sha256-47D")
-            && text.contains("≠ narHash of the others\n    sha256-pQp"),
+        text.contains("≠ narHash of basement: sha256-47D")
+            && text.contains("≠ narHash of the others: sha256-pQp"),
         "{text}"
     );
-    assert!(text.contains("= configuration\n    sha256:"), "the configuration is the same: {text}");
+    assert!(text.contains("= configuration: sha256:"), "the configuration is the same: {text}");
 
     let tie = env.assemble_candidate("git-2", "two");
     env.attest(&tie, "github", AMD64.1, &[]).exits(0);
     env.attest(&tie, "garnix", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
     let text = assert_all_formats_show(&env, &[&tie.reference], &[OTHER_NAR_HASH, quorate_support::NAR_HASH]);
     assert!(
-        text.contains("≠ narHash of github\n    sha256-pQp")
-            && text.contains("≠ narHash of garnix\n    sha256-47D"),
+        text.contains("≠ narHash of github: sha256-pQp") && text.contains("≠ narHash of garnix: sha256-47D"),
         "{text}"
     );
 
@@ -129,7 +129,12 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
         &[&itself.reference, "--votes", "bundle.json"],
         &[OTHER_NAR_HASH, quorate_support::NAR_HASH],
     );
-    for side in ["≠ narHash of statement 1\n", "≠ narHash of statement 2\n", "= configuration\n"] {
+    for side in [
+        "≠ narHash of statement 1:",
+        "≠ narHash of statement 2:",
+        "= configuration:",
+        "waiver of statement 2\n",
+    ] {
         assert!(text.contains(side), "{side}: {text}");
     }
 }

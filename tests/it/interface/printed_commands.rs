@@ -113,7 +113,9 @@ fn a_user_who_begins_with_promote_gets_a_release() {
     assert!(promote.ends_with(":git-v1.4.2 --quorum 2"), "{promote}");
     user.follow(&promote, "2 votes are missing");
     user.follow(&promote, "1 vote is missing");
-    user.follow("quorate verify APP:1.4.2 --policy quorate.toml", "there is no image");
+    let status = user.follow("quorate verify APP:1.4.2 --policy quorate.toml", "there is no image");
+    assert_eq!(user.env.tag_digest("1.4.2"), None);
+    user.run(&list_printed_commands(&status)[0]).exits(0);
     user.assert_released();
 }
 
@@ -244,6 +246,49 @@ fn the_commands_of_status_lead_through_a_release_a_rollback_and_a_dissent() {
     user.env.write("app/other", build_image("amd64", "other").docker_archive());
     user.follow("quorate attest APP:git-v1.4.4 --key ../home.key --result other", "config-differs");
     user.run(&user.ask_status().remove(0)).exits(1).notes("dissent");
+}
+
+#[test]
+fn a_refusal_leads_to_the_differing_file_and_to_the_waiver() {
+    let user = NewUser::start();
+    user.create_policy();
+    user.assemble_and_vote("1.4.2", &["ci"]);
+    user.env.write("app/result-amd64", build_image("amd64", "other").docker_archive());
+    user.follow("quorate attest APP:git-v1.4.2 --key ../home.key --result result-amd64", "config-differs");
+
+    let explain = user.read_printed_commands("quorate promote APP:git-v1.4.2", "[[waive]]");
+    let compare = user.read_printed_commands(&explain, "[[waive]]");
+    let compared = user.run(&compare).exits(1).stdout;
+    assert!(compared.contains("layer 1 of 1: message"), "{compared}");
+
+    // The pushed layers are compressed, so the dissent still does not lead to them.
+    let again = user.run(&explain).exits(1).notes("quorate compare").stdout;
+    assert!(again.contains("digest for a waiver\n    sha256:"), "{again}");
+    assert!(user.run("quorate explain signed-dissent").exits(0).stdout.contains("[[waive]]"));
+}
+
+#[test]
+fn the_commands_of_audit_keep_the_options() {
+    let user = NewUser::start();
+    user.create_policy();
+    user.assemble_and_vote("1.4.2", &["ci"]);
+    let audit = |repository: &str| {
+        let pod =
+            format!("kind: Pod\nspec: {{containers: [{{name: a, image: '{}/{repository}'}}]}}", user.host);
+        user.env.write("app/pod.yaml", pod);
+        list_printed_commands(&user.run("quorate audit pod.yaml --policy quorate.toml # APP").exits(1))
+    };
+
+    let [verify, status] = audit("acme/app:git-v1.4.2").try_into().unwrap();
+    user.run(&verify).exits(1).notes("1 vote is missing");
+    assert!(user.run(&status).exits(0).stdout.contains("waiting"));
+    assert!(user.run(&audit("other/app:1")[0]).exits(0).stdout.contains("other/app"));
+
+    user.run(
+        "mkdir 'my base'; : > 'my base/kustomization.yaml'; quorate audit 'my base' --policy quorate.toml",
+    )
+    .exits(2)
+    .notes("kustomize build 'my base' | quorate audit - --policy quorate.toml");
 }
 
 #[test]

@@ -41,6 +41,8 @@ fn each_version_has_its_own_promotion_and_each_line_its_fixes() {
     let (_, command) = run.stderr.split_once("quorate promote").unwrap();
     let arguments: Vec<&str> = ["promote"].into_iter().chain(command.split_whitespace()).collect();
     env.quorate(&arguments).exits(0);
+    assert_eq!(env.tag_digest("1.4.2"), None);
+    env.quorate(arguments.strip_suffix(&["--dry-run"]).unwrap()).exits(0);
     for tag in ["1.4.2", "1.4", "1.5.0", "1.5", "latest"] {
         assert_eq!(env.tag_digest(tag).as_ref(), Some(&same.digest), "{tag}");
         env.quorate(&["verify", &env.reference(tag)]).exits(0);

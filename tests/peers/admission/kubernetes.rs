@@ -132,7 +132,10 @@ fn admit_only_judged_digest(cluster: &ApiServer) {
 
     let why = "1 vote is missing on each platform: garnix or basement";
     let heard = cluster.kubectl_output(&kubectl_run_arguments("short", &short.reference, "shop"));
-    let next = format!("next: `quorate verify {}` shows the votes\n", short.reference);
+    let next = format!(
+        "next: `quorate verify {}` shows the votes, and `quorate status` the releases\n",
+        short.reference
+    );
     assert_eq!(heard, format!("{DENIED_MESSAGE}{}: {why}\n{next}", short.reference));
     let heard = cluster.kubectl_output(&kubectl_run_arguments("short", &short.reference, "default"));
     assert_eq!(heard, format!("pod/short created\nWarning: {}: {why}\n", short.reference));

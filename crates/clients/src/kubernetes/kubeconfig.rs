@@ -9,6 +9,7 @@ use quorate_cluster::kubeconfig::{
 use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::reference::is_loopback_host;
+use quorate_types::printed_command::PrintedCommand;
 use quorate_types::text::decode_byte_order_mark;
 use url::Url;
 
@@ -107,11 +108,13 @@ fn parse_kubeconfig_url(field: &str, text: &str) -> Result<Url, Error> {
 }
 
 fn explain_kubeconfig_error(error: KubeconfigError) -> Error {
-    let hint = match error {
-        KubeconfigError::NoCurrentContext | KubeconfigError::NoEntry { .. } => {
-            "`kubectl config get-contexts` lists the contexts: select one with `--context`"
-        }
-        _ => "let `kubectl` log in instead: `kubectl get pods -A -o json | quorate audit -`",
-    };
-    Error::invalid_request("cannot log in to Kubernetes").caused_by(error).hint(hint)
+    let lacks_context = matches!(error, KubeconfigError::NoCurrentContext | KubeconfigError::NoEntry { .. });
+    let error = Error::invalid_request("cannot log in to Kubernetes").caused_by(error);
+    if lacks_context {
+        return error.hint("`kubectl config get-contexts` lists the contexts: select one with `--context`");
+    }
+    error.hint_with_command(
+        "let `kubectl` log in instead:\nkubectl get pods -A -o json | ",
+        PrintedCommand::new("audit", "-"),
+    )
 }

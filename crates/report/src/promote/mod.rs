@@ -95,6 +95,9 @@ pub struct TagReport {
     pub allowed: Option<&'static str>,
     /// Why the tag does not name the release.
     pub refusal: Option<(Reason, String)>,
+    /// Whether the plan moves the tag to a newer release than this one.
+    #[doc(hidden)]
+    pub is_passed_to_newer_release: bool,
     /// Whether the tag moved from a withdrawn release to a newer release than this one.
     pub has_left_withdrawn_release: bool,
     /// The image that the tag named before, if the policy does not approve it.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_types::oci::{Digest, Tag};
+use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::TagKind;
@@ -139,6 +140,7 @@ impl PromoteReport {
 
         let advise = |(newer, tags): (Digest, Vec<String>)| {
             let tags = tags.join(", ");
+            let withdraw = PrintedCommand::new("policy withdraw", self.verdict.repository.at_digest(newer));
             // A release log determines which release a tag should name.
             let risk = if self.anchored.is_empty() {
                 format!(
@@ -149,8 +151,8 @@ impl PromoteReport {
             };
             format!(
                 "{risk}. To make the rollback last, withdraw each newer release. This command prints the lines for the \
-                 policy:\nquorate policy withdraw {}",
-                self.verdict.repository.at_digest(newer)
+                 policy:\n{}",
+                self.vote_commands.user_options.format(withdraw)
             )
         };
         tags_by_image.into_iter().map(advise).collect()

@@ -59,6 +59,7 @@ pub struct LeftOut {
 }
 
 /// A command that is only right under a condition that `status` cannot check.
+#[derive(Clone)]
 pub struct Remedy {
     pub detail: String,
     pub command: String,

@@ -5,6 +5,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use quorate_types::error::Error;
+use quorate_types::printed_command::{PrintedCommand, quote_for_shell};
 
 /// The most bytes of all manifests together: 256 MiB, enough for the Pods of several thousand nodes.
 const MAX_TOTAL_BYTES: u64 = 256 << 20;
@@ -107,10 +108,11 @@ fn refuse_generator_file(folder: &Path, name: &str) -> Result<(), Error> {
     };
 
     let shown = folder.display();
+    let pipe = format!("{generator} {} | ", quote_for_shell(&shown.to_string()));
     Err(Error::invalid_request(format!(
         "`{shown}` has a `{name}`: `{generator}` creates the objects that reach the cluster"
     ))
-    .hint(format!("{generator} {shown} | quorate audit -")))
+    .hint_with_command(&pipe, PrintedCommand::new("audit", "-")))
 }
 
 fn unreadable_error(path: &Path, error: std::io::Error) -> Error {

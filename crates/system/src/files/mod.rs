@@ -17,6 +17,7 @@ use quorate_cluster::{ClusterSettings, EnforcementMode};
 use quorate_types::error::Error;
 use quorate_types::limits::{MAX_VOTE_FILES, MAX_VOTE_FILES_BYTES};
 use quorate_types::oci::pack::ImageParts;
+use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{BundleRejection, bundle};
 use quorate_verify::policy::{Policy, PolicyError};
@@ -125,8 +126,10 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
         if let PolicyError::Rule { line, .. } = &mut error {
             *line = line.filter(|line| *line <= own_lines);
         }
-        let hint = "correct the policy, then check it with `quorate policy check`";
-        Error::invalid_request(format!("the policy `{shown_path}` is refused")).caused_by(error).hint(hint)
+        let check = PrintedCommand::new("policy check", &shown_path);
+        Error::invalid_request(format!("the policy `{shown_path}` is refused"))
+            .caused_by(error)
+            .hint(format!("correct the policy, then check it with `{check}`"))
     })
 }
 

@@ -166,8 +166,7 @@ codes! {
             IndexNested = "index-nested",
                 meaning: "An entry of the index is not an image manifest.",
                 cause: "an index inside the index, or an artifact such as BuildKit's provenance",
-                fix: "run `quorate assemble NEW_TAG IMAGE`, which makes an index of its images only, and promote that \
-                    index";
+                fix: "run `quorate assemble NEW_TAG IMAGE`, which makes a candidate of its images only";
             PlatformMissing = "platform-missing",
                 meaning: "The index lacks a platform that the policy requires.",
                 cause: "a build failed or was late, or a new platform is in `platforms` instead of `since`",
@@ -317,7 +316,7 @@ codes! {
                 meaning: "The builder got another build result.",
                 cause: "the build is not reproducible, or a builder is compromised",
                 fix: "compare the builds: `verify --explain-dissent` shows what differs. If only the narHashes differ, \
-                      set `agree = \"image\"` in the policy",
+                      set `agree = \"image\"` in the policy. If the vote is a mistake, add a waiver (`[[waive]]`)",
                 see: "dissent.md";
             BuilderSilent = "builder-silent",
                 meaning: "The builder has not voted, but the policy requires a vote from every builder.",
@@ -326,18 +325,21 @@ codes! {
             SignedDissent = "signed-dissent",
                 meaning: "The builder signed that its build differs from this image.",
                 cause: "its build result was another one",
-                fix: "compare the builds: `verify --explain-dissent` shows what differs",
+                fix: "compare the builds: `verify --explain-dissent` shows what differs. If the dissent is a mistake, add a \
+                    waiver (`[[waive]]`) to the policy",
                 see: "dissent.md";
             Equivocation = "equivocation",
                 meaning: "The builder signed two different results for one build.",
                 cause: "the build is not reproducible on one machine, or the key was stolen",
-                fix: "find out which; remove the builder from the policy until then";
+                fix: "find out which; remove the builder from the policy until then. If one vote is a mistake, add a \
+                    waiver (`[[waive]]`)";
         }
         topic "Release logs" {
             AnchorMissing = "anchor-missing",
                 meaning: "The policy requires the release in a release log, but it is not there.",
                 cause: "promoted without `--release-log-key`, or not promoted; or the registry hides the log",
-                fix: "promote with `--release-log-key KEY`; for a release that has its tags, run `quorate anchor submit`";
+                fix: "for a release that has its tags, run `quorate anchor submit`; for a candidate, `quorate status` shows the \
+                    next step";
             AnchorInvalid = "anchor-invalid",
                 meaning: "The signature of the release log is invalid, or too few witnesses signed it.",
                 cause: "the policy names another key or other witnesses, or the log was changed",
@@ -350,11 +352,11 @@ codes! {
                 meaning: "The witnesses signed the release log too long ago.",
                 cause: "nothing was promoted for a long time and no job renews the log, or the registry returns an old \
                     copy",
-                fix: "run `quorate anchor renew`";
+                fix: "have the owner of the log run `quorate anchor renew`";
             TagOutdated = "tag-outdated",
                 meaning: "The release log has a newer release for this tag.",
                 cause: "the tag was moved back or was not moved, or the registry returns an old answer",
-                fix: "promote the newer release, or withdraw it",
+                fix: "`quorate status` shows the newer release, and how to complete or withdraw it",
                 see: "policy.md#withdrawn-releases";
         }
         topic "Tags that do not move" {
@@ -381,7 +383,7 @@ codes! {
             TagFeed = "tag-feed",
                 meaning: "The tag does not accept releases with this target, git ref or version.",
                 cause: "a build of a branch or another target, or votes without a git ref",
-                fix: "promote another release, or correct `targets`, `refs` and `versions` of the tag rule",
+                fix: "use a release that the tag accepts, or correct `targets`, `refs` and `versions` of the tag rule",
                 see: "policy.md#tags";
             TagUnexpected = "tag-unexpected",
                 meaning: "The tag does not name the image that `--expect-old` states.",
@@ -401,7 +403,7 @@ codes! {
             TagPrerelease = "tag-prerelease",
                 meaning: "The tag follows the newest release and does not accept pre-releases.",
                 cause: "a release such as `1.5.0-rc.1`",
-                fix: "promote a final release to this tag, or set `prereleases = true` in the tag rule",
+                fix: "use a final release for this tag, or set `prereleases = true` in the tag rule",
                 see: "policy.md#tags";
             SeveralReleases = "several-releases",
                 meaning: "The request names several commits, but the index has the time of one commit.",
@@ -411,7 +413,7 @@ codes! {
             TagVersion = "tag-version",
                 meaning: "The votes do not state the version in the name of the tag.",
                 cause: "another release, votes without a git tag, or another form of git tags",
-                fix: "promote the release of that version, or set `git_tags` in the policy",
+                fix: "use the release of that version, or set `git_tags` in the policy",
                 see: "policy.md#versions";
             TagRaced = "tag-raced",
                 meaning: "The tag changed while it was being moved.",
@@ -835,7 +837,7 @@ codes! {
             Unknown = "split-unknown",
                 meaning: "The images differ, but a part of one image could not be read.",
                 cause: "the other builder did not push its image",
-                fix: "push it, and compare again";
+                fix: "have that builder push its image under a tag, and run `quorate compare` on both images";
             Files = "split-files",
                 meaning: "A file has different content, or exists on one side only.",
                 cause: "another input, an embedded time or path, or an attack",
@@ -882,11 +884,12 @@ codes! {
             Short = "short",
                 meaning: "The release is refused, because a platform has fewer votes than the quorum.",
                 cause: "builders have not voted yet, or their votes are rejected or deleted",
-                fix: "run the `quorate attest` commands that `verify` prints; `promote --wait 30m` waits for the votes";
+                fix: "run the `quorate attest` commands that `verify` prints; `quorate status` shows the next step";
             Dissent = "dissent",
                 meaning: "A builder got another result, or signed a rejection. More votes do not approve the release.",
                 cause: "the build is not reproducible, or a builder is compromised",
-                fix: "compare the builds: `verify --explain-dissent` shows what differs",
+                fix: "compare the builds: `verify --explain-dissent` shows what differs. If the dissent is a mistake, add a \
+                    waiver (`[[waive]]`) to the policy",
                 see: "dissent.md";
             Refused = "refused",
                 meaning: "The release is not approved. In JSON, it means that more votes do not help.",
@@ -907,7 +910,7 @@ codes! {
             Waiting = "waiting",
                 meaning: "A candidate lacks votes.",
                 cause: "builders have not voted yet",
-                fix: "have the missing builders attest; `promote --wait 30m` waits for the votes";
+                fix: "have the missing builders attest; `quorate status` prints the command that waits for their votes";
             Unapproved = "unapproved",
                 meaning: "A release tag names an image that lacks votes.",
                 cause: "the tag was moved by hand, the votes were deleted, or the policy no longer counts them",

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
+use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 
 use super::log::{ReleaseLog, ReleaseLogEntry, verify_checkpoint_time, verify_release_proof};
@@ -291,7 +292,9 @@ impl<'a> ReleaseLogQuery<'a> {
              approves none of the first {MAX_NEWER_RELEASES_JUDGED}",
             self.log_rule.key()
         ))
-        .hint("move the tag to the newest release, or withdraw newer releases: `quorate policy withdraw`")
+        .hint_with_command(
+"withdraw the newer releases that are no longer valid. This command lists them:\n",
+PrintedCommand::new("status", &self.verdict.repository).with_switch("--all"))
     }
 
     fn is_withdrawn(&self, release: &ReleaseRecord, rules: &[&ImageRule]) -> bool {

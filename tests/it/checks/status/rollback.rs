@@ -7,7 +7,7 @@ use super::{
     approve, read_text, release, run_next_command, run_printed_command, run_status, start_with_line_tags,
 };
 use crate::promotion::former_release::edit_policy;
-use crate::promotion::latest_tag::{promote, voted_build};
+use crate::promotion::latest_tag::{move_tag_by_hand, promote, voted_build};
 
 /// Releases 1.4.0 and 1.5.0, and rolls `latest` back.
 fn roll_back(env: &TestEnv) -> [Release; 2] {
@@ -74,4 +74,28 @@ fn the_advice_for_a_fix_keeps_the_rollback() {
     let next = approve(&env, "1.5.1", "50");
     promote(&env, &next, &[]).exits(0);
     assert_no_advice(&env);
+}
+
+#[test]
+fn verify_does_not_advise_to_undo_a_rollback() {
+    let env = start_with_line_tags();
+    let [_, bad] = roll_back(&env);
+    move_tag_by_hand(&env, &bad.digest, "git-v1.5.0", "");
+
+    let hint = env.quorate(&["verify", &env.reference("v1.5.0")]).exits(2).notes("has `1.5.0`").stderr;
+    assert!(hint.contains("quorate status") && !hint.contains("promote"), "{hint}");
+}
+
+#[test]
+fn the_advice_keeps_a_rollback_to_another_index_of_its_release() {
+    let env = start_with_line_tags();
+    let fix = approve(&env, "1.1.0", "10");
+    release(&env, "2.0.0", "20");
+    move_tag_by_hand(&env, &fix.digest, "latest", "another index");
+    let rolled_back = env.tag_digest("latest");
+    assert_ne!(rolled_back.as_ref(), Some(&fix.digest));
+
+    run_next_command(&env).exits(0);
+    assert!(env.tag_digest("1.1.0").is_some());
+    assert_eq!(env.tag_digest("latest"), rolled_back);
 }

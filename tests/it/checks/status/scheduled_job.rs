@@ -64,6 +64,10 @@ fn only_the_commit_of_a_git_tag_is_released() {
     assert_eq!(plan_job(&env, &git_tags), expected);
     assert_eq!(plan_job(&env, &[])[0], "2.0.0 promote 2.0.0,latest");
 
+    let report = env.quorate_with(&PLAN, &git_tags).exits(0).stdout;
+    assert!(!report.contains("quorate promote"), "{report}");
+    assert!(run_status(&env, 0, &[])["next"].is_string());
+
     env.write("git-tags", "fatal: repository not found\n");
     env.quorate_with(&PLAN, &git_tags).exits(2).fails_with("is not a list of git tags");
 }

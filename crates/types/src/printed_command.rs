@@ -1,11 +1,13 @@
 //! The commands that hints and reports print for the user to run.
 //!
 //! Code that suggests a command only states its subcommand and its own arguments, as a [`PrintedCommand`].
-//! [`UserOptions::complete`] adds the options that the user needs to reach the same registry and the same verdict.
+//! [`UserOptions::complete`] adds the options that the user needs to reach the same registry and the same verdict. The
+//! command in [the hint of an error](crate::error::Error::hint_with_command) gets them at the end of the run.
 
 use std::fmt::{self, Display};
 
-use crate::style::quote_for_shell;
+/// Stands for the file of a key that only the user knows.
+pub const KEY_PLACEHOLDER: &str = "KEY_FILE";
 
 /// A command of `quorate`. It is displayed as one line for a shell, with each word quoted.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -26,7 +28,11 @@ pub struct CommandOption {
 impl PrintedCommand {
     /// A subcommand with its first argument.
     pub fn new(subcommand: &'static str, argument: impl Display) -> Self {
-        Self { subcommand, arguments: vec![argument.to_string()], options: Vec::new() }
+        Self::without_arguments(subcommand).with_arguments([argument])
+    }
+
+    pub fn without_arguments(subcommand: &'static str) -> Self {
+        Self { subcommand, arguments: Vec::new(), options: Vec::new() }
     }
 
     pub fn with_arguments(mut self, arguments: impl IntoIterator<Item = impl Display>) -> Self {
@@ -55,12 +61,12 @@ impl PrintedCommand {
     }
 
     /// The command up to its first option.
-    pub(crate) fn format_start(&self) -> String {
+    pub fn format_start(&self) -> String {
         let arguments = self.arguments.iter().map(|argument| quote_for_shell(argument));
-        format!("quorate {} {}", self.subcommand, arguments.collect::<Vec<_>>().join(" "))
+        arguments.fold(format!("quorate {}", self.subcommand), |start, argument| start + " " + &argument)
     }
 
-    pub(crate) fn options(&self) -> &[CommandOption] {
+    pub fn options(&self) -> &[CommandOption] {
         &self.options
     }
 }
@@ -88,6 +94,10 @@ impl Display for CommandOption {
 #[derive(Debug, Clone)]
 pub struct UserOptions {
     options: Vec<CommandOption>,
+    /// The options that only `verify` and `audit` get.
+    for_checks: Vec<CommandOption>,
+    /// The values of `--release-log-key`, for a repository that has a release log.
+    log_keys: Vec<String>,
     /// Whether a subcommand has an option.
     is_accepted: fn(&str, &str) -> bool,
 }
@@ -100,11 +110,27 @@ impl Default for UserOptions {
 
 impl UserOptions {
     pub fn new(options: Vec<CommandOption>, is_accepted: fn(&str, &str) -> bool) -> Self {
-        Self { options, is_accepted }
+        Self { options, for_checks: Vec::new(), log_keys: vec![KEY_PLACEHOLDER.to_owned()], is_accepted }
+    }
+
+    /// Adds an option that only `verify` and `audit` get.
+    pub fn with_option_for_checks(mut self, name: &'static str, value: String) -> Self {
+        self.for_checks.push(CommandOption { name, value: Some(value) });
+        self
+    }
+
+    /// Replaces the placeholder for the keys of the release logs. The list is empty if a variable has them.
+    pub fn with_log_keys(self, log_keys: Vec<String>) -> Self {
+        Self { log_keys, ..self }
+    }
+
+    pub fn log_keys(&self) -> &[String] {
+        &self.log_keys
     }
 
     /// Adds a value that the running command has found itself, before the typed options.
     pub fn with_derived_option(mut self, name: &'static str, value: String) -> Self {
+        self.for_checks.retain(|option| option.name != name);
         self.options.insert(0, CommandOption { name, value: Some(value) });
         self
     }
@@ -115,7 +141,9 @@ impl UserOptions {
             command.options.iter().all(|own| own.name != option.name)
                 && (self.is_accepted)(command.subcommand, option.name)
         };
-        let missing: Vec<CommandOption> = self.options.iter().filter(is_missing).cloned().collect();
+        let for_checks = self.for_checks.iter().filter(|_| matches!(command.subcommand, "verify" | "audit"));
+        let missing: Vec<CommandOption> =
+            for_checks.chain(&self.options).filter(is_missing).cloned().collect();
 
         command.options.extend(missing);
         command
@@ -125,6 +153,15 @@ impl UserOptions {
     pub fn format(&self, command: PrintedCommand) -> String {
         self.complete(command).to_string()
     }
+}
+
+/// Text as one word of a shell command.
+pub fn quote_for_shell(text: &str) -> String {
+    if !text.is_empty() && text.chars().all(|c| c.is_ascii_alphanumeric() || "-_./:@,".contains(c)) {
+        return text.to_owned();
+    }
+
+    format!("'{}'", text.replace('\'', "'\\''"))
 }
 
 #[cfg(test)]
