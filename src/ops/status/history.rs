@@ -1,6 +1,9 @@
 //! The releases from before the quorum was raised. `verify` refuses them for good, so an alarm for each would hide a moved tag.
 
+use std::collections::BTreeMap;
+
 use quorate_report::status::{ReleaseRow, ReleaseState, RowTag};
+use quorate_types::reason::Reason;
 use quorate_verify::policy::model::tag_role::is_tag_named_after;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};
@@ -19,37 +22,58 @@ pub(super) fn mark_history(rows: &mut [ReleaseRow], rules: &[&ImageRule]) {
     let approved_tags = rows.iter().flat_map(|row| &row.tags).filter(|tag| tag.is_approved_release_tag());
     let approved: Vec<_> = approved_tags.filter_map(find_version).collect();
 
-    for row in rows {
+    // Several commits can share an index. A check of a line such as `1.4` then reports the approved one.
+    let mut earlier: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for row in rows.iter().filter(|row| row.state == ReleaseState::Unapproved) {
         let is_earlier = row.sequence.is_some_and(|sequence| sequence < first_sequence);
-        let has_each_platform = row.votes.iter().all(|platform| platform.have > 0);
-        if row.state == ReleaseState::Unapproved && is_earlier && has_each_platform {
-            mark_own_tags(&mut row.tags, &approved, rules);
+        if is_earlier && row.votes.iter().all(|platform| platform.have > 0) {
+            let versions = row.tags.iter().filter_map(|tag| find_released_version(tag, &approved, rules));
+            earlier.entry(row.digest).or_default().extend(versions);
+        }
+    }
+
+    for row in rows {
+        let Some(own) = earlier.get(&row.digest) else { continue };
+        for tag in row.tags.iter_mut().filter(|tag| tag.is_alarm()) {
+            tag.is_history = belongs_only_to(tag, own, &approved, rules);
         }
     }
 }
 
-/// Marks the version tags of a release, and those of its lines that have none of the `approved` versions.
-fn mark_own_tags(tags: &mut [RowTag], approved: &[ReleaseVersion], rules: &[&ImageRule]) {
-    let to_released_version = |tag: &RowTag| {
-        let version = find_version(tag)?;
-        // If the votes state no version, only the order shows that the tag is an old one.
-        let is_plausible = tag.version.is_some() || approved.iter().all(|later| version < *later);
-        (is_plausible && is_tag_named_after(&tag.name, &version, rules)).then_some(version)
-    };
-    let version_tags = tags.iter().filter(|tag| tag.kind == Some(TagKind::Immutable));
-    let own: Vec<_> = version_tags.filter_map(to_released_version).collect();
+/// The version of a version tag, if it fits the votes.
+fn find_released_version(
+    tag: &RowTag,
+    approved: &[ReleaseVersion],
+    rules: &[&ImageRule],
+) -> Option<ReleaseVersion> {
+    let version = find_version(tag).filter(|_| tag.kind == Some(TagKind::Immutable))?;
+    // If the votes state no version, only the order shows that the tag is an old one.
+    let is_plausible = tag.version.is_some() || approved.iter().all(|later| version < *later);
+    (is_plausible && is_tag_named_after(&tag.name, &version, rules)).then_some(version)
+}
 
-    for tag in tags.iter_mut().filter(|tag| tag.is_alarm()) {
-        let is_in_name = |version: &ReleaseVersion| is_tag_named_after(&tag.name, version, rules);
-        // The tag of the version 2026.3 also reads as the line of 2026.3.1.
-        let is_whole_version = tag.kind == Some(TagKind::Immutable)
-            && own.iter().any(|version| {
-                tag.name.as_str().contains(&version.to_string()) && !approved.contains(version)
-            });
-        tag.is_history = tag.refusal.as_ref().is_some_and(|refusal| refusal.lacks_votes)
-            && own.iter().any(is_in_name)
-            && (is_whole_version || !approved.iter().any(is_in_name));
-    }
+/// Whether a tag only lacks votes for one of the `own` versions, and is no line of an `approved` version.
+fn belongs_only_to(
+    tag: &RowTag,
+    own: &[ReleaseVersion],
+    approved: &[ReleaseVersion],
+    rules: &[&ImageRule],
+) -> bool {
+    let lacks_votes = tag
+        .refusal
+        .as_ref()
+        .is_some_and(|refusal| refusal.lacks_votes || refusal.reason == Some(Reason::TagVersion));
+    let is_in_name = |version: &ReleaseVersion| is_tag_named_after(&tag.name, version, rules);
+
+    // The tag of the version 2026.3 also reads as the line of 2026.3.1.
+    let is_whole_version = |version: &ReleaseVersion| {
+        tag.kind == Some(TagKind::Immutable)
+            && tag.name.as_str().contains(&version.to_string())
+            && !approved.contains(version)
+    };
+    lacks_votes
+        && own.iter().any(is_in_name)
+        && (own.iter().any(is_whole_version) || !approved.iter().any(is_in_name))
 }
 
 /// The version in the votes, or else in the name of a version tag.

@@ -254,7 +254,8 @@ impl ImageReleases {
             release.change = change;
         }
 
-        release.tags.push(RowTag::new(tag.name.clone(), tag.kind, Some(verdict)));
+        let row_tag = RowTag::new(tag.name.clone(), tag.kind, RefusalSummary::of(verdict));
+        release.tags.push(RowTag { version: verdict.version.clone(), ..row_tag });
         Some(release)
     }
 

@@ -159,7 +159,7 @@ impl ReleaseRow {
 
     /// Whether the release is from before the quorum was raised, and none of its tags needs attention.
     pub fn is_history(&self) -> bool {
-        self.tags.iter().any(|tag| tag.is_history) && !self.tags.iter().any(RowTag::is_alarm)
+        self.state == ReleaseState::Unapproved && !self.tags.iter().any(RowTag::is_alarm)
     }
 
     pub fn candidate_tag(&self) -> Option<&Tag> {
@@ -203,10 +203,8 @@ impl ReleaseState {
 }
 
 impl RowTag {
-    pub fn new(name: Tag, kind: Option<TagKind>, verdict: Option<&Verdict>) -> Self {
-        let refusal = verdict.and_then(RefusalSummary::of);
-        let version = verdict.and_then(|verdict| verdict.version.clone());
-        Self { name, kind, refusal, version, is_for_lower_environment: false, is_history: false }
+    pub fn new(name: Tag, kind: Option<TagKind>, refusal: Option<RefusalSummary>) -> Self {
+        Self { name, kind, refusal, version: None, is_for_lower_environment: false, is_history: false }
     }
 
     pub fn is_approved_release_tag(&self) -> bool {
