@@ -488,7 +488,7 @@ fn to_audit_error(audit: &AuditResult, exempt: PrintedCommand, session: &Command
         (AdmissionDecision::Undecided(kind), _) => Error::new(kind, message)
             .hint("the output has the error of each image; the other results are valid"),
         (AdmissionDecision::Uncovered, _) => Error::refusal(message).hint_with_command(
-            "this command prints an exemption for each repository without a rule:\n",
+            "with the same input, this command prints an exemption for each repository without a rule:\n",
             exempt,
         ),
         (_, Some(image)) => {

@@ -252,7 +252,7 @@ fn exempt_images_pass() {
     let env = TestEnv::start();
     let short = env.assemble_candidate("git-1", "1");
     let pods = pod_list(&[pod("web", "nginx:1.27", ""), pod("db", "quay.io/acme/db", "")]);
-    audit_stdin(&env, &pods, &[]).exits(1).fails_with("audit --exempt");
+    audit_stdin(&env, &pods, &[]).exits(1).fails_with("audit - --exempt");
     let draft = audit_stdin(&env, &pods, &["--exempt"]).exits(0).stdout;
     assert!(draft.contains("repository = \"docker.io/library/nginx\"\nreason = \"runs in shop\""), "{draft}");
     env.write("cluster.toml", &draft);
@@ -420,7 +420,7 @@ fn a_login_that_fails_names_the_cause_and_no_secret() {
     };
     let plugin =
         |command: &str| format!("{{ exec: {{ apiVersion: client.authentication.k8s.io/v1, {command} }} }}");
-    env.quorate(&["audit"]).exits(2).fails_with("no kubeconfig").fails_with("To check manifests");
+    env.quorate(&["audit"]).exits(2).fails_with("no kubeconfig").fails_with("to check manifests");
     audit("{}", &["--kubeconfig", "absent"]).exits(2).fails_with("`absent`");
     audit("{}", &["--context", "other"]).exits(2).fails_with("no context `other`");
     audit("{}", &["--namespace", "shop*"]).exits(2).fails_with("is not the name of a namespace");
