@@ -433,3 +433,72 @@ fn an_unlisted_vote_does_not_outweigh_an_unlisted_dissent_in_another_repository(
     let setup = Setup { tag_rules: TagRules::WithEdge, quorum: 2, ..simple_setup() };
     assert_keeps_all_promises(&History { setup, steps });
 }
+
+fn move_latest() -> Action {
+    Action::EditRegistry(RegistryEdit::MoveTag("latest".to_owned()))
+}
+
+fn verify_latest() -> Action {
+    Action::Check { checker: Checker::Verify, place: RepositoryRole::Origin, tag: "latest".to_owned() }
+}
+
+/// With environments, the newest release needs a repeated promotion.
+#[test]
+fn a_release_log_protects_latest_after_a_higher_quorum() {
+    let [old, fix] = [build_of(0, "refs/tags/v1.4.2", 'A'), build_of(1, "refs/tags/v1.4.3", 'B')];
+    let releases = [old, fix]
+        .map(|build| run_jobs(build, [vote_by(0, build), promote_candidate(build), vote_by(1, build)]));
+    let raise = Action::EditPolicy(PolicyEdit::RaiseQuorum);
+
+    for (tag_rules, later) in [
+        (TagRules::Init, vec![(old, move_latest()), (old, raise.clone())]),
+        (TagRules::Environments, vec![(old, raise), (fix, promote_candidate(fix)), (old, move_latest())]),
+    ] {
+        let mut steps = releases.concat();
+        steps.extend(later.into_iter().map(|(build, action)| Step::new(build, action)));
+        steps.push(Step::new(old, verify_latest()));
+        let setup = Setup { tag_rules, has_release_log: true, ..simple_setup() };
+        assert_keeps_all_promises(&History { setup, steps });
+    }
+}
+
+#[test]
+fn the_next_command_logs_a_release_from_staging_for_production() {
+    let build = build_of(0, "refs/tags/v2.0.0", 'A');
+    let next = Action::Status(AfterStatus::RunNextCommand);
+    let steps = run_jobs(build, [vote_by(0, build), next.clone(), next.clone(), vote_by(1, build), next]);
+    let setup =
+        Setup { tag_rules: TagRules::Environments, quorum: 2, has_release_log: true, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps });
+}
+
+/// The correction is released by its own job or the scheduled job, rolled back, and then replaced by a later version.
+#[test]
+fn a_deleted_git_tag_neither_blocks_its_correction_nor_gets_a_tag() {
+    let [first, mistake, correction, later] =
+        [(0, "v1.4.2", 'A'), (1, "v1.43.0", 'B'), (1, "v1.4.3", 'B'), (2, "v1.5.0", 'C')]
+            .map(|(commit, git_ref, content)| build_of(commit, git_ref, content));
+    let own_job = |build: Build| {
+        let options = [PromoteOption::ExpectCommit, PromoteOption::ByDigest].into();
+        Action::Promote(Promotion { git_ref: Some(build.git_ref), options, ..Promotion::of_candidate(build) })
+    };
+    let release = |build, job| run_jobs(build, [vote_by(0, build), vote_by(1, build), job]);
+
+    for mistaken_votes in [1, 2] {
+        for job in [own_job(correction), Action::ScheduledJob] {
+            let votes = (0..mistaken_votes).map(|builder| vote_by(builder, mistake));
+            let after_rollback = [Action::CheckGitTag, Action::ScheduledJob, own_job(correction)];
+            let steps = [
+                release(first, own_job(first)),
+                run_jobs(mistake, votes.chain([Action::DeleteGitTag])),
+                release(correction, job),
+                vec![Step::new(first, move_latest())],
+                after_rollback.map(|action| Step::new(correction, action)).into(),
+                release(later, own_job(later)),
+                vec![Step::new(later, verify_latest())],
+            ];
+            let setup = Setup { quorum: 2, has_commit_time: true, has_release_log: true, ..simple_setup() };
+            assert_keeps_all_promises(&History { setup, steps: steps.concat() });
+        }
+    }
+}

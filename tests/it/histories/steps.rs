@@ -147,6 +147,8 @@ pub enum Action {
         checker: Checker,
         tag: String,
     },
+    /// Ask `verify` about the name of the git tag, such as `v1.4.2`, while the candidate also has the tag `git-v1.4.2`.
+    CheckGitTag,
     Status(AfterStatus),
     /// One run of the scheduled job. A fault hits its first promotion, and then the next run follows.
     ScheduledJob,
@@ -189,6 +191,8 @@ pub struct Promotion {
     pub target: RepositoryRole,
     /// The values of `--tag`.
     pub tags: Vec<String>,
+    /// The value of `--ref`, by which the job of a git tag names its version.
+    pub git_ref: Option<GitRef>,
     pub options: BTreeSet<PromoteOption>,
     pub meanwhile: ConcurrentEvent,
 }
@@ -196,10 +200,15 @@ pub struct Promotion {
 impl Promotion {
     /// The promotion of a build's candidate, without options.
     pub fn of_candidate(build: Build) -> Self {
+        Self::of_commit(build.commit)
+    }
+
+    pub fn of_commit(commit: Commit) -> Self {
         Self {
-            source: build.commit.candidate_tag(),
+            source: commit.candidate_tag(),
             target: RepositoryRole::Origin,
             tags: Vec::new(),
+            git_ref: None,
             options: BTreeSet::new(),
             meanwhile: ConcurrentEvent::Nothing,
         }

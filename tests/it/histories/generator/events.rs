@@ -193,6 +193,18 @@ impl Generator {
         self.promote(other);
     }
 
+    /// Gives most builds a second vote, and raises the quorum while `latest` may be on an older release.
+    pub(super) fn add_second_builder(&mut self) {
+        for build in self.builds.clone() {
+            if self.random.has_chance(80) {
+                self.vote(build, order_builders(build)[1], build);
+            }
+        }
+        let build = self.random.pick(&self.builds);
+        self.edit_registry(build, RegistryEdit::MoveTag("latest".to_owned()));
+        self.add(build, Action::EditPolicy(PolicyEdit::RaiseQuorum));
+    }
+
     fn edit_tag(&mut self, build: Build) {
         let tags = self.setup.tag_rules.list_tags(build.git_ref);
         let tag = if tags.is_empty() { self.pick_tag(build) } else { self.random.pick(&tags) };

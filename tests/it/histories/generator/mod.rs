@@ -2,6 +2,7 @@
 
 mod choices;
 mod events;
+mod mistakes;
 mod moves;
 mod scheduled_job;
 
@@ -42,6 +43,7 @@ enum Feature {
     Deletions,
     Moves,
     Transparency,
+    MistakenGitTags,
 }
 
 pub fn generate_history(seed: u64) -> History {
@@ -90,6 +92,7 @@ pub fn generate_history(seed: u64) -> History {
         setup,
         weights: BTreeMap::new(),
         unused_versions: VERSIONS.iter().filter_map(|version| Version::parse(version)).collect(),
+        corrected: Vec::new(),
         builds: Vec::new(),
         mirrored: Vec::new(),
         steps: Vec::new(),
@@ -106,6 +109,8 @@ struct Generator {
     weights: BTreeMap<Feature, usize>,
     unused_versions: Vec<Version>,
     builds: Vec<Build>,
+    /// The builds whose commit first had a mistaken git tag.
+    corrected: Vec<Build>,
     /// The tags in the mirror.
     mirrored: Vec<(Build, String)>,
     steps: Vec<Step>,
@@ -144,6 +149,9 @@ impl Generator {
         }
         if self.uses(Feature::Reruns, 10) {
             self.push_again_beside_twin();
+        }
+        if self.setup.quorum == 1 && (self.setup.has_release_log || self.uses(Feature::PolicyEdits, 10)) {
+            self.add_second_builder();
         }
     }
 
@@ -210,6 +218,9 @@ impl Generator {
             }
             Tool::Other => PushMethod::OtherTool,
         };
+        if build.git_ref != GitRef::Main && self.uses(Feature::MistakenGitTags, 12) {
+            self.push_mistaken_git_tag(build, method);
+        }
         self.add(build, Action::Push(method));
     }
 
@@ -238,6 +249,7 @@ impl Generator {
         for option in [PromoteOption::ExpectCommit, PromoteOption::Record] {
             promotion.options.extend(self.random.has_chance(30).then_some(option));
         }
+        promotion.git_ref = self.random.has_chance(60).then_some(build.git_ref);
         let are_slow = promotion.options.contains(&PromoteOption::Record);
         promotion.meanwhile = ConcurrentEvent::LateSteps { steps, are_slow };
         let trigger = Trigger { requests: Requests::All, skip: self.random.draw_below(10) };
@@ -250,7 +262,7 @@ impl Generator {
         let mut promotion = Promotion::of_candidate(build);
         if let Some(version) = build.git_ref.version().filter(|_| self.random.has_chance(10)) {
             promotion.source = version.to_string();
-        } else if self.setup.tag_rules.is_written_by_init() {
+        } else if self.setup.tag_rules.is_written_by_init() || self.corrected.contains(&build) {
             return self.run_release_job(build);
         }
 
@@ -283,6 +295,8 @@ impl Generator {
         let mut promotion = Promotion::of_candidate(build);
         promotion.options.insert(PromoteOption::ExpectCommit);
         promotion.options.extend(self.random.has_chance(50).then_some(PromoteOption::ByDigest));
+        // Copies of earlier actions name no version.
+        promotion.git_ref = self.random.has_chance(90).then_some(build.git_ref);
 
         // With `--wait`, a lasting fault would only end with the time limit.
         let fault = self.choose_fault(&Action::Promote(promotion.clone()));

@@ -43,6 +43,7 @@ impl Generator {
                 ..Promotion::of_candidate(first)
             };
             self.steps.push(Step::new(first, Action::Promote(rollback)));
+            self.steps.push(Step::new(self.random.pick(released), Action::CheckGitTag));
         }
 
         let fault = self.random.has_chance(40).then(|| self.choose_interruption());

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use super::image::ApprovedCommit;
 use super::{Fit, Image, Position, TagKind, Vote};
 use crate::histories::git::{Commit, Version};
 
@@ -31,9 +32,7 @@ impl Image {
         let counts = |commit: Commit| !has_owner || self.can_belong_to(commit, tag);
 
         let approved = self.commits_for(tag).iter().filter(|approved| counts(approved.commit));
-        let best = approved
-            .map(|approved| self.fit_existing_tag(tag, &self.without_other_indexes(approved, &[])))
-            .max();
+        let best = approved.map(|approved| self.fit_existing_tag(tag, &self.as_released(approved))).max();
         let has_waiting_version = self.votes.iter().any(|vote| {
             let is_approved = self.commits_for(tag).iter().any(|approved| approved.commit == vote.commit);
             let has_version = self.list_stated_versions(vote.commit).next().is_some();
@@ -47,6 +46,24 @@ impl Image {
             Some(fit) if matches!(fit, Fit::Accepted(_)) || !has_waiting_version => Holder::Release(fit),
             _ => self.find_former_position(tag).map_or(Holder::Stranger, Holder::Former),
         }
+    }
+
+    /// The commit with only the versions that rank this index. If some have their version tag on it, only those count.
+    fn as_released(&self, approved: &ApprovedCommit) -> ApprovedCommit {
+        let has_tag = |version: Version| self.version_tags.get(&version) == Some(&true);
+        let mut released = self.without_other_indexes(approved, &[]);
+        if approved.list_versions().any(has_tag) {
+            released.refs.retain(|git_ref| git_ref.version().is_none_or(has_tag));
+        }
+        released
+    }
+
+    /// Whether a statement has a further version of a commit that was released with this index.
+    fn states_unreleased_version(&self, statement: &Vote) -> bool {
+        let has_tag = |version: Version| self.version_tags.get(&version) == Some(&true);
+        let mut of_commit = self.statements.iter().filter(|other| other.commit == statement.commit);
+        statement.git_ref.version().is_some_and(|version| !has_tag(version))
+            && of_commit.any(|other| other.git_ref.version().is_some_and(has_tag))
     }
 
     /// How new the image is for a tag that names it, or that could move to it as a newer release.
@@ -63,7 +80,7 @@ impl Image {
         disputed.any(|commit| {
             let has_tag =
                 commit.list_versions().any(|version| self.version_tags.get(&version) == Some(&true));
-            has_tag && self.fit_existing_tag(tag, commit) > fit
+            has_tag && self.fit_existing_tag(tag, &self.as_released(commit)) > fit
         })
     }
 
@@ -74,7 +91,7 @@ impl Image {
 
         let follows_versions = self.tag_rules.classify(tag) == TagKind::Newest;
         let find_newest = |statements: &[Vote]| {
-            let ranked = statements.iter().map(|vote| {
+            let ranked = statements.iter().filter(|vote| !self.states_unreleased_version(vote)).map(|vote| {
                 let version = vote.git_ref.version().filter(|_| !self.tag_rules.follows_branch(tag));
                 let can_own = self.has_signs_of(vote.commit, version.as_slice(), statements);
                 let position =
@@ -107,8 +124,7 @@ impl Image {
         }
 
         let approved = self.commits.iter().filter(|approved| approved.commit == commit);
-        let mut versions: Vec<Version> =
-            approved.flat_map(super::image::ApprovedCommit::list_versions).collect();
+        let mut versions: Vec<Version> = approved.flat_map(ApprovedCommit::list_versions).collect();
         if versions.is_empty() {
             versions.extend(self.list_stated_versions(commit));
         }

@@ -6,8 +6,11 @@ use serde_json::Value;
 
 use super::{Player, split_arguments};
 use crate::histories::faults::Fault;
+use crate::histories::model::TagRules;
 use crate::histories::process::Outcome;
-use crate::histories::promises::check::{Question, check_admission, check_missing_image, check_verification};
+use crate::histories::promises::check::{
+    Question, check_admission, check_missing_image, check_still_refused, check_verification,
+};
 use crate::histories::steps::{Build, Checker, RepositoryRole};
 
 impl Player<'_> {
@@ -44,6 +47,40 @@ impl Player<'_> {
         }
         let outcome = self.run_check(checker, &self.name_by_digest(&question), None);
         self.record_violation(check_verification(&model, &question, &outcome));
+    }
+
+    /// Only the printed commands matter, so the further candidate tag does not stay.
+    pub(super) fn check_git_tag(&mut self, build: Build) {
+        let start = self.save_state();
+        let origin = self.store.repository_mut(RepositoryRole::Origin.path());
+        let Some(index) = origin.find(&build.commit.candidate_tag()).cloned() else { return };
+        origin.put_manifest(&format!("git-{}", build.git_ref), index);
+
+        let image = self.project.reference(RepositoryRole::Origin, &build.git_ref.to_string());
+        self.run_check(Checker::Verify, &image, None);
+        self.restore_state(start);
+    }
+
+    /// Requires two votes, and asks again about each release tag that `verify` did not approve with one.
+    pub(super) fn raise_quorum(&mut self) {
+        let mut refused = Vec::new();
+        if self.policy.setup.quorum == 1 && self.policy.setup.tag_rules != TagRules::Environments {
+            let model = self.read_model();
+            for place in RepositoryRole::ALL {
+                refused.extend(
+                    model.list_release_tags(place).map(|(tag, _)| self.project.reference(place, tag)),
+                );
+            }
+            refused.retain(|image| !self.run_check(Checker::Verify, image, None).is_success());
+        }
+
+        self.policy.setup.quorum = 2;
+        self.project.write_policy(&self.policy);
+        self.log("with the higher quorum:");
+        for image in refused {
+            let outcome = self.run_check(Checker::Verify, &image, None);
+            self.record_violation(check_still_refused(&image, &outcome));
+        }
     }
 
     fn name_by_digest(&self, question: &Question<'_>) -> String {

@@ -25,7 +25,7 @@ impl Player<'_> {
                     commit: (edit == PolicyEdit::WithdrawCommit).then_some(build.commit),
                 });
             }
-            PolicyEdit::RaiseQuorum => self.policy.setup.quorum = 2,
+            PolicyEdit::RaiseQuorum => self.raise_quorum(),
             PolicyEdit::RenameSource => self.policy.source = RENAMED_SOURCE,
             PolicyEdit::RequireLog(is_required) => self.policy.setup.needs_transparency = is_required,
             // A policy with fewer builders than its quorum is invalid.

@@ -1,5 +1,6 @@
 //! Plays a history: runs its commands, and checks the promises after each of them.
 
+mod advice;
 mod build;
 mod check;
 mod disputes;
@@ -16,12 +17,14 @@ use std::sync::Arc;
 
 use quorate_bed::Store;
 
+use self::promote::SavedState;
 use super::faults::Fault;
 use super::fixtures::Fixtures;
 use super::git::{Commit, Version};
 use super::model::{Model, Policy, StoreReader};
 use super::process::{Outcome, Process, RequestRouter};
 use super::project::Project;
+use super::promises::advice::Advice;
 use super::promises::check::KeptVotes;
 use super::promises::{self, CheckResult, Promise, Violation, recovery};
 use super::steps::{Action, Checker, History, PushMethod, RepositoryRole, Setup, Step, Tool};
@@ -73,6 +76,8 @@ struct Player<'a> {
     /// The git tags on the forge.
     git_tags: BTreeMap<Version, Commit>,
     kept_votes: BTreeMap<(Checker, RepositoryRole, String), KeptVotes>,
+    /// The `promote` commands that the current step has printed, each with the state at that time.
+    advice: Vec<(Advice, SavedState)>,
     patience: u64,
     /// The index of the current step.
     step: usize,
@@ -96,6 +101,7 @@ impl<'a> Player<'a> {
             releases: BTreeSet::new(),
             git_tags: BTreeMap::new(),
             kept_votes: BTreeMap::new(),
+            advice: Vec::new(),
             patience,
             step: 0,
             has_timed_out: false,
@@ -113,6 +119,7 @@ impl<'a> Player<'a> {
 
             let model = self.read_model();
             self.check_disputes(&before, &model);
+            self.try_all_advice();
             self.record_violation(promises::build::check_vote_tags(&model));
             for (place, digest) in self.releases.clone() {
                 self.record_violation(recovery::check_release_lasts(&model, place, &digest));
@@ -140,6 +147,7 @@ impl<'a> Player<'a> {
             Action::Promote(promotion) => self.promote(step, promotion),
             Action::Check { checker, place, tag } => self.check(*checker, *place, tag, step.fault),
             Action::CheckPinned { checker, tag } => self.check_pinned(*checker, step.build, tag),
+            Action::CheckGitTag => self.check_git_tag(step.build),
             Action::Status(after) => self.status(step, *after),
             Action::ScheduledJob => self.run_scheduled_job(step),
             Action::DeleteGitTag => self.delete_git_tag(step.build),
@@ -194,6 +202,7 @@ impl<'a> Player<'a> {
         self.log(&format!("    # {code}{tags}{fault}"));
         self.has_timed_out |= outcome.has_timed_out();
         self.output = format!("{}{}", outcome.stdout, outcome.stderr);
+        self.collect_advice(&outcome);
         outcome
     }
 

@@ -15,7 +15,7 @@ use crate::histories::promises::untag::check_nothing_is_lost;
 use crate::histories::steps::{ConcurrentEvent, PromoteOption, Promotion, RepositoryRole, Step};
 
 /// Everything that a promotion changes, except for the transparency log.
-struct SavedState {
+pub(super) struct SavedState {
     store: Store,
     witness: WitnessMemory,
     releases: BTreeSet<(RepositoryRole, String)>,
@@ -140,7 +140,7 @@ impl Player<'_> {
     }
 
     pub(super) fn list_arguments(&self, request: &Request<'_>, more_options: &str) -> Vec<String> {
-        let Promotion { source, target, tags, .. } = request.promotion;
+        let Promotion { source, target, tags, git_ref, .. } = request.promotion;
         let by_tag = self.project.reference(RepositoryRole::Origin, source);
         let image = match self.store.repository(RepositoryRole::Origin.path()).tags.get(source) {
             Some(digest) if request.has(PromoteOption::Pinned) => format!("{by_tag}@{digest}"),
@@ -163,6 +163,9 @@ impl Player<'_> {
         if let Some(commit) = request.expected_commit() {
             add(&["--expect-commit", &commit.hash()]);
         }
+        if let Some(git_ref) = git_ref {
+            add(&["--ref", &git_ref.full_name(self.policy.setup.tag_rules.git_tag_prefix())]);
+        }
         if request.has(PromoteOption::AllowRollback) {
             add(&["--allow-rollback"]);
         }
@@ -179,7 +182,7 @@ impl Player<'_> {
         arguments
     }
 
-    fn save_state(&self) -> SavedState {
+    pub(super) fn save_state(&self) -> SavedState {
         SavedState {
             store: self.store.clone(),
             witness: self.project.witness.save(),
@@ -187,7 +190,7 @@ impl Player<'_> {
         }
     }
 
-    fn restore_state(&mut self, state: SavedState) {
+    pub(super) fn restore_state(&mut self, state: SavedState) {
         (self.store, self.releases) = (state.store, state.releases);
         self.project.witness.restore(state.witness);
     }

@@ -21,6 +21,8 @@ impl Player<'_> {
         let Some(all_rows) = self.read_rows("--all") else { return };
         let Some(tasks) = self.read_tasks() else { return };
         self.record_violation(scheduled_job::check_late_versions(&all_rows, &tasks, &self.git_tags));
+        let model = self.read_model();
+        self.record_violation(scheduled_job::check_versions_in_git(&model, &tasks, &self.git_tags));
 
         let mut fault = step.fault;
         for promotion in JobPromotion::list(&tasks) {

@@ -3,11 +3,9 @@
 use serde_json::Value;
 
 use super::{Player, split_arguments};
-use crate::histories::git::Commit;
 use crate::histories::model::Model;
-use crate::histories::promises::promote::Request;
 use crate::histories::promises::status::{self, RepositoryReport};
-use crate::histories::steps::{AfterStatus, ConcurrentEvent, PromoteOption, Promotion, RepositoryRole, Step};
+use crate::histories::steps::{AfterStatus, RepositoryRole, Step};
 
 impl Player<'_> {
     pub(super) fn status(&mut self, step: &Step, after: AfterStatus) {
@@ -37,7 +35,7 @@ impl Player<'_> {
             self.compare_plans(repository);
         }
         if let Some(command) = report["next"].as_str() {
-            self.run_next_command(&before, command);
+            self.follow_advice(command);
         }
     }
 
@@ -70,43 +68,6 @@ impl Player<'_> {
         }
     }
 
-    /// Runs the next command as it is printed, unless it waits for votes or only explains a refusal.
-    fn run_next_command(&mut self, before: &Model, command: &str) {
-        let command = command.replace("KEY_FILE", "releases.key");
-        let arguments = split_arguments(command.strip_prefix("quorate ").unwrap(), &[]);
-        if arguments[0] != "promote" || arguments.iter().any(|word| word == "--wait") {
-            return;
-        }
-
-        let outcome = self.run(&arguments, None);
-        self.record_violation(status::check_advance(&command, &outcome));
-
-        let (promotion, commit) = self.parse_promotion(&arguments);
-        let adopted = list_values(&arguments, "--adopt").cloned().collect();
-        if promotion.target == RepositoryRole::Origin {
-            self.check_writes(&Request { adopted, ..Request::new(&promotion, commit, before) }, &outcome);
-        }
-    }
-
-    /// The promotion of a command, and the commit that its `--expect-commit` or its candidate tag names.
-    pub(super) fn parse_promotion(&self, arguments: &[String]) -> (Promotion, Commit) {
-        let (target, source) = (RepositoryRole::ALL.into_iter())
-            .find_map(|place| Some((place, arguments[1].strip_prefix(&self.project.repository(place))?)))
-            .unwrap();
-        let hash = list_values(arguments, "--expect-commit").next();
-        let commit = (0..10).map(Commit).find(|commit| Some(&commit.hash()) == hash);
-        let of_candidate = (0..10).map(Commit).find(|commit| commit.candidate_tag() == source[1..]);
-
-        let promotion = Promotion {
-            source: source[1..].to_owned(),
-            target,
-            tags: list_values(arguments, "--tag").cloned().collect(),
-            options: commit.map(|_| PromoteOption::ExpectCommit).into_iter().collect(),
-            meanwhile: ConcurrentEvent::Nothing,
-        };
-        (promotion, commit.or(of_candidate).unwrap_or(Commit(0)))
-    }
-
     /// Deletes all that a complete repository does not list in `keep`.
     fn clean_up(&mut self, before: &Model, repositories: &[RepositoryReport<'_>]) {
         for report in repositories.iter().filter(|report| report.entry["complete"] == true) {
@@ -127,9 +88,4 @@ impl Player<'_> {
         self.record_violation(status::check_clean_up(before, &after));
         self.forget_incomplete_releases(&after);
     }
-}
-
-/// The values of an option that may be repeated.
-fn list_values<'a>(arguments: &'a [String], option: &'a str) -> impl Iterator<Item = &'a String> {
-    arguments.windows(2).filter(move |pair| pair[0] == option).map(|pair| &pair[1])
 }

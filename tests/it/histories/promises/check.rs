@@ -43,6 +43,12 @@ pub fn check_missing_image(outcome: &Outcome) -> CheckResult {
     check_exit_code(outcome, &[1, 2], "a missing image")
 }
 
+/// Checks `verify` of an image that the lower quorum did not approve.
+pub fn check_still_refused(image: &str, outcome: &Outcome) -> CheckResult {
+    require!(!outcome.is_success(), HigherQuorumApprovesNothing, "the higher quorum approves {image}");
+    Ok(())
+}
+
 /// Checks a command that keeps no votes.
 pub fn check_verification(model: &Model, question: &Question<'_>, outcome: &Outcome) -> CheckResult {
     let answer = question.expect_answer(model, &KeptVotes::default(), outcome.fault);

@@ -13,6 +13,7 @@ macro_rules! require {
     };
 }
 
+pub mod advice;
 pub mod build;
 pub mod check;
 pub mod disputes;
@@ -67,6 +68,11 @@ pub enum Promise {
     StatusAgrees,
     /// The `promote` command of `status` succeeds, and writes a tag (invariant 36).
     NextCommandAdvances,
+    /// A printed `promote` command only writes tags if its report has a plan. It has the key of the release log, and takes
+    /// no tag from an approved release for a third one (invariant 36).
+    OnlyPlansAdvise,
+    /// Without environments, a higher quorum turns no refusal into an approval (invariants 33 and 40).
+    HigherQuorumApprovesNothing,
     /// A clean-up by a complete list of `status` changes no verdict (invariant 37).
     CleanUpLosesNothing,
     /// The scheduled job only releases a version whose git tag points to its commit.

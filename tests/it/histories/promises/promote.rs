@@ -63,16 +63,31 @@ impl<'a> Request<'a> {
             named.insert(self.commit);
         }
 
+        let own_versions = self.list_named_versions(&image);
         let mut release = image.clone();
         for commits in [&mut release.commits, &mut release.staged_commits] {
             commits.retain(|approved| named.is_empty() || named.contains(&approved.commit));
-            if commits.len() < named.len() || named.len() > 1 && image.time.is_some() {
+            let has_quorum = |(commit, version): &(Commit, Version)| {
+                commits.iter().any(|approved| {
+                    approved.commit == *commit && approved.refs.contains(&GitRef::Tag(*version))
+                })
+            };
+            if !own_versions.iter().all(has_quorum)
+                || commits.len() < named.len()
+                || named.len() > 1 && image.time.is_some()
+            {
                 commits.clear();
             }
             commits
                 .retain(|approved| self.expected_commit().is_none_or(|expected| expected == approved.commit));
 
             for approved in commits {
+                let commit = approved.commit;
+                if own_versions.iter().any(|(named, _)| *named == commit) {
+                    let is_named = |version| own_versions.contains(&(commit, version));
+                    approved.refs.retain(|git_ref| git_ref.version().is_none_or(is_named));
+                    approved.pending_versions.clear();
+                }
                 let highest = approved.list_versions().max();
                 *approved = image.without_other_indexes(
                     approved,
@@ -91,13 +106,43 @@ impl<'a> Request<'a> {
         Some(release)
     }
 
+    /// The only versions that the promotion waits for and writes: those of `--tag`, or else of the source tag or the job.
+    fn list_named_versions(&self, image: &Image) -> Vec<(Commit, Version)> {
+        let Promotion { source, tags, git_ref, .. } = self.promotion;
+        let in_tags: Vec<_> = tags.iter().filter_map(|tag| image.find_named_release(tag)).collect();
+        if !in_tags.is_empty() {
+            return in_tags;
+        }
+
+        let has_versions = image.list_stated_versions(self.commit).next().is_some();
+        let of_job = git_ref.and_then(GitRef::version).filter(|_| has_versions);
+        image
+            .find_named_release(source)
+            .or(of_job.map(|version| (self.commit, version)))
+            .into_iter()
+            .collect()
+    }
+
+    /// Whether an undisturbed promotion must succeed.
+    pub fn must_succeed(&self, model: &Model) -> bool {
+        self.find_release(model).is_some_and(|release| self.expect_exit_codes(model, &release) == [0])
+    }
+
     pub fn approves(&self, release: &Image) -> bool {
         let Promotion { source, tags, .. } = self.promotion;
         let needs_production = tags.iter().any(|tag| tag != "staging");
         let commits = if needs_production { &release.commits } else { &release.staged_commits };
         let at_quorum = Image { commits: commits.clone(), ..release.clone() };
 
-        let must_fit_source = Version::parse(source).is_some_and(|version| version.is_final);
+        // `--tag` can name another version of the source's commit.
+        let is_further_version = |version: Version| {
+            release.commits_with_quorum.iter().any(|whole| {
+                whole.refs.contains(&GitRef::Tag(version))
+                    && commits.iter().any(|own| own.commit == whole.commit)
+            })
+        };
+        let must_fit_source =
+            Version::parse(source).is_some_and(|version| version.is_final && !is_further_version(version));
         at_quorum.is_approved() && !(must_fit_source && at_quorum.fit_tag(source) == Fit::Refused)
     }
 

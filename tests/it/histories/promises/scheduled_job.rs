@@ -5,12 +5,13 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 
 use super::CheckResult;
-use crate::histories::git::{Commit, Version};
+use super::promote::Request;
+use crate::histories::git::{Commit, GitRef, Version};
 use crate::histories::model::Model;
 use crate::histories::process::Outcome;
-use crate::histories::steps::RepositoryRole;
+use crate::histories::steps::{Promotion, RepositoryRole};
 
-type GitTags = BTreeMap<Version, Commit>;
+pub type GitTags = BTreeMap<Version, Commit>;
 
 /// A row with the action `promote`.
 pub struct JobPromotion {
@@ -58,6 +59,34 @@ pub fn check_late_versions(all_rows: &[Value], tasks: &[Value], git_tags: &GitTa
                 || task["version"] == version && task["commit"] == commit && has_line_tag(task, version)
         };
         require!(tasks.iter().any(is_handled), JobHidesNothing, "the job has no task for {version}");
+    }
+    Ok(())
+}
+
+/// Each final version in git that its own job would release now has a task, whichever further versions the votes state.
+pub fn check_versions_in_git(model: &Model, tasks: &[Value], git_tags: &GitTags) -> CheckResult {
+    let tags = &model.repository(RepositoryRole::Origin).tags;
+    for (&version, &commit) in git_tags.iter().filter(|(version, _)| version.is_final) {
+        let promotion = Promotion { git_ref: Some(GitRef::Tag(version)), ..Promotion::of_commit(commit) };
+        let request = Request::new(&promotion, commit, model);
+        let Some(release) = request.find_release(model) else { continue };
+
+        let name = version.to_string();
+        let was_released = tags.contains_key(&name)
+            || version.lines().iter().any(|line| tags.get(line) == Some(&release.digest));
+        let is_late =
+            !was_released && release.list_versions().any(|own| own == version) && request.must_succeed(model);
+        let is_handled = |task: &Value| {
+            // The job promotes all versions of a commit together, so another one can block it.
+            task["job"]["action"] == "fail"
+                || task["job"]["cause"] == "replaced" && task["commit"] == commit.hash()
+                || task["job"]["tags"].as_array().unwrap().iter().any(|tag| *tag == name)
+        };
+        require!(
+            !is_late || tasks.iter().any(is_handled),
+            JobHidesNothing,
+            "the job does not release {version}"
+        );
     }
     Ok(())
 }

@@ -1,0 +1,117 @@
+//! The promises of the `promote` commands that other commands print.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+
+use super::CheckResult;
+use super::promote::Request;
+use super::scheduled_job::GitTags;
+use super::status::check_advance;
+use crate::histories::git::{GitRef, Version};
+use crate::histories::model::{Fit, Model, TagKind};
+use crate::histories::process::Outcome;
+
+/// A printed `promote` command.
+pub struct Advice {
+    pub command: String,
+    pub plan: ShownPlan,
+    /// Whether a fault may have hidden something from the command that printed it.
+    is_disturbed: bool,
+}
+
+/// The plan in the report that has a printed command.
+#[derive(Clone, Copy, PartialEq)]
+pub enum ShownPlan {
+    None,
+    Status,
+    /// Only this plan knows the git tags.
+    ScheduledJob,
+}
+
+impl Advice {
+    /// The commands for an image on this host, in text and in JSON.
+    pub fn list(outcome: &Outcome, host: &str) -> Vec<Self> {
+        let report: Value = serde_json::from_str(&outcome.stdout).unwrap_or_default();
+        let plan = match &report["repositories"][0] {
+            Value::Null => ShownPlan::None,
+            repository if repository["releases"][0]["job"].is_object() => ShownPlan::ScheduledJob,
+            _ => ShownPlan::Status,
+        };
+
+        let text = format!("{}\n{}", outcome.stdout, outcome.stderr).replace("\\\n", "");
+        let start = format!("quorate promote {host}");
+        let commands: BTreeSet<&str> = text
+            .match_indices(&start)
+            .filter_map(|(at, _)| text[at..].split(['\n', '`', '"', '\\']).next())
+            .collect();
+        let is_disturbed = outcome.fault.is_some();
+        commands.into_iter().map(|command| Self { command: command.to_owned(), plan, is_disturbed }).collect()
+    }
+}
+
+pub fn check_advice(
+    before: &Model,
+    advice: &Advice,
+    request: &Request<'_>,
+    outcome: &Outcome,
+) -> CheckResult {
+    let Advice { command, plan, is_disturbed } = advice;
+    require!(
+        command.contains("--release-log-key") == before.policy.setup.has_release_log,
+        OnlyPlansAdvise,
+        "`{command}` does not fit the release logs of the policy"
+    );
+    require!(
+        *plan != ShownPlan::None || outcome.tag_writes.is_empty(),
+        OnlyPlansAdvise,
+        "`{command}` writes tags, and its report has no plan"
+    );
+    if *plan == ShownPlan::None
+        || *is_disturbed
+        || command.contains("--dry-run")
+        || command.contains("--wait")
+    {
+        return Ok(());
+    }
+
+    let promoted = before.repository(request.promotion.target).find(&request.promotion.source);
+    for write in
+        outcome.tag_writes.iter().filter(|write| promoted.is_none_or(|own| own.digest != write.digest))
+    {
+        let holder = before.find_image(write.place, &write.tag).filter(|holder| holder.is_logged);
+        require!(
+            !holder.is_some_and(|holder| matches!(holder.fit_as_holder(&write.tag), Fit::Accepted(_))),
+            OnlyPlansAdvise,
+            "`{command}` moved `{}` from an approved release to a third one",
+            write.tag
+        );
+    }
+    check_advance(command, outcome)
+}
+
+/// A command in the plan of the scheduled job only gives its image the tags of versions that git has at its commit.
+pub fn check_follows_git(
+    before: &Model,
+    request: &Request<'_>,
+    outcome: &Outcome,
+    git_tags: &GitTags,
+) -> CheckResult {
+    let rules = before.policy.setup.tag_rules;
+    let promoted = before.repository(request.promotion.target).find(&request.promotion.source);
+    for write in
+        outcome.tag_writes.iter().filter(|write| promoted.is_some_and(|own| own.digest == write.digest))
+    {
+        let tag = &write.tag;
+        let takes = |version: Version| match rules.classify(tag) {
+            TagKind::Immutable => *tag == version.to_string(),
+            _ => rules.follows_branch(tag) || rules.accepts_ref(tag, GitRef::Tag(version)),
+        };
+        require!(
+            git_tags.iter().any(|(version, commit)| *commit == request.commit && takes(*version)),
+            JobFollowsGit,
+            "a printed command wrote `{tag}` for a version without its git tag"
+        );
+    }
+    Ok(())
+}
