@@ -138,7 +138,7 @@ pub(super) fn run_own_script(name: &str, text: &str) -> DerivedSetting<BuildMeth
     let has_word = |wanted: &str| interpreter.split(['/', ' ']).any(|word| word == wanted);
     let shell = ["bash", "sh"].into_iter().find(|shell| has_word(shell));
     let command = shell.map_or_else(|| format!("./{name}"), |shell| format!("{shell} ./{name}"));
-    DerivedSetting::new(BuildMethod::Command(command), format!("from the script {name}"))
+    DerivedSetting::assumed(BuildMethod::Command(command), format!("from the script {name}"))
 }
 
 #[cfg(test)]

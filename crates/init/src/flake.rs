@@ -36,6 +36,8 @@ pub struct FlakeImage {
     pub host: Option<NixSystem>,
     /// Whether the flake visibly has it below `packages`. Otherwise it may be another output.
     pub is_in_packages: bool,
+    /// Whether the package calls a function for images. Otherwise it may only use an image, as a test does.
+    pub is_certain: bool,
     /// The repository that quorate's own module has for the image.
     pub repository: Option<Repository>,
 }
@@ -73,6 +75,10 @@ pub fn find_flake_images(files: &BTreeMap<String, String>) -> Vec<FlakeImage> {
         .collect();
 
     let mut image_names = BTreeSet::from(IMAGE_FUNCTIONS);
+    let wrappers =
+        bindings.iter().filter(|(_, binding)| binding.is_function && builds_image(binding, &image_names));
+    let functions: BTreeSet<&str> =
+        wrappers.filter_map(|(_, binding)| binding.path.last().copied()).chain(IMAGE_FUNCTIONS).collect();
     for _ in 0..MAX_INDIRECTIONS {
         let images = bindings.iter().filter(|(_, binding)| builds_image(binding, &image_names));
         let names = images.filter_map(|(_, binding)| binding.path.last().copied());
@@ -104,6 +110,7 @@ pub fn find_flake_images(files: &BTreeMap<String, String>) -> Vec<FlakeImage> {
                 repository: find_module_repository(&package, &bindings, files),
                 package,
                 is_in_packages,
+                is_certain: binding.path.contains(&"quorate") || builds_image(binding, &functions),
                 host: binding.path.iter().find_map(|name| name.trim_matches('"').parse().ok()),
                 line: FileLine { path: (*path).clone(), number: binding.line },
             });

@@ -23,6 +23,7 @@ mod release_branch;
 mod release_tags;
 mod released;
 mod secrets;
+mod tag_options;
 mod tag_rules;
 mod tag_trigger;
 mod template;
@@ -33,11 +34,11 @@ use std::str::FromStr;
 
 pub use build_script::{BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION};
 pub use derived::{
-    BuildChoice, BuildMethod, DerivedSetting, ExistingReleaseJobs, SettingSource, UnclearBuild,
+    BuildChoice, BuildMethod, DerivedSetting, ExistingReleaseJobs, SeparatePush, SettingSource, UnclearBuild,
     have_same_name, is_named_like_project, list_flake_builds,
 };
 pub use existing::{
-    DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, JobExtra, LatestTagState, PushingLineKind,
+    DockerfileBuild, ExistingBuild, ExistingCiJobs, FileLine, LatestTagState, OldStep, PushingLineKind,
 };
 pub use flake::{FlakeImage, find_flake_images, find_image_package};
 pub use flake_outputs::{FlakeOutputError, FlakeOutputs};
@@ -51,6 +52,7 @@ use quorate_verify::policy::TransparencyLevel;
 pub use release_branch::ReleaseBranch;
 pub use release_tags::GitTagFormat;
 pub use secrets::CiSecret;
+pub use tag_options::{GitTagPattern, ImageTagPrefix};
 pub use variant::ImageVariant;
 pub use workflow::list_required_secrets;
 
@@ -369,10 +371,9 @@ impl ProjectSettings {
         self.branch.as_ref()
     }
 
-    /// A project that releases a branch keeps its versions, if it has any.
     #[doc(hidden)]
     pub fn releases_git_tags(&self) -> bool {
-        self.branch.is_none() || self.git_tags.highest_tag().is_some()
+        self.git_tags.is_released_with(self.branch())
     }
 
     /// The types of GitHub's event `release`, if it starts the jobs instead of the push of a git tag.

@@ -2,7 +2,9 @@
 
 use quorate_verify::policy::model::version::ReleaseVersion;
 
+use crate::tag_options::format_usual_pattern;
 use crate::tag_trigger::{PatternStart, TagTrigger};
+use crate::{Forge, GitTagPattern, ReleaseBranch};
 
 /// How many of the newest git tags with a version are searched for the usual forms `v1.4.2` and `1.4.2`.
 const MAX_COMPARED_TAGS: usize = 10;
@@ -19,6 +21,8 @@ pub struct GitTagFormat {
     tags: Vec<String>,
     /// The trigger of the old job.
     trigger: TagTrigger,
+    /// Whether the user has chosen the form, so that no old job changes it.
+    is_given: bool,
 }
 
 impl Default for GitTagFormat {
@@ -35,6 +39,7 @@ impl GitTagFormat {
             highest_version: None,
             tags: Vec::new(),
             trigger: TagTrigger::AnyTag,
+            is_given: false,
         }
     }
 
@@ -56,6 +61,10 @@ impl GitTagFormat {
 
     /// The form of the git tags that start an old job. If none exists yet, the first pattern of the job shows it.
     pub(crate) fn for_trigger(&self, trigger: &TagTrigger) -> Self {
+        if self.is_given {
+            return self.clone();
+        }
+
         let starts = trigger.list_starts();
         let is_released = |tag: &&str| starts.is_empty() || starts.iter().any(|start| start.matches(tag));
         let found = Self::from_existing_tags(self.tags.iter().map(String::as_str).filter(is_released));
@@ -63,6 +72,55 @@ impl GitTagFormat {
         let written =
             starts.iter().find_map(PatternStart::version_prefix).filter(|_| found.highest_version.is_none());
         Self { trigger: trigger.clone(), ..written.map_or(found, Self::with_prefix) }
+    }
+
+    /// The form that the user has chosen instead of the `derived` one. `self` is the form of all git tags in the checkout.
+    ///
+    /// # Errors
+    /// If the jobs would release other git tags than the pattern names.
+    pub fn for_option(
+        &self,
+        given: &GitTagPattern,
+        derived: &Self,
+        forge: Forge,
+    ) -> Result<Self, &'static str> {
+        if given.as_str() == derived.to_option_value() {
+            return Ok(Self { is_given: true, ..derived.clone() });
+        }
+
+        let mut format = Self { is_given: true, ..self.for_trigger(&given.trigger) };
+        if format.is_guessed() {
+            format.prefix.clear();
+        }
+        let usual = [format.format_tag("*"), format.format_tag("[0-9]*")];
+        let is_only_form = format.workflow_patterns().iter().all(|pattern| usual.contains(pattern));
+
+        match (&given.trigger, forge == Forge::GitLab) {
+            (TagTrigger::Expression(_), false) => {
+                Err("only GitLab has regular expressions; use a pattern such as `v*`")
+            }
+            (TagTrigger::Expression(_), true) if format.old_expression().is_none() => {
+                Err("the expression must begin with the text before the version, as in `/^v.*/`")
+            }
+            (TagTrigger::Patterns(_), true) if !is_only_form => {
+                Err("on GitLab, use a form such as `v*`, or a regular expression such as `/^v[0-9.]+$/`")
+            }
+            // The event `release` has no filter, so a narrower pattern needs the push of a git tag.
+            _ if is_only_form && derived.release_event_types().is_some() => {
+                Ok(Self { trigger: derived.trigger.clone(), ..format })
+            }
+            _ => Ok(format),
+        }
+    }
+
+    /// The value of `--git-tags`.
+    pub fn to_option_value(&self) -> String {
+        self.old_expression().map_or_else(|| self.workflow_patterns().join(","), str::to_owned)
+    }
+
+    /// A project that releases a branch keeps its versions, if it has any.
+    pub fn is_released_with(&self, branch: Option<&ReleaseBranch>) -> bool {
+        branch.is_none() || self.is_given || self.highest_version.is_some()
     }
 
     pub(crate) fn without_trigger(self) -> Self {
@@ -148,10 +206,7 @@ impl GitTagFormat {
         patterns.retain(|text| text.starts_with('!') || self.has_form(&PatternStart::of(text)));
 
         if patterns.iter().all(|text| text.starts_with('!')) {
-            patterns.insert(
-                0,
-                if self.prefix == "v" { "v*".to_owned() } else { format!("{}[0-9]*", self.prefix) },
-            );
+            patterns.insert(0, format_usual_pattern(&self.prefix));
         }
         patterns
     }
@@ -163,7 +218,7 @@ impl GitTagFormat {
     }
 
     /// The types of GitHub's event `release`, if it starts a release instead of the push of a git tag.
-    pub(crate) fn release_event_types(&self) -> Option<&[&'static str]> {
+    pub fn release_event_types(&self) -> Option<&[&'static str]> {
         if let TagTrigger::Release(types) = &self.trigger { Some(types) } else { None }
     }
 

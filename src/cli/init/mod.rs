@@ -2,16 +2,19 @@
 
 mod part;
 mod prompt;
+mod review;
 
+use std::fmt;
 use std::path::PathBuf;
+use std::str::FromStr;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_clients::credentials::Secret;
 use quorate_clients::http::service::ServiceClient;
 use quorate_init::{
-    BUILD_SCRIPT, FlakeOutputs, Forge, ForgeRepository, ImageVariant, POLICY_PATH, ProjectSettings,
-    ReleaseBranch, WorkflowSource,
+    BUILD_SCRIPT, FlakeOutputs, Forge, ForgeRepository, GitTagPattern, ImageTagPrefix, ImageVariant,
+    POLICY_PATH, ProjectSettings, ReleaseBranch, WorkflowSource, WorkflowSourceError,
 };
 use quorate_report::init as report;
 use quorate_report::init::{ForgeChanges, InitCommand};
@@ -22,6 +25,7 @@ use quorate_verify::policy::TransparencyLevel;
 
 use self::part::InitPart;
 use self::prompt::{TerminalPrompt, parse_one_line_command};
+use self::review::{Proposal, SettingsReview};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS};
 use super::option_files::{format_path, read_public_key};
@@ -30,12 +34,13 @@ use super::value_parsers::{
     PlatformArg, SeparatedList, flatten_lists, parse_image_name, transparency_parser,
 };
 use crate::ops::init::{
-    DetectedProject, ForgeApi, InitPlan, InitRequest, PrivateSigstore, detect_project_home, find_checkout,
-    require_files_absent,
+    DetectedProject, ForgeApi, InitPlan, InitRequest, PrivateSigstore, ProgramOrigin, detect_project_home,
+    find_checkout, require_files_absent,
 };
+use crate::terminal::is_interactive;
 
-/// Seconds to wait for the registry.
-const REGISTRY_TIMEOUT_SECONDS: u64 = 10;
+/// The value of `--pieces` for a project that wants copies.
+const COPIES: &str = "copies";
 /// Seconds to wait for the API of the forge.
 const FORGE_TIMEOUT_SECONDS: u64 = 60;
 
@@ -43,8 +48,8 @@ const FORGE_TIMEOUT_SECONDS: u64 = 60;
 ///
 /// Afterwards, each git tag such as `v1.4.2` is released by the CI jobs of the project. `init` derives the settings from
 /// the flake or Dockerfile, the git tags, the workflows that push images today, and the current `latest`. It shows each
-/// setting with its source. On a terminal, it asks for values that it cannot find, and lets you choose if several
-/// builds are possible. Existing files are not overwritten.
+/// setting with its source. On a terminal, it asks for values that it cannot find. If a setting is a guess, it lets you
+/// change the settings before it writes a file. Only `--only actions` overwrites files.
 ///
 /// For a Dockerfile, `init` also writes the script `build-image`, which the CI jobs and `quorate rebuild` run. To add
 /// another image to the policy, run `init` again with `--image` or `--variant`, and with `--build` or `--package`.
@@ -87,10 +92,21 @@ pub(super) struct InitArgs {
     /// If no git tag has a version, the default is the branch that the old workflow releases.
     #[arg(long, value_name = "NAME", env = "QUORATE_INIT_BRANCH")]
     branch: Option<ReleaseBranch>,
-    /// Repository and commit of the CI workflows of quorate [default: where this program was installed from; if that is
+    /// Git tags that start a release, such as `v*` [default: as the old workflow, or as the existing git tags]
+    ///
+    /// For example `[0-9]*`, `web-v{version}` or `v*.*.*,!v*-rc*`; on GitLab, also `/^v[0-9.]+$/`. All patterns must have the
+    /// same text before the version. With this option, only `--branch` also releases a branch.
+    #[arg(long, value_name = "PATTERN", env = "QUORATE_INIT_GIT_TAGS")]
+    git_tags: Option<GitTagPattern>,
+    /// Image tag of a version, such as `v{version}` or `v1.4.2` [default: as the old workflow, or `{version}`]
+    #[arg(long, value_name = "FORM", env = "QUORATE_INIT_IMAGE_TAGS")]
+    image_tags: Option<ImageTagPrefix>,
+    /// Public repository and commit of the CI workflows of quorate [default: where this program was installed from; if that is
     /// unknown, the project gets copies]
+    ///
+    /// With the value `copies`, the project gets copies without a question.
     #[arg(long, value_name = "HOST/OWNER/quorate@COMMIT", env = "QUORATE_PIECES")]
-    pieces: Option<WorkflowSource>,
+    pieces: Option<PiecesArg>,
     /// Public key of the CI jobs [default: none on github.com and gitlab.com, or else a new key]
     #[arg(long, value_name = "FILE", env = "QUORATE_INIT_PUBLIC_KEY")]
     public_key: Option<PathBuf>,
@@ -123,6 +139,29 @@ pub(super) struct InitArgs {
     /// Only show the files, and the later steps
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_DRY_RUN")]
     dry_run: bool,
+}
+
+/// A value of `--pieces`. `None` stands for copies.
+#[derive(Clone)]
+struct PiecesArg(Option<WorkflowSource>);
+
+impl FromStr for PiecesArg {
+    type Err = WorkflowSourceError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        (text != COPIES).then(|| text.parse()).transpose().map(Self)
+    }
+}
+
+impl fmt::Display for PiecesArg {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.0 {
+            Some(source) => {
+                write!(f, "{}@{}", source.repository().url().trim_start_matches("https://"), source.commit())
+            }
+            None => f.write_str(COPIES),
+        }
+    }
 }
 
 impl CliCommand for InitArgs {
@@ -158,11 +197,18 @@ impl CliCommand for InitArgs {
 impl InitArgs {
     async fn write_project(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let detected = self.detect_project(session).await?;
-        let (forge, request) = self.complete_request(&detected, session).await?;
+        if let Some(line) = detected.old_jobs.select_release_jobs(self.image.as_ref()).find_merge_job()
+            && !detected.checkout.top.join(POLICY_PATH).exists()
+        {
+            session.print_note(&report::describe_merge_job(line));
+        }
 
-        let registry =
-            if self.offline { None } else { Some(session.registry_client(REGISTRY_TIMEOUT_SECONDS)?) };
-        let plan = InitPlan::new(&request, forge, detected, registry.as_ref()).await?;
+        let (forge, mut request) = self.start_request(&detected, session).await?;
+        let origin = self.choose_pieces(&mut request, forge, &detected.home, session).await?;
+        let review = SettingsReview { session, detected: &detected, forge, is_offline: self.offline };
+        let Proposal { request, settings, .. } = review.settle(request).await?;
+
+        let plan = InitPlan::new(&request, forge, detected, settings, &origin).await?;
         if plan.project.build_lacks_result() {
             session.warn(
                 "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a Dockerfile, remove \
@@ -247,6 +293,12 @@ impl InitArgs {
             .with_values("--build", &self.build)
             .with_values("--variant", self.variant.as_ref().map(ImageVariant::as_str))
             .with_values("--branch", &self.branch)
+            .with_values("--git-tags", self.git_tags.as_ref().map(GitTagPattern::as_str))
+            .with_values(
+                "--image-tags",
+                self.image_tags.as_ref().map(|prefix| format!("{}{{version}}", prefix.as_str())),
+            )
+            .with_values("--pieces", &self.pieces)
             .with_values("--public-key", self.public_key.as_deref().map(format_path))
             .with_values("--job-image", &self.job_image)
             .with_values("--transparency", self.transparency.map(TransparencyLevel::as_str))
@@ -263,18 +315,20 @@ impl InitArgs {
             build: self.build.clone(),
             variant: self.variant.clone(),
             command: self.to_command(),
-            workflow_source: self.pieces.clone(),
+            workflow_source: self.pieces.clone().and_then(|PiecesArg(source)| source),
             public_key: self.public_key.as_deref().map(read_public_key).transpose()?,
             job_image: self.job_image.clone(),
             transparency: self.transparency,
             branch: self.branch.clone(),
+            git_tags: self.git_tags.clone(),
+            image_tag_prefix: self.image_tags.clone(),
             earlier: None,
             is_only_script: false,
         })
     }
 
-    /// The forge and the options, with the answers of the user for values that cannot be derived.
-    async fn complete_request(
+    /// The forge and the options, for a new project or a further image.
+    async fn start_request(
         &self,
         detected: &DetectedProject,
         session: &CommandSession,
@@ -311,12 +365,37 @@ impl InitArgs {
             result => result?,
         }
 
-        prompt.ask_for_missing(&mut request, forge, detected).await?;
-        for guess in request.list_guessed(forge, detected) {
-            prompt.confirm_guess(&mut request, &guess).await?;
-        }
-        prompt.ask_for_missing(&mut request, forge, detected).await?;
         Ok((forge, request))
+    }
+
+    /// Finds out from where the jobs get quorate. If they would fail without `--pieces`, the user can still give it.
+    async fn choose_pieces(
+        &self,
+        request: &mut InitRequest,
+        forge: Forge,
+        home: &ForgeRepository,
+        session: &CommandSession,
+    ) -> Result<ProgramOrigin, Error> {
+        if request.workflow_source.is_some() || request.earlier.is_some() {
+            return Ok(ProgramOrigin::default());
+        }
+
+        let is_open = self.pieces.is_none();
+        let origin =
+            ProgramOrigin::find(|origin| is_open && forge.can_use_workflows(home, origin), self.offline)
+                .await;
+        if !is_open || !origin.fails_on_hosted_runners(forge) {
+            return Ok(origin);
+        }
+
+        if is_interactive() {
+            request.workflow_source =
+                TerminalPrompt::new(session.printer).ask_for_pieces(forge, home).await?;
+            request.command.set("--pieces", &PiecesArg(request.workflow_source.clone()).to_string());
+        } else {
+            request.command = request.command.clone().with_values("--pieces", [COPIES]);
+        }
+        Ok(origin)
     }
 
     /// The API of the forge, if `--forge-login-env` is given.

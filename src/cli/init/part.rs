@@ -4,13 +4,13 @@ use std::path::PathBuf;
 
 use clap::ValueEnum;
 use quorate_init::{BUILD_SCRIPT, Forge, GeneratedFile};
-use quorate_report::init::{InitReport, render_file_previews};
+use quorate_report::init::{InitReport, render_file_previews, render_script_advice};
 use quorate_system::ci::git;
 use quorate_system::files::new_files::create_all_or_none;
 use quorate_types::error::Error;
 
 use super::InitArgs;
-use super::prompt::TerminalPrompt;
+use super::review::{Proposal, SettingsReview};
 use crate::cli::command::CommandOutput;
 use crate::cli::session::CommandSession;
 use crate::ops::init::{
@@ -38,10 +38,15 @@ impl InitArgs {
         let mut request = self.to_request()?;
         request.limit_to_script(&detected)?;
 
-        TerminalPrompt::new(session.printer).ask_for_missing(&mut request, forge, &detected).await?;
-        let (script, advice) = request.plan_script(forge, &detected).await?;
+        request.command = request.command.with_values("--only", [BUILD_SCRIPT]);
+        let review = SettingsReview { session, detected: &detected, forge, is_offline: true };
+        let Proposal { request, settings, rows } = review.settle(request).await?;
 
-        let files = vec![script];
+        let jobs = detected.old_jobs.select_release_jobs(Some(&settings.image.value));
+        let columns = session.printer.message_columns().unwrap_or(usize::MAX);
+        let advice = render_script_advice(&rows, &request.command, &jobs, &settings.build.value, columns);
+
+        let files = vec![settings.render_script()?];
         if self.dry_run {
             session.printer.print_message(&render_file_previews(&files));
         } else {

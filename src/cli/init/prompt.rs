@@ -1,19 +1,20 @@
 //! The questions of `init`, and the error that replaces them without a terminal.
 
-use std::error::Error as StdError;
 use std::fmt::{Display, Write as _};
 use std::path::Path;
 
 use quorate_init::{
-    BUILDKIT_VERSION, BuildChoice, BuildMethod, FlakeOutputs, Forge, ImageVariant, UnclearBuild,
+    BUILDKIT_VERSION, BuildChoice, BuildMethod, FlakeOutputs, Forge, ForgeRepository, ImageVariant,
+    UnclearBuild, WorkflowSource,
 };
 use quorate_report::style::quote_for_shell;
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 
+use super::{COPIES, PiecesArg};
 use crate::cli::option_files::read_public_key;
 use crate::cli::value_parsers::parse_image_name;
-use crate::ops::init::{DetectedProject, GuessedValue, InitRequest, MissingValue, is_named_like_dockerfile};
+use crate::ops::init::{DetectedProject, InitRequest, MissingValue, is_named_like_dockerfile};
 use crate::terminal::{Printer, is_interactive};
 
 /// The most questions of a run. If more values are missing, it lists the options instead.
@@ -57,32 +58,27 @@ impl TerminalPrompt {
         }
     }
 
-    /// Lets the user replace a guess. It stays after an empty answer, and without a terminal.
-    pub(super) async fn confirm_guess(
+    /// Asks for the repository of quorate. `None` keeps the copies.
+    pub(super) async fn ask_for_pieces(
         &self,
-        request: &mut InitRequest,
-        value: &GuessedValue,
-    ) -> Result<(), Error> {
-        if !is_interactive() {
-            return Ok(());
-        }
+        forge: Forge,
+        home: &ForgeRepository,
+    ) -> Result<Option<WorkflowSource>, Error> {
+        const QUESTION: &str = "GitHub's hosted runners can only get `quorate` from a public repository with its source.\n\
+            Its address for `--pieces`, as github.com/OWNER/quorate@COMMIT, or Enter for copies of the actions:";
 
-        let first_question = to_printable_line(&match value {
-            GuessedValue::Build { finding, guess } => {
-                format!("{finding}. The installable of the image, or Enter for `{}`:", guess.to_option().1)
-            }
-            GuessedValue::Trigger { finding } => {
-                format!("{finding}. The branch to release, or Enter for git tags:")
-            }
-        });
-        let mut question = first_question.clone();
-        while let Some(answer) = self.read_answer(question).await?.filter(|answer| !answer.is_empty()) {
-            match replace_guess(request, value, &answer) {
-                Ok(()) => break,
-                Err(why) => question = format!("{why}\n{first_question}"),
-            }
+        let mut question = QUESTION.to_owned();
+        loop {
+            let answer = self.read_answer(question).await?.filter(|answer| !answer.is_empty());
+            let why = match answer.as_deref().unwrap_or(COPIES).parse::<PiecesArg>() {
+                Ok(PiecesArg(Some(source))) if !forge.can_use_workflows(home, &source) => {
+                    format!("the repository must be on {}", home.host())
+                }
+                Ok(PiecesArg(source)) => return Ok(source),
+                Err(why) => format!("{why}"),
+            };
+            question = format!("{why}\n{QUESTION}");
         }
-        Ok(())
     }
 
     /// Asks for these values, and adds them to the request.
@@ -113,13 +109,7 @@ impl TerminalPrompt {
                     let build = self
                         .ask(request, value, |answer| parse_build_answer(answer, &unclear.choices))
                         .await?;
-                    let (option, text) = build.to_option();
-                    request.command.remove("--build");
-                    request.command.set(option, &text);
-                    (request.package, request.build) = match build {
-                        BuildMethod::Flake(outputs) => (Some(outputs), None),
-                        _ => (None, Some(text)),
-                    };
+                    set_build(request, build);
                 }
             }
         }
@@ -166,7 +156,7 @@ impl TerminalPrompt {
     }
 
     /// The answer to a question, or `None` at the end of the input. The run can be interrupted while it waits.
-    async fn read_answer(&self, question: String) -> Result<Option<String>, Error> {
+    pub(super) async fn read_answer(&self, question: String) -> Result<Option<String>, Error> {
         let printer = self.printer;
         let answer = tokio::task::spawn_blocking(move || printer.prompt(&question)).await;
         answer
@@ -176,26 +166,20 @@ impl TerminalPrompt {
     }
 }
 
-fn replace_guess(
-    request: &mut InitRequest,
-    value: &GuessedValue,
-    answer: &str,
-) -> Result<(), Box<dyn StdError>> {
-    match value {
-        GuessedValue::Build { .. } => {
-            request.package = Some(FlakeOutputs::new(&answer.parse()?)?);
-            request.command.set("--package", answer);
-        }
-        GuessedValue::Trigger { .. } => {
-            request.branch = Some(answer.parse()?);
-            request.command.set("--branch", answer);
-        }
-    }
-    Ok(())
+pub(super) fn set_build(request: &mut InitRequest, build: BuildMethod) {
+    let (option, text) = build.to_option();
+    request.command.remove("--build");
+    request.command.remove("--package");
+    request.command.set(option, &text);
+
+    (request.package, request.build) = match build {
+        BuildMethod::Flake(outputs) => (Some(outputs), None),
+        _ => (None, Some(text)),
+    };
 }
 
 /// The number or the value of a choice, an installable, a Dockerfile or a command.
-fn parse_build_answer(answer: &str, choices: &[BuildChoice]) -> Result<BuildMethod, &'static str> {
+pub(super) fn parse_build_answer(answer: &str, choices: &[BuildChoice]) -> Result<BuildMethod, &'static str> {
     let mut builds = choices.iter().map(|choice| &choice.build.value);
     if let Ok(number) = answer.parse::<usize>() {
         return number

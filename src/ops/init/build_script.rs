@@ -1,6 +1,6 @@
 //! `init --only build-image`: the script for a project that keeps its own jobs.
 
-use quorate_init::{BUILD_SCRIPT, BuildMethod, Forge, GeneratedFile};
+use quorate_init::{BUILD_SCRIPT, BuildMethod, GeneratedFile};
 use quorate_types::error::Error;
 
 use super::detect::DetectedProject;
@@ -17,19 +17,6 @@ impl InitRequest {
             self.image = policy.and_then(|policy| policy.find_first_repository());
         }
         Ok(())
-    }
-
-    /// The script, and a sentence about its source.
-    pub(crate) async fn plan_script(
-        &self,
-        forge: Forge,
-        detected: &DetectedProject,
-    ) -> Result<(GeneratedFile, String), Error> {
-        let settings = InitSettings::derive(self, forge, detected, None).await?;
-        let script = settings.render_script()?;
-        let build = &settings.build;
-        let doubt = build.doubt.as_ref().map(|doubt| format!(": {doubt}")).unwrap_or_default();
-        Ok((script, format!("the script builds {} ({}){doubt}", build.value.to_option().1, build.source)))
     }
 }
 

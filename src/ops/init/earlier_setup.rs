@@ -63,6 +63,7 @@ impl EarlierPolicy {
 }
 
 /// The jobs of the new image sign like the existing jobs, so the policy needs no further builder.
+#[derive(Clone)]
 pub(crate) struct EarlierSetup {
     policy_text: String,
     workflow: String,

@@ -56,6 +56,37 @@ const FORGEJO_FILES: [(&str, &str); 9] = [
     (".forgejo/quorate/take-build/take.sh", text_of!(".github/actions/take-build/take.sh")),
 ];
 
+/// From where the jobs of a new project can get quorate.
+#[derive(Default)]
+pub(crate) struct ProgramOrigin {
+    /// The repository whose workflows the jobs can use.
+    pub(super) workflows: Option<WorkflowSource>,
+    /// The repository that jobs with copies can compile.
+    pub(super) source: Option<WorkflowSource>,
+    /// The archives that jobs with copies download.
+    pub(super) archives: Option<String>,
+}
+
+impl ProgramOrigin {
+    /// Finds the repository that this program was installed from.
+    pub(crate) async fn find(uses_workflows: impl FnOnce(&WorkflowSource) -> bool, is_offline: bool) -> Self {
+        let Some(origin) = find_installation_origin().await else { return Self::default() };
+        if uses_workflows(&origin) {
+            return Self { workflows: Some(origin), ..Self::default() };
+        }
+
+        let archives = if is_offline { None } else { fetch_released_archives(&origin).await };
+        Self { workflows: None, source: Some(origin), archives }
+    }
+
+    /// Whether the jobs would fail on hosted runners. Only the jobs for GitHub use such runners.
+    pub(crate) fn fails_on_hosted_runners(&self, forge: Forge) -> bool {
+        forge == Forge::GitHub
+            && self.workflows.is_none()
+            && self.archives.as_deref().is_none_or(str::is_empty)
+    }
+}
+
 /// Copies for a project whose jobs cannot use the files in the repository of quorate. The jobs download the program from
 /// `archives`.
 pub(crate) fn ci_file_copies(forge: Forge, archives: Option<&str>) -> Vec<GeneratedFile> {

@@ -2,14 +2,13 @@
 
 use std::path::Path;
 
-use quorate_clients::registry::Registry;
 use quorate_init::{
     BuildChoice, BuildMethod, FlakePackage, Forge, GeneratedFile, LatestTagState, OptionalProjectSettings,
-    POLICY_PATH, ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, WorkflowSource,
-    have_same_name, list_flake_builds,
+    POLICY_PATH, ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, have_same_name,
+    list_flake_builds,
 };
 use quorate_rebuild::committed_files::list_tracked_links;
-use quorate_report::init::{ForgeChanges, InitAdvice, InitCommand, InitReport, InitRun};
+use quorate_report::init::{DerivedSettingRow, ForgeChanges, InitAdvice, InitCommand, InitReport, InitRun};
 use quorate_system::ci::git;
 use quorate_system::files;
 use quorate_system::files::new_files;
@@ -21,7 +20,7 @@ use super::builder_key::CiBuilderKey;
 use super::detect::DetectedProject;
 use super::earlier_setup::EarlierSetup;
 use super::forge_settings::ForgeApi;
-use super::pieces::{ci_file_copies, fetch_released_archives, find_installation_origin};
+use super::pieces::{ProgramOrigin, ci_file_copies};
 use super::request::InitRequest;
 use super::settings::InitSettings;
 
@@ -34,6 +33,7 @@ pub(crate) struct InitPlan {
     copies: Vec<GeneratedFile>,
     detected: DetectedProject,
     settings: InitSettings,
+    setting_rows: Vec<DerivedSettingRow>,
     new_key: Option<CiBuilderKey>,
     /// Whether the policy exists, and gets another image.
     extends_policy: bool,
@@ -47,21 +47,28 @@ pub(crate) struct InitPlan {
 }
 
 impl InitPlan {
-    /// Plans a project. Without `registry`, no network is used.
+    /// Checks that the forge has jobs for these settings.
+    pub(crate) fn check_settings(
+        request: &InitRequest,
+        forge: Forge,
+        detected: &DetectedProject,
+        settings: &InitSettings,
+    ) -> Result<(), Error> {
+        let key = request.prepare_new_key(forge, detected)?;
+        let project =
+            build_project(request, forge, detected, settings, key.as_ref(), &ProgramOrigin::default())?;
+        plan_project_files(&project).map(drop)
+    }
+
     pub(crate) async fn new(
         request: &InitRequest,
         forge: Forge,
         detected: DetectedProject,
-        registry: Option<&Registry>,
+        settings: InitSettings,
+        origin: &ProgramOrigin,
     ) -> Result<Self, Error> {
-        let settings = InitSettings::derive(request, forge, &detected, registry).await?;
         let new_key = request.prepare_new_key(forge, &detected)?;
-        let origin = if request.workflow_source.is_some() || request.earlier.is_some() {
-            None
-        } else {
-            find_installation_origin().await
-        };
-        let project = build_project(request, forge, &detected, &settings, new_key.as_ref(), origin.clone())?;
+        let project = build_project(request, forge, &detected, &settings, new_key.as_ref(), origin)?;
 
         let top = &detected.checkout.top;
         let [mut policy, mut workflow] = plan_project_files(&project)?;
@@ -82,11 +89,7 @@ impl InitPlan {
 
         let mut copies = detected.sigstore.files.clone();
         if project.has_workflow_copies() {
-            let archives = match &origin {
-                Some(origin) if registry.is_some() => fetch_released_archives(origin).await,
-                _ => None,
-            };
-            copies.extend(ci_file_copies(forge, archives.as_deref()));
+            copies.extend(ci_file_copies(forge, origin.archives.as_deref()));
         }
 
         let extends_policy = request.earlier.is_some();
@@ -104,6 +107,7 @@ impl InitPlan {
         let ignored_files = git::list_ignored_paths(top, &paths).await;
 
         Ok(Self {
+            setting_rows: settings.to_rows(request, &detected),
             project,
             own_files,
             copies,
@@ -152,6 +156,7 @@ impl InitPlan {
         let files = self.list_files();
         let run = InitRun {
             command: &self.command,
+            build: &settings.build.value,
             checkout_root: &detected.checkout.top,
             written_files: if is_preview { &[] } else { &files },
         };
@@ -161,7 +166,7 @@ impl InitPlan {
             files: &files,
             other_builds: &self.other_builds,
             project,
-            settings: &settings.to_setting_rows(project),
+            settings: &self.setting_rows,
             old_jobs: &detected.old_jobs,
             linked_sources: &detected.linked_sources,
             has_new_script: matches!(settings.build.value, BuildMethod::Dockerfile(_)),
@@ -183,15 +188,16 @@ impl InitPlan {
     }
 }
 
-/// `origin` is the repository that this program was installed from.
 fn build_project(
     request: &InitRequest,
     forge: Forge,
     DetectedProject { home, sigstore, .. }: &DetectedProject,
     settings: &InitSettings,
     new_key: Option<&CiBuilderKey>,
-    origin: Option<WorkflowSource>,
+    origin: &ProgramOrigin,
 ) -> Result<ProjectSettings, Error> {
+    settings.check_systems()?;
+
     let image = settings.image.value.clone();
     let systems = settings.systems.value.clone();
     let flake_outputs = settings.build.value.flake_outputs().cloned();
@@ -216,10 +222,7 @@ fn build_project(
         job_image: request.job_image.clone(),
     };
 
-    let (pieces, source) = match origin {
-        Some(origin) if !forge.can_use_workflows(home, &origin) => (None, Some(origin)),
-        origin => (request.workflow_source.clone().or(origin), None),
-    };
+    let pieces = request.workflow_source.clone().or_else(|| origin.workflows.clone());
     let required = RequiredSettings { forge, home: home.clone(), image, systems, package, flake_outputs };
     let project = ProjectSettings::from_required_settings(required, pieces, extras)
         .map_err(|why| settings.explain_refusal(why))?;
@@ -228,7 +231,7 @@ fn build_project(
         request.earlier.as_ref().map_or(forge.release_workflow_path(), |earlier| earlier.new_workflow_path);
     Ok(project
         .with_git_tags(settings.git_tags.clone())
-        .with_program_source(source)
+        .with_program_source(origin.source.clone())
         .with_branch(settings.branch.value.clone())
         .with_workflow_path(workflow_path)
         .with_variant(request.variant.clone(), settings.latest_tag.clone())
@@ -252,6 +255,20 @@ fn list_other_builds(
             builds.push(BuildChoice { build, repository: None, variant: None });
         }
     }
+
+    // The name of a package does not show that it is an image, unless a job pushes it.
+    let certain: Vec<_> = detected
+        .flake_images
+        .iter()
+        .filter(|image| image.is_certain && image.is_in_packages)
+        .cloned()
+        .collect();
+    let certain = list_flake_builds(&certain);
+    builds.retain(|choice| {
+        choice.build.value.flake_outputs().is_none()
+            || choice.repository.is_some()
+            || certain.iter().any(|image| image.value == choice.build.value)
+    });
 
     for choice in &mut builds {
         choice.repository.take_if(|repository| have_same_name(repository, project.image()));

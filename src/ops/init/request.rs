@@ -1,9 +1,9 @@
 //! The values that the user gives to `init`, and those that are still missing.
 
 use quorate_init::{
-    BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BuildChoice, BuildMethod, DerivedSetting, ExistingReleaseJobs,
-    FlakeImage, FlakeOutputs, Forge, ImageVariant, ReleaseBranch, UnclearBuild, WorkflowSource,
-    have_same_name, is_named_like_project,
+    BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BuildChoice, BuildMethod, DerivedSetting, ExistingBuild,
+    ExistingReleaseJobs, FlakeImage, FlakeOutputs, Forge, GitTagPattern, ImageTagPrefix, ImageVariant,
+    ReleaseBranch, UnclearBuild, WorkflowSource, have_same_name, is_named_like_project,
 };
 use quorate_report::init::InitCommand;
 use quorate_types::error::Error;
@@ -17,6 +17,7 @@ use super::earlier_setup::{EarlierPolicy, EarlierSetup};
 use super::search;
 
 /// The values from options and from the answers of the user. `init` derives the others.
+#[derive(Clone)]
 pub(crate) struct InitRequest {
     pub(crate) image: Option<Repository>,
     pub(crate) platforms: Vec<Platform>,
@@ -28,6 +29,8 @@ pub(crate) struct InitRequest {
     pub(crate) job_image: Option<Reference>,
     pub(crate) transparency: Option<TransparencyLevel>,
     pub(crate) branch: Option<ReleaseBranch>,
+    pub(crate) git_tags: Option<GitTagPattern>,
+    pub(crate) image_tag_prefix: Option<ImageTagPrefix>,
     /// The options of this run, with the answers of the user.
     pub(crate) command: InitCommand,
     /// Set if the image is added to an existing policy.
@@ -48,42 +51,7 @@ pub(crate) enum MissingValue {
     Variant(Repository),
 }
 
-/// A value that `init` cannot take from the old jobs. Without a terminal, the guess is used, with a note.
-pub(crate) enum GuessedValue {
-    Build {
-        finding: String,
-        guess: BuildMethod,
-    },
-    /// The guess is that git tags start a release.
-    Trigger {
-        finding: String,
-    },
-}
-
 impl InitRequest {
-    /// The guesses that may differ from the old jobs. No value may be missing.
-    pub(crate) fn list_guessed(&self, forge: Forge, detected: &DetectedProject) -> Vec<GuessedValue> {
-        let image = self.choose_image(forge, detected).map(|image| image.value);
-        let jobs = self.select_old_jobs(image.as_ref(), detected);
-        let mut guessed = Vec::new();
-
-        if !self.has_build()
-            && let Some(finding) = jobs.find_unrepeated_nix_build(&detected.flake_images)
-            && let Ok(build) = self.choose_build(image.as_ref(), detected)
-        {
-            guessed.push(GuessedValue::Build { finding, guess: build.value });
-        }
-
-        let git_tags = jobs.derive_git_tags(&detected.checkout.tags, forge);
-        if self.branch.is_none()
-            && jobs.derive_branch(&git_tags).value.is_none()
-            && let Some(finding) = jobs.find_trigger_conflict(&git_tags.value)
-        {
-            guessed.push(GuessedValue::Trigger { finding });
-        }
-        guessed
-    }
-
     /// The values that cannot be derived. Without a forge, these are the values that every unknown forge needs.
     pub(crate) fn list_missing(&self, forge: Option<Forge>, detected: &DetectedProject) -> Vec<MissingValue> {
         let mut missing = Vec::new();
@@ -126,7 +94,8 @@ impl InitRequest {
         let usual = detected.old_jobs.derive_image(forge, &detected.home);
         match self.choose_build(usual.as_ref().map(|usual| &usual.value), detected) {
             Ok(build) if !matches!(build.value, BuildMethod::Command(_)) => {
-                find_repository_of_build(&build.value, usual, detected)
+                let image = find_repository_of_build(&build.value, usual, detected)?;
+                Some(check_same_job(image, &build.value, forge, detected))
             }
             _ => usual,
         }
@@ -143,7 +112,7 @@ impl InitRequest {
         detected.old_jobs.select_release_jobs(image).with_variant(self.variant.as_ref())
     }
 
-    fn has_build(&self) -> bool {
+    pub(super) fn has_build(&self) -> bool {
         self.build.is_some() || self.package.is_some()
     }
 
@@ -161,9 +130,14 @@ impl InitRequest {
                 .ok()
                 .filter(|_| !self.is_only_script || path != BUILD_SCRIPT)
         };
+        let is_old_dockerfile = |value: &str| {
+            jobs.builds().any(
+                |(_, old)| matches!(old, ExistingBuild::Dockerfile(old) if old.to_option_value() == value),
+            )
+        };
 
         match (self.build.as_deref(), &self.package) {
-            (Some(value), _) if search::is_named_like_dockerfile(value) => {
+            (Some(value), _) if search::is_named_like_dockerfile(value) || is_old_dockerfile(value) => {
                 let given = search::open_given_dockerfile(top, value).ok_or_else(|| {
                     UnclearBuild::because(format!(
                         "{value} is not a Dockerfile below the top of the checkout"
@@ -288,10 +262,10 @@ fn find_repository_of_build(
 
     let is_built =
         |image: &&FlakeImage| build.flake_outputs().is_some_and(|outputs| *outputs.target() == image.package);
-    if let Some(repository) =
-        detected.flake_images.iter().find(is_built).and_then(|image| image.repository.clone())
+    if let Some(FlakeImage { repository: Some(repository), line, .. }) =
+        detected.flake_images.iter().find(is_built)
     {
-        return Some(DerivedSetting::new(repository, "from the option `registry` of the flake"));
+        return Some(DerivedSetting::read(repository.clone(), format!("{line} and the option `registry`")));
     }
 
     let is_of_other_build = others.iter().any(is_usual);
@@ -299,4 +273,26 @@ fn find_repository_of_build(
         is_named_like_project(&usual.value, &detected.home)
             || !is_of_other_build && !detected.old_jobs.pushes_other_image(&usual.value)
     })
+}
+
+/// Makes a repository a guess if it comes from another job than the build. If it seems to belong to another image, the guess
+/// is the default instead: a release would replace the `latest` of that image.
+fn check_same_job(
+    image: DerivedSetting<Repository>,
+    build: &BuildMethod,
+    forge: Forge,
+    DetectedProject { old_jobs, home, .. }: &DetectedProject,
+) -> DerivedSetting<Repository> {
+    let Some(push) = old_jobs.select_release_jobs(None).find_separate_push(&image.value, build) else {
+        return image;
+    };
+
+    let reason =
+        format!("{} pushes {}, but another job builds `{}`", push.line, image.value, build.to_option().1);
+    let is_other_image = push.has_other_build && !is_named_like_project(&image.value, home);
+    let default = forge.default_image_repository(home).and_then(|name| name.parse().ok());
+    match default.filter(|_| is_other_image) {
+        Some(default) => DerivedSetting::assumed(default, "the default").guessed_if([Some(reason)]),
+        None => image.guessed_if([Some(reason)]),
+    }
 }

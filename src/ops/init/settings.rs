@@ -2,8 +2,8 @@
 
 use quorate_clients::registry::{Access, Registry};
 use quorate_init::{
-    BuildMethod, DerivedSetting, DockerfileBuild, FlakeOutputs, Forge, GitTagFormat, LatestTagState,
-    ProjectError, ProjectSettings, ReleaseBranch,
+    BuildMethod, DerivedSetting, DockerfileBuild, ExistingReleaseJobs, FlakeOutputs, Forge, GitTagFormat,
+    LatestTagState, ProjectError, ReleaseBranch, SettingSource,
 };
 use quorate_report::init::DerivedSettingRow;
 use quorate_types::error::Error;
@@ -12,13 +12,13 @@ use quorate_types::text::to_printable_line;
 
 use super::detect::DetectedProject;
 use super::request::InitRequest;
-use super::search::read_checkout_file;
+use super::search::{find_old_jobs, read_checkout_file};
 
 /// The settings that `init` derives, unless the user gives them.
-pub(super) struct InitSettings {
-    pub(super) image: DerivedSetting<Repository>,
+pub(crate) struct InitSettings {
+    pub(crate) image: DerivedSetting<Repository>,
     pub(super) systems: DerivedSetting<Vec<NixSystem>>,
-    pub(super) build: DerivedSetting<BuildMethod>,
+    pub(crate) build: DerivedSetting<BuildMethod>,
     pub(super) image_tag_prefix: DerivedSetting<String>,
     pub(super) git_tags: GitTagFormat,
     /// Its source and its doubts are also those of the git tags.
@@ -26,16 +26,19 @@ pub(super) struct InitSettings {
     /// The tag that follows the newest release, and its image.
     pub(super) latest_tag: String,
     pub(super) latest: LatestTagState,
+    published_platforms: Vec<Platform>,
     pub(super) description: Option<String>,
 }
 
 impl InitSettings {
-    /// Completes a request. Without `registry`, the state of the tag `latest` stays unknown.
-    pub(super) async fn derive(
+    /// Completes a request. Without `registry`, the state of the tag `latest` stays unknown. `previous` are the settings
+    /// before the last answer of the user.
+    pub(crate) async fn derive(
         request: &InitRequest,
         forge: Forge,
         detected: &DetectedProject,
         registry: Option<&Registry>,
+        previous: Option<&Self>,
     ) -> Result<Self, Error> {
         let image = request
             .choose_image(forge, detected)
@@ -47,6 +50,14 @@ impl InitSettings {
 
         let jobs =
             detected.old_jobs.select_release_jobs(Some(&image.value)).with_variant(request.variant.as_ref());
+        if request.image.is_some() && !request.has_build() {
+            let push =
+                jobs.find_separate_push(&image.value, &build.value).filter(|push| push.has_other_build);
+            build = build.guessed_if([
+                push.map(|push| format!("the job that pushes at {} has another build", push.line))
+            ]);
+        }
+
         let mut description = jobs.find_description().map(str::to_owned);
         if let BuildMethod::Dockerfile(build) = &mut build.value {
             let dockerfile = read_checkout_file(&detected.checkout.top, build.file()).unwrap_or_default();
@@ -55,38 +66,27 @@ impl InitSettings {
         }
 
         let latest_tag = jobs.derive_latest_tag();
-        let (latest, published_platforms) = match registry {
-            Some(registry) => fetch_latest_tag(registry, &image.value, &latest_tag).await,
-            None => (LatestTagState::Unknown, Vec::new()),
+        let previous = previous
+            .filter(|previous| previous.image.value == image.value && previous.latest_tag == latest_tag);
+        let (latest, published_platforms) = match (previous, registry) {
+            (Some(previous), _) => (previous.latest, previous.published_platforms.clone()),
+            (None, Some(registry)) => fetch_latest_tag(registry, &image.value, &latest_tag).await,
+            (None, None) => (LatestTagState::Unknown, Vec::new()),
         };
 
-        let outputs = build.value.flake_outputs();
-        let systems = if !request.platforms.is_empty() {
-            let systems = request.platforms.iter().map(find_system).collect::<Result<_, _>>()?;
-            DerivedSetting::from_option(systems, "--platform")
-        } else if let Some(systems) = outputs.and_then(FlakeOutputs::list_named_systems) {
-            DerivedSetting::new(systems, "from the packages")
-        } else {
-            jobs.derive_systems(&published_platforms)
-        };
+        let systems = choose_systems(request, &build, jobs.derive_systems(&published_platforms))?;
+        let old_git_tags = jobs.derive_git_tags(&detected.checkout.tags, forge);
+        let (git_tags, branch) = choose_releases(request, forge, detected, &jobs, &old_git_tags)?;
 
-        if let Some(outputs) = outputs {
-            outputs.check_systems(&systems.value).map_err(|why| {
-                Error::invalid_request(why.to_string()).hint(
-                    "change `--platform`, or name the image of each platform: `--package 'amd64=.#ONE,arm64=.#OTHER'`. In an \
-                     attribute, `SYSTEM` stands for the system of the platform",
-                )
-            })?;
-        }
-
-        let git_tags = jobs.derive_git_tags(&detected.checkout.tags, forge);
-        let branch = match &request.branch {
-            Some(branch) => DerivedSetting::from_option(Some(branch.clone()), "--branch")
-                .with_doubts([git_tags.value.highest_tag().and(git_tags.doubt.clone())]),
-            None => jobs.derive_branch(&git_tags),
+        let image_tag_prefix = match &request.image_tag_prefix {
+            Some(given) => DerivedSetting::from_option(given.as_str().to_owned(), "--image-tags"),
+            None if git_tags.format_tag("") == old_git_tags.value.format_tag("") => jobs.derive_tag_prefix(),
+            // A job that pushes the name of its git tag has other image tags now.
+            None => find_old_jobs(&detected.checkout.top, &detected.home, &git_tags)
+                .select_release_jobs(Some(&image.value))
+                .with_variant(request.variant.as_ref())
+                .derive_tag_prefix(),
         };
-        let git_tags = git_tags.value;
-        let image_tag_prefix = jobs.derive_tag_prefix();
 
         Ok(Self {
             image,
@@ -97,34 +97,109 @@ impl InitSettings {
             branch,
             latest_tag,
             latest,
+            published_platforms,
             description,
         })
     }
 
-    pub(super) fn to_setting_rows(&self, project: &ProjectSettings) -> [DerivedSettingRow; 5] {
-        let (build, build_option) = match &self.build.value {
+    /// Checks that a flake has an image for each platform.
+    pub(super) fn check_systems(&self) -> Result<(), Error> {
+        let Some(outputs) = self.build.value.flake_outputs() else { return Ok(()) };
+        outputs.check_systems(&self.systems.value).map_err(|why| {
+            Error::invalid_request(why.to_string()).hint(
+                "change `--platform`, or name the image of each platform: `--package 'amd64=.#ONE,arm64=.#OTHER'`. In an \
+                 attribute, `SYSTEM` stands for the system of the platform",
+            )
+        })
+    }
+
+    /// The settings that the new files depend on.
+    pub(crate) fn to_rows(
+        &self,
+        request: &InitRequest,
+        detected: &DetectedProject,
+    ) -> Vec<DerivedSettingRow> {
+        let mut rows = vec![self.to_build_row(request), self.to_releases_row()];
+        if !request.is_only_script {
+            let image = DerivedSettingRow {
+                name: "image",
+                derived: self.image.with_value(self.image.value.to_string()),
+                changed_by: "`--image`",
+                options: vec![("--image", self.image.value.to_string())],
+            };
+            let platforms = DerivedSettingRow {
+                name: "platforms",
+                derived: self.systems.with_value(self.join_platforms()),
+                changed_by: "`--platform`",
+                options: vec![("--platform", self.join_platforms().replace(' ', ""))],
+            };
+            rows.splice(..0, [image, platforms]);
+            rows.push(self.to_image_tags_row(request));
+        }
+
+        if detected.old_jobs.may_push() || matches!(self.latest, LatestTagState::PointsTo(_)) {
+            for row in &mut rows {
+                row.derived = row.derived.clone().guessed_unless_read();
+            }
+        }
+        rows
+    }
+
+    fn to_build_row(&self, request: &InitRequest) -> DerivedSettingRow {
+        let command = self.build.value.command(request.script_path()).unwrap_or_default();
+        let (text, changed_by) = match &self.build.value {
             BuildMethod::Flake(outputs) => (format_nix_build(outputs, &self.systems.value), "`--package`"),
-            BuildMethod::Command(command) => (command.clone(), "`--build`"),
+            BuildMethod::Command(_) => (command, "`--build`"),
             BuildMethod::Dockerfile(build) => {
-                let command = project.build_command().unwrap_or_default();
                 (format!("{}, with {command}", build.to_option_value()), "`--build`")
             }
         };
+        let options = vec![self.build.value.to_option()];
+        DerivedSettingRow { name: "build", derived: self.build.with_value(text), changed_by, options }
+    }
 
-        let versions: &[&str] = if project.releases_git_tags() { &["1.4.2", "1.4", "1"] } else { &[] };
-        let image_tags = versions.iter().map(|version| project.image_tag(version) + ", ").collect::<String>()
-            + project.latest_tag();
-        let event = if project.release_event_types().is_some() { ", with a release on GitHub" } else { "" };
-        let releases = project.describe_release_refs() + event;
+    fn releases_git_tags(&self) -> bool {
+        self.git_tags.is_released_with(self.branch.value.as_ref())
+    }
 
-        [
-            ("image", self.image.with_value(self.image.value.to_string()), "`--image`"),
-            ("platforms", self.systems.with_value(self.join_platforms()), "`--platform`"),
-            ("build", self.build.with_value(build), build_option),
-            ("releases", self.branch.with_value(releases), "`--branch`"),
-            ("image tags", self.image_tag_prefix.with_value(image_tags), "`[[image.tag]]` in quorate.toml"),
-        ]
-        .map(|(name, derived, changed_by)| DerivedSettingRow { name, derived, changed_by })
+    fn to_releases_row(&self) -> DerivedSettingRow {
+        let mut phrases = Vec::new();
+        let mut options = Vec::new();
+        if let Some(branch) = &self.branch.value {
+            phrases.push(format!("the branch `{branch}`"));
+            options.push(("--branch", branch.to_string()));
+        }
+        if self.releases_git_tags() {
+            let pattern = self.git_tags.to_option_value();
+            let event = self.git_tags.release_event_types().map_or("", |_| ", with a release on GitHub");
+            phrases.push(format!("the tags `{pattern}`{event}"));
+            options.push(("--git-tags", pattern));
+        }
+
+        let derived = self.branch.with_value(phrases.join(" and "));
+        DerivedSettingRow { name: "releases", derived, changed_by: "`--git-tags`, `--branch`", options }
+    }
+
+    fn to_image_tags_row(&self, request: &InitRequest) -> DerivedSettingRow {
+        let row = |derived, options| DerivedSettingRow {
+            name: "image tags",
+            derived,
+            changed_by: "`--image-tags`",
+            options,
+        };
+        if !self.releases_git_tags() {
+            // A branch has no versions, so there is no form to choose.
+            return row(
+                DerivedSetting { doubt: None, ..self.branch.with_value(self.latest_tag.clone()) },
+                Vec::new(),
+            );
+        }
+
+        let prefix = &self.image_tag_prefix.value;
+        let suffix = request.variant.as_ref().map(|name| format!("-{}", name.as_str())).unwrap_or_default();
+        let versions = ["1.4.2", "1.4", "1"].map(|version| format!("{prefix}{version}{suffix}, "));
+        let derived = self.image_tag_prefix.with_value(versions.concat() + &self.latest_tag);
+        row(derived, vec![("--image-tags", format!("{prefix}{{version}}"))])
     }
 
     fn join_platforms(&self) -> String {
@@ -154,6 +229,52 @@ impl InitSettings {
             to_printable_line(&choice)
         ))
     }
+}
+
+/// `old` has the systems of the old release.
+fn choose_systems(
+    request: &InitRequest,
+    build: &DerivedSetting<BuildMethod>,
+    old: DerivedSetting<Vec<NixSystem>>,
+) -> Result<DerivedSetting<Vec<NixSystem>>, Error> {
+    if !request.platforms.is_empty() {
+        let systems = request.platforms.iter().map(find_system).collect::<Result<_, _>>()?;
+        return Ok(DerivedSetting::from_option(systems, "--platform"));
+    }
+    let Some(named) = build.value.flake_outputs().and_then(FlakeOutputs::list_named_systems) else {
+        return Ok(old);
+    };
+
+    let is_default = matches!(old.source, SettingSource::Assumed(_));
+    let lost = old.value.iter().find(|system| !is_default && !named.contains(system));
+    let lost = lost
+        .map(|system| format!("the old release may have {}, and no package is for it", system.platform()));
+    Ok(DerivedSetting { doubt: None, ..build.with_value(named) }.guessed_if([lost]))
+}
+
+/// The git tags and the branch that are released. With `--git-tags`, only `--branch` adds a branch.
+fn choose_releases(
+    request: &InitRequest,
+    forge: Forge,
+    detected: &DetectedProject,
+    jobs: &ExistingReleaseJobs<'_>,
+    old_tags: &DerivedSetting<GitTagFormat>,
+) -> Result<(GitTagFormat, DerivedSetting<Option<ReleaseBranch>>), Error> {
+    let branch = request.branch.clone();
+    if let Some(given) = &request.git_tags {
+        let git_tags = (detected.checkout.tags.for_option(given, &old_tags.value, forge))
+            .map_err(|why| Error::invalid_request(format!("`--git-tags` cannot be used: {why}")))?;
+        return Ok((git_tags, DerivedSetting::from_option(branch, "--git-tags")));
+    }
+
+    let setting = if branch.is_none() {
+        jobs.derive_branch(old_tags)
+    } else if old_tags.value.is_released_with(branch.as_ref()) {
+        old_tags.with_value(branch)
+    } else {
+        DerivedSetting::from_option(branch, "--branch")
+    };
+    Ok((old_tags.value.clone(), setting))
 }
 
 fn format_nix_build(outputs: &FlakeOutputs, systems: &[NixSystem]) -> String {

@@ -36,12 +36,19 @@ impl Checkout {
     }
 
     fn run_in(&self, folder: &str, words: &[&str]) -> ProgramOutput {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        command.args(words).current_dir(self.root().join(folder)).env_clear();
+        ProgramOutput::from_command(
+            self.command(env!("CARGO_BIN_EXE_quorate")).args(words).current_dir(self.root().join(folder)),
+        )
+    }
+
+    pub(crate) fn command(&self, program: &str) -> Command {
+        let mut command = Command::new(program);
+        command.current_dir(self.root()).env_clear();
         command.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", self.0.path());
         // Images on public registries are only names here.
         command.env("QUORATE_INIT_OFFLINE", "true");
-        ProgramOutput::from_command(command.env("GIT_CONFIG_NOSYSTEM", "1"))
+        command.env("GIT_CONFIG_NOSYSTEM", "1");
+        command
     }
 
     pub(crate) fn run(&self, words: &[&str]) -> ProgramOutput {
@@ -126,7 +133,7 @@ fn gitlab_gets_a_file_to_include() {
     let words = ["init", "--pieces", &pieces, "--platform", "amd64"];
     checkout.run(&words).exits(2).fails_with("`--job-image` is missing").fails_with("COPY quorate");
     let run = checkout.run(&[&words[..], &["--job-image", "registry.example/nix:1"]].concat()).exits(0);
-    assert!(run.stderr.contains("- add `include: .gitlab/release-images.yml` to .gitlab-ci.yml"));
+    assert!(run.stderr.contains(". add `include: .gitlab/release-images.yml` to .gitlab-ci.yml"));
     let policy = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     let san = "https://gitlab.com/Acme/tools/app//.gitlab-ci.yml@refs/tags/v*";
     assert_eq!(policy["builders"][0]["certificates"][0]["san"], san);
@@ -153,7 +160,7 @@ fn forgejo_and_gitea_sign_with_a_key() {
             .fails_with("private key");
         assert!(checkout.files().is_empty());
         words.extend(["--public-key", "../forge.key.pub"]);
-        assert!(checkout.run(&words).exits(0).stderr.contains("- add these secrets: BUILDER_KEY"));
+        assert!(checkout.run(&words).exits(0).stderr.contains(". add these secrets: BUILDER_KEY"));
         let policy = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
         assert_eq!(policy["builders"][0]["keys"][0], public["fingerprint"]);
         let jobs = checkout.read(jobs);

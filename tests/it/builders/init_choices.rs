@@ -12,7 +12,7 @@ const EMPTY: &str = "FROM scratch\n";
 const FLAKE: &str = "{ packages.x86_64-linux = { app = mkDerivation { }; oci = buildImage { }; }; }";
 
 /// A workflow for git tags with one job. Its steps begin on line 6.
-fn workflow_with(steps: &str) -> String {
+pub(super) fn workflow_with(steps: &str) -> String {
     let steps: String = steps.lines().flat_map(|line| ["      ", line, "\n"]).collect();
     format!(
         "on: {{ push: {{ tags: ['v*'] }} }}\njobs:\n  image:\n    runs-on: ubuntu-24.04\n    steps:\n{steps}"
@@ -273,7 +273,11 @@ fn the_parts_that_the_new_jobs_drop_are_named() {
 - run: cosign sign --yes ghcr.io/acme/app",
     );
     for text in [
-        "cache (.github/workflows/old.yml:6), SBOM (line 11), signature (line 14), annotations (line 13)\n",
+        " in .github/workflows/old.yml:
+      line 6: cachix/cachix-action@v16
+      line 14: cosign sign --yes ghcr.io/acme/app
+      line 11: the option `sbom`
+      line 13: the option `annotations`\n",
         "`copy-to: docker.io/acme/app`",
     ] {
         assert!(advice.contains(text), "{text}: {advice}");
@@ -283,7 +287,7 @@ fn the_parts_that_the_new_jobs_drop_are_named() {
     let (advice, workflow) = init(
         "- uses: cachix/install-nix-action@v31\n- run: docker build --push --sbom=false --no-cache -t ghcr.io/acme/app .",
     );
-    assert!(!advice.contains("drop") && !advice.contains("copy-to"), "{advice}");
+    assert!(!advice.contains("Not taken over") && !advice.contains("copy-to"), "{advice}");
     assert!(workflow.contains("description: '${{ github.event.repository.description }}'\n"), "{workflow}");
 }
 

@@ -236,7 +236,7 @@ fn a_project_without_versions_keeps_releasing_its_branch() {
     preview(&[]).notes("branches: ['trunk']\n      # On a git tag").notes("git push origin trunk");
 
     run_git(&checkout.root(), &["tag", "v1.0.0"]);
-    preview(&[]).notes("check the releases (`--branch`)");
+    preview(&[]).notes("check the releases (`--git-tags`, `--branch`)");
     preview(&["--branch", "trunk"]).notes(r#"refs = ["refs/heads/trunk", "refs/tags/v*"]"#);
 }
 

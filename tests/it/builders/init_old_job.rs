@@ -227,7 +227,7 @@ fn the_steps_are_for_what_the_project_has() {
         &[],
         &[],
     );
-    for unseen in ["workflow run", "adopt", "old job", "  5. "] {
+    for unseen in ["workflow run", "adopt", "old job", "  6. "] {
         assert!(!run.stderr.contains(unseen), "{unseen}: {}", run.stderr);
     }
     for path in run.stdout.lines() {
@@ -237,5 +237,5 @@ fn the_steps_are_for_what_the_project_has() {
 
     let tagging = old_workflow("{ push: { branches: [main] } }", &format!("git tag v$N && {PUSH}"));
     let (_, run) = init_dockerfile(&tagging, &["v1.0.0"]);
-    assert!(run.stderr.contains("  6. release") && run.stderr.contains("gh workflow run"), "{}", run.stderr);
+    assert!(run.stderr.contains("  9. release") && run.stderr.contains("gh workflow run"), "{}", run.stderr);
 }

@@ -7,6 +7,7 @@ pub(crate) mod init_derivation;
 pub(crate) mod init_existing;
 mod init_old_job;
 mod init_parts;
+mod init_proposal;
 pub(crate) mod rebuild;
 pub(crate) mod rebuild_access;
 mod rebuild_search;

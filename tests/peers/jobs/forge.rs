@@ -287,11 +287,11 @@ impl<'a> ForgeProject<'a> {
         let advice = self.run_init(&format!("{USER}:{PASSWORD}"), &[]).exits(0).stderr;
         let steps = [
             "every branch can read the secrets",
-            "- provide a runner",
-            "- the jobs fetch",
-            "2. commit the files",
-            "3. build twice",
-            "4. release:",
+            "2. provide a runner",
+            "3. the jobs fetch",
+            "4. commit the files",
+            "5. build twice",
+            "6. release:",
         ];
         for text in steps.into_iter().chain(RUNNER_LABELS) {
             assert_contains(&advice, text);

@@ -8,7 +8,7 @@ use super::{BuildMethod, DerivedSetting, ExistingReleaseJobs};
 use crate::flake_outputs::{find_output_name, split_architecture};
 use crate::{ExistingBuild, FlakeImage, FlakeOutputs, FlakePackage};
 
-/// The platform of an attribute that names none. quorate's module and most runners have this one.
+/// The platform of an attribute that names none, such as `.#release.image`. quorate's module and most runners have this one.
 const UNNAMED_PLATFORM: &str = "amd64";
 
 impl ExistingReleaseJobs<'_> {
@@ -46,12 +46,12 @@ impl ExistingReleaseJobs<'_> {
 
         let doubt = (!is_certain)
             .then(|| "`init` cannot see that this is an image; `rebuild --check` asks Nix".to_owned());
-        Some(DerivedSetting::new(BuildMethod::Flake(outputs), format!("from {line}")).with_doubts([doubt]))
+        Some(DerivedSetting::from_line(BuildMethod::Flake(outputs), line).guessed_if([doubt]))
     }
 }
 
 /// The name of an output without its architecture.
-fn find_target(installable: &Installable) -> Option<FlakePackage> {
+pub(super) fn find_target(installable: &Installable) -> Option<FlakePackage> {
     let name: FlakePackage = find_output_name(installable).parse().ok()?;
     Some(split_architecture(&name).map_or(name, |(target, _)| target))
 }

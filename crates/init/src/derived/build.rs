@@ -3,7 +3,7 @@
 use quorate_types::oci::Repository;
 
 use super::old_builds::PushedBuild;
-use super::{BuildMethod, DerivedSetting, ExistingReleaseJobs, join_first_distinct};
+use super::{BuildMethod, DerivedSetting, ExistingReleaseJobs, SettingSource, join_first_distinct};
 use crate::build_script::{BUILD_SCRIPT, find_own_script, run_own_script};
 use crate::flake_outputs::split_architecture;
 use crate::{
@@ -142,7 +142,7 @@ impl ExistingReleaseJobs<'_> {
         match &choices[..] {
             [only] if has_old_build => Ok(only.build.clone()),
             [only] => {
-                Ok(only.build.clone().with_doubts([finding, self.find_unrepeated_nix_build(flake_images)]))
+                Ok(only.build.clone().guessed_if([finding, self.find_unrepeated_nix_build(flake_images)]))
             }
             [] => Err(UnclearBuild { finding, choices: of_other_images }),
             _ => {
@@ -159,7 +159,7 @@ impl ExistingReleaseJobs<'_> {
     }
 
     /// The finding that the old jobs build with Nix, and that `init` can repeat none of these builds.
-    pub fn find_unrepeated_nix_build(&self, flake_images: &[FlakeImage]) -> Option<String> {
+    fn find_unrepeated_nix_build(&self, flake_images: &[FlakeImage]) -> Option<String> {
         let (line, _) = self.builds().find(|(_, build)| {
             matches!(
                 build,
@@ -213,7 +213,9 @@ impl ExistingReleaseJobs<'_> {
             let is_other_variant = choice.variant.as_ref() != self.variant;
             (choice.repository.is_some(), is_other_variant, choice.build.value.to_option() != given_option)
         });
-        best.map_or_else(|| use_new_dockerfile(given), |choice| choice.build)
+        let without_old_job =
+            || DerivedSetting { source: SettingSource::Given("--build"), ..use_new_dockerfile(given) };
+        best.map_or_else(without_old_job, |choice| choice.build)
     }
 
     /// The outputs that the user named, with the packages of other platforms that belong to them.
@@ -256,7 +258,14 @@ impl ExistingReleaseJobs<'_> {
             let known = flake_images.iter().find(|image| image.package == package);
             let host = known.and_then(|image| image.host);
             let is_in_packages = known.is_some_and(|image| image.is_in_packages);
-            built.push(FlakeImage { package, line: line.clone(), host, is_in_packages, repository: None });
+            built.push(FlakeImage {
+                package,
+                line: line.clone(),
+                host,
+                is_in_packages,
+                is_certain: false,
+                repository: None,
+            });
         }
 
         let is_known = |built: &FlakeImage| flake_images.iter().any(|image| image.package == built.package);
@@ -306,7 +315,7 @@ fn repeat_old_build(
         ExistingBuild::Ko(package) => (ko_build_command(package), Some(UNPINNED_KO_INPUTS.to_owned())),
         _ => return None,
     };
-    Some(DerivedSetting::new(method, format!("from {}", old.line)).with_doubts([doubt]))
+    Some(DerivedSetting::from_line(method, old.line).with_doubts([doubt]))
 }
 
 /// One build for each image of a flake. The packages of one image for several architectures are one build, and `default`
@@ -321,7 +330,7 @@ pub fn list_flake_builds(images: &[FlakeImage]) -> Vec<DerivedSetting<BuildMetho
         if builds.iter().all(|build| build.value != method) {
             let doubt = (!image.is_in_packages)
                 .then(|| "it may be outside of `packages`; `rebuild --check` asks Nix".to_owned());
-            builds.push(DerivedSetting::new(method, format!("from {}", image.line)).with_doubts([doubt]));
+            builds.push(DerivedSetting::assumed(method, format!("from {}", image.line)).guessed_if([doubt]));
         }
     }
     builds
@@ -330,7 +339,7 @@ pub fn list_flake_builds(images: &[FlakeImage]) -> Vec<DerivedSetting<BuildMetho
 /// The build of a Dockerfile that no old job builds.
 fn use_new_dockerfile(found: &DockerfileBuild) -> DerivedSetting<BuildMethod> {
     let doubt = found.file.contains('/').then(|| format!("the script assumes `context={}`", found.context));
-    DerivedSetting::new(BuildMethod::Dockerfile(found.clone()), "from the checkout").with_doubts([doubt])
+    DerivedSetting::assumed(BuildMethod::Dockerfile(found.clone()), "from the checkout").with_doubts([doubt])
 }
 
 /// `is_same` gets a kept choice and a later one.

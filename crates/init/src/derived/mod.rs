@@ -1,55 +1,29 @@
 //! The settings that `init` derives from a checkout, each with its source.
 //!
 //! A wrong setting silently changes the next release. So a setting differs from its default only on clear evidence, and
-//! has a doubt if the evidence is incomplete.
+//! is marked as a guess if the evidence is incomplete.
 
 mod attributes;
 mod build;
 mod old_builds;
 mod releases;
+mod setting;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt;
 
 use quorate_types::oci::{NixSystem, Platform, Repository};
 
 pub use self::build::{BuildChoice, UnclearBuild, list_flake_builds};
+pub use self::old_builds::SeparatePush;
+pub use self::setting::{DerivedSetting, SettingSource};
 use crate::existing::{CiImageJob, DockerfileBuild, ImagePush, PushedTagKind};
 use crate::workflow::DEFAULT_SYSTEMS;
 use crate::{
-    ExistingCiJobs, FileLine, FlakeOutputs, Forge, ForgeRepository, ImageVariant, JobExtra, PushingLineKind,
+    ExistingCiJobs, FileLine, FlakeOutputs, Forge, ForgeRepository, ImageVariant, OldStep, PushingLineKind,
 };
 
 /// The most sources or alternatives that a sentence names.
 const MAX_LISTED_ITEMS: usize = 4;
-
-/// A setting, and where it comes from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DerivedSetting<T> {
-    /// The setting.
-    pub value: T,
-    pub source: SettingSource,
-    /// Why the user must check the setting.
-    pub doubt: Option<String>,
-}
-
-/// Where a setting comes from.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SettingSource {
-    /// The user gave this option.
-    Given(&'static str),
-    /// A phrase such as `from Dockerfile`, or `the default`.
-    Derived(String),
-}
-
-impl fmt::Display for SettingSource {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Given(option) => write!(f, "from `{option}`"),
-            Self::Derived(phrase) => f.write_str(phrase),
-        }
-    }
-}
 
 /// How the new jobs build the image.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -97,28 +71,6 @@ pub struct ExistingReleaseJobs<'a> {
     describing_jobs: Vec<&'a CiImageJob>,
 }
 
-impl<T> DerivedSetting<T> {
-    /// A setting without a doubt.
-    pub fn new(value: T, source: impl Into<String>) -> Self {
-        Self { value, source: SettingSource::Derived(source.into()), doubt: None }
-    }
-
-    /// A setting that the user gave with this option.
-    pub fn from_option(value: T, option: &'static str) -> Self {
-        Self { value, source: SettingSource::Given(option), doubt: None }
-    }
-
-    /// Another form of the setting, with the same source and doubt.
-    pub fn with_value<U>(&self, value: U) -> DerivedSetting<U> {
-        DerivedSetting { value, source: self.source.clone(), doubt: self.doubt.clone() }
-    }
-
-    pub fn with_doubts(self, doubts: impl IntoIterator<Item = Option<String>>) -> Self {
-        let doubts: Vec<String> = self.doubt.into_iter().chain(doubts.into_iter().flatten()).collect();
-        Self { doubt: (!doubts.is_empty()).then(|| doubts.join("; ")), ..self }
-    }
-}
-
 impl ExistingCiJobs {
     /// The repository of the image: the one that the old jobs push, or else the project's repository on its forge.
     pub fn derive_image(&self, forge: Forge, home: &ForgeRepository) -> Option<DerivedSetting<Repository>> {
@@ -139,7 +91,8 @@ impl ExistingCiJobs {
                 .next();
             let doubt = unread.map(|line| format!("{line} may push an image whose name `init` cannot read"));
             return Some(
-                DerivedSetting::new(default?, "the default: the registry of the forge").with_doubts([doubt]),
+                DerivedSetting::assumed(default?, "the default: the registry of the forge")
+                    .guessed_if([doubt]),
             );
         };
 
@@ -150,7 +103,14 @@ impl ExistingCiJobs {
         let has_other_name = Some(repository) != default.as_ref() && !is_named_like_project(repository, home);
         let name_doubt = has_other_name.then(|| "its name is not the name of the project".to_owned());
 
-        Some(DerivedSetting::new(repository.clone(), format!("from {line}")).with_doubts([name_doubt, doubt]))
+        let unread = pushes().find(|push| has_other_name && push.repository.is_none());
+        let unread = unread.map(|push| format!("{} may push the image under another name", push.line));
+
+        Some(
+            DerivedSetting::from_line(repository.clone(), line)
+                .with_doubts([name_doubt, doubt])
+                .guessed_if([unread]),
+        )
     }
 
     /// Whether the old release pushes an image with another name than this one.
@@ -209,10 +169,21 @@ impl<'a> ExistingReleaseJobs<'a> {
         self.describing_jobs.iter().copied().find_map(|job| job.description.as_deref())
     }
 
-    /// The parts of the old release that the new jobs do not have, each with its first line.
-    pub fn list_extras(&self) -> BTreeMap<JobExtra, &FileLine> {
-        let extras = self.describing_jobs.iter().rev().flat_map(|job| &job.extras);
-        extras.map(|(extra, line)| (*extra, line)).collect()
+    /// The steps of the old release, in the order of their files.
+    pub fn list_steps(&self) -> Vec<&OldStep> {
+        let steps = self.describing_jobs.iter().flat_map(|job| &job.steps);
+        steps
+            .map(|step| ((&step.line, &step.title), step))
+            .collect::<BTreeMap<_, _>>()
+            .into_values()
+            .collect()
+    }
+
+    /// The line with which a job joins the images that other jobs have built.
+    pub fn find_merge_job(&self) -> Option<&FileLine> {
+        let is_fed = |job: &&&CiImageJob| self.describing_jobs.len() > 1 || !job.builds.is_empty();
+        let mut jobs = self.describing_jobs.iter().filter(|job| !job.runs_builds).filter(is_fed);
+        jobs.find_map(|job| job.index_creation.as_ref())
     }
 
     /// The first other repository to which the old jobs push this image.
@@ -234,7 +205,9 @@ impl<'a> ExistingReleaseJobs<'a> {
         let sources = join_first_distinct(named_platforms().map(|(line, _)| line.to_string()).chain(current));
 
         let multi_platform_line = if platforms.len() < 2 {
-            self.describing_jobs.iter().find_map(|job| job.multi_platform_hint.as_ref())
+            self.describing_jobs
+                .iter()
+                .find_map(|job| job.index_creation.as_ref().or(job.arm_mention.as_ref()))
         } else {
             None
         };
@@ -265,19 +238,17 @@ impl<'a> ExistingReleaseJobs<'a> {
                 .extend(DEFAULT_SYSTEMS.iter().filter_map(|system| Platform::from_any_name(system).ok()));
         }
 
-        let source = match sources {
-            Some(sources) if found_count == platforms.len() => format!("from {sources}"),
-            Some(sources) => format!("the default, and from {sources}"),
-            None => "the default".to_owned(),
+        let systems = platforms.iter().filter_map(NixSystem::for_platform).collect();
+        let setting = match sources {
+            Some(sources) if found_count == platforms.len() => DerivedSetting::read(systems, sources),
+            Some(sources) => DerivedSetting::assumed(systems, format!("the default, and from {sources}")),
+            None => DerivedSetting::assumed(systems, "the default"),
         };
-        DerivedSetting::new(platforms.iter().filter_map(NixSystem::for_platform).collect(), source)
-            .with_doubts([
-                unclear_line
-                    .map(|line| format!("`init` cannot read all platforms of the old release at {line}")),
-                unsupported.map(|platforms| {
-                    format!("quorate does not support {platforms}, so the next release lacks it")
-                }),
-            ])
+        let unclear =
+            unclear_line.map(|line| format!("`init` cannot read all platforms of the old release at {line}"));
+        let lost = unsupported
+            .map(|names| format!("quorate does not support {names}, so the next release lacks it"));
+        setting.guessed_if([unclear]).with_doubts([lost])
     }
 
     /// The text before the version in the tags of the image, such as `v`.
@@ -297,18 +268,20 @@ impl<'a> ExistingReleaseJobs<'a> {
             let unread = pushes().find(|push| push.tag == PushedTagKind::Unknown).map(|push| &push.line);
             let unread =
                 unread.or_else(|| self.describing_jobs.iter().find_map(|job| job.probable_push.as_ref()));
-            let doubt = unread.map(|line| {
-                format!("`init` cannot read the tags at {line}; if they begin with `v`, write `v{{version}}` in the policy")
+            let line = unread.or_else(|| pushes().next().map(|push| &push.line));
+            let doubt = line.map(|line| {
+                format!("`init` reads no version in the tags at {line}; if they begin with `v`, use `v{{version}}`")
             });
-            return DerivedSetting::new(String::new(), "the default").with_doubts([doubt]);
+            return DerivedSetting::assumed(String::new(), "the default").guessed_if([doubt]);
         };
 
         let others = join_first_distinct(prefixes.keys().map(|(_, prefix)| format!("`{prefix}{{version}}`")));
         let doubt = others
             .map(|others| format!("the old jobs also push {others}, which needs a tag rule of its own"));
         let new_tags = self.list_new_tags(prefix).map(|tags| format!("; the old jobs do not push {tags}"));
-        DerivedSetting::new(prefix.clone(), format!("from {line}{}", new_tags.unwrap_or_default()))
+        DerivedSetting::read(prefix.clone(), format!("{line}{}", new_tags.unwrap_or_default()))
             .with_doubts([doubt])
+            .guessed_if([(!has_own).then(|| "these are the tags of another image".to_owned())])
     }
 
     /// Examples of the tags that only the new jobs write. `None` if there is none, or if the old tags are not all known.

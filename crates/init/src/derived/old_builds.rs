@@ -2,7 +2,8 @@
 
 use quorate_types::oci::Repository;
 
-use super::{ExistingReleaseJobs, have_same_name};
+use super::attributes::find_target;
+use super::{BuildMethod, ExistingReleaseJobs, have_same_name};
 use crate::existing::{CiImageJob, ImagePush, PushedTagKind};
 use crate::{ExistingBuild, FileLine, ImageVariant};
 
@@ -11,6 +12,52 @@ pub(super) struct PushedBuild<'a> {
     pub(super) line: &'a FileLine,
     pub(super) build: &'a ExistingBuild,
     pushes: Vec<&'a ImagePush>,
+}
+
+/// A push of an image in a job that does not run the chosen build.
+pub struct SeparatePush<'a> {
+    pub line: &'a FileLine,
+    /// Whether that job has another build, so that the repository probably belongs to another image.
+    pub has_other_build: bool,
+}
+
+impl<'a> ExistingReleaseJobs<'a> {
+    /// The first push of the image, if an old job runs this build, and no job does both.
+    pub fn find_separate_push(&self, image: &Repository, build: &BuildMethod) -> Option<SeparatePush<'a>> {
+        let has_build = |job: &CiImageJob| job.builds.iter().any(|(_, old)| build.repeats(old));
+        let find_push =
+            |job: &'a CiImageJob| job.pushes.iter().find(|push| push.repository.as_ref() == Some(image));
+        let jobs = || self.describing_jobs.iter().copied();
+
+        if !jobs().any(has_build)
+            || jobs().any(|job| job.runs_builds && has_build(job) && find_push(job).is_some())
+        {
+            return None;
+        }
+        jobs().find_map(|job| {
+            let has_other_build = !job.builds.is_empty() && !has_build(job);
+            Some(SeparatePush { line: &find_push(job)?.line, has_other_build })
+        })
+    }
+}
+
+impl BuildMethod {
+    /// Whether this build takes the place of an old one, which may be for a single platform.
+    pub fn repeats(&self, old: &ExistingBuild) -> bool {
+        let target = match (self, old) {
+            (Self::Dockerfile(new), ExistingBuild::Dockerfile(old)) => {
+                return new.to_option_value() == old.to_option_value();
+            }
+            (Self::Command(command), ExistingBuild::Ko(package)) => {
+                return command.contains(&format!("ko-layout {package} "));
+            }
+            (_, ExistingBuild::Flake(name)) => name.parse().ok().as_ref().and_then(find_target),
+            (_, ExistingBuild::FlakeAttribute(installable)) => find_target(installable),
+            (_, ExistingBuild::OtherFlake(outputs)) => Some(outputs.target().clone()),
+            _ => None,
+        };
+        self.flake_outputs().is_some_and(|outputs| Some(outputs.target()) == target.as_ref())
+    }
 }
 
 impl PushedBuild<'_> {

@@ -3,7 +3,7 @@
 use super::{DerivedSetting, ExistingReleaseJobs};
 use crate::existing::{CiImageJob, PushedTagKind};
 use crate::tag_trigger::TagTrigger;
-use crate::{Forge, GitTagFormat, ReleaseBranch};
+use crate::{FileLine, Forge, GitTagFormat, ReleaseBranch};
 
 impl ExistingReleaseJobs<'_> {
     /// The git tags that the old jobs release. `all_tags` is the form of all git tags in the checkout.
@@ -11,10 +11,12 @@ impl ExistingReleaseJobs<'_> {
         let mut triggers = self
             .describing_jobs
             .iter()
-            .filter_map(|job| Some((&job.workflow, job.trigger.git_tags.as_ref()?)));
-        let Some((path, trigger)) = triggers.next() else {
-            return DerivedSetting::new(all_tags.clone(), describe_source(all_tags));
+            .filter_map(|job| Some((job.trigger_line(), job.trigger.git_tags.as_ref()?)));
+        let Some((line, trigger)) = triggers.next() else {
+            let source = all_tags.highest_tag().map(|tag| format!("from the git tag `{tag}`"));
+            return DerivedSetting::assumed(all_tags.clone(), source.as_deref().unwrap_or("the default"));
         };
+        let path = &line.path;
 
         let can_copy = match trigger {
             TagTrigger::AnyTag => true,
@@ -41,10 +43,11 @@ impl ExistingReleaseJobs<'_> {
                 .then(|| format!("neither {path} nor a git tag shows whether the versions begin with `v`")),
         ];
 
-        let source =
-            if *trigger == TagTrigger::AnyTag { describe_source(&format) } else { format!("from {path}") };
-        DerivedSetting::new(if can_copy { format } else { format.without_trigger() }, source)
-            .with_doubts(doubts)
+        let example = format.highest_tag().filter(|_| trigger.list_starts().is_empty());
+        let places =
+            example.map_or_else(|| line.to_string(), |tag| format!("{line} and the git tag `{tag}`"));
+        DerivedSetting::read(if can_copy { format } else { format.without_trigger() }, places)
+            .guessed_if(doubts)
     }
 
     /// The branch that the old jobs release. It is only taken over if no git tag has a version.
@@ -63,22 +66,22 @@ impl ExistingReleaseJobs<'_> {
         if let Some((job, line)) =
             moves_latest.filter(|(job, _)| !has_versions && job.trigger.branch.is_some())
         {
-            return take_branch(job, format!("from {line}"));
+            return take_branch(job, line);
         }
         if let Some(job) = self.find_only_branch_job().filter(|_| !has_versions) {
             let doubt =
                 format!("`init` cannot see that {} moves `latest`, and the new jobs do", job.workflow);
-            return take_branch(job, format!("from {}", job.workflow)).with_doubts([Some(doubt)]);
+            return take_branch(job, &job.trigger_line()).guessed_if([Some(doubt)]);
         }
 
         let doubt = moves_latest
             .map(|(_, line)| format!("{line} may move `latest` from a branch; now only git tags do"))
             .or_else(|| self.find_trigger_conflict(&git_tags.value));
-        git_tags.with_value(None).with_doubts([doubt])
+        git_tags.with_value(None).guessed_if([doubt])
     }
 
     /// Why git tags may be the wrong trigger for the new jobs.
-    pub fn find_trigger_conflict(&self, git_tags: &GitTagFormat) -> Option<String> {
+    fn find_trigger_conflict(&self, git_tags: &GitTagFormat) -> Option<String> {
         let path = &self.describing_jobs.first()?.workflow;
         if !self.pushing_jobs.iter().any(|job| job.runs_for_git_tags()) {
             return Some(format!("no git tag starts {path}, but only git tags start the new jobs"));
@@ -100,13 +103,9 @@ impl ExistingReleaseJobs<'_> {
     }
 }
 
-fn take_branch(job: &CiImageJob, source: String) -> DerivedSetting<Option<ReleaseBranch>> {
+fn take_branch(job: &CiImageJob, line: &FileLine) -> DerivedSetting<Option<ReleaseBranch>> {
     let doubt = (job.trigger.has_path_filter).then(|| {
         format!("{} only runs if certain files change, and the new jobs run for each commit", job.workflow)
     });
-    DerivedSetting::new(job.trigger.branch.clone(), source).with_doubts([doubt])
-}
-
-fn describe_source(git_tags: &GitTagFormat) -> String {
-    git_tags.highest_tag().map_or("the default".to_owned(), |tag| format!("from the git tag `{tag}`"))
+    DerivedSetting::from_line(job.trigger.branch.clone(), line).with_doubts([doubt])
 }

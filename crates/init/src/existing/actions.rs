@@ -12,6 +12,15 @@ use super::yaml::{YamlNode, contains_any_ignoring_case};
 /// Further images and tag rules of docker/metadata-action are not read.
 const MAX_METADATA_IMAGES: usize = 10;
 const MAX_TAG_RULES: usize = 50;
+/// Actions that the new jobs replace, unless a step gives them inputs.
+const SETUP_ACTIONS: [&str; 6] = [
+    "checkout",
+    "setup-buildx-action",
+    "setup-qemu-action",
+    "install-nix-action",
+    "nix-installer-action",
+    "nix-quick-install-action",
+];
 
 impl CiJobReader<'_> {
     /// Reads a step with `uses`, or a job that calls a workflow of another repository.
@@ -25,6 +34,10 @@ impl CiJobReader<'_> {
             input.exists() && self.variables.expand(input.text()).iter().any(|value| value != "false")
         };
         let has_push = is_set("push");
+
+        for (name, value) in inputs.entries() {
+            self.step.add_option(name.line, name.text(), value.text());
+        }
 
         match action.rsplit('/').next().unwrap_or_default() {
             "build-push-action" => {
@@ -53,7 +66,7 @@ impl CiJobReader<'_> {
             }
             "push-to-registry" => self.read_push_to_registry(line, &inputs),
             "docker-manifest-create-action" | "docker-manifest-action" => {
-                self.record_multi_platform_hint(line);
+                self.record_index_creation(line);
                 self.add_named_pushes(line, &collect_input_lines(&inputs, &["tags"]));
             }
             "metadata-action" => self.read_metadata_action(step),
@@ -61,9 +74,15 @@ impl CiJobReader<'_> {
                 self.add_goreleaser_step(line);
             }
             name if name.contains("login") => self.has_login = true,
-            _ if action.starts_with("actions/")
-                || contains_any_ignoring_case(&action, &["setup", "install"]) => {}
+            name if action.starts_with("actions/")
+                || contains_any_ignoring_case(&action, &["setup", "install"]) =>
+            {
+                let has_inputs =
+                    inputs.entries().iter().any(|(input, _)| input.text() != "persist-credentials");
+                self.step.has_other_work = has_inputs || !SETUP_ACTIONS.contains(&name);
+            }
             _ => {
+                self.step.has_other_work = true;
                 self.add_platforms(&collect_input_lines(&inputs, &["platforms"]));
                 self.add_opaque_step(line, &format!("{action} {}", if has_push { "push" } else { "" }));
             }
@@ -168,7 +187,9 @@ impl CiJobReader<'_> {
     /// The tags that a rule of docker/metadata-action gives, such as `type=semver,pattern={{version}}`.
     fn evaluate_tag_rule(&self, rule: &str, flavor: &str) -> Vec<String> {
         let field = |name: &str| find_csv_field(rule, name);
-        let for_git_tags = |tag: &str| self.job.runs_for_git_tags().then(|| tag.to_owned());
+        // Another workflow or a user can also start the job for a git tag.
+        let may_have_git_tag = self.job.runs_for_git_tags() || !self.job.trigger.runs_for_branches;
+        let for_git_tags = |tag: &str| may_have_git_tag.then(|| tag.to_owned());
         let tag = match field("type").unwrap_or("raw") {
             _ if field("enable") == Some("false") => None,
             "semver" | "pep440" => field("pattern").map(str::to_owned),
@@ -186,7 +207,7 @@ impl CiJobReader<'_> {
 
         let numbers = ["{{major}}", "{{minor}}", "{{patch}}"].into_iter().zip(SAMPLE_VERSION.split('.'));
         for (placeholder, value) in
-            numbers.chain([("{{version}}", SAMPLE_VERSION), ("{{raw}}", "$GITHUB_REF_NAME")])
+            numbers.chain([("{{version}}", SAMPLE_VERSION), ("{{raw}}", "$CI_COMMIT_TAG")])
         {
             tag = tag.replace(placeholder, value);
         }

@@ -6,6 +6,7 @@ use quorate_types::oci::NixSystem;
 
 use super::job::{CiJobReader, DockerfileOptions};
 use super::old_build::ExistingBuild;
+use super::step::is_replaced_option;
 use super::tool_arguments::ToolArguments;
 use super::variables::UNKNOWN_TEXT;
 use super::variables::is_plain_constant;
@@ -61,6 +62,43 @@ impl<'a> CiJobReader<'a> {
     }
 
     fn read_command(&mut self, words: &[ShellWord], step_id: &str, title: &str) {
+        let build_count = self.job.builds.len();
+        let push_count = self.job.pushes.len();
+        self.read_program(words, step_id, title);
+
+        let arguments = ToolArguments::parse(words);
+        if self.job.builds.len() > build_count {
+            for (name, value) in &arguments.options {
+                self.step.add_option(value.line, name, &value.text);
+            }
+            // A variable can contain further options.
+            for word in arguments.operands.iter().filter(|word| word.text.starts_with('$')) {
+                if !self.variables.expand(&word.text).iter().all(|value| is_plain_constant(value)) {
+                    self.step.add_option(word.line, &word.text, "");
+                }
+            }
+        } else if self.job.pushes.len() > push_count {
+            self.step.has_other_work |=
+                !arguments.options.iter().all(|(name, value)| is_replaced_option(name, &value.text));
+        } else {
+            self.step.has_other_work |= !Self::only_prepares_push(words);
+        }
+    }
+
+    /// Whether the new jobs do not need a command that neither builds nor pushes.
+    fn only_prepares_push(words: &[ShellWord]) -> bool {
+        let texts: Vec<&str> = words.iter().map(|word| word.text.as_str()).collect();
+        match texts[..] {
+            [] | ["set" | "for" | "done" | "fi" | "[" | "[[" | "./result", ..] => true,
+            ["echo", ..] => !texts.iter().any(|word| word.contains('>')),
+            [tool, "login" | "load" | "tag", ..] | [tool, "image", "load" | "tag", ..] => {
+                Self::find_tool_reader(tool).is_some()
+            }
+            _ => false,
+        }
+    }
+
+    fn read_program(&mut self, words: &[ShellWord], step_id: &str, title: &str) {
         let texts: Vec<&str> = words.iter().map(|word| word.text.as_str()).collect();
         match texts[..] {
             ["for", name, "in", ref members @ ..] => {
@@ -126,12 +164,12 @@ impl<'a> CiJobReader<'a> {
             let has_all_tags = arguments.has_switch(&["-a", "--all-tags"]);
             self.add_push_of_last_operand(&arguments, if has_all_tags { ":\u{fffd}" } else { "" });
         } else if arguments.take_subcommand(&["manifest push"]) {
-            self.record_multi_platform_hint(line);
+            self.record_index_creation(line);
             self.add_push_of_last_operand(&arguments, "");
         } else if arguments.take_subcommand(&["buildx imagetools create"])
             && !arguments.has_switch(&["--dry-run"])
         {
-            self.record_multi_platform_hint(line);
+            self.record_index_creation(line);
             self.add_named_pushes(line, &arguments.option_values(&["-t", "--tag"]));
         } else if arguments.take_subcommand(&["buildx bake", "bake"]) {
             self.add_opaque_build(line, ExistingBuild::Other("docker buildx bake"));
@@ -215,7 +253,7 @@ impl<'a> CiJobReader<'a> {
     /// Reads skopeo, crane, regctl, oras and manifest-tool.
     fn read_registry_tool_command(&mut self, line: usize, mut arguments: ToolArguments) {
         if arguments.take_subcommand(&["push from-args", "push from-spec", "index append"]) {
-            self.record_multi_platform_hint(line);
+            self.record_index_creation(line);
             self.add_platforms(&arguments.option_values(&["--platforms"]));
             self.add_named_pushes(line, &arguments.option_values(&["--target", "-t", "--tag"]));
         } else if arguments.take_subcommand(&["index create", "image import"]) {

@@ -3,7 +3,7 @@
 use std::fmt;
 
 /// A line of a file in the checkout.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FileLine {
     /// The path from the top of the checkout.
     pub path: String,

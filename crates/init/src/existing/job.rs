@@ -1,18 +1,16 @@
 //! What one CI job builds and pushes.
 
-use std::collections::BTreeMap;
-
 use quorate_diagnosis::shell::ShellWord;
 use quorate_types::oci::{NixSystem, Platform, Repository, Tag};
 
-use super::extras::{JobExtra, find_description};
 use super::file_line::FileLine;
 use super::old_build::{DockerfileBuild, ExistingBuild};
+use super::step::OldStep;
 use super::trigger::JobTrigger;
 use super::variables::{
     JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT, is_plain_constant,
 };
-use super::yaml::{YamlNode, contains_any_ignoring_case};
+use super::yaml::contains_any_ignoring_case;
 
 /// The tag in the outputs of docker/metadata-action, before the line of its step. The lines of its rules are listed instead of
 /// the lines that use them.
@@ -34,15 +32,21 @@ pub(crate) struct CiImageJob {
     pub(crate) platforms: Vec<(FileLine, Option<Platform>)>,
     /// A step that runs a script or another tool, which probably pushes images.
     pub(crate) probable_push: Option<FileLine>,
-    /// A line that suggests several platforms, such as a command that creates an index.
-    pub(crate) multi_platform_hint: Option<FileLine>,
-    /// The first line of each extra.
-    pub(crate) extras: BTreeMap<JobExtra, FileLine>,
+    /// Whether the job runs its builds itself. Otherwise they are the builds of the jobs that it needs.
+    pub(crate) runs_builds: bool,
+    pub(crate) index_creation: Option<FileLine>,
+    /// A line that suggests a build for ARM, although none was found.
+    pub(crate) arm_mention: Option<FileLine>,
+    pub(crate) steps: Vec<OldStep>,
     /// The description in a label or an annotation.
     pub(crate) description: Option<String>,
 }
 
 impl CiImageJob {
+    pub(crate) fn trigger_line(&self) -> FileLine {
+        FileLine { path: self.workflow.clone(), number: self.trigger.line }
+    }
+
     pub(crate) fn runs_for_git_tags(&self) -> bool {
         self.trigger.git_tags.is_some()
     }
@@ -140,6 +144,8 @@ pub(super) struct CiJobReader<'a> {
     pub(super) publishing_step: Option<usize>,
     /// The tags of docker/metadata-action. They only count if a job of the workflow pushes.
     pub(super) planned_pushes: Vec<ImagePush>,
+    /// The step that is being read.
+    pub(super) step: OldStep,
     pub(super) job: CiImageJob,
 }
 
@@ -153,6 +159,7 @@ impl<'a> CiJobReader<'a> {
             has_login: false,
             publishing_step: None,
             planned_pushes: Vec::new(),
+            step: OldStep::default(),
             job,
         }
     }
@@ -166,23 +173,6 @@ impl<'a> CiJobReader<'a> {
             self.job.probable_push = self.publishing_step.map(|line| self.file_line(line));
         }
         self.job
-    }
-
-    /// Records the extras of a step or a script, and the description that it gives the image.
-    pub(super) fn add_extras(
-        &mut self,
-        node: &YamlNode,
-        extras: impl IntoIterator<Item = (usize, JobExtra)>,
-    ) {
-        for (line, extra) in extras {
-            let line = self.file_line(line);
-            self.job.extras.entry(extra).or_insert(line);
-        }
-
-        if self.job.description.is_none() {
-            let mut lines = node.scalars().into_iter().flat_map(YamlNode::lines);
-            self.job.description = lines.find_map(|(_, text)| find_description(text));
-        }
     }
 
     /// Records a list of images that the job pushes, such as `$IMAGE:latest`. A registry on the runner is for tests.
@@ -218,6 +208,8 @@ impl<'a> CiJobReader<'a> {
             return;
         }
 
+        self.job.runs_builds = true;
+        self.step.builds.push(build.clone());
         self.job.builds.push((self.file_line(line), build));
         self.add_platforms(platforms);
 
@@ -243,9 +235,9 @@ impl<'a> CiJobReader<'a> {
         self.add_build(line, build, &[ShellWord { line, text: UNKNOWN_TEXT.to_owned() }]);
     }
 
-    pub(super) fn record_multi_platform_hint(&mut self, line: usize) {
+    pub(super) fn record_index_creation(&mut self, line: usize) {
         let line = self.file_line(line);
-        self.job.multi_platform_hint.get_or_insert(line);
+        self.job.index_creation.get_or_insert(line);
     }
 
     /// Records a step that runs code which is not searched. `description` has its name and its words.

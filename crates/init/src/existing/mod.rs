@@ -6,10 +6,11 @@
 mod actions;
 mod build_values;
 mod commands;
-mod extras;
+mod description;
 mod file_line;
 mod job;
 mod old_build;
+mod step;
 mod tool_arguments;
 mod trigger;
 mod variables;
@@ -19,12 +20,12 @@ mod yaml;
 use std::collections::BTreeMap;
 
 pub(super) use build_values::guess_value;
-pub use extras::JobExtra;
-pub(super) use extras::{DESCRIPTION_KEY, find_description};
+pub(super) use description::{DESCRIPTION_KEY, find_description};
 pub use file_line::FileLine;
 pub(super) use job::{CiImageJob, ImagePush, PushedTagKind};
 pub use old_build::{DockerfileBuild, ExistingBuild};
 use quorate_types::oci::Digest;
+pub use step::OldStep;
 
 use self::variables::JobVariables;
 use self::workflows::WorkflowReader;
@@ -105,6 +106,12 @@ impl ExistingCiJobs {
     /// Whether no job pushes images.
     pub fn is_empty(&self) -> bool {
         self.jobs.is_empty()
+    }
+
+    /// Whether a job pushes images, or may do so in a way that `init` cannot read.
+    pub fn may_push(&self) -> bool {
+        let has_login = self.find_line(&["packages: write", "docker/login-action", "docker login"]).is_some();
+        !self.is_empty() || !self.unreadable_files.is_empty() || has_login
     }
 
     /// The first line that may create a git tag, unless git tags start an old job: these evidently start workflows.

@@ -12,7 +12,7 @@ const OPTIONS_WITH_VALUE: &str = "-t --tag --tags -f --file --dockerfile --conte
 #[derive(Debug, Default)]
 pub(super) struct ToolArguments {
     /// The name and the value of each option. A switch has an empty value.
-    options: Vec<(String, ShellWord)>,
+    pub(super) options: Vec<(String, ShellWord)>,
     /// The other words: subcommands and operands.
     pub(super) operands: Vec<ShellWord>,
 }

@@ -7,6 +7,8 @@ use crate::tag_trigger::TagTrigger;
 /// What starts a job.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct JobTrigger {
+    /// The line in the file whose events start the job.
+    pub(crate) line: usize,
     /// `None` if no git tag starts the job.
     pub(crate) git_tags: Option<TagTrigger>,
     pub(crate) runs_for_branches: bool,
@@ -42,7 +44,10 @@ impl JobTrigger {
             None
         };
 
+        let filter =
+            [push.get("tags"), on.get("release"), push.get("branches")].into_iter().find(YamlNode::exists);
         Self {
+            line: filter.map_or(on.line, |filter| filter.line),
             git_tags,
             runs_for_branches: has_push("branches", "tags"),
             branch: find_only_branch(&list_texts(&push.get("branches"))),
@@ -69,7 +74,7 @@ impl JobTrigger {
     }
 
     /// Reads `only` and `rules` of a job on GitLab.
-    pub(super) fn of_gitlab_job(only: &YamlNode, rules: &YamlNode) -> Self {
+    pub(super) fn of_gitlab_job(name: &YamlNode, only: &YamlNode, rules: &YamlNode) -> Self {
         let is_unlimited = !only.exists() && !rules.exists();
         let conditions: Vec<String> = (rules.items().iter())
             .filter(|rule| rule.get("when").text() != "never")
@@ -95,6 +100,7 @@ impl JobTrigger {
         branches.retain(|name| !GITLAB_SOURCES.contains(&name.as_str()));
         branches.extend(list_operands("$CI_COMMIT_BRANCH =="));
         Self {
+            line: [rules, only].into_iter().find(|node| node.exists()).unwrap_or(name).line,
             git_tags,
             runs_for_branches: is_unlimited || !branches.is_empty() || only.mentions_any(&["branches"]),
             branch: find_only_branch(&branches),

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_diagnosis::shell::ShellWord;
 
-use super::extras::JobExtra;
 use super::file_line::FileLine;
 use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind};
 use super::trigger::JobTrigger;
@@ -171,7 +170,7 @@ impl WorkflowReader<'_> {
                 continue;
             }
 
-            read_steps(&mut reader, name.text(), job);
+            read_steps(&mut reader, name.text(), job, document);
             for (output, value) in job.get("outputs").entries() {
                 let output = format!("needs.{}.outputs.{}", name.text(), output.text());
                 variables.set(&output, reader.variables.expand(value.text()));
@@ -210,7 +209,7 @@ impl WorkflowReader<'_> {
                 continue;
             }
 
-            let trigger = JobTrigger::of_gitlab_job(&only, &rules);
+            let trigger = JobTrigger::of_gitlab_job(name, &only, &rules);
             let mut reader = CiJobReader::new(path, self.predefined_variables(&trigger), trigger);
             for definition in std::iter::once(document).chain(&definitions) {
                 set_variables(&mut reader.variables, NO_PREFIX, &definition.get("variables"));
@@ -229,9 +228,7 @@ impl WorkflowReader<'_> {
             for scripts in ["before_script", "script", "after_script"].map(get) {
                 for script in scripts.scalars() {
                     reader.read_script(script.text(), script.line, NO_STEP_ID, name.text());
-                    let find_extras =
-                        |(line, text)| JobExtra::find_in_line(text).map(move |extra| (line, extra));
-                    reader.add_extras(script, script.lines().flat_map(find_extras));
+                    reader.finish_step(script);
                 }
             }
             found.push(finish_job(reader, name, job));
@@ -241,16 +238,16 @@ impl WorkflowReader<'_> {
     }
 }
 
-fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode) {
+fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode, workflow: &YamlNode) {
     reader.runner_labels = collect_runner_labels(&job.get("runs-on"));
     reader.has_login = job.get("permissions").get("packages").text() == "write";
     if job.get("uses").exists() {
         reader.read_action(job);
+        reader.finish_step(job);
     }
 
     for step in job.get("steps").items().iter().filter(|step| !is_only_for_pull_requests(step)) {
         set_variables(&mut reader.variables, NO_PREFIX, &step.get("env"));
-        reader.add_extras(step, JobExtra::find_in_step(step));
         let script = step.get("run");
         let title = step.get("name");
         if script.exists() {
@@ -261,9 +258,17 @@ fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode) {
                 title.push_str(" push");
             }
             reader.read_script(script.text(), script.line, step.get("id").text(), &title);
+
+            let scopes = [step.clone(), job.get("defaults").get("run"), workflow.get("defaults").get("run")];
+            if let Some(folder) =
+                scopes.iter().map(|scope| scope.get("working-directory")).find(YamlNode::exists)
+            {
+                reader.step.add_option(folder.line, "working-directory", folder.text());
+            }
         } else {
             reader.read_action(step);
         }
+        reader.finish_step(step);
     }
 }
 
@@ -273,7 +278,7 @@ fn finish_job(mut reader: CiJobReader<'_>, name: &YamlNode, job: &YamlNode) -> W
     if !builds_for_arm
         && let Some(scalar) = job.scalars().into_iter().find(|scalar| scalar.mentions_any(&ARM_WORDS))
     {
-        reader.record_multi_platform_hint(scalar.line);
+        reader.job.arm_mention = Some(reader.file_line(scalar.line));
     }
 
     let needs = list_names(reader.path, &job.get("needs"));
@@ -311,6 +316,7 @@ fn select_pushing_jobs(jobs: Vec<WorkflowJob>) -> Vec<CiImageJob> {
         job.awaited_jobs = needs.iter().filter(|(_, name)| !replaced.contains(name)).cloned().collect();
         for needed in others.iter().filter(|other| needs.iter().any(|(_, name)| other.names.contains(name))) {
             if is_replaced(&needed) {
+                job.steps.extend(needed.job.steps.iter().cloned());
                 job.awaited_jobs
                     .extend(needed.needs.iter().filter(|(_, name)| !replaced.contains(name)).cloned());
             }
@@ -318,7 +324,6 @@ fn select_pushing_jobs(jobs: Vec<WorkflowJob>) -> Vec<CiImageJob> {
             if !has_builds {
                 job.builds.extend(needed.job.builds.iter().cloned());
                 job.platforms.extend(needed.job.platforms.iter().cloned());
-                job.extras.extend(needed.job.extras.clone());
             }
         }
 

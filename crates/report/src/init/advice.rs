@@ -5,23 +5,16 @@ use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_init::{
-    BUILDKIT_VERSION, BuildChoice, CiSecret, DerivedSetting, ExistingCiJobs, Forge, GeneratedFile,
-    LatestTagState, ProjectSettings, SIGNING_RUNNER_LABEL, SettingSource, SubmodulesAndLfsFiles,
+    BUILDKIT_VERSION, BuildChoice, BuildMethod, CiSecret, ExistingCiJobs, ExistingReleaseJobs, Forge,
+    GeneratedFile, LatestTagState, ProjectSettings, SIGNING_RUNNER_LABEL, SubmodulesAndLfsFiles,
     list_required_secrets,
 };
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::forge_patterns::ProtectedRefs;
 
-use super::{InitRun, shorten_copy_path};
+use super::old_steps::list_other_steps;
+use super::{DerivedSettingRow, InitCommand, InitRun, shorten_copy_path};
 use crate::style::push_line_wrapped_at;
-
-/// A setting of the project as text, with its source.
-pub struct DerivedSettingRow {
-    pub name: &'static str,
-    pub derived: DerivedSetting<String>,
-    /// The option that changes the setting, or the place in the files.
-    pub changed_by: &'static str,
-}
 
 /// The settings that `init` made on the forge.
 #[derive(Debug, Default)]
@@ -70,7 +63,7 @@ impl AdviceParagraph {
         self
     }
 
-    fn write(&self, text: &mut String, label: &str, columns: usize) {
+    pub(super) fn write(&self, text: &mut String, label: &str, columns: usize) {
         let indent = label.chars().count();
         push_line_wrapped_at(text, label, indent, &to_printable_line(&self.text), columns);
         for line in &self.verbatim_lines {
@@ -79,42 +72,35 @@ impl AdviceParagraph {
     }
 }
 
-/// One numbered step. It has a heading if it has several parts.
-struct AdviceStep {
-    heading: &'static str,
-    parts: Vec<AdviceParagraph>,
-}
-
-impl AdviceStep {
-    fn new(heading: &'static str, parts: impl IntoIterator<Item = AdviceParagraph>) -> Self {
-        Self { heading, parts: parts.into_iter().collect() }
+/// The advice of `init --only build-image`.
+pub fn render_script_advice(
+    settings: &[DerivedSettingRow],
+    command: &InitCommand,
+    jobs: &ExistingReleaseJobs<'_>,
+    build: &BuildMethod,
+    columns: usize,
+) -> String {
+    let mut text = "settings of the script:\n".to_owned();
+    for row in settings {
+        row.write(&mut text, "  ", false, columns);
+    }
+    if let Some(repetition) = command.describe_repetition(settings) {
+        repetition.write(&mut text, "  ", columns);
     }
 
-    fn write(&self, text: &mut String, number: usize, columns: usize) {
-        let label = format!("{number:>3}. ");
-        if let [only] = &self.parts[..] {
-            return only.write(text, &label, columns);
-        }
-
-        let _ = writeln!(text, "{label}{}:", self.heading);
-        for part in &self.parts {
-            part.write(text, "     - ", columns);
-        }
-    }
+    write_sections(&mut text, &[("Not taken over", list_other_steps(jobs, build))], columns);
+    text + "Next, commit the script, and build twice:\n  quorate rebuild --check --network"
 }
 
 impl InitAdvice<'_> {
     /// The advice, for a terminal with this width. Only a preview has the later steps, so that the others fit on a screen.
     pub fn render(&self, is_preview: bool, columns: usize) -> String {
         let mut text = "settings (`--dry-run` also shows their options, and later steps):\n".to_owned();
-        for DerivedSettingRow { name, derived, changed_by } in self.settings {
-            let shows_option = is_preview && matches!(derived.source, SettingSource::Derived(_));
-            let change = if shows_option { format!("; to change: {changed_by}") } else { String::new() };
-            AdviceParagraph::new(format!("{} ({}{change})", derived.value, derived.source)).write(
-                &mut text,
-                &format!("  {name:<12}"),
-                columns,
-            );
+        for row in self.settings {
+            row.write(&mut text, "  ", is_preview, columns);
+        }
+        if let Some(repetition) = self.run.and_then(|run| run.command.describe_repetition(self.settings)) {
+            repetition.write(&mut text, "  ", columns);
         }
 
         if self.project.uses_public_log_by_default() {
@@ -144,22 +130,20 @@ impl InitAdvice<'_> {
 
     /// The steps to the first release, numbered. A step that the project does not need is left out.
     pub fn render_steps(&self, columns: usize) -> String {
-        let further_steps = self.further_steps.iter().map(AdviceParagraph::new);
-        let preparation =
-            self.list_ci_steps().into_iter().chain(further_steps).chain(self.describe_protection());
-        let old_jobs = self.list_old_release_steps().into_iter().chain(self.describe_release_bot());
-        let steps = [
-            AdviceStep::new("check the settings", self.list_settings_to_check()),
-            AdviceStep::new("prepare the new jobs", preparation),
-            AdviceStep::new("take over from the old jobs", old_jobs.chain(self.describe_adoption())),
-            AdviceStep::new("commit", [self.describe_commit()]),
-            AdviceStep::new("check the build", self.describe_check()),
-            AdviceStep::new("release", [self.describe_release()]),
-        ];
+        let mut steps = self.list_settings_to_check();
+        steps.extend(self.list_ci_steps());
+        steps.extend(self.further_steps.iter().map(AdviceParagraph::new));
+        steps.extend(self.describe_protection());
+        steps.extend(self.list_old_release_steps());
+        steps.extend(self.describe_release_bot());
+        steps.extend(self.describe_adoption());
+        steps.push(self.describe_commit());
+        steps.extend(self.describe_check());
+        steps.push(self.describe_release());
 
         let mut text = "Next steps:\n".to_owned();
-        for (number, step) in (1..).zip(steps.iter().filter(|step| !step.parts.is_empty())) {
-            step.write(&mut text, number, columns);
+        for (number, step) in (1..).zip(&steps) {
+            step.write(&mut text, &format!("{number:>3}. "), columns);
         }
         text
     }
@@ -194,11 +178,11 @@ impl InitAdvice<'_> {
     }
 
     fn list_settings_to_check(&self) -> Vec<AdviceParagraph> {
-        let doubts = self.settings.iter().filter_map(|DerivedSettingRow { name, derived, changed_by }| {
-            Some(AdviceParagraph::new(format!(
-                "check the {name} ({changed_by}): {}",
-                derived.doubt.as_ref()?
-            )))
+        let guesses = self.settings.iter().any(|row| row.derived.is_guess()).then(|| {
+            AdviceParagraph::new(
+                "check each guess above. To correct one, undo the changes of this run, and run `init` on a terminal, or with \
+                 other options",
+            )
         });
 
         let unreadable = self.old_jobs.unreadable_files.iter().map(|(path, why)| {
@@ -207,7 +191,7 @@ impl InitAdvice<'_> {
             ))
         });
 
-        doubts.chain(unreadable).collect()
+        guesses.into_iter().chain(unreadable).collect()
     }
 
     /// The steps that let the new jobs run.
@@ -220,7 +204,7 @@ impl InitAdvice<'_> {
         if self.project.has_workflow_copies() && forge == Forge::GitHub && !self.project.is_further_image() {
             let restart =
                 self.run.map(|run| run.format_restart("--pieces", "github.com/OWNER/quorate@COMMIT"));
-            let text = "use runners that have `quorate`, or push its source to github.com and start again:";
+            let text = "use runners that have `quorate`, or push its source to a public repository on github.com and start again:";
             steps.push(AdviceParagraph::new(text).with_lines(restart));
         }
 

@@ -3,24 +3,28 @@
 use std::fmt;
 use std::path::Path;
 
-use quorate_init::GeneratedFile;
+use quorate_init::{BuildMethod, GeneratedFile};
 
-use super::shorten_copy_path;
+use super::advice::AdviceParagraph;
+use super::{DerivedSettingRow, shorten_copy_path};
 use crate::style::quote_for_shell;
 
 /// The options that a further image cannot take from the existing files.
-const PROJECT_OPTIONS: [&str; 4] = ["--forge", "--source-uri", "--branch", "--job-image"];
+const PROJECT_OPTIONS: [&str; 6] =
+    ["--forge", "--source-uri", "--branch", "--git-tags", "--image-tags", "--job-image"];
 
 /// A command line of `init`.
 #[derive(Clone)]
 pub struct InitCommand {
     options: Vec<(&'static str, String)>,
     is_offline: bool,
+    /// Whether the command has options that the user did not type as such.
+    has_answers: bool,
 }
 
 impl InitCommand {
     pub fn new(is_offline: bool) -> Self {
-        Self { options: Vec::new(), is_offline }
+        Self { options: Vec::new(), is_offline, has_answers: false }
     }
 
     /// Adds an option once for each value.
@@ -34,12 +38,26 @@ impl InitCommand {
     }
 
     pub fn set(&mut self, option: &'static str, value: &str) {
+        self.has_answers = true;
         self.remove(option);
         self.options.push((option, value.to_owned()));
     }
 
     pub fn remove(&mut self, option: &str) {
         self.options.retain(|(name, _)| *name != option);
+    }
+
+    /// The command with an option for each answer and each guess. `None` if the run had neither.
+    pub(super) fn describe_repetition(&self, settings: &[DerivedSettingRow]) -> Option<AdviceParagraph> {
+        let mut command = self.clone();
+        for (option, value) in
+            settings.iter().filter(|row| row.derived.is_guess()).flat_map(|row| &row.options)
+        {
+            command.set(option, value);
+        }
+
+        let text = "This command repeats these settings without a question:";
+        command.has_answers.then(|| AdviceParagraph::new(text).with_lines([command.to_string()]))
     }
 
     /// This command without the options that describe its image.
@@ -61,6 +79,7 @@ impl fmt::Display for InitCommand {
 #[derive(Clone, Copy)]
 pub struct InitRun<'a> {
     pub command: &'a InitCommand,
+    pub build: &'a BuildMethod,
     pub checkout_root: &'a Path,
     pub written_files: &'a [GeneratedFile],
 }

@@ -5,8 +5,10 @@ mod command;
 mod files;
 mod later;
 mod old_release;
+mod old_steps;
 mod release_bots;
 mod second_builder;
+mod settings;
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -14,9 +16,11 @@ use std::path::{Path, PathBuf};
 use quorate_init::GeneratedFile;
 use serde_json::Value;
 
-pub use self::advice::{DerivedSettingRow, ForgeChanges, InitAdvice};
+pub use self::advice::{ForgeChanges, InitAdvice, render_script_advice};
 pub use self::command::{InitCommand, InitRun};
+pub use self::old_steps::describe_merge_job;
 pub use self::second_builder::format_variant_options;
+pub use self::settings::{DerivedSettingRow, render_numbered_settings};
 use crate::json::{json_types, to_json_document};
 use crate::render::RenderReport;
 use crate::style::TextStyle;

@@ -1,11 +1,11 @@
 //! The steps of `init` about the old jobs: the lines to remove, and the parts that the new jobs do not have.
 
 use quorate_init::{
-    BuildChoice, ExistingReleaseJobs, Forge, ImageVariant, JobExtra, LatestTagState, POLICY_PATH,
-    PushingLineKind,
+    BuildChoice, ExistingReleaseJobs, Forge, ImageVariant, LatestTagState, POLICY_PATH, PushingLineKind,
 };
 
 use super::advice::{AdviceParagraph, InitAdvice};
+use super::old_steps::list_other_steps;
 
 /// More lines of old jobs are only listed by their numbers.
 const MAX_OLD_JOB_LINES: usize = 3;
@@ -28,9 +28,9 @@ impl InitAdvice<'_> {
             self.describe_other_builds(),
             self.describe_other_tags(),
             self.describe_copy(),
-            self.describe_dropped_extras(),
         ];
-        parts.into_iter().flatten().collect()
+        let steps = self.run.map(|run| list_other_steps(&self.select_old_jobs(), run.build));
+        steps.into_iter().flatten().chain(parts.into_iter().flatten()).collect()
     }
 
     fn describe_awaited_jobs(&self) -> Option<AdviceParagraph> {
@@ -175,34 +175,6 @@ impl InitAdvice<'_> {
              `[[image]]` for that repository, with `names = [\"{}\"]`",
             self.project.image()
         )))
-    }
-
-    fn describe_dropped_extras(&self) -> Option<AdviceParagraph> {
-        let jobs = self.select_old_jobs();
-        let extras = jobs.list_extras();
-        if extras.is_empty() {
-            return None;
-        }
-
-        let mut last_path = "";
-        let places = extras.iter().map(|(extra, line)| {
-            let is_same_file = last_path == line.path;
-            last_path = &line.path;
-            let place = if is_same_file { format!("line {}", line.number) } else { line.to_string() };
-            format!("{} ({place})", extra.describe())
-        });
-        let mut text = format!(
-            "the new jobs drop these parts of the old ones: {}",
-            places.collect::<Vec<_>>().join(", ")
-        );
-
-        if extras.contains_key(&JobExtra::Cache) && self.project.build_command().is_none() {
-            text.push_str(". For a Nix cache that no other builder uses, set the input `cachix-name` or `attic-endpoint`");
-        }
-        if extras.contains_key(&JobExtra::BuildSecrets) && self.has_new_script {
-            text.push_str(". The secret PULL_SECRET becomes the build secret `pull`");
-        }
-        Some(AdviceParagraph::new(text))
     }
 
     fn describe_clean_up(&self) -> Option<AdviceParagraph> {

@@ -1,0 +1,265 @@
+//! `quorate init` marks its guesses, lets the user correct them on a terminal, and lists what it did not take over.
+
+use std::fs::File;
+use std::io::{Read, Write};
+use std::process::Stdio;
+
+use quorate_support::{ProgramOutput, run_git};
+use rustix::fs::{Mode, OFlags};
+use rustix::pty::{grantpt, ptsname, unlockpt};
+use rustix::termios::{LocalModes, OptionalActions, Winsize, tcgetattr, tcsetattr, tcsetwinsize};
+
+use super::init::{Checkout, GITHUB_WORKFLOW, PIECES};
+use super::init_choices::workflow_with;
+use super::init_existing::project_with;
+
+const OLD_WORKFLOW: &str = ".github/workflows/old.yml";
+const READABLE: &str = "- run: docker build --push -t ghcr.io/acme/app:$GITHUB_REF_NAME .";
+const UNREADABLE: &str = "- run: make push-image";
+const PROPOSAL: &str = "Proposed settings";
+const PIECES_QUESTION: &str = "Enter for copies";
+
+fn project(workflow: &str) -> Checkout {
+    project_with(&[("Dockerfile", "FROM scratch\n"), (OLD_WORKFLOW, workflow)])
+}
+
+/// Runs a command line with stdin and stderr on a pseudo-terminal. The answers are typed ahead. Each further question gets
+/// the end of the input, so it cannot block the test.
+fn run_on_terminal(checkout: &Checkout, line: &str, answers: &[&str]) -> ProgramOutput {
+    let flags = OFlags::RDWR | OFlags::NOCTTY | OFlags::CLOEXEC;
+    let mut user = File::from(rustix::fs::open("/dev/ptmx", flags, Mode::empty()).unwrap());
+    grantpt(&user).unwrap();
+    unlockpt(&user).unwrap();
+    let terminal = rustix::fs::open(ptsname(&user, Vec::new()).unwrap(), flags, Mode::empty()).unwrap();
+
+    let mut modes = tcgetattr(&terminal).unwrap();
+    modes.local_modes.remove(LocalModes::ECHO);
+    tcsetattr(&terminal, OptionalActions::Now, &modes).unwrap();
+    tcsetwinsize(&terminal, Winsize { ws_row: 50, ws_col: 500, ws_xpixel: 0, ws_ypixel: 0 }).unwrap();
+    for answer in answers {
+        writeln!(user, "{answer}").unwrap();
+    }
+    user.write_all("\u{4}".repeat(10).as_bytes()).unwrap();
+
+    let child = (checkout.command("sh"))
+        .args(["-c", &format!("quorate() {{ \"$0\" \"$@\"; }}; {line}"), env!("CARGO_BIN_EXE_quorate")])
+        .env("NO_COLOR", "1")
+        .stdin(terminal.try_clone().unwrap())
+        .stderr(terminal)
+        .stdout(Stdio::piped())
+        .spawn()
+        .unwrap();
+
+    // Linux ends the output of a closed terminal with an error.
+    let mut screen = Vec::new();
+    let _ = user.read_to_end(&mut screen);
+    ProgramOutput {
+        stderr: String::from_utf8(screen).unwrap().replace('\r', ""),
+        ..ProgramOutput::wait_for(child)
+    }
+}
+
+/// Checks that the printed command asks nothing in a `fresh` checkout, and writes the same files.
+fn assert_repeats(run: &ProgramOutput, checkout: &Checkout, fresh: &Checkout) {
+    let line = run.stderr.lines().skip_while(|line| !line.contains("without a question")).nth(1);
+    let again = run_on_terminal(fresh, line.expect(&run.stderr), &[]).exits(0);
+    assert!(!again.stderr.contains("Enter") && !again.stderr.contains("a guess"), "{}", again.stderr);
+    assert_eq!(fresh.read_all(), checkout.read_all());
+}
+
+fn list_guesses(run: &ProgramOutput) -> Vec<&str> {
+    run.stderr.lines().filter(|line| line.contains("; a guess")).map(|line| line[..14].trim()).collect()
+}
+
+#[test]
+fn each_setting_can_be_changed_on_a_terminal() {
+    let [checkout, fresh] = [(); 2].map(|()| project(&workflow_with(UNREADABLE)));
+    let elsewhere = PIECES.replace("github", "gitlab");
+    let answers = [
+        &["main", elsewhere.as_str(), PIECES, "9"][..],
+        &["1", "no image", "quay.io/acme/shop"],
+        &["2", "", "platforms", "arm64, riscv64"],
+        &["3", "Dockerfile#slim"],
+        &["4", "main shop-{version}"],
+        &["5", "1.4.2-slim", "'v1.4.2'", ""],
+    ];
+    let run =
+        run_on_terminal(&checkout, "quorate init", &answers.concat()).exits(0).notes("a public repository");
+    assert!(run.stderr.find(PIECES_QUESTION).unwrap() < run.stderr.find(PROPOSAL).unwrap());
+
+    let files = ["quorate.toml", GITHUB_WORKFLOW, "build-image"].map(|path| checkout.read(path)).concat();
+    for text in [
+        "uses: OWNER/quorate/",
+        r#"repository = "quay.io/acme/shop""#,
+        r#"platforms = ["linux/arm64", "linux/riscv64"]"#,
+        "target=slim",
+        r#"refs = ["refs/heads/main", "refs/tags/shop-*"]"#,
+        "- 'shop-[0-9]*'",
+        r#"name = "v{version}""#,
+    ] {
+        assert!(files.contains(text), "{text}: {}", run.stderr);
+    }
+    assert_repeats(&run, &checkout, &fresh);
+}
+
+#[test]
+fn enter_gives_the_files_of_a_run_without_a_terminal() {
+    for on in
+        ["push: { tags: ['*', '!*-rc*'] }", "release: { types: [released] }", "push: { branches: [main] }"]
+    {
+        let workflow = workflow_with(UNREADABLE).replace("push: { tags: ['v*'] }", on);
+        let [asked, unasked] = [(); 2].map(|()| project(&workflow));
+        let run = run_on_terminal(&asked, "quorate init", &["", ""]).exits(0);
+        assert_eq!(run.stderr.matches(PROPOSAL).count(), 1, "{}", run.stderr);
+        assert_repeats(&run, &asked, &project(&workflow));
+
+        assert_repeats(&unasked.run(&["init"]).exits(0), &unasked, &project(&workflow));
+        assert_eq!(asked.read_all(), unasked.read_all());
+    }
+}
+
+#[test]
+fn nothing_is_written_until_usable_settings_are_accepted() {
+    let checkout = project(&workflow_with(UNREADABLE));
+    let before = checkout.read_all();
+    let init = |answers: &[&str]| run_on_terminal(&checkout, "quorate init --pieces copies", answers);
+
+    init(&["3", ".#image", "2", "riscv64", "", "q"]).exits(2).notes("GitHub has no runner");
+    assert_eq!(checkout.read_all(), before);
+    init(&["3", ".#image", "2", "riscv64", "", "2", "arm64", ""]).exits(0);
+    assert!(checkout.read("quorate.toml").contains(r#"targets = ["image"]"#));
+}
+
+#[test]
+fn a_value_that_was_read_is_no_guess_and_no_question() {
+    let checkout = project(&workflow_with(&READABLE.replace(" .", " --build-arg N=$UNKNOWN .")));
+    let run =
+        run_on_terminal(&checkout, "quorate init --source-uri https://codeberg.org/acme/app", &[]).exits(0);
+    assert!(!run.stderr.contains("Enter"), "{}", run.stderr);
+    assert_eq!(run.stderr.matches(&format!("(from {OLD_WORKFLOW}:")).count(), 5, "{}", run.stderr);
+
+    for (steps, guesses) in [
+        ("- run: make", &[][..]),
+        ("- run: docker build --push -t ghcr.io/acme/app .", &["image tags"]),
+        ("- run: docker push ghcr.io/acme/app:$GITHUB_REF_NAME", &["platforms", "build"]),
+        (UNREADABLE, &["image", "platforms", "build", "image tags"]),
+        (
+            "- uses: docker/login-action@v3\n- run: npm run ship",
+            &["image", "platforms", "build", "releases", "image tags"],
+        ),
+    ] {
+        assert_eq!(list_guesses(&project(&workflow_with(steps)).run(&["init"]).exits(0)), guesses, "{steps}");
+    }
+}
+
+#[test]
+fn the_options_for_tags_take_each_usual_form() {
+    let checkout = project(&workflow_with(READABLE));
+    let init = |options: &[&str]| checkout.run(&[&["init", "--dry-run"], options].concat());
+    for (given, pattern, image_tag) in [
+        ("refs/tags/v*", "v*", "v1.4.2"),
+        ("1.4.2", "[0-9]*", "1.4.2"),
+        ("*", "[0-9]*", "1.4.2"),
+        ("web-v{version}", "web-v[0-9]*", "web-v1.4.2"),
+        ("v*.*.*, !v*-rc*", "v*.*.*,!v*-rc*", "v1.4.2"),
+    ] {
+        let run = init(&["--git-tags", given]).exits(0);
+        run.notes(&format!("the tags `{pattern}` (")).notes(&format!("image tags  {image_tag}, "));
+    }
+    for (given, prefix) in [("{version}", ""), ("1.4.2", ""), ("v*", "v"), ("r-{{version}}", "r-")] {
+        init(&["--image-tags", given]).exits(0).notes(&format!("name = \"{prefix}{{major}}\""));
+    }
+
+    for bad in ["", "latest", "v*,[0-9]*", "a'*", "${{ a }}*", "v*\non: x", "/^v/", "!v*"] {
+        init(&["--git-tags", bad]).exits(2);
+        init(&["--image-tags", bad]).exits(2);
+    }
+    let on_gitlab = |given: &str| {
+        init(&[
+            "--source-uri",
+            "https://gitlab.com/acme/app",
+            "--job-image",
+            "a.example/b:1",
+            "--git-tags",
+            given,
+        ])
+    };
+    on_gitlab("v*,!v*-rc*").exits(2);
+    on_gitlab("/^v[0-9.]+$/").exits(0).notes("$CI_COMMIT_TAG =~ /^v[0-9.]+$/");
+}
+
+#[test]
+fn a_workflow_that_another_one_starts_keeps_its_image_tags() {
+    let steps = "- { id: a, uses: docker/metadata-action@v5, with: { images: ghcr.io/acme/app } }\n\
+                 - { uses: docker/build-push-action@v6, with: { push: true, tags: '${{ steps.a.outputs.tags }}' } }";
+    let checkout =
+        project(&workflow_with(steps).replace("push: { tags: ['v*'] }", "workflow_run: { workflows: [CI] }"));
+    run_git(&checkout.root(), &["tag", "v1.0.0"]);
+    assert_eq!(list_guesses(&checkout.run(&["init"]).exits(0).notes("image tags  v1.4.2")), ["releases"]);
+}
+
+#[test]
+fn an_image_does_not_get_the_repository_of_another_job() {
+    let workflow = workflow_with("- run: nix build .#base && docker push ghcr.io/acme/base:$GITHUB_REF_NAME")
+        + "  app:\n    runs-on: ubuntu-24.04\n    steps: [{ run: 'nix run .#app.copyToRegistry' }]\n";
+    let flake = "packages = { base = other; app = buildImage { }; };";
+    let checkout = project_with(&[("flake.nix", flake), (OLD_WORKFLOW, &workflow)]);
+    let init = |options: &[&str]| checkout.run(&[&["init", "--dry-run"], options].concat()).exits(0);
+
+    for options in [&[][..], &["--package", "app"]] {
+        assert_eq!(list_guesses(&init(options).notes(r#"repository = "ghcr.io/acme/app""#)), ["image"]);
+    }
+    assert_eq!(list_guesses(&init(&["--image", "ghcr.io/acme/base"])), ["build"]);
+    init(&["--package", "base"]).notes(r#"repository = "ghcr.io/acme/base""#);
+}
+
+#[test]
+fn other_work_is_listed_also_in_the_step_that_builds() {
+    let steps = "\
+- uses: actions/checkout@v4
+- { name: Collect the notices, run: 'cat a >b' }
+- name: Build
+  working-directory: web
+  run: echo 1 >version && docker build --secret id=npm $MORE -t app .
+- run: docker tag app ghcr.io/acme/app && docker push ghcr.io/acme/app
+- { name: Join, run: 'docker buildx imagetools create --annotation a=b -t ghcr.io/acme/app' }
+- { uses: docker/build-push-action@v6, with: { push: '${{ env.IS_FINAL }}', tags: ghcr.io/acme/app } }";
+    let list = "old.yml:
+      line 7: Collect the notices
+      line 8: Build
+      line 12: Join
+      line 9: the option `working-directory`
+      line 10: the option `$MORE`
+      line 10: the option `--secret`
+      line 13: the option `push`
+  - the secret PULL_SECRET";
+    for words in [&["init"][..], &["init", "--only", "build-image"]] {
+        project(&workflow_with(steps)).run(words).exits(0).notes(list);
+    }
+
+    let pipeline = "a:\n  script:\n    - cachix use acme\n    - nix build --impure .#image\n    - docker push acme/app\n";
+    let run = project_with(&[(".gitlab-ci.yml", pipeline)]).run(&["init"]).exits(0);
+    run.notes("line 3: cachix use acme\n      line 4: the option `--impure`\n  - for a Nix cache");
+}
+
+#[test]
+fn only_images_are_offered_as_further_images() {
+    let flake = "let wrap = a: buildImage { }; in { packages = { app = buildImage { }; worker = wrap 1; \
+                 sd-image = makeDisk { }; sbom = scan app; }; }";
+    let run = project_with(&[("flake.nix", flake)]).run(&["init", "--package", "app"]).exits(0);
+    run.notes("one further image").notes("--package worker");
+}
+
+#[test]
+fn a_project_with_a_merge_job_learns_first_that_it_can_keep_its_builds() {
+    let merge = "      - run: docker buildx imagetools create -t ghcr.io/acme/app:latest\n";
+    for (job, is_merge_job) in [("  merge:\n    needs: image\n    steps:\n", true), ("", false)] {
+        let run = project(&format!("{}{job}{merge}", workflow_with(READABLE))).run(&["init"]).exits(0);
+        assert_eq!(
+            run.stderr.starts_with("note: you can keep your build jobs"),
+            is_merge_job,
+            "{}",
+            run.stderr
+        );
+    }
+}
