@@ -140,6 +140,11 @@ fn a_value_that_was_read_is_no_guess_and_no_question() {
 
     for (steps, guesses) in [
         ("- run: make", &[][..]),
+        ("- run: TAGS=; read TAGS; docker build --push -t $TAGS .", &["image", "image tags"]),
+        (
+            "- { name: Release image, run: 'nix build .#oci; ./result | docker load; docker push acme/app' }",
+            &["image tags"],
+        ),
         ("- run: docker build --push -t ghcr.io/acme/app .", &["image tags"]),
         ("- run: docker push ghcr.io/acme/app:$GITHUB_REF_NAME", &["platforms", "build"]),
         (UNREADABLE, &["image", "platforms", "build", "image tags"]),
@@ -262,4 +267,23 @@ fn a_project_with_a_merge_job_learns_first_that_it_can_keep_its_builds() {
             run.stderr
         );
     }
+}
+
+#[test]
+fn a_branch_is_a_guess_if_the_old_job_also_releases_git_tags() {
+    for (filters, is_guess) in [("branches: [main], tags: ['v*']", true), ("branches: [main]", false)] {
+        let workflow = workflow_with("- run: docker build --push -t ghcr.io/acme/app .");
+        let run = project(&workflow.replace("tags: ['v*']", filters)).run(&["init"]).exits(0);
+        assert_eq!(list_guesses(&run).contains(&"releases"), is_guess, "{}", run.stderr);
+    }
+}
+
+#[test]
+fn a_push_by_digest_shows_the_image_and_moves_no_tag() {
+    let step = "- run: docker build --push -o type=image,name=quay.io/acme/app,push-by-digest=true .";
+    project(&workflow_with(step))
+        .run(&["init"])
+        .exits(0)
+        .notes("quay.io/acme/app (from")
+        .notes("none was found");
 }

@@ -66,7 +66,10 @@ impl ExistingReleaseJobs<'_> {
         if let Some((job, line)) =
             moves_latest.filter(|(job, _)| !has_versions && job.trigger.branch.is_some())
         {
-            return take_branch(job, line);
+            let for_git_tags = self.pushing_jobs.iter().find(|job| job.runs_for_git_tags());
+            let doubt = for_git_tags
+                .map(|job| format!("{} also releases git tags, and the new jobs do not", job.trigger_line()));
+            return take_branch(job, line).guessed_if([doubt]);
         }
         if let Some(job) = self.find_only_branch_job().filter(|_| !has_versions) {
             let doubt =

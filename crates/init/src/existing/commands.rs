@@ -22,6 +22,8 @@ const TASK_RUNNERS: [&str; 14] = [
 /// The places of skopeo, podman and buildah that are not a registry.
 const LOCAL_TRANSPORTS: [&str; 7] =
     ["docker-daemon:", "docker-archive:", "oci:", "oci-archive:", "ocidir:", "dir:", "containers-storage:"];
+/// The result of `streamLayeredImage` is a program that prints the image.
+const STREAMED_IMAGE: &str = "./result";
 /// Stands for the text after `.copyTo` in a flake output that has no `.copyTo`.
 const NO_COPY: &str = "-";
 
@@ -89,7 +91,7 @@ impl<'a> CiJobReader<'a> {
     fn only_prepares_push(words: &[ShellWord]) -> bool {
         let texts: Vec<&str> = words.iter().map(|word| word.text.as_str()).collect();
         match texts[..] {
-            [] | ["set" | "for" | "done" | "fi" | "[" | "[[" | "./result", ..] => true,
+            [] | [STREAMED_IMAGE] | ["set" | "for" | "done" | "fi" | "[" | "[[", ..] => true,
             ["echo", ..] => !texts.iter().any(|word| word.contains('>')),
             [tool, "login" | "load" | "tag", ..] | [tool, "image", "load" | "tag", ..] => {
                 Self::find_tool_reader(tool).is_some()
@@ -107,7 +109,7 @@ impl<'a> CiJobReader<'a> {
             ["echo", assignment, ref redirection @ ..] => {
                 self.read_exported_variable(assignment, &redirection.concat(), step_id);
             }
-            [program, ..] if !TEXT_PROGRAMS.contains(&program) => {
+            [program, ..] if !TEXT_PROGRAMS.contains(&program) && texts != [STREAMED_IMAGE] => {
                 // The tool can follow a wrapper, such as `retry` or `nix develop --command`.
                 let tool =
                     texts.iter().enumerate().find_map(|(at, word)| Some((at, Self::find_tool_reader(word)?)));
@@ -211,7 +213,9 @@ impl<'a> CiJobReader<'a> {
     ) {
         let is_pushed = |output: &&ShellWord| {
             let has_field = |field: &str| output.text.split(',').any(|given| given.starts_with(field));
-            has_field("type=registry") || has_field("push=") && !has_field("push=false")
+            has_field("type=registry")
+                || has_push && has_field("push-by-digest=true")
+                || has_field("push=") && !has_field("push=false")
         };
         let Some(output) = outputs.iter().find(is_pushed) else {
             if has_push {
@@ -234,7 +238,7 @@ impl<'a> CiJobReader<'a> {
 
     /// Records the images of a command that pushes. If it names none, they are unknown.
     pub(super) fn add_named_pushes(&mut self, line: usize, images: &[ShellWord]) {
-        if images.is_empty() {
+        if images.iter().all(|image| self.variables.expand_list(&image.text).is_empty()) {
             self.add_pushes(line, UNKNOWN_TEXT);
         }
         for image in images {
