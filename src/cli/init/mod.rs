@@ -92,13 +92,13 @@ pub(super) struct InitArgs {
     /// If no git tag has a version, the default is the branch that the old workflow releases.
     #[arg(long, value_name = "NAME", env = "QUORATE_INIT_BRANCH")]
     branch: Option<ReleaseBranch>,
-    /// Git tags that start a release, such as `v*` [default: as the old workflow, or as the existing git tags]
+    /// Git tags that start a release, such as `v*` [default: as the old workflow]
     ///
     /// For example `[0-9]*`, `web-v{version}` or `v*.*.*,!v*-rc*`; on GitLab, also `/^v[0-9.]+$/`. All patterns must have the
     /// same text before the version. With this option, only `--branch` also releases a branch.
     #[arg(long, value_name = "PATTERN", env = "QUORATE_INIT_GIT_TAGS")]
     git_tags: Option<GitTagPattern>,
-    /// Image tag of a version, such as `v{version}` or `v1.4.2` [default: as the old workflow, or `{version}`]
+    /// Image tag of a version, such as `v{version}` [default: as the old workflow]
     #[arg(long, value_name = "FORM", env = "QUORATE_INIT_IMAGE_TAGS")]
     image_tags: Option<ImageTagPrefix>,
     /// Public repository and commit of the CI workflows of quorate [default: where this program was installed from; if that is
@@ -176,7 +176,6 @@ impl CliCommand for InitArgs {
             "branch",
             "git_tags",
             "image_tags",
-            "pieces",
             "only",
             "transparency",
             "forge_login_env",
