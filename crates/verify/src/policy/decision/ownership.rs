@@ -125,9 +125,9 @@ pub(super) fn limit_to_tagged_versions(
 
     let ownership = IndexOwnership::new(rule, candidate, std::iter::empty());
     let limit = |release: &Release| {
-        // One builder must not take its version from an approved release.
-        let facts = if release.is_approved() { &release.confirmed } else { &release.stated };
-        release.limited_to(&ownership.list_tagged_versions(release.group.target.as_deref(), &facts.versions))
+        // One builder must not take its version from a release.
+        let versions = &release.confirmed.versions;
+        release.limited_to(&ownership.list_tagged_versions(release.group.target.as_deref(), versions))
     };
     releases.iter().map(limit).collect()
 }

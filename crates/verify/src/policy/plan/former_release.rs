@@ -37,6 +37,11 @@ pub(super) fn find_former_release(
     }
 
     let quorum = tag_rule.bar.quorum.get() as usize;
+    let statements = if tag_rule.feed.accepts_git_tags() {
+        without_unreleased_versions(&statements, rule, candidate, quorum)
+    } else {
+        statements
+    };
     let all_builds: Vec<_> = statements.iter().map(|(_, statement)| &statement.build).collect();
     let ordering_version =
         |version: &Option<ReleaseVersion>| version.clone().filter(|_| tag_rule.kind == TagKind::Newest);
@@ -46,11 +51,7 @@ pub(super) fn find_former_release(
             let git_ref = build.git_ref.as_deref();
             let stated = git_ref.and_then(|git_ref| rule.git_tags.parse_version(git_ref));
             let stated = stated.filter(|_| tag_rule.feed.accepts_git_tags());
-            let target = build.target.as_deref();
-            let tagged =
-                ownership.list_tagged_versions(target, &list_versions_of_commit(rule, builds, &build.commit));
-            let can_own = ownership.can_belong_to(build.sequence, target, stated.as_slice())
-                && (tagged.is_empty() || stated.iter().all(|version| tagged.contains(version)));
+            let can_own = ownership.can_belong_to(build.sequence, build.target.as_deref(), stated.as_slice());
 
             let has_accepted_ref = tag_rule.feed.accepts_ref(git_ref);
             let version = stated.filter(|_| has_accepted_ref);
@@ -71,14 +72,41 @@ pub(super) fn find_former_release(
     Some(FormerRelease { sequence, commit, version })
 }
 
-fn list_versions_of_commit(
+/// If some versions of a commit have their tags on the index, leaves out the statements for its other versions. One builder
+/// could state such a version falsely, so without a quorum, it only replaces the statements of the same operator.
+fn without_unreleased_versions<'a>(
+    statements: &[(&'a Builder, &'a Statement)],
     rule: &ImageRule,
-    builds: &[&BuildPredicate],
-    commit: &CommitHash,
-) -> Vec<ReleaseVersion> {
-    let own = builds.iter().filter(|build| build.commit == *commit);
-    let refs: BTreeSet<&str> = own.filter_map(|build| build.git_ref.as_deref()).collect();
-    refs.into_iter().filter_map(|git_ref| rule.git_tags.parse_version(git_ref)).collect()
+    candidate: &Candidate,
+    quorum: usize,
+) -> Vec<(&'a Builder, &'a Statement)> {
+    let ownership = IndexOwnership::new(rule, candidate, std::iter::empty());
+    let mut kept = Vec::new();
+    let mut by_commit: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    for &(builder, statement) in statements {
+        let BuildPredicate { commit, sequence, target, git_ref, .. } = &statement.build;
+        match git_ref.as_deref().and_then(|git_ref| rule.git_tags.parse_version(git_ref)) {
+            Some(version) => {
+                by_commit.entry((commit, sequence, target)).or_default().push((builder, statement, version))
+            }
+            None => kept.push((builder, statement)),
+        }
+    }
+
+    for ((_, _, target), own) in by_commit {
+        let versions: Vec<_> = own.iter().map(|(_, _, version)| version.clone()).collect();
+        let tagged = ownership.list_tagged_versions(target.as_deref(), &versions);
+        let for_tagged = own.iter().filter(|(_, _, version)| tagged.contains(version));
+        let operators: BTreeSet<_> = for_tagged.map(|(builder, ..)| &builder.operator).collect();
+
+        for (builder, statement, version) in &own {
+            if tagged.contains(version) || operators.len() < quorum && !operators.contains(&builder.operator)
+            {
+                kept.push((*builder, *statement));
+            }
+        }
+    }
+    kept
 }
 
 /// A vote for each commit and git ref that `quorum` operators have voted for.
