@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_report::promote::PromoteReport;
-use quorate_report::status::RowTag;
+use quorate_report::status::{RefusalSummary, RowTag};
 use quorate_types::error::Error;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::attestation::CommitHash;
@@ -94,7 +94,7 @@ impl StatusRun<'_> {
 
         // They show which job the release belongs to.
         if tagged.tags.iter().all(|tag| tag.kind.is_some()) {
-            let to_row_tag = |name| RowTag::new(name, None, Some(&report.verdict));
+            let to_row_tag = |name| RowTag::new(name, None, RefusalSummary::of(&report.verdict));
             tagged.tags.extend(candidate_tags.into_iter().map(to_row_tag));
         }
         tagged.promotion = self.describe_promotion(arguments, report).await;
