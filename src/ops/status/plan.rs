@@ -101,11 +101,12 @@ impl StatusRun<'_> {
             let adopt = unverified.iter().filter_map(|tag| tag.before).collect();
             let command = self.try_command(&PromoteArguments { adopt, ..arguments.clone() }).await;
 
-            // `promote` writes version tags first, and adopts no image with a higher one. So it has not moved the tag.
+            // `promote` writes version tags first. So it has not moved the tag to a version that lacks its own tag.
             let has_version_tag =
                 promotion.tags.iter().any(|tag| tag.is_immutable && tag.action == TagAction::Unchanged);
             let was_moved_by_hand = |tag: &&TagReport| {
-                !tag.named_former_release() || has_version_tag && tag.before_version.is_some()
+                !tag.named_former_release()
+                    || has_version_tag && tag.before_version.is_some() && !tag.named_higher_version()
             };
             if unverified.iter().all(was_moved_by_hand) {
                 promotion.command = command;

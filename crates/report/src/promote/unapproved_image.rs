@@ -23,6 +23,7 @@ pub struct UnapprovedImage {
     digest: Digest,
     /// The name of the release, if its votes or a version tag show that the image is one.
     release_name: Option<String>,
+    has_higher_version_tag: bool,
     /// Why the image is not approved.
     pub cause: String,
     repair: Option<String>,
@@ -39,6 +40,7 @@ impl UnapprovedImage {
         };
 
         let digest = verdict.digest;
+        let has_higher_version_tag = current.higher_version_tag.is_some();
         let release_name = current.higher_version_tag.as_ref().map(ToString::to_string).or(name_in_votes);
 
         // Such an image is from before the first vote, so no change of the policy would approve it.
@@ -46,10 +48,11 @@ impl UnapprovedImage {
             let may_hide_votes = (verdict.refusals.first())
                 .is_some_and(|refusal| matches!(refusal.reason, Reason::NotAnIndex | Reason::ChildAbsent));
             let cause = if may_hide_votes { describe_refusal(verdict) } else { "it has no votes".to_owned() };
-            return Some(Self { digest, release_name, cause, repair: None });
+            return Some(Self { digest, has_higher_version_tag, release_name, cause, repair: None });
         }
         Some(Self {
             digest,
+            has_higher_version_tag,
             release_name,
             cause: describe_refusal(verdict),
             repair: describe_repair(verdict),
@@ -142,6 +145,12 @@ impl TagReport {
     /// Whether the tag named an unapproved image whose votes or version tag show that it is a release.
     pub fn named_former_release(&self) -> bool {
         self.unapproved_before.as_ref().is_some_and(|image| image.release_name.is_some())
+    }
+
+    /// Whether the tag named an unapproved image that also has the tag of a higher version.
+    #[doc(hidden)]
+    pub fn named_higher_version(&self) -> bool {
+        self.unapproved_before.as_ref().is_some_and(|image| image.has_higher_version_tag)
     }
 
     fn is_blocked_by_unapproved_image(&self) -> bool {

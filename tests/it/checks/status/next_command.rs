@@ -143,3 +143,14 @@ fn a_waiver_is_named_before_it_ends() {
         assert_eq!(list_rows(&run_status(&env, 0, &[]))[0]["waiverEnds"].is_string(), is_named);
     }
 }
+
+#[test]
+fn the_next_command_after_a_dissent_is_no_rollback() {
+    let env = start_with_quorum_of_two();
+    release(&env, "1.4.0", "10");
+    let disputed = release(&env, "1.5.0", "20");
+    dissent(&env, &disputed, "1.5.0", "20");
+
+    run_next_command(&env).exits(1).fails_with("a builder dissents");
+    assert_eq!(env.tag_digest("latest"), Some(disputed.digest));
+}
