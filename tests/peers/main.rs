@@ -71,6 +71,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
         "forge",
         &[
             jobs::forge::trials,
+            jobs::logged_releases::trials,
             jobs::actions::trials,
             jobs::build_scripts::trials,
             jobs::gitlab::trials,

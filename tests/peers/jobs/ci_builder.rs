@@ -280,20 +280,29 @@ fn vote_on_gitea([gitea, modules, runner, node, bwrap, buildkit]: [&Path; 6], ni
     use_stand_ins(&builder.write_jobs(".gitea/workflows/rebuild.yml", &example, "git.example"));
     builder.commit();
 
-    let folder = builder.checkout.path("repository");
+    publish_on_gitea(&gitea, &builder.checkout.path("repository"), &builder.project.read("basement.key"));
+    run_round_on_gitea(&gitea);
+    builder.assert_has_quorum();
+}
+
+/// Pushes the builder's repository to `home/rebuild`, and stores its secrets.
+pub(super) fn publish_on_gitea(gitea: &Gitea, folder: &Path, key: &str) {
     gitea.call("POST", "orgs", &json!({ "username": "home" }));
-    run_git(&folder, &["remote", "set-url", "origin", &gitea.create_repository("home", "rebuild")]);
-    gitea.push(&folder, "main");
+    run_git(folder, &["config", "remote.origin.url", &gitea.create_repository("home", "rebuild")]);
+    gitea.push(folder, "main");
     let login = format!("{USER}:{}", gitea.create_token(USER, "write:package"));
-    for (name, value) in [("VOTES_LOGIN", login), ("BUILDER_KEY", builder.project.read("basement.key"))] {
+    for (name, value) in [("VOTES_LOGIN", login.as_str()), ("BUILDER_KEY", key)] {
         gitea.call("PUT", &format!("repos/home/rebuild/actions/secrets/{name}"), &json!({ "data": value }));
     }
 
     // Gitea handles a push in the background, and cannot start a workflow before that.
     poll_until("the first push", || gitea.call("GET", "repos/home/rebuild", &Value::Null)["empty"] == false);
+}
+
+/// Starts the builder's workflow, and asserts that all its jobs succeed.
+pub(super) fn run_round_on_gitea(gitea: &Gitea) {
     let run = gitea.start_workflow("home/rebuild", "rebuild.yml", &json!({}));
     for job in ["plan", "build", "sign"] {
         run.wait_for_jobs(job);
     }
-    builder.assert_has_quorum();
 }

@@ -311,7 +311,7 @@ impl<'a> ForgeProject<'a> {
     }
 
     /// Gives the account of the second builder write access to the packages of the organisation.
-    fn let_second_builder_push(&self) {
+    pub(crate) fn let_second_builder_push(&self) {
         let team = json!({ "name": "builders", "units_map": { "repo.packages": "write" } });
         let team = self.gitea.call("POST", &format!("orgs/{ORGANISATION}/teams"), &team);
         self.gitea.call("PUT", &format!("teams/{}/members/{SECOND_ACCOUNT}", team["id"]), &Value::Null);

@@ -19,6 +19,7 @@ use tempfile::TempDir;
 
 use super::actions::files_below;
 use super::gitea::{Gitea, WorkflowRun, use_stand_ins};
+use super::manual::replace_printed;
 
 pub(crate) const ORGANISATION: &str = "shop";
 /// The git repository, and the repository of the image.
@@ -158,9 +159,15 @@ impl<'a> ForgeProject<'a> {
 
     /// The first command in the steps of `init` that contains this text, with the placeholder filled in.
     pub(crate) fn find_printed_command(&self, text: &str) -> Command {
+        self.to_command(self.find_printed_line(text))
+    }
+
+    fn find_printed_line(&self, text: &str) -> &str {
         let mut lines = self.advice.lines().map(str::trim);
-        let line =
-            lines.find(|line| line.starts_with("quorate ") && line.contains(text)).expect(&self.advice);
+        lines.find(|line| line.starts_with("quorate ") && line.contains(text)).expect(&self.advice)
+    }
+
+    fn to_command(&self, line: &str) -> Command {
         let mut shell = self.command("sh");
         shell.arg("-c").arg(format!("exec {}", line.replace(VOTES_PLACEHOLDER, &self.votes_repository())));
         shell
@@ -270,6 +277,13 @@ impl<'a> ForgeProject<'a> {
             assert!(has_voted || !has_ended, "{report}\n{verdict:#}");
             has_voted
         });
+    }
+
+    /// Runs the printed command of the second builder without `--every`. Asserts its success, and returns its report.
+    pub(crate) fn run_one_round_of_second_builder(&self) -> String {
+        run_git(&self.home.path().join(SECOND_ACCOUNT).join("app"), &["pull", "--quiet"]);
+        let line = replace_printed(self.find_printed_line("rebuild --policy"), " --every 10m", "");
+        ProgramOutput::from_command(&mut self.as_second_builder(self.to_command(&line))).exits(0).stdout
     }
 
     /// Checks that the first vote releases nothing, and lets the second builder vote while the release job waits.

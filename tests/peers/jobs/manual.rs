@@ -32,3 +32,10 @@ pub(crate) fn assert_output_is_shown(shown: &str, printed: &str) {
     let pattern = Glob::new(&format!("*{}*", shown.replace(['…', '\n'], "*")));
     assert!(pattern.matches(printed), "the page shows\n{shown}\nwhich is not in\n{printed}");
 }
+
+/// Replaces a part of a printed text. Fails if the text no longer has this part.
+#[track_caller]
+pub(crate) fn replace_printed(text: &str, old: &str, new: &str) -> String {
+    assert!(text.contains(old), "{old:?} is not in\n{text}");
+    text.replace(old, new)
+}

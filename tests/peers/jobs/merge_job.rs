@@ -1,160 +1,302 @@
-//! The guide "Replace `imagetools create`": act runs its jobs as printed, with real BuildKit, buildx, registry and Rekor.
+//! The guide "Replace `imagetools create`", from an existing `latest` to a quorum of two. act runs its jobs as printed.
 //!
-//! Only placeholders and addresses are replaced. The actions of GitHub and Docker are stand-ins.
+//! Only placeholders, addresses and times are replaced. The actions of GitHub and Docker are stand-ins.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::symlink;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
-use quorate_bed::{RegistryOptions, client};
-use quorate_support::ProgramOutput;
 use quorate_support::peers::process::ServerProcess;
-use quorate_support::peers::project::ARCHITECTURES;
-use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::services::SigstoreServices;
 use quorate_support::peers::{Peer, Peers};
+use quorate_support::{ProgramOutput, SOURCE, quorate_program, run_git};
+use serde_json::json;
 
-use super::actions::{Checkout, WorkflowResult, pinned_actions};
-use super::manual::{assert_output_is_shown, read_printed_block};
-use crate::registries::trial::build_with_nix2container;
+use super::ci_builder::{publish_on_gitea, run_round_on_gitea};
+use super::forge_project::{RUNNER_LABELS, assert_contains};
+use super::gitea::{Gitea, use_stand_ins};
+use super::manual::{assert_output_is_shown, read_printed_block, replace_printed};
+use super::merge_project::MergeProject;
+use super::raised_quorum::{assert_nothing_needs_attention, preview_policy};
 
 pub(super) const PAGE: &str = "merge-job.md";
-const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
-const DOCKER_ACTIONS: [(&str, &str); 3] = [
-    ("docker/login-action@v3", "nothing"),
-    ("docker/setup-buildx-action@v3", "nothing"),
-    ("docker/build-push-action@v6", "build-push-action"),
-];
-const MERGE_JOB_START: &str = "  merge:\n";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let needs = [
-        Peer::Act,
-        Peer::DockerRegistry,
-        Peer::Buildkit,
-        Peer::Buildx,
-        Peer::Nix2container,
-        Peer::RekorServer,
-        Peer::TimestampServer,
-        Peer::Cosign,
-        Peer::Bwrap,
-    ];
-    let test = |[act, registry, buildkit, buildx, nix2container, rekor, tsa, cosign, _]: [&Path; 9]| {
-        let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Open);
-        let services = SigstoreServices::start(rekor, tsa, cosign);
-        let mut project = MergeProject::new(act, &registry, &services);
-        let _daemon = project.start_docker(buildkit, buildx);
-        follow_guide(&mut project, buildkit, nix2container);
+    use Peer::{
+        Act, Buildkit, Buildx, Bwrap, Cosign, DockerRegistry, ForgeModules, GiteaRunner, Nix, Nix2container,
+        Node, RekorServer, TimestampServer,
     };
-    vec![peers.trial("merge_job::two_releases_follow_one_of_imagetools", needs, test)]
+    vec![
+        peers.trial(
+            "merge_job::a_dockerfile_gets_its_second_vote_from_a_server",
+            [Act, DockerRegistry, Buildx, Buildkit, RekorServer, TimestampServer, Cosign, Bwrap],
+            follow_guide_with_dockerfile,
+        ),
+        peers.trial(
+            "merge_job::a_flake_gets_its_second_vote_from_gitea",
+            [
+                Act,
+                DockerRegistry,
+                Buildx,
+                Nix,
+                Nix2container,
+                Peer::Gitea,
+                ForgeModules,
+                GiteaRunner,
+                Node,
+                Bwrap,
+                Buildkit,
+            ],
+            follow_guide_with_flake,
+        ),
+        peers.trial(
+            "merge_job::other_forms_of_tags",
+            [Act, DockerRegistry, Buildx, Buildkit],
+            release_other_forms_of_tags,
+        ),
+    ]
 }
 
-fn follow_guide(project: &mut MergeProject<'_>, buildkit: &Path, nix2container: &Path) {
-    let before = read_printed_block(PAGE, "imagetools create");
-    project.assert_shown("pushing sha256:", &project.release(&before, "v1.4.1").exits(0).log);
-    let unvoted = project.tag_digest("latest");
-    assert_eq!(project.tag_digest("1.4.1"), unvoted);
+fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]: [&Path; 8]) {
+    let services = SigstoreServices::start(rekor, tsa, cosign);
+    let mut project = MergeProject::new(programs);
+    project.checkout.environment =
+        services.environment().map(|(name, value)| (name, value.into_string().unwrap())).into();
+    let _daemon = project.add_dockerfile(buildkit);
+    let workflow = release_twice_with_one_vote(&mut project, &read_block("imagetools create"));
 
-    let printed = project.run_script(&read_printed_block(PAGE, "quorate policy new")).exits(0);
-    assert_eq!(printed.stdout.lines().last(), Some(unvoted.as_str()));
-    let key = fs::read_to_string(project.checkout.path("github.key")).unwrap();
-    project.checkout.secrets = vec![("BUILDER_KEY", key)];
+    add_to_image_rule(&project, "sources = ");
+    project.run_script(&read_block("quorate init")).exits(0);
+    // The runners of both platforms are this machine.
+    let steps = replace_printed(&read_block("SOURCE_REF="), "RESULT=", "SYSTEM=${{ matrix.arch }} RESULT=");
+    let workflow = replace_build_steps(&workflow, &steps);
+    project.release(&workflow, "v1.5.0").exits(0);
 
-    let (build_jobs, _) = before.split_once(MERGE_JOB_START).unwrap();
-    let merge_job = read_printed_block(PAGE, "quorate assemble").replace("sha256:DIGEST_OF_LATEST", &unvoted);
-    let after = format!("{build_jobs}{merge_job}");
-    let log = project.release(&after, "v1.4.2").exits(0).log;
+    add_second_builder(&mut project, &workflow);
+    let since = project.run_script(&read_block("git log")).exits(0).stdout;
+    let rebuild = replace_printed(&read_block("--since"), "2026-12-30T09:41:07Z", since.trim());
+    let rebuild = format!("cd ../second\nPATH='{}':$PATH\nexec {rebuild}", buildkit.display());
+    let (server, first_round) = ServerProcess::start(
+        &mut project.shell(&replace_printed(&rebuild, "10m", "5s")),
+        &project.checkout.path("second/log"),
+        |log| log.contains(" open\n").then(|| log.to_owned()),
+    );
+    assert_shown(&project, "2 new votes", &first_round);
+
+    project.edit_policy("quorum = 1", "quorum = 2");
+    let preview = preview_policy(|script| project.shell(script)).exits(1).stdout;
+    assert_eq!(
+        ["1.4.2", "1.4.3", "1.5.0"].map(|version| preview.contains(version)),
+        [true, true, false],
+        "{preview}"
+    );
+    project.release(&replace_promote_step(&workflow, &read_block("--wait")), "v1.5.1").exits(0);
+    drop(server);
+
+    assert_eq!(project.tag_digest("latest"), project.tag_digest("1.5.1"));
+    for (tag, code) in [("latest", 0), ("1.5.0", 0), ("1.4.3", 1)] {
+        verify(&project, tag).exits(code);
+    }
+    assert_contains(&run_one_round(&project, &rebuild), "4 earlier, 0 open");
+    assert_nothing_needs_attention(|script| project.shell(script), &["1.5.1", "1.5.0"]);
+}
+
+fn follow_guide_with_flake(
+    [act, registry, buildx, nix, nix2container, gitea, modules, runner @ ..]: [&Path; 11],
+) {
+    let mut project = MergeProject::new([act, registry, buildx]);
+    project.add_flake(nix, nix2container);
+    // The runners of both platforms are this machine.
+    let build = "nix build --system ${{ matrix.arch == 'arm64' && 'aarch64' || 'x86_64' }}-linux";
+    let steps = replace_printed(&read_block("nix build"), "nix build", build);
+    let workflow = release_twice_with_one_vote(
+        &mut project,
+        &replace_build_steps(&read_block("imagetools create"), &steps),
+    );
+
+    add_to_image_rule(&project, "sources = ");
+    add_second_builder(&mut project, &workflow);
+    let gitea = Gitea::start(gitea, modules);
+    let _runner = gitea.start_runner(runner, &RUNNER_LABELS);
+    set_up_builder_job(&project, &gitea);
+    run_builder_job(&project, &gitea);
+
+    let setting = read_block("QUORATE_VOTES_FROM").replace("ghcr.io", gitea.host());
+    let workflow = replace_printed(&workflow, "      CANDIDATE:", &format!("{setting}      CANDIDATE:"));
+    let with_votes = |script: &str| format!("export {}\n{script}", setting.trim().replace(": ", "="));
+    project.edit_policy("quorum = 1", "quorum = 2");
+    preview_policy(|script| project.shell(&with_votes(script))).exits(0);
+
+    // The vote comes after the wait, so the maintainer runs the job again.
+    let promote = replace_printed(&read_block("--wait"), "30m", "1s");
+    project.release(&replace_promote_step(&workflow, &promote), "v1.5.0").exits(1).logs("1 (2 needed)");
+    assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.3"));
+    run_builder_job(&project, &gitea);
+    project.run_workflow().exits(0);
+
+    assert_eq!(project.tag_digest("latest"), project.tag_digest("1.5.0"));
+    project.run_script(&with_votes(&read_block("quorate verify"))).exits(0);
+    run_builder_job(&project, &gitea);
+    assert_nothing_needs_attention(|script| project.shell(&with_votes(script)), &["1.5.0", "1.4.3", "1.4.2"]);
+
+    // The command for a server gets the same images.
+    let rebuild = format!("cd ../second\n{} --newest 1", read_block("--package image").trim_end());
+    assert_contains(&run_one_round(&project, &rebuild), "2 new votes");
+}
+
+/// The project has image tags with a `v`, git tags with a slash, and an older line. Later, `latest` follows its branch.
+fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
+    let mut project = MergeProject::new(programs);
+    let _daemon = project.add_dockerfile(buildkit);
+    let before = read_block("imagetools create");
+    for line in ["v1.3", "v1.4"] {
+        project
+            .release(&replace_printed(&before, "${GITHUB_REF_NAME#v}", line), &format!("web/{line}.0"))
+            .exits(0);
+    }
+
+    let workflow = add_policy_and_merge_job(&mut project, &before);
+    project.edit_policy("name = \"{", "name = \"v{");
+    add_to_image_rule(&project, "git_tags = ");
+    let workflow = replace_line(&workflow, "CANDIDATE: ", "");
+    let workflow = replace_line(&workflow, "quorate assemble", &read_block("GITHUB_ENV"));
+    project.release(&workflow, "web/v1.4.2").exits(0);
+    let newest = project.tag_digest("v1.4.2");
+
+    project.release(&workflow, "web/v1.3.1").exits(1).logs("tag-unverified");
+    let adopt = read_block("DIGEST_OF_LINE").replace("sha256:DIGEST_OF_LINE", &project.tag_digest("v1.3"));
+    project.release(&replace_promote_step(&workflow, &adopt), "web/v1.3.2").exits(0);
+    assert_eq!(project.tag_digest("v1.3"), project.tag_digest("v1.3.2"));
+    for tag in ["latest", "v1", "v1.4"] {
+        assert_eq!(project.tag_digest(tag), newest, "{tag}");
+    }
+
+    let rule = read_block("refs/heads/main");
+    project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), &rule);
+    add_to_image_rule(&project, "sources = ");
+    project.edit_policy(r#"["refs/tags/*"]"#, r#"["refs/tags/*", "refs/heads/main"]"#);
+    add_second_builder(&mut project, &workflow);
+    project.run_workflow().exits(0);
+    let commit = project.checkout.git(&["rev-parse", "HEAD"]);
+    assert_eq!(project.tag_digest("latest"), project.tag_digest(&format!("git-{commit}")));
+
+    // Neither build has a version tag, so the builder can only find it by its candidate.
+    let search = "quorate rebuild --policy quorate.toml --builder basement --sign-only ../builds --dry-run --output json";
+    let round = project.run_script(search).exits(0).json();
+    for git_ref in ["refs/heads/main", "refs/tags/web/v1.3.1"] {
+        let mut builds = round["builds"].as_array().unwrap().iter();
+        assert!(builds.any(|build| build["ref"] == git_ref && build["status"] == "unbuilt"), "{round:#}");
+    }
+}
+
+/// Releases 1.4.1 with the former workflow, and 1.4.2 and 1.4.3 with the new merge job. Returns the new workflow.
+fn release_twice_with_one_vote(project: &mut MergeProject<'_>, before: &str) -> String {
+    let log = project.release(before, "v1.4.1").exits(0).log;
+    assert_shown(project, "pushing sha256:", &log);
+    assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.1"));
+
+    let workflow = add_policy_and_merge_job(project, before);
+    let log = project.release(&workflow, "v1.4.2").exits(0).log;
     for output in ["tagged git-v1.4.2", "✓ attested", "✓ 1.4.2"] {
-        project.assert_shown(output, &log);
+        assert_shown(project, output, &log);
     }
     let first = project.tag_digest("1.4.2");
     assert_eq!(project.tag_digest("latest"), first);
 
-    project.release(&after, "v1.4.3").exits(0);
+    project.release(&workflow, "v1.4.3").exits(0);
     let second = project.tag_digest("1.4.3");
     assert_eq!(
         ["latest", "1.4", "1.4.2"].map(|tag| project.tag_digest(tag)),
         [&second, &second, &first].map(String::clone)
     );
-    let verify = read_printed_block(PAGE, "quorate verify");
-    let verified = project.run_script(&verify).exits(0);
-    project.assert_shown("✓ approved", &verified.stdout);
-    project.run_script(&verify.replace("latest", "1.4.2")).exits(0);
-    project.run_script(&verify.replace("latest", "1.4.1")).exits(1);
-
-    project.release(&with_steps_for_nix(&after, project, nix2container), "v1.4.4").exits(0);
-    assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.4"));
-    project.run_script(&verify).exits(0);
-
-    let prepared = prepare_for_second_builder(project, &after);
-    project.release(&prepared, "v1.5.0").exits(0);
-    let _builder = start_second_builder(project, buildkit);
-
-    project.release(&require_second_vote(project, &prepared), "v1.5.1").exits(0);
-    assert_eq!(project.tag_digest("latest"), project.tag_digest("1.5.1"));
-    for (tag, code) in [("latest", 0), ("1.5.0", 0), ("1.4.3", 1)] {
-        project.run_script(&verify.replace("latest", tag)).exits(code);
-    }
+    assert_shown(project, "✓ approved", &verify(project, "latest").exits(0).stdout);
+    verify(project, "1.4.2").exits(0);
+    verify(project, "1.4.1").exits(1);
+    workflow
 }
 
-/// Adds `build-image`, and the source in the policy. Returns the changed workflow.
-fn prepare_for_second_builder(project: &MergeProject<'_>, workflow: &str) -> String {
-    let forge = r#"mkdir -p "$HOME" && git config --global "url.$PWD.insteadOf" https://github.com/acme/app"#;
-    project.run_script(forge).exits(0);
-    project.run_script(&read_printed_block(PAGE, "quorate init")).exits(0);
+/// Creates the policy and its key. Returns the workflow with the new merge job.
+fn add_policy_and_merge_job(project: &mut MergeProject<'_>, before: &str) -> String {
+    let printed = project.run_script(&read_block("quorate policy new")).exits(0).stdout;
+    let unvoted = printed.lines().last().unwrap();
+    assert_eq!(unvoted, project.tag_digest("latest"));
+    project.checkout.secrets = vec![("BUILDER_KEY", project.read("github.key"))];
 
-    let policy = fs::read_to_string(project.checkout.path("repository/quorate.toml")).unwrap();
-    let sources = read_printed_block(PAGE, "sources = ");
-    project
-        .checkout
-        .env
-        .write("repository/quorate.toml", policy.replace("quorum = ", &format!("{sources}quorum = ")));
-
-    // The runners of both platforms are this machine.
-    let steps =
-        read_printed_block(PAGE, "sh ./build-image").replace("RESULT=", "SYSTEM=${{ matrix.arch }} RESULT=");
-    let assemble = read_printed_block(PAGE, "git-$GITHUB_SHA");
-    let (former_assemble, _) = assemble.split_once(" --tag").unwrap();
-    replace_build_steps(workflow, &steps).replace(former_assemble, assemble.trim_end())
+    let (build_jobs, _) = before.split_once("  merge:\n").unwrap();
+    build_jobs.to_owned()
+        + &replace_printed(&read_block("quorate attest"), "sha256:DIGEST_OF_LATEST", unvoted)
 }
 
-/// Starts `rebuild` in the folder `second`, and waits for the end of its first round.
-fn start_second_builder(project: &MergeProject<'_>, buildkit: &Path) -> ServerProcess {
+/// The builder creates its key in the folder `second`, and the project commits the new policy.
+fn add_second_builder(project: &mut MergeProject<'_>, workflow: &str) {
     let add_builder = read_printed_block("rebuilder.md", "quorate policy add-builder");
-    project
-        .run_script(&format!("mkdir ../second\ncp quorate.toml ../second\ncd ../second\n{add_builder}"))
-        .exits(0);
-
-    let rebuild =
-        read_printed_block("rebuilder.md", "--every 10m").replace("10m", "2s --platform amd64,arm64");
-    let script = format!("cd ../second\nPATH='{}':$PATH\nexec {rebuild}", buildkit.display());
-    let first_round = |log: &str| log.contains(" new vote").then(|| log.to_owned());
-    let (builder, log) =
-        ServerProcess::start(&mut project.shell(&script), &project.checkout.path("second/log"), first_round);
-    project.assert_shown("identical, voted", &log);
-    builder
+    let script = format!(
+        "mkdir ../second\ncp quorate.toml ../second\ncd ../second\n{add_builder}cp quorate.toml ../repository"
+    );
+    project.run_script(&script).exits(0);
+    project.commit(workflow, "unreleased");
 }
 
-/// Gives the project the policy of the second builder, with a quorum of two. Returns the changed workflow.
-fn require_second_vote(project: &MergeProject<'_>, workflow: &str) -> String {
-    let policy = fs::read_to_string(project.checkout.path("second/quorate.toml")).unwrap();
-    project.checkout.env.write("repository/quorate.toml", policy.replace("quorum = 1", "quorum = 2"));
+/// Creates the builder's repository, as in "Rebuild in a CI job", for a project that does not sign its git tags.
+fn set_up_builder_job(project: &MergeProject<'_>, gitea: &Gitea) {
+    let checkout = &project.checkout;
+    let of_this_machine = [
+        ("QUORATE_REBUILD_SOURCE", checkout.path("repository").display().to_string()),
+        ("QUORATE_SOURCE_URI", SOURCE.to_owned()),
+        ("QUORATE_MIN_FREE", "0".to_owned()),
+    ];
+    let variables = checkout.environment.iter().chain(&of_this_machine);
+    let mut settings: Vec<String> =
+        variables.map(|(name, value)| format!("{name}: {}", json!(value))).collect();
+    settings.push("QUORATE_ON_BRANCH: main".to_owned());
 
-    let (earlier_steps, _) = workflow.split_once("      - run: quorate promote").unwrap();
-    format!("{earlier_steps}{}", read_printed_block(PAGE, "--wait"))
-}
+    let jobs =
+        include_str!("../../../examples/rebuilder/gitea-flake.yml").replace("git.example", gitea.host());
+    let jobs = replace_printed(&jobs, "QUORATE_SIGNED_BY: allowed_signers", &settings.join("\n  "));
+    // The test starts each run itself, and a scheduled run would compete with it.
+    let jobs = replace_printed(&jobs, "7 * * * *", "7 0 29 2 *");
 
-/// The workflow with the build steps for nix2container. The stand-in for `nix build` copies an image that was built here.
-fn with_steps_for_nix(workflow: &str, project: &MergeProject<'_>, nix2container: &Path) -> String {
-    let builds = project.checkout.path("builds");
-    for (architecture, _) in ARCHITECTURES {
-        build_with_nix2container(nix2container, &builds, architecture);
+    let folder = checkout.path("rebuild");
+    let file = folder.join(".gitea/workflows/rebuild.yml");
+    fs::create_dir_all(file.parent().unwrap()).unwrap();
+    fs::write(&file, jobs).unwrap();
+    use_stand_ins(&file);
+    fs::write(folder.join("quorate.toml"), project.read("second/quorate.toml")).unwrap();
+    for name in ["quorate", "quorate-arm64"] {
+        symlink(quorate_program(), folder.join(name)).unwrap();
     }
-    let build = format!("cp {}/result-${{{{ matrix.arch }}}} result", builds.display());
-    let steps = read_printed_block(PAGE, "nix build").replace("nix build .#image", &build);
-    replace_build_steps(workflow, &steps)
+
+    run_git(&folder, &["init", "--quiet", "--initial-branch=main"]);
+    run_git(&folder, &["add", "--all"]);
+    run_git(&folder, &["commit", "--quiet", "--message", "Rebuild"]);
+    publish_on_gitea(gitea, &folder, &project.read("second/basement.key"));
+}
+
+/// Runs one round on Gitea. Its runners stand for other machines, so the Nix store is emptied first.
+fn run_builder_job(project: &MergeProject<'_>, gitea: &Gitea) {
+    project.run_script("rm -rf ../nix/var/gcroots/auto; nix store gc").exits(0);
+    run_round_on_gitea(gitea);
+}
+
+/// Runs the script of a server for one round, with the project's current policy. Returns its report.
+fn run_one_round(project: &MergeProject<'_>, server: &str) -> String {
+    project.run_script("cp quorate.toml ../second").exits(0);
+    project.run_script(&replace_printed(server, " --every 10m", "")).exits(0).stdout
+}
+
+fn verify(project: &MergeProject<'_>, tag: &str) -> ProgramOutput {
+    project.run_script(&replace_printed(&read_block("quorate verify"), "latest", tag))
+}
+
+/// The first code block of the guide that contains `text`.
+fn read_block(text: &str) -> String {
+    read_printed_block(PAGE, text)
+}
+
+/// Adds the block with `text` below `[[image]]`.
+fn add_to_image_rule(project: &MergeProject<'_>, text: &str) {
+    project.edit_policy("[[image]]\n", &format!("[[image]]\n{}", read_block(text)));
 }
 
 fn replace_build_steps(workflow: &str, steps: &str) -> String {
@@ -163,104 +305,16 @@ fn replace_build_steps(workflow: &str, steps: &str) -> String {
     format!("{}{steps}{}", &workflow[..start], &workflow[end..])
 }
 
-/// A project whose `ghcr.io` and Sigstore are real servers on this machine.
-struct MergeProject<'a> {
-    checkout: Checkout<'a>,
-    registry: &'a RealRegistry,
+fn replace_promote_step(workflow: &str, step: &str) -> String {
+    replace_line(workflow, "quorate promote", step)
 }
 
-impl<'a> MergeProject<'a> {
-    fn new(act: &'a Path, registry: &'a RealRegistry, services: &SigstoreServices) -> Self {
-        let mut checkout = Checkout::new(act, RegistryOptions::default());
-        let variables = services.environment().map(|(name, value)| (name, value.into_string().unwrap()));
-        checkout.environment.extend(variables);
+fn replace_line(workflow: &str, text: &str, lines: &str) -> String {
+    workflow.replace(workflow.split_inclusive('\n').find(|line| line.contains(text)).unwrap(), lines)
+}
 
-        // The guide creates the policy and the key, and the project has none of the other files of `init`.
-        checkout.git(&["rm", "--quiet", "-r", "quorate.toml", "trusted_root.json", "signing_config.json"]);
-        checkout.git(&["rm", "--quiet", "-r", ".github/workflows", ".forgejo"]);
-        fs::create_dir(checkout.path("repository/.github/workflows")).unwrap();
-        for file in ["github.key", "github.key.pub"] {
-            fs::remove_file(checkout.path(file)).unwrap();
-        }
-        checkout.env.write("repository/Dockerfile", "FROM scratch\nCOPY version /version\n");
-        Self { checkout, registry }
-    }
-
-    /// Starts BuildKit, and gives the jobs `buildctl`, and a `docker` that only has the plugin buildx.
-    fn start_docker(&mut self, buildkit: &Path, buildx: &Path) -> ServerProcess {
-        let folder = self.checkout.path("docker");
-        fs::create_dir(&folder).unwrap();
-        fs::write(folder.join("docker"), format!("#!/bin/sh\nshift\nexec '{}' \"$@\"\n", buildx.display()))
-            .unwrap();
-        fs::set_permissions(folder.join("docker"), fs::Permissions::from_mode(0o755)).unwrap();
-
-        symlink(buildkit.join("buildctl"), folder.join("buildctl")).unwrap();
-
-        let address = format!("unix://{}/socket", folder.display());
-        let mut daemon = Command::new("unshare");
-        daemon.args(["--map-root-user", "--mount"]).arg(buildkit.join("buildkitd"));
-        daemon.args(["--addr", &address, "--containerd-worker=false", "--oci-worker-snapshotter=native"]);
-        daemon.arg("--root").arg(folder.join("state")).arg("--otel-socket-path").arg(folder.join("traces"));
-        let is_ready = |log: &str| log.contains("running server").then_some(());
-        let (daemon, ()) = ServerProcess::start(&mut daemon, &folder.join("log"), is_ready);
-
-        self.checkout.environment.push(("BUILDKIT_HOST", address));
-        self.checkout.left = Some(folder);
-        daemon
-    }
-
-    /// Commits a change, and runs the workflow for its git tag.
-    fn release(&self, workflow: &str, git_tag: &str) -> WorkflowResult {
-        let mut workflow = workflow.replace("ghcr.io", self.registry.host());
-        workflow = workflow.replace("OWNER/quorate/", "./").replace("@COMMIT", "");
-        for (action, version) in [("checkout", "v7"), ("upload-artifact", "v7"), ("download-artifact", "v8")]
-        {
-            let name = format!("actions/{action}@");
-            let pin = pinned_actions().into_iter().find(|pin| pin.starts_with(&name)).unwrap();
-            workflow = workflow.replace(&format!("{name}{version}"), &pin);
-        }
-
-        let checkout = &self.checkout;
-        checkout.env.write("repository/.github/workflows/docker.yml", workflow);
-        checkout.env.write("repository/version", git_tag);
-        checkout.git(&["add", "--all"]);
-        checkout.git(&["commit", "--quiet", "--message", git_tag]);
-        checkout.git(&["tag", git_tag]);
-
-        // Each run has its own artifacts.
-        fs::remove_dir_all(checkout.path("artifacts")).unwrap();
-        fs::create_dir(checkout.path("artifacts")).unwrap();
-
-        let stubs =
-            DOCKER_ACTIONS.map(|(action, stub)| format!("--local-repository={action}={STUBS}/{stub}"));
-        let event: Vec<&str> = ["push"].into_iter().chain(stubs.iter().map(String::as_str)).collect();
-        checkout.run_for(&event, checkout.path("repository/.github/workflows/docker.yml").to_str().unwrap())
-    }
-
-    /// Runs commands in the checkout of the maintainer.
-    fn run_script(&self, script: &str) -> ProgramOutput {
-        ProgramOutput::from_command(&mut self.shell(script))
-    }
-
-    fn shell(&self, script: &str) -> Command {
-        let mut shell = Command::new("/bin/sh");
-        shell.args(["-ec", &script.replace("ghcr.io", self.registry.host())]);
-        shell.current_dir(self.checkout.path("repository")).env_clear();
-        shell.env("HOME", self.checkout.path("home")).env("PATH", self.checkout.search_path());
-        shell.envs(self.checkout.environment.iter().cloned());
-        shell
-    }
-
-    fn tag_digest(&self, tag: &str) -> String {
-        let manifest = client::get_manifest(self.registry.host(), "acme/app", tag).unwrap();
-        assert_eq!(manifest.status, 200, "{tag}");
-        quorate_bed::image::digest(&manifest.body)
-    }
-
-    /// Asserts that `printed` has the output of the guide that contains `text`.
-    #[track_caller]
-    fn assert_shown(&self, text: &str, printed: &str) {
-        let shown = read_printed_block(PAGE, text).replace("ghcr.io", self.registry.host());
-        assert_output_is_shown(&shown, printed);
-    }
+/// Asserts that `printed` has the output of the guide that contains `text`.
+#[track_caller]
+fn assert_shown(project: &MergeProject<'_>, text: &str, printed: &str) {
+    assert_output_is_shown(&project.fill_in_registry(&read_block(text)), printed);
 }

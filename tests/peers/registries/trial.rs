@@ -77,7 +77,7 @@ fn run_trial(registry: &Path, nix2container: &Path, commands: &str, variables: &
     run_script("quorate verify localhost:5000/app:latest --policy quorate.toml");
 }
 
-pub(crate) fn build_with_nix2container(program: &Path, folder: &Path, architecture: &str) {
+fn build_with_nix2container(program: &Path, folder: &Path, architecture: &str) {
     let package = folder.join(format!("store/app-{architecture}"));
     fs::create_dir_all(&package).unwrap();
     fs::write(package.join("app"), minimal_elf(architecture)).unwrap();

@@ -1,0 +1,189 @@
+//! A project with a merge job, whose workflow act runs, and a maintainer who runs the commands of the manual.
+
+use std::fs;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::Path;
+use std::process::Command;
+
+use quorate_bed::{RegistryOptions, client};
+use quorate_support::ProgramOutput;
+use quorate_support::peers::process::ServerProcess;
+use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
+
+use super::actions::{Checkout, WorkflowResult, pinned_actions};
+use super::manual::replace_printed;
+use crate::builds::nix::nix_variables;
+
+const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
+const DOCKER_ACTIONS: [(&str, &str); 3] = [
+    ("docker/login-action@v4", "nothing"),
+    ("docker/setup-buildx-action@v4", "nothing"),
+    ("docker/build-push-action@v7", "build-push-action"),
+];
+const WORKFLOW: &str = "repository/.github/workflows/docker.yml";
+const SECONDS_PER_HOUR: i64 = 3600;
+
+/// A project whose `ghcr.io` is a real registry on this machine.
+pub(super) struct MergeProject<'a> {
+    pub(super) checkout: Checkout<'a>,
+    registry: RealRegistry,
+    /// Commits are an hour apart, so that their order does not depend on the speed of the test.
+    commit_time: i64,
+}
+
+impl<'a> MergeProject<'a> {
+    /// The jobs get a `docker` that only has the plugin buildx.
+    pub(super) fn new([act, registry, buildx]: [&'a Path; 3]) -> Self {
+        let mut checkout = Checkout::new(act, RegistryOptions::default());
+        checkout.environment = vec![
+            ("QUORATE_TRUSTED_ROOT", checkout.path("root.json").display().to_string()),
+            ("QUORATE_REKOR_URL", checkout.env.bed.log.url()),
+            ("QUORATE_TSA_URL", checkout.env.bed.tsa.url()),
+        ];
+
+        // The guide creates the policy and the key, and the project has none of the other files of `init`.
+        checkout.git(&["rm", "--quiet", "-r", "quorate.toml", "trusted_root.json", "signing_config.json"]);
+        checkout.git(&["rm", "--quiet", "-r", ".github/workflows", ".forgejo"]);
+        fs::create_dir(checkout.path("repository/.github/workflows")).unwrap();
+        for file in ["github.key", "github.key.pub"] {
+            fs::remove_file(checkout.path(file)).unwrap();
+        }
+
+        fs::create_dir(checkout.path("programs")).unwrap();
+        checkout
+            .env
+            .write("programs/docker", format!("#!/bin/sh\nshift\nexec '{}' \"$@\"\n", buildx.display()));
+        fs::set_permissions(checkout.path("programs/docker"), fs::Permissions::from_mode(0o755)).unwrap();
+        checkout.left = Some(checkout.path("programs"));
+
+        let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Open);
+        let commit_time = jiff::Timestamp::now().as_second() - 24 * SECONDS_PER_HOUR;
+        let project = Self { checkout, registry, commit_time };
+        let forge =
+            r#"mkdir -p "$HOME" && git config --global "url.$PWD.insteadOf" https://github.com/acme/app"#;
+        project.run_script(forge).exits(0);
+        project
+    }
+
+    /// Adds a Dockerfile, and starts BuildKit for the jobs.
+    pub(super) fn add_dockerfile(&mut self, buildkit: &Path) -> ServerProcess {
+        self.checkout.env.write("repository/Dockerfile", "FROM scratch\nCOPY version /version\n");
+        symlink(buildkit.join("buildctl"), self.checkout.path("programs/buildctl")).unwrap();
+
+        let folder = self.checkout.path("buildkit");
+        fs::create_dir(&folder).unwrap();
+        let address = format!("unix://{}/socket", folder.display());
+        let mut daemon = Command::new("unshare");
+        daemon.args(["--map-root-user", "--mount"]).arg(buildkit.join("buildkitd"));
+        daemon.args(["--addr", &address, "--containerd-worker=false", "--oci-worker-snapshotter=native"]);
+        daemon.arg("--root").arg(folder.join("state")).arg("--otel-socket-path").arg(folder.join("traces"));
+        let is_ready = |log: &str| log.contains("running server").then_some(());
+        let (daemon, ()) = ServerProcess::start(&mut daemon, &folder.join("log"), is_ready);
+
+        self.checkout.environment.push(("BUILDKIT_HOST", address));
+        daemon
+    }
+
+    /// Adds a flake whose package `image` is the result of nix2container, and gives the jobs the real Nix.
+    pub(super) fn add_flake(&mut self, nix: &Path, nix2container: &Path) {
+        let checkout = &mut self.checkout;
+        let flake = r#"{ outputs = _: { packages = builtins.mapAttrs (system: _: with import ./tools.nix system; {
+            image = imageJson [ (step "app" "mkdir $out; cp ${./version} $out/version") ];
+        }) { x86_64-linux = null; aarch64-linux = null; }; }; }"#;
+        checkout.env.write("repository/flake.nix", flake);
+
+        // Like an unprivileged container, the runner of Gitea cannot start the sandbox. So the steps use paths that exist without it.
+        let tools = include_str!("../../support/src/flake_project.nix")
+            .replace("/machine/steps", "/dev/null")
+            .replace("/tools", nix2container.parent().unwrap().to_str().unwrap());
+        checkout.env.write("repository/tools.nix", tools);
+
+        symlink(nix, checkout.path("programs/nix")).unwrap();
+        let mut variables = nix_variables(&checkout.path("nix"));
+        let [.., (_, config)] = &mut variables;
+        *config = format!(
+            "{config}substituters =\nextra-platforms = x86_64-linux aarch64-linux\nsandbox = false\n\
+             sandbox-paths = /bin /usr /lib /lib64? {}\n",
+            nix2container.display()
+        );
+        checkout.environment.extend(variables);
+        checkout.environment.push(("QUORATE_REBUILD_CACHE", "none".to_owned()));
+        // Nix cannot create its database from two jobs at once.
+        self.run_script("nix store ping").exits(0);
+    }
+
+    /// Commits all changes, with this workflow, and with `version` as the content of the image.
+    pub(super) fn commit(&mut self, workflow: &str, version: &str) {
+        let mut workflow = self.fill_in_registry(workflow);
+        workflow = workflow.replace("OWNER/quorate/", "./").replace("@COMMIT", "");
+        for (action, version) in [("checkout", "v7"), ("upload-artifact", "v7"), ("download-artifact", "v8")]
+        {
+            let name = format!("actions/{action}@");
+            let pin = pinned_actions().into_iter().find(|pin| pin.starts_with(&name)).unwrap();
+            workflow = workflow.replace(&format!("{name}{version}"), &pin);
+        }
+
+        self.checkout.env.write(WORKFLOW, workflow);
+        self.checkout.env.write("repository/version", version);
+
+        self.commit_time += SECONDS_PER_HOUR;
+        let mut commit =
+            self.shell("git add --all; git -c user.name=a -c user.email=a@r.example commit -qm Change");
+        ProgramOutput::from_command(commit.env("GIT_COMMITTER_DATE", format!("{} +0100", self.commit_time)))
+            .exits(0);
+    }
+
+    /// Commits a change, and runs the workflow for its git tag.
+    pub(super) fn release(&mut self, workflow: &str, git_tag: &str) -> WorkflowResult {
+        self.commit(workflow, git_tag);
+        self.checkout.git(&["tag", git_tag]);
+        self.run_workflow()
+    }
+
+    /// Runs the workflow for the git tag of the last commit, or else for the branch.
+    pub(super) fn run_workflow(&self) -> WorkflowResult {
+        let checkout = &self.checkout;
+        // Each run has its own artifacts.
+        fs::remove_dir_all(checkout.path("artifacts")).unwrap();
+        fs::create_dir(checkout.path("artifacts")).unwrap();
+
+        let stubs =
+            DOCKER_ACTIONS.map(|(action, stub)| format!("--local-repository={action}={STUBS}/{stub}"));
+        let event: Vec<&str> = ["push"].into_iter().chain(stubs.iter().map(String::as_str)).collect();
+        checkout.run_for(&event, checkout.path(WORKFLOW).to_str().unwrap())
+    }
+
+    /// Runs commands in the checkout of the maintainer.
+    pub(super) fn run_script(&self, script: &str) -> ProgramOutput {
+        ProgramOutput::from_command(&mut self.shell(script))
+    }
+
+    pub(super) fn shell(&self, script: &str) -> Command {
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-ec", &self.fill_in_registry(script)]);
+        shell.current_dir(self.checkout.path("repository")).env_clear();
+        shell.env("HOME", self.checkout.path("home")).env("PATH", self.checkout.search_path());
+        shell.envs(self.checkout.environment.iter().cloned());
+        shell
+    }
+
+    pub(super) fn tag_digest(&self, tag: &str) -> String {
+        let manifest = client::get_manifest(self.registry.host(), "acme/app", tag).unwrap();
+        assert_eq!(manifest.status, 200, "{tag}");
+        quorate_bed::image::digest(&manifest.body)
+    }
+
+    pub(super) fn read(&self, file: &str) -> String {
+        fs::read_to_string(self.checkout.path(file)).unwrap()
+    }
+
+    #[track_caller]
+    pub(super) fn edit_policy(&self, old: &str, new: &str) {
+        let file = "repository/quorate.toml";
+        self.checkout.env.write(file, replace_printed(&self.read(file), old, new));
+    }
+
+    pub(super) fn fill_in_registry(&self, text: &str) -> String {
+        text.replace("ghcr.io", self.registry.host())
+    }
+}
