@@ -108,7 +108,7 @@ run_group_histories() {
     prepare_peer_tests
     stage histories play_many_histories
     stage pairs run_peer_tests --test-threads "$PEER_TEST_THREADS"
-    stage small-world expect_result '2 passed' cargo test --lib -- --ignored small_world:: one_builder::
+    stage small-world check_all_small_worlds
 }
 
 # Repeats tests with each newer Nix. The tests of other accounts are left out, because they only find the Nix of the machine:

@@ -7,7 +7,7 @@ readonly MAX_PROGRAM_BYTES=20000000
 # About two screens.
 readonly MAX_QUICKSTART_LINES=100
 # For builds that run few tests. There, optimising our own crates takes longer than it saves.
-readonly UNOPTIMISED=(--config=profile.dev.package.quorate-{types,verify,bed}.opt-level=0)
+readonly UNOPTIMISED=(--config=profile.dev.package.quorate-{types,bed}.opt-level=0)
 # Tests with peers wait for their servers most of the time.
 readonly PEER_TEST_THREADS=$((3 * $(nproc)))
 
@@ -105,6 +105,13 @@ play_many_histories() {
     else
         expect_result "$SOME_PASSED" cargo test --test it -- --ignored histories::
     fi
+}
+
+# The exhaustive tests of the verifier, of which `cargo test` only runs samples. They are worth an optimised build.
+check_all_small_worlds() {
+    PROPTEST_CASES=256 expect_result "$SOME_PASSED; 0 failed; 0 ignored" \
+        cargo test --config=profile.dev.package.quorate-verify.opt-level=1 --package quorate-verify --lib -- \
+        --include-ignored small_world:: one_builder:: props::
 }
 
 # Runs tests and checks their counts, because a filter that matches no test passes too: expect_result PATTERN COMMAND…

@@ -11,6 +11,7 @@ mod one_builder;
 mod predictions;
 mod promotions;
 mod props;
+mod random;
 mod rebuild_plans;
 mod refusals;
 mod release_tags;

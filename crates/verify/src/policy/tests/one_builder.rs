@@ -5,6 +5,7 @@
 
 use quorate_types::oci::{Digest, Tag};
 
+use super::random::draw_sample;
 use super::samples::{SampleImage, sample_policy, sample_time};
 use super::vectors::sample_commit;
 use crate::policy::decision::promotion::{CommitHints, decide_promotion};
@@ -172,9 +173,7 @@ fn check_disputes(worlds: &[World]) {
 
 #[test]
 fn one_builder_never_ends_a_dispute() {
-    let worlds = World::list_all(&EARLIER_COMMITS, &DISPUTED_COMMITS);
-    // The step has no common divisor with the length of a list, so each value of each list occurs.
-    check_disputes(&worlds.into_iter().step_by(13).collect::<Vec<_>>());
+    check_disputes(&draw_sample(4, World::list_all(&EARLIER_COMMITS, &DISPUTED_COMMITS)));
 }
 
 #[test]
@@ -209,15 +208,19 @@ fn takes_tag(policy: &Policy, old_job: &SampleImage, tag: &Tag, holder: &World) 
         .is_ok()
 }
 
-#[test]
-fn one_builder_never_moves_a_tag_back() {
+/// The images that a tag can point to before an old job runs.
+fn list_holders() -> Vec<World> {
     let mut holders = World::list_all(&["a -"], &["b main main", "b v1.5.0 v1.5.0", "b v1.5.0 !v1.5.0"]);
     // If two approved commits share an index, only its version tag shows that the later commit was released.
     let shared = World::list_all(&["a v1.4.0 v1.4.0"], &["b v1.5.0 v1.5.0"]);
     holders.extend(shared.into_iter().filter(|world| world.released.contains(&"1.5.0")));
     // If no commit has a quorum, nothing shows which commit an index with another time belongs to.
     holders.retain(|world| matches!(world.time, None | Some(11)) || !world.lines[1].contains('!'));
+    holders
+}
 
+/// Checks that a tag that stays on one of the `holders` also stays after one more statement. Returns how many tags stayed.
+fn check_kept_tags(holders: &[World]) -> usize {
     let old_jobs = ["1 main main", "a v1.4.5 v1.4.5"].map(|line| SampleImage::new("old", &[line]));
     let [without_rules, with_rules] = TAG_RULES.map(build_policy);
     let mut kept_tags = 0;
@@ -239,6 +242,19 @@ fn one_builder_never_moves_a_tag_back() {
     }
 
     assert!(faults.is_empty(), "{}", faults.join("\n"));
+    kept_tags
+}
+
+#[test]
+fn one_builder_never_moves_a_tag_back() {
+    let kept_tags = check_kept_tags(&draw_sample(3, list_holders()));
+    assert!(kept_tags > 3, "only {kept_tags} tags stayed");
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_one_builder_never_moves_a_tag_back_in_any_world() {
+    let kept_tags = check_kept_tags(&list_holders());
     assert!(kept_tags > 200, "only {kept_tags} tags stayed");
 }
 

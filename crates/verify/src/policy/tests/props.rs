@@ -521,7 +521,8 @@ fn find_exact_quorum(scenario: &DecisionScenario, verdict: &Verdict) -> Option<(
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+    // The group `histories` of the gate raises the number of cases with `PROPTEST_CASES`.
+    #![proptest_config(ProptestConfig { cases: 32, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn the_order_of_votes_does_not_matter(

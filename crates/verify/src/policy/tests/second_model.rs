@@ -13,6 +13,7 @@ use quorate_types::oci::{Digest, NixSystem, Platform, Tag, media_type};
 use quorate_types::reason::Reason;
 use serde_json::{Value, json};
 
+use super::random::SeededRng;
 use super::vectors::{
     ForeignStatement, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit,
     sample_key, sample_nar_hash,
@@ -54,28 +55,6 @@ fn random_cases_reach_every_verdict_and_are_written() {
     for word in ["refused", "equivocation", "dissent", "short", "met"] {
         let times = seen.get(word).copied().unwrap_or_default();
         assert!(times * 25 > count, "`{word}` is the verdict of {times} of {count} cases");
-    }
-}
-
-/// `SplitMix64` (Steele, Lea, Flood 2014). It returns the same numbers on every platform.
-struct SeededRng(u64);
-
-impl SeededRng {
-    fn next_below(&mut self, n: usize) -> usize {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        usize::try_from((z ^ (z >> 31)) % n as u64).unwrap()
-    }
-
-    /// Returns true with this probability.
-    fn chance_percent(&mut self, percent: usize) -> bool {
-        self.next_below(100) < percent
-    }
-
-    fn pick_one<'a, T: ?Sized>(&mut self, choices: &[&'a T]) -> &'a T {
-        choices[self.next_below(choices.len())]
     }
 }
 

@@ -13,6 +13,7 @@ use std::num::NonZeroU32;
 
 use quorate_types::oci::{Digest, Tag};
 
+use super::random::draw_sample;
 use super::samples::{SampleImage, sample_policy};
 use super::vectors::sample_commit;
 use crate::attestation::StatementClaim;
@@ -375,6 +376,12 @@ fn check_all_worlds(worlds: &[Vec<Commit>], lists: &str, dissent_form: DissentFo
 
 #[test]
 fn the_rules_hold_for_two_commits() {
+    check_all_worlds(&draw_sample(16, list_worlds("ab", &COUNTS)), "", DissentForm::LIKE_VOTES);
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_the_rules_hold_for_two_commits_in_each_state() {
     let worlds = list_worlds("ab", &COUNTS);
     assert_eq!(worlds.len(), 28 * 28);
     check_all_worlds(&worlds, "", DissentForm::LIKE_VOTES);
@@ -382,13 +389,22 @@ fn the_rules_hold_for_two_commits() {
 
 #[test]
 fn the_rules_hold_for_dissents_without_a_target_and_from_a_fork() {
-    let worlds = list_worlds("ab", &COUNTS_OF_STATES);
+    check_dissent_forms(&draw_sample(4, list_worlds("ab", &COUNTS_OF_STATES)));
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_the_rules_hold_for_each_form_of_dissent_in_each_state() {
+    check_dissent_forms(&list_worlds("ab", &COUNTS_OF_STATES));
+}
+
+fn check_dissent_forms(worlds: &[Vec<Commit>]) {
     let lists = &format!("sources = [{SOURCE:?}]\ntargets = [{TARGET:?}]");
 
     for (lists, source, target) in
         [("", Some(SOURCE), None), (lists, Some(FORK), Some(TARGET)), (lists, None, None)]
     {
-        check_all_worlds(&worlds, lists, DissentForm { source, target });
+        check_all_worlds(worlds, lists, DissentForm { source, target });
     }
 }
 

@@ -1,6 +1,7 @@
 //! A third small world: four versions are in any state, and one of them is promoted. A further tag may lie about its version.
 
 use crate::policy::tests::newest_releases::SearchCase;
+use crate::policy::tests::random::draw_sample;
 
 /// The commits in their order, with their versions. The last commit is a fix for an older line.
 const VERSIONS: [(char, &str); 4] = [('a', "1.4.0"), ('b', "1.5.0"), ('c', "2.0.0"), ('d', "1.4.1")];
@@ -18,7 +19,14 @@ const STATES: [State; 5] =
     [State::Untagged, State::Approved, State::Waiting, State::Disputed, State::Withdrawn];
 
 /// `promoted` and `under_wrong_tag` are positions in [`VERSIONS`].
-fn check_world(states: [State; 4], promoted: usize, under_wrong_tag: Option<usize>) {
+#[derive(Clone, Copy)]
+struct World {
+    states: [State; 4],
+    promoted: usize,
+    under_wrong_tag: Option<usize>,
+}
+
+fn check_world(World { states, promoted, under_wrong_tag }: World) {
     let name_image =
         |position: usize| if position == promoted { "new" } else { VERSIONS[position].1 }.to_owned();
     let mut case = SearchCase::default();
@@ -47,16 +55,28 @@ fn check_world(states: [State; 4], promoted: usize, under_wrong_tag: Option<usiz
     assert_eq!(found, name_image(newest), "{states:?}, {promoted}, {under_wrong_tag:?}");
 }
 
-#[test]
-fn the_search_finds_the_highest_valid_version() {
+fn list_worlds() -> Vec<World> {
+    let mut worlds = Vec::new();
     for promoted in 0..VERSIONS.len() {
         for number in 0..STATES.len().pow(3) {
             let mut others = [number % 5, number / 5 % 5, number / 25].into_iter().map(|digit| STATES[digit]);
             let states = [0, 1, 2, 3]
                 .map(|position| if position == promoted { State::Untagged } else { others.next().unwrap() });
             for under_wrong_tag in [None, Some(0), Some(1), Some(2), Some(3)] {
-                check_world(states, promoted, under_wrong_tag);
+                worlds.push(World { states, promoted, under_wrong_tag });
             }
         }
     }
+    worlds
+}
+
+#[test]
+fn the_search_finds_the_highest_valid_version() {
+    draw_sample(100, list_worlds()).into_iter().for_each(check_world);
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_the_search_finds_the_highest_valid_version_in_each_world() {
+    list_worlds().into_iter().for_each(check_world);
 }

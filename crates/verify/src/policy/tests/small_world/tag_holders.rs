@@ -6,6 +6,7 @@ use super::{parse_tag, promote_to};
 use crate::policy::decision::promotion::{CommitHints, decide_promotion};
 use crate::policy::plan::moves::CurrentTagTarget;
 use crate::policy::plan::{CurrentTag, NewerReleaseResult, TagMoveOptions, TagStep, plan_tags};
+use crate::policy::tests::random::draw_sample;
 use crate::policy::tests::samples::{SampleImage, sample_policy, sample_time};
 use crate::policy::tests::vectors::sample_commit;
 use crate::policy::{Policy, ReleaseExpectations, TagKind};
@@ -187,11 +188,12 @@ impl World {
     }
 }
 
-#[test]
-fn latest_moves_by_the_refs_that_it_accepts() {
-    let commits: Vec<Commit> = VERSIONS.into_iter().flat_map(Commit::list_states).collect();
-    assert_eq!(commits.len(), 3 * 16);
+fn list_commits() -> Vec<Commit> {
+    VERSIONS.into_iter().flat_map(Commit::list_states).collect()
+}
 
+/// Checks each pair of these commits.
+fn check_pairs(commits: &[Commit]) {
     for (followed, refs) in [(Followed::Branch, "'main'"), (Followed::GitTags, "'v*'"), (Followed::Both, "")]
     {
         let rules = format!(
@@ -200,7 +202,7 @@ fn latest_moves_by_the_refs_that_it_accepts() {
         let policy = sample_policy(&rules, "");
 
         for images in [Images::Different, Images::SameWithCommitTimes, Images::SameWithoutCommitTimes] {
-            for &holder in &commits {
+            for &holder in commits {
                 for &promoted in
                     commits.iter().filter(|commit| commit.digit != holder.digit && !commit.is_disputed)
                 {
@@ -209,4 +211,17 @@ fn latest_moves_by_the_refs_that_it_accepts() {
             }
         }
     }
+}
+
+#[test]
+fn latest_moves_by_the_refs_that_it_accepts() {
+    check_pairs(&draw_sample(8, list_commits()));
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_latest_moves_by_the_refs_that_it_accepts_in_each_world() {
+    let commits = list_commits();
+    assert_eq!(commits.len(), 3 * 16);
+    check_pairs(&commits);
 }
