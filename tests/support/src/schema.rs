@@ -1,8 +1,9 @@
 //! Validation of documents with the published schemas.
 
-use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
+use std::sync::LazyLock;
 
 use boon::{Compiler, SchemaIndex, Schemas};
 use serde_json::Value;
@@ -10,22 +11,29 @@ use serde_json::Value;
 /// The prefix of each schema's `$id`.
 pub const SCHEMA_ID_PREFIX: &str = "https://quorate.dev/schemas/";
 
-thread_local! {
-    static SCHEMAS: RefCell<Validator> = RefCell::new(Validator::load());
-}
+static VALIDATOR: LazyLock<Validator> = LazyLock::new(Validator::load);
 
 struct Validator {
     schemas: Schemas,
-    compiler: Compiler,
+    by_file_name: BTreeMap<String, SchemaIndex>,
 }
 
 impl Validator {
     fn load() -> Self {
         let mut compiler = Compiler::new();
+        let mut names = Vec::new();
         for (name, schema) in read_schemas() {
             compiler.add_resource(&format!("{SCHEMA_ID_PREFIX}{name}"), schema).unwrap();
+            names.push(name);
         }
-        Self { schemas: Schemas::new(), compiler }
+
+        let mut schemas = Schemas::new();
+        let mut by_file_name = BTreeMap::new();
+        for name in names {
+            let index = compiler.compile(&format!("{SCHEMA_ID_PREFIX}{name}"), &mut schemas);
+            by_file_name.insert(name, index.unwrap_or_else(|error| panic!("{error:#}")));
+        }
+        Self { schemas, by_file_name }
     }
 }
 
@@ -45,12 +53,8 @@ pub fn read_schemas() -> Vec<(String, Value)> {
 
 /// Validates a document with the schema in the file `name`.
 pub fn validate_document(name: &str, document: &Value) -> Result<(), String> {
-    SCHEMAS.with_borrow_mut(|Validator { schemas, compiler }| {
-        let index: SchemaIndex = compiler
-            .compile(&format!("{SCHEMA_ID_PREFIX}{name}"), schemas)
-            .map_err(|error| format!("{error:#}"))?;
-        schemas.validate(document, index).map_err(|error| format!("{error:#}"))
-    })
+    let index = VALIDATOR.by_file_name.get(name).unwrap_or_else(|| panic!("no schema is called {name}"));
+    VALIDATOR.schemas.validate(document, *index).map_err(|error| format!("{error:#}"))
 }
 
 /// The schema file for the output of a command, according to its `mediaType`. Only predicates have none.
