@@ -293,8 +293,8 @@ impl<'a> ReleaseLogQuery<'a> {
             self.log_rule.key()
         ))
         .hint_with_command(
-"withdraw the newer releases that are no longer valid. This command lists them:\n",
-PrintedCommand::new("status", &self.verdict.repository).with_switch("--all"))
+            "withdraw the newer releases that are no longer valid. This command lists them:\n",
+            PrintedCommand::new("status", &self.verdict.repository).with_switch("--all"))
     }
 
     fn is_withdrawn(&self, release: &ReleaseRecord, rules: &[&ImageRule]) -> bool {

@@ -50,8 +50,6 @@ pub struct StoredVote {
     /// The digest of the manifest that contains the vote.
     pub manifest: String,
     pub tag_count: usize,
-    /// Whether the registry has the referrers API, but only a tag leads to the vote.
-    pub is_unlisted: bool,
 }
 
 pub struct LogEntry {
@@ -96,14 +94,7 @@ impl StoreReader {
             };
             let tag_count = repository.tags.values().filter(|named| *named == digest).count();
             if tag_count > 0 || store.is_listed(place.path(), digest) {
-                let is_unlisted = store.has_referrers_api() && repository.unlisted.contains(digest);
-                votes.push(StoredVote {
-                    vote: vote.clone(),
-                    place,
-                    manifest: digest.clone(),
-                    tag_count,
-                    is_unlisted,
-                });
+                votes.push(StoredVote { vote: vote.clone(), place, manifest: digest.clone(), tag_count });
             }
         }
         votes

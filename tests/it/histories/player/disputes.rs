@@ -26,14 +26,8 @@ impl Player<'_> {
         let Dispute { digest, commit, git_ref, .. } = dispute;
         let repository = self.project.repository(dispute.place);
 
-        // `verify` need not look for an unlisted dissent.
-        let line = if dispute.is_unlisted {
-            format!("pack {repository}@{digest} --out pack.json --expect-commit {}", commit.hash())
-        } else {
-            format!("verify {repository}@{digest} --expect-commit {}", commit.hash())
-        };
-        let by_version = git_ref.version().filter(|_| !dispute.is_unlisted);
-        let by_version = by_version.map(|version| format!("verify {repository}:{version}@{digest}"));
+        let line = format!("verify {repository}@{digest} --expect-commit {}", commit.hash());
+        let by_version = git_ref.version().map(|version| format!("verify {repository}:{version}@{digest}"));
 
         for line in [line].into_iter().chain(by_version) {
             let outcome = self.run(&split_arguments(&line, &[]), None);

@@ -109,7 +109,7 @@ impl KeptVotes {
         }
         self.possible.extend(question.select_votes(model, |_| true));
         if fault.is_none() && question.find_image(model).completeness == Completeness::All {
-            self.certain.extend(question.select_votes(model, |stored| !stored.is_unlisted));
+            self.certain.extend(question.select_votes(model, |_| true));
         }
         self.admitted_under = (fault.is_none() && is_admitted).then(|| model.policy.clone());
     }
@@ -147,15 +147,12 @@ impl Question<'_> {
         if is_approved_with(&kept.certain) && is_approved_with(&kept.possible) {
             return Answer::Approved;
         }
-        // Only `promote` must look for unlisted votes if the listed ones have a quorum.
-        let mut readable = vec![self.select_votes(model, |stored| !stored.is_unlisted), stored];
+        let mut readable = vec![stored];
         let is_outage = fault.is_some_and(Fault::is_outage);
         let is_an_origin =
             model.list_votes(self.place).any(|stored| model.is_named_by(self.place, &stored.vote));
         if is_outage || fault.is_some() && is_an_origin {
             // An origin does not need its mirror. During an outage, a mirror with a quorum does not need its origin.
-            readable
-                .push(self.select_votes(model, |stored| stored.place == self.place && !stored.is_unlisted));
             readable.push(self.select_votes(model, |stored| stored.place == self.place));
         }
         if matches!(fault, Some(Fault::Failure { .. })) {

@@ -15,8 +15,6 @@ pub struct Dispute {
     pub digest: String,
     pub commit: Commit,
     pub git_ref: GitRef,
-    /// Whether only a tag leads to the dissent.
-    pub is_unlisted: bool,
 }
 
 /// The releases with a dissent that is stored, is not waived, and whose builder is not revoked.
@@ -34,7 +32,6 @@ pub fn list_disputes(model: &Model) -> BTreeSet<Dispute> {
                 digest: index.digest.clone(),
                 commit: stored.vote.commit,
                 git_ref: stored.vote.git_ref,
-                is_unlisted: stored.is_unlisted,
             }));
         }
     }
