@@ -24,8 +24,8 @@ use crate::ops::audit::upgrade::{ComparedSettings, SettingsJudge, compare_answer
 /// Check new settings before the webhook gets them
 ///
 /// Loads the files as `webhook serve` does, checks the certificate, and lists the images of Pods and workloads that would
-/// lose their approval. It logs in like `kubectl`, and changes nothing. An outage only causes a warning. The Helm chart runs this
-/// command before each upgrade.
+/// lose their approval. It logs in like `kubectl`, and changes nothing. An outage only causes a warning, unless an exemption
+/// ends. With `upgradeCheck`, the Helm chart runs this command before each upgrade.
 #[derive(Args)]
 #[command(after_help = "\
 Example:

@@ -152,7 +152,7 @@ fn each_duration_accepts_seconds_and_minutes() {
         assert_eq!(help.matches("<SECONDS>").count(), help.matches("--commit-time <SECONDS>").count());
         assert_eq!(help.matches("<TIME>").count(), help.matches("--built-at <TIME>").count());
 
-        let help = help.replace("<WHEN>", "<DURATION>");
+        let help = help.replace("--since <WHEN>", "--since <DURATION>");
         for option in help.lines().filter_map(|line| line.trim().strip_suffix(" <DURATION>")) {
             if !checked.insert(option.to_owned()) {
                 continue;
