@@ -443,7 +443,12 @@ fn a_tag_moves_only_to_releases_of_its_refs() {
         let run =
             env.quorate(&["promote", &release.reference, "--tag", tag, "--allow-rollback", "-o", "json"]);
         let run = run.exits(code);
-        assert_eq!(code == 1, run.stderr.contains("hint: promote another release"), "{}", run.stderr);
+        assert_eq!(
+            code == 1,
+            run.stderr.contains("hint: use a release that the tag accepts"),
+            "{}",
+            run.stderr
+        );
         run.json()
     };
     attest("refs/heads/main");

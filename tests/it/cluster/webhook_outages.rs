@@ -69,7 +69,7 @@ fn a_refresh_downloads_no_kept_manifest_and_finds_a_dissent() {
             .collect()
     };
     poll_until("three refreshes", || list_refreshes().len() >= 3);
-    assert_eq!(list_refreshes()[2] - list_refreshes()[1], 12, "the manual states the requests of a refresh");
+    assert_eq!(list_refreshes()[2] - list_refreshes()[1], 18, "the manual states the requests of a refresh");
     assert!(
         !registry
             .requests()
