@@ -28,6 +28,15 @@ use quorate_verify::attestation::provider::install_ring_provider;
 /// If the process has installed another provider for the `sigstore-*` crates.
 pub fn install_crypto_providers() -> Result<(), Error> {
     // An error only means that the caller has chosen a provider, which then serves our connections too.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    let _ = new_tls_provider().install_default();
     install_ring_provider()
+}
+
+/// The algorithms of `ring` for TLS.
+#[allow(
+    deprecated,
+    reason = "it lacks post-quantum algorithms, but `deny.toml` allows no other crypto library"
+)]
+pub fn new_tls_provider() -> rustls::crypto::CryptoProvider {
+    rustls::crypto::ring::default_provider()
 }

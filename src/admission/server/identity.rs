@@ -65,7 +65,7 @@ impl ReplicaKey {
         let key = PrivateKeyDer::from_pem_slice(key)
             .map_err(|_| Error::invalid_request("the key of the server's certificate is not PEM"))?;
 
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(quorate_clients::new_tls_provider());
         let recognizer = ReplicaRecognizer::from_chain(&chain, &provider).ok_or_else(not_pem)?;
         let key = CertifiedKey::from_der(chain, key, &provider).map_err(|error| {
             Error::invalid_request("the server's certificate and its key cannot be used together")
@@ -91,7 +91,7 @@ impl ReplicaKey {
         let chain = [CertificateDer::from(certificate)];
         let Ok(signer) = EndEntityCert::try_from(&chain[0]) else { return false };
 
-        let known = rustls::crypto::ring::default_provider().signature_verification_algorithms.mapping;
+        let known = quorate_clients::new_tls_provider().signature_verification_algorithms.mapping;
         let mut algorithms =
             known.iter().filter(|(scheme, _)| SIGNATURE_SCHEMES.contains(scheme)).flat_map(|(_, all)| *all);
         algorithms.any(|algorithm| signer.verify_signature(*algorithm, message, signature).is_ok())

@@ -100,7 +100,8 @@ async fn bind_listener(address: SocketAddr) -> std::io::Result<TcpListener> {
 }
 
 fn build_tls_acceptor(identity: Arc<ServerIdentity>) -> TlsAcceptor {
-    let clients = AnyClientCertVerifier { provider: Arc::new(rustls::crypto::ring::default_provider()) };
+    let clients = AnyClientCertVerifier { provider: Arc::new(quorate_clients::new_tls_provider()) };
+    #[allow(deprecated, reason = "it takes the provider that `quorate::init` or its caller has installed")]
     let mut config =
         ServerConfig::builder().with_client_cert_verifier(Arc::new(clients)).with_cert_resolver(identity);
     config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];

@@ -8,7 +8,7 @@ use std::time::Duration;
 use quorate_clients::{http, verify_handshakes_with_provider};
 use quorate_types::error::Error;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, ring};
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::sign::SingleCertAndKey;
 use rustls::{CertificateError, ClientConfig, Error as TlsError};
@@ -47,7 +47,7 @@ impl ReplicaClient {
     pub(crate) fn new(replica_key: Arc<ReplicaKey>) -> Result<Self, Error> {
         let failed = || Error::invalid_request("cannot create a client for the other replicas");
 
-        let provider = Arc::new(ring::default_provider());
+        let provider = Arc::new(quorate_clients::new_tls_provider());
         let config = ClientConfig::builder_with_provider(provider.clone())
             .with_safe_default_protocol_versions()
             .map_err(|error| failed().caused_by(error))?

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use tokio_rustls::rustls::crypto::ring::default_provider;
+use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
@@ -19,7 +19,8 @@ pub(crate) fn server_config(
     http2: bool,
     clients: Option<&TlsAuthority>,
 ) -> ServerConfig {
-    let provider = Arc::new(default_provider());
+    #[allow(deprecated, reason = "quorate uses `ring` too")]
+    let provider = Arc::new(ring::default_provider());
     let key = PrivatePkcs8KeyDer::from(authority.key_der());
     let key = provider.key_provider.load_private_key(key.into()).expect("a P-256 key is known to ring");
     let certified = CertifiedKey::new(vec![CertificateDer::from(authority.certificate_der())], key);

@@ -124,6 +124,7 @@ pub fn client_trusting(authorities: &Path) -> reqwest::ClientBuilder {
         roots.add(authority.unwrap()).unwrap();
     }
     // Otherwise rustls installs a provider itself, and `quorate::init` fails in all later tests.
+    #[allow(deprecated, reason = "quorate uses `ring` too")]
     let config = rustls::ClientConfig::builder_with_provider(rustls::crypto::ring::default_provider().into());
     let mut config = config
         .with_safe_default_protocol_versions()

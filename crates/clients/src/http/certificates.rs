@@ -146,9 +146,7 @@ impl TlsCertificates {
 }
 
 fn crypto_provider() -> Arc<CryptoProvider> {
-    CryptoProvider::get_default()
-        .cloned()
-        .unwrap_or_else(|| Arc::new(rustls::crypto::ring::default_provider()))
+    CryptoProvider::get_default().cloned().unwrap_or_else(|| Arc::new(crate::new_tls_provider()))
 }
 
 /// The TLS configuration of a client that never uses TLS. It accepts no certificate, and reads no file.
@@ -322,7 +320,7 @@ Af8EBTADAQH/MAoGCCqGSM49BAMCA0gAMEUCIQDBrWrkhvlaHbdMJlY45ryXpJ3u
     #[test]
     fn the_error_for_a_certificate_without_a_host_has_the_command() {
         let given = CertificateDer::from_pem_slice(OPENSSL_CA_PEM.as_bytes()).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crate::new_tls_provider());
         let verifier = CaFileVerifier { ca_file_certificates: vec![given.clone()], system: None, provider };
         for (host, name) in [("r.example", "DNS:r.example"), ("127.0.0.1", "IP:127.0.0.1")] {
             let host = ServerName::try_from(host).unwrap();

@@ -95,7 +95,7 @@ impl KubernetesLogin {
     }
 
     pub(super) fn tls_config(&self) -> Result<ClientConfig, Error> {
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = Arc::new(crate::new_tls_provider());
         let name = self.server_name.clone().map(ServerName::try_from).transpose();
         let name = name.map_err(|error| unusable_login_error("the server name").caused_by(error))?;
         let verifier =
