@@ -63,7 +63,7 @@ impl StatusRun<'_> {
             let preview = self.preview_versions(verdict, tagged).await?;
             // The votes can be too old for a promotion.
             if preview.1.verdict.group.is_some() {
-                self.add_tagged_release(&mut own, preview, &rules).await?;
+                Box::pin(self.add_tagged_release(&mut own, preview, &rules)).await?;
             }
             releases.extend(others.into_iter().chain(own));
         }

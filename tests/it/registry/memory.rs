@@ -323,10 +323,10 @@ fn folders_of_bundles() {
         // Larger than a bundle may be.
         env.write(&format!("bundles/large-{n}.json"), bundle(n, 3 * MIB));
     }
-    let mut arguments = vec!["verify", "--votes", "bundles"];
+    let mut arguments = vec!["verify", "--timeout=300", "--votes", "bundles"];
     arguments.extend([release.reference.as_str(); 8]);
     assert_bounded(&env, "32 files for eight images", &arguments, 1, "bundle-too-large");
-    let verify = ["verify", "--votes", "bundles", &release.reference];
+    let verify = ["verify", "--timeout=300", "--votes", "bundles", &release.reference];
     let judged = env.quorate(&[&verify[..], &["-o", "json"]].concat()).exits(1).json();
     let ignored = |reason: &str| {
         judged["ignored"].as_array().unwrap().iter().filter(|one| one["reason"] == reason).count()

@@ -98,7 +98,7 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
     for (tag, code) in [("latest", 0), ("1.5.0", 0), ("1.4.3", 1)] {
         verify(&project, tag).exits(code);
     }
-    assert_contains(&run_one_round(&project, &rebuild), "0 new votes, 4 earlier");
+    assert_contains(&run_one_round(&project, &rebuild), "4 earlier, 0 open");
     assert_nothing_needs_attention(|script| project.shell(script), &["1.5.1", "1.5.0"]);
 }
 

@@ -87,7 +87,7 @@ fn without_unreleased_versions<'a>(
         let BuildPredicate { commit, sequence, target, git_ref, .. } = &statement.build;
         match git_ref.as_deref().and_then(|git_ref| rule.git_tags.parse_version(git_ref)) {
             Some(version) => {
-                by_commit.entry((commit, sequence, target)).or_default().push((builder, statement, version))
+                by_commit.entry((commit, sequence, target)).or_default().push((builder, statement, version));
             }
             None => kept.push((builder, statement)),
         }
