@@ -40,7 +40,6 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
         "peers",
         &[
             signing::service_faults::trials,
-            registries::trial::trials,
             builds::tutorial::trials,
             registries::two_years::trials,
             registries::release::trials,

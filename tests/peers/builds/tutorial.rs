@@ -1,6 +1,6 @@
 //! Runs the code blocks of the tutorial, with Nix, nix2container, a registry and Rekor.
 //!
-//! Only the addresses of GitHub and its registry are replaced. The steps of the workflow run on [`HostedRunner::github`].
+//! [`CREATE_POLICY`] and [`WORKFLOW`] stand in for the files of `init`. The steps run on [`HostedRunner::github`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -20,6 +20,17 @@ use crate::jobs::hosted_runner::{HostedRunner, JOB_TOKEN};
 use crate::jobs::manual::{assert_output_is_shown, list_blocks_with_languages};
 
 const GIT_TAG: &str = "v1.4.2";
+
+/// Creates a policy with two builders. Both have keys, because the runner has no identity.
+const CREATE_POLICY: &str = r"quorate key generate ../ci.key
+quorate key public ../ci.key > ../github.pub
+quorate key generate ../basement.key
+quorate policy new ghcr.io/acme/app --platform amd64,arm64 --quorum 2 \
+  --public-key ../github.pub,../basement.key.pub > quorate.toml
+";
+
+/// The commands of the jobs that `init` writes, without their actions.
+const WORKFLOW: &str = include_str!("tutorial.yml");
 
 /// The flake around the package of the tutorial. `real.nix` calls the program of nix2container, without nixpkgs.
 const FLAKE: &str = r#"{
@@ -54,7 +65,7 @@ fn follow_tutorial([registry, nix, nix2container, _, rekor, tsa, cosign]: [&Path
     let mut machines = NixMachines::start(registry, nix, &[tools]);
     machines.variables.extend(services.environment());
     let (blocks, outputs) = read_code_and_outputs(&machines);
-    let [package, check, keys, build_job, release_job, second_builder, verify] = &blocks[..] else {
+    let [package, check, _init, second_builder, verify] = &blocks[..] else {
         panic!("the tutorial has other code blocks: {blocks:#?}");
     };
     let mut printed = Vec::new();
@@ -67,13 +78,13 @@ fn follow_tutorial([registry, nix, nix2container, _, rekor, tsa, cosign]: [&Path
     }
     machines.commit(CHECKOUT);
     printed.push(machines.run(CHECKOUT, check).exits(0));
-    machines.run(CHECKOUT, keys).exits(0);
+    machines.run(CHECKOUT, &CREATE_POLICY.replace("ghcr.io", machines.registry.host())).exits(0);
     let commit = machines.commit(CHECKOUT);
     run_git(&machines.path(CHECKOUT), &["tag", GIT_TAG]);
 
     let run = WorkflowRun {
         machines: &machines,
-        workflow: parse_yaml(&format!("{build_job}{release_job}")),
+        workflow: parse_yaml(&WORKFLOW.replace("ghcr.io", machines.registry.host())),
         commit,
     };
     for matrix in run.workflow["jobs"]["build"]["strategy"]["matrix"]["include"].as_array().unwrap() {

@@ -21,6 +21,7 @@ use super::merge_project::MergeProject;
 use super::raised_quorum::{assert_nothing_needs_attention, preview_policy};
 
 pub(super) const PAGE: &str = "merge-job.md";
+const BUILDER_PAGE: &str = "rebuilder.md";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     use Peer::{
@@ -66,7 +67,7 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
     let _daemon = project.add_dockerfile(buildkit);
     let workflow = release_twice_with_one_vote(&mut project, &read_block("imagetools create"));
 
-    add_to_image_rule(&project, "sources = ");
+    add_to_image_rule(&project, BUILDER_PAGE, "sources = ");
     project.run_script(&read_block("quorate init")).exits(0);
     // The runners of both platforms are this machine.
     let steps = replace_printed(&read_block("SOURCE_REF="), "RESULT=", "SYSTEM=${{ matrix.arch }} RESULT=");
@@ -74,15 +75,16 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
     project.release(&workflow, "v1.5.0").exits(0);
 
     add_second_builder(&mut project, &workflow);
-    let since = project.run_script(&read_block("git log")).exits(0).stdout;
-    let rebuild = replace_printed(&read_block("--since"), "2026-12-30T09:41:07Z", since.trim());
+    let since = project.run_script(&read_printed_block(BUILDER_PAGE, "git log")).exits(0).stdout;
+    let rebuild =
+        replace_printed(&read_printed_block(BUILDER_PAGE, "--since"), "2026-12-30T09:41:07Z", since.trim());
     let rebuild = format!("cd ../second\nPATH='{}':$PATH\nexec {rebuild}", buildkit.display());
     let (server, first_round) = ServerProcess::start(
         &mut project.shell(&replace_printed(&rebuild, "10m", "5s")),
         &project.checkout.path("second/log"),
         |log| log.contains(" open\n").then(|| log.to_owned()),
     );
-    assert_shown(&project, "2 new votes", &first_round);
+    assert_output_is_shown(&read_printed_block(BUILDER_PAGE, "2 new votes"), &first_round);
 
     project.edit_policy("quorum = 1", "quorum = 2");
     let preview = preview_policy(|script| project.shell(script)).exits(1).stdout;
@@ -115,7 +117,7 @@ fn follow_guide_with_flake(
         &replace_build_steps(&read_block("imagetools create"), &steps),
     );
 
-    add_to_image_rule(&project, "sources = ");
+    add_to_image_rule(&project, BUILDER_PAGE, "sources = ");
     add_second_builder(&mut project, &workflow);
     let gitea = Gitea::start(gitea, modules);
     let _runner = gitea.start_runner(runner, &RUNNER_LABELS);
@@ -141,7 +143,10 @@ fn follow_guide_with_flake(
     assert_nothing_needs_attention(|script| project.shell(&with_votes(script)), &["1.5.0", "1.4.3", "1.4.2"]);
 
     // The command for a server gets the same images.
-    let rebuild = format!("cd ../second\n{} --newest 1", read_block("--package image").trim_end());
+    let rebuild = format!(
+        "cd ../second\n{} --newest 1",
+        read_printed_block(BUILDER_PAGE, "--package image").trim_end()
+    );
     assert_contains(&run_one_round(&project, &rebuild), "2 new votes");
 }
 
@@ -158,7 +163,7 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
 
     let workflow = add_policy_and_merge_job(&mut project, &before);
     project.edit_policy("name = \"{", "name = \"v{");
-    add_to_image_rule(&project, "git_tags = ");
+    add_to_image_rule(&project, PAGE, "git_tags = ");
     let workflow = replace_line(&workflow, "CANDIDATE: ", "");
     let workflow = replace_line(&workflow, "quorate assemble", &read_block("GITHUB_ENV"));
     project.release(&workflow, "web/v1.4.2").exits(0);
@@ -174,7 +179,7 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
 
     let rule = read_block("refs/heads/main");
     project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), &rule);
-    add_to_image_rule(&project, "sources = ");
+    add_to_image_rule(&project, BUILDER_PAGE, "sources = ");
     project.edit_policy(r#"["refs/tags/*"]"#, r#"["refs/tags/*", "refs/heads/main"]"#);
     add_second_builder(&mut project, &workflow);
     project.run_workflow().exits(0);
@@ -230,7 +235,7 @@ fn add_policy_and_merge_job(project: &mut MergeProject<'_>, before: &str) -> Str
 
 /// The builder creates its key in the folder `second`, and the project commits the new policy.
 fn add_second_builder(project: &mut MergeProject<'_>, workflow: &str) {
-    let add_builder = read_printed_block("rebuilder.md", "quorate policy add-builder");
+    let add_builder = read_printed_block(BUILDER_PAGE, "quorate policy add-builder");
     let script = format!(
         "mkdir ../second\ncp quorate.toml ../second\ncd ../second\n{add_builder}cp quorate.toml ../repository"
     );
@@ -294,9 +299,9 @@ fn read_block(text: &str) -> String {
     read_printed_block(PAGE, text)
 }
 
-/// Adds the block with `text` below `[[image]]`.
-fn add_to_image_rule(project: &MergeProject<'_>, text: &str) {
-    project.edit_policy("[[image]]\n", &format!("[[image]]\n{}", read_block(text)));
+/// Adds the block of `page` with `text` below `[[image]]`.
+fn add_to_image_rule(project: &MergeProject<'_>, page: &str, text: &str) {
+    project.edit_policy("[[image]]\n", &format!("[[image]]\n{}", read_printed_block(page, text)));
 }
 
 fn replace_build_steps(workflow: &str, steps: &str) -> String {

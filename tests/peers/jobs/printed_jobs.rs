@@ -36,14 +36,12 @@ const MANUAL_JOBS: [PrintedJob; 6] = [
 ];
 
 const PULL_REQUEST_JOB: (&str, &str) = ("reproducible.md", "on: pull_request");
-/// The jobs of the manual that have a test of their own: here, in `gitlab.rs`, `late_votes.rs`, `merge_job.rs` and
-/// `builds/tutorial.rs`.
-const OTHER_JOBS: [(&str, &str); 5] = [
+/// The jobs of the manual that have a test of their own: here, in `gitlab.rs`, `late_votes.rs` and `merge_job.rs`.
+const OTHER_JOBS: [(&str, &str); 4] = [
     PULL_REQUEST_JOB,
     (super::merge_job::PAGE, "imagetools create"),
     ("late-votes.md", "needs: release"),
     ("other-ci.md", "component:"),
-    ("tutorial.md", "quorate attest"),
 ];
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {

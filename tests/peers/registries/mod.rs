@@ -8,6 +8,5 @@ pub(crate) mod promote_to;
 pub(crate) mod push;
 pub(crate) mod registry_login;
 pub(crate) mod release;
-pub(crate) mod trial;
 pub(crate) mod two_years;
 pub(crate) mod votes_at_once;
