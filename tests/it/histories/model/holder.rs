@@ -58,12 +58,20 @@ impl Image {
         released
     }
 
-    /// Whether a statement has a further version of a commit that was released with this index.
-    fn states_unreleased_version(&self, statement: &Vote) -> bool {
+    /// Whether a statement has a further version of a commit that was released with this index. Fewer builders than the quorum
+    /// must not lower the index, so they only replace their own statements.
+    fn states_unreleased_version(&self, statement: &Vote, tag: &str) -> bool {
         let has_tag = |version: Version| self.version_tags.get(&version) == Some(&true);
-        let mut of_commit = self.statements.iter().filter(|other| other.commit == statement.commit);
+        let of_commit = self.statements.iter().filter(|other| other.commit == statement.commit);
+        let released = of_commit.filter(|other| other.git_ref.version().is_some_and(has_tag));
+        let builders: BTreeSet<_> = released.map(|other| &other.builder).collect();
+
         statement.git_ref.version().is_some_and(|version| !has_tag(version))
-            && of_commit.any(|other| other.git_ref.version().is_some_and(has_tag))
+            && (builders.len() >= self.quorum_of_tag(tag) || builders.contains(&statement.builder))
+    }
+
+    fn quorum_of_tag(&self, tag: &str) -> usize {
+        if tag == "staging" { 1 } else { self.quorum }
     }
 
     /// How new the image is for a tag that names it, or that could move to it as a newer release.
@@ -91,13 +99,16 @@ impl Image {
 
         let follows_versions = self.tag_rules.classify(tag) == TagKind::Newest;
         let find_newest = |statements: &[Vote]| {
-            let ranked = statements.iter().filter(|vote| !self.states_unreleased_version(vote)).map(|vote| {
-                let version = vote.git_ref.version().filter(|_| !self.tag_rules.follows_branch(tag));
-                let can_own = self.has_signs_of(vote.commit, version.as_slice(), statements);
-                let position =
-                    Position { version: if follows_versions { version } else { None }, commit: vote.commit };
-                (can_own, (self.tag_rules.accepts_ref(tag, vote.git_ref), position))
-            });
+            let ranked =
+                statements.iter().filter(|vote| !self.states_unreleased_version(vote, tag)).map(|vote| {
+                    let version = vote.git_ref.version().filter(|_| !self.tag_rules.follows_branch(tag));
+                    let can_own = self.has_signs_of(vote.commit, version.as_slice(), statements);
+                    let position = Position {
+                        version: if follows_versions { version } else { None },
+                        commit: vote.commit,
+                    };
+                    (can_own, (self.tag_rules.accepts_ref(tag, vote.git_ref), position))
+                });
             ranked.max()
         };
 
@@ -109,7 +120,7 @@ impl Image {
 
     /// The votes whose commit and ref enough builders state for a tag, whether these votes still count or not.
     fn list_votes_with_quorum(&self, tag: &str) -> Vec<Vote> {
-        let quorum = if tag == "staging" { 1 } else { self.quorum };
+        let quorum = self.quorum_of_tag(tag);
         let votes = || self.statements.iter().filter(|vote| !vote.is_dissent);
         let has_quorum = |vote: &&Vote| {
             let same = votes().filter(|other| other.commit == vote.commit && other.git_ref == vote.git_ref);
