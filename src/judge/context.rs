@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join, try_join_all};
+use quorate_clients::parallel::join_until_error;
 use quorate_clients::registry::{
     CollectedBundles, RawManifest, Registry, SkippedManifest, UnlistedVotes, VoteSearch, is_denied,
 };
@@ -232,13 +233,13 @@ impl<'a> JudgingContext<'a> {
         let store = ImageStore::Repository(location.stored_in.clone());
         let repositories = self.vote_repositories(location.stored_in);
 
-        let found = try_join_all(children.iter().map(|child| {
+        let reads = children.iter().map(|child| {
             let votes = repositories
                 .iter()
                 .map(|repository| self.collect_required_votes(location, repository, child.digest));
             try_join(read_manifest_and_config(&self.registry, &store, &parts, child), try_join_all(votes))
-        }))
-        .await?;
+        });
+        let found = join_until_error(reads.collect()).await?;
 
         let mut skipped = Vec::new();
         for (child, (content, votes_by_repository)) in children.iter().zip(found) {

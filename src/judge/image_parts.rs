@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::try_join_all;
+use quorate_clients::parallel::join_until_error;
 use quorate_clients::registry::{RawManifest, Registry};
 use quorate_image::ImageStore;
 use quorate_storage::images::{self, missing_image_error};
@@ -57,9 +57,8 @@ pub(crate) async fn read_parts_without_votes(
 ) -> Result<ImageParts, Error> {
     let mut parts = ImageParts::from_root(&image.media_type, image.bytes);
     let children = list_child_manifests(&parts, policy, repository);
-    let found =
-        try_join_all(children.iter().map(|child| read_manifest_and_config(registry, store, &parts, child)))
-            .await?;
+    let reads = children.iter().map(|child| read_manifest_and_config(registry, store, &parts, child));
+    let found = join_until_error(reads.collect()).await?;
 
     for part in found.into_iter().flatten() {
         parts.add_child(part);

@@ -14,6 +14,7 @@ pub mod ethereum;
 pub mod http;
 pub mod kubernetes;
 pub mod notify;
+pub mod parallel;
 pub mod registry;
 #[doc(hidden)]
 pub mod released;

@@ -14,6 +14,7 @@ use super::error::RegistryError;
 use super::manifest::FetchedManifest;
 use super::referrers::Referrers;
 use super::vote_tags::{MAX_BUNDLE_MANIFEST_BYTES, SlotTags, TaggedManifest};
+use crate::parallel::join_until_error;
 
 /// The most bytes of a bundle.
 pub(super) const MAX_BUNDLE_BYTES: u64 = MAX_ATTESTATION_BYTES as u64;
@@ -238,7 +239,7 @@ impl Registry {
         let reads =
             reads.into_iter().map(|entry| self.fetch_bundle(repository, subject, entry, predicate_types));
         let mut bundles = BTreeMap::new();
-        for read in try_join_all(reads).await? {
+        for read in join_until_error(reads.collect()).await? {
             match read {
                 ReferrerContent::Bundle(digest, bytes) => {
                     bundles.insert(digest, bytes);
