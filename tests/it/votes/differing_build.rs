@@ -1,6 +1,6 @@
 //! A build that differs: `attest` shows the difference, and only signs a dissent that blocks the release.
 
-use quorate_bed::client::get;
+use quorate_bed::client::{get, get_manifest, put_manifest};
 use quorate_bed::{CannedResponse, Fault, FaultAction, RegistryOptions};
 use quorate_support::{
     AMD64, ARM64, COMMIT, OTHER_COMMIT, ProgramOutput, Release, SOURCE, TestEnv, build_image, describe_cell,
@@ -182,17 +182,43 @@ fn unreadable_votes_do_not_stop_a_dissent() {
     }
 }
 
-#[test]
-fn a_check_finds_a_dissent_that_the_registry_does_not_list_yet() {
-    let (env, release) = start_with_quorum();
+/// From now on, the registry lists no further referrer of the image for arm64.
+fn freeze_referrers(env: &TestEnv, release: &Release) {
     let referrers = format!("/v2/acme/app/referrers/{}", release.images[1].manifest_digest);
     let listed = get(&env.host(), &referrers, None).unwrap().body;
     let cached_list = CannedResponse::status(200).body(media_type::INDEX, listed);
     env.bed.registry.add_fault(Fault::new(FaultAction::Status(cached_list)).path(&referrers));
+}
+
+#[test]
+fn a_check_finds_a_dissent_that_the_registry_does_not_list_yet() {
+    let (env, release) = start_with_quorum();
+    freeze_referrers(&env, &release);
     env.quorate(&["verify", &release.reference]).exits(0);
 
     dissent(&env, &release, &[]).exits(0).notes("does not list");
     assert_blocked(&env, &release);
+}
+
+#[test]
+fn an_unlisted_dissent_whose_bundle_is_withheld_is_reported() {
+    let (env, release) = start_with_quorum();
+    freeze_referrers(&env, &release);
+    let report = dissent(&env, &release, &["-o", "json"]).exits(0).json();
+    let tag = report["attached"]["place"].as_str().unwrap();
+
+    // A small bundle is also inside its manifest, where the registry cannot withhold it.
+    let manifest = get_manifest(&env.host(), "acme/app", tag).unwrap().body;
+    let mut manifest: Value = serde_json::from_slice(&manifest).unwrap();
+    manifest["layers"][0].as_object_mut().unwrap().remove("data");
+    put_manifest(&env.host(), "acme/app", tag, media_type::MANIFEST, manifest.to_string().as_bytes())
+        .unwrap();
+    assert_blocked(&env, &release);
+
+    let bundle = manifest["layers"][0]["digest"].as_str().unwrap();
+    env.bed.registry.add_fault(Fault::status(404).path(&format!("/blobs/{bundle}")));
+    let report = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0).json();
+    assert_eq!(report["ignored"][0]["reason"], "bundle-withheld");
 }
 
 #[test]

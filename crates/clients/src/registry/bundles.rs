@@ -116,6 +116,8 @@ impl Registry {
 
         more.bundles.retain(|bundle| !votes.bundles.contains(bundle));
         votes.bundles.extend(more.bundles);
+        more.skipped.retain(|tagged| votes.skipped.iter().all(|listed| listed.digest != tagged.digest));
+        votes.skipped.extend(more.skipped);
         Ok(votes)
     }
 
