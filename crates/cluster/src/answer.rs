@@ -2,6 +2,7 @@
 
 use quorate_types::error::ErrorKind;
 use quorate_types::oci::Digest;
+use quorate_types::printed_command::PrintedCommand;
 use quorate_types::text::to_printable_line;
 
 /// Whether a cluster may run an image.
@@ -44,8 +45,8 @@ impl AdmissionDecision {
         Some(match self {
             Self::Met(_) | Self::Exempt(_) => return None,
             Self::Refused(_) => format!(
-                "`quorate verify {}` shows the votes, and `quorate status` the releases",
-                to_printable_line(image)
+                "`{}` shows the votes, and `quorate status` the releases",
+                PrintedCommand::new("verify", to_printable_line(image))
             ),
             Self::Uncovered => "ask the cluster administrator for a rule or an exemption".to_owned(),
             Self::Undecided(ErrorKind::Request) => "check the name and the tag of the image".to_owned(),

@@ -19,7 +19,9 @@ use crate::causes::{CauseJson, describe_causes, list_causes};
 use crate::json::{json_types, to_json_value};
 use crate::markdown::escape_markdown;
 use crate::render::{RenderReport, StepOutputs};
-use crate::style::{ResultTone, TextStyle, format_count, push_wrapped_line, shorten_digests};
+use crate::style::{
+    ResultTone, TextStyle, format_count, push_wrapped_line, quote_for_shell, shorten_digests,
+};
 
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild.v1+json";
 
@@ -392,7 +394,10 @@ impl RenderReport for RebuildReport {
                     let _ = writeln!(text, "    | {line}");
                 }
                 let _ = match &row.files[..] {
-                    [one, other] => writeln!(text, "    quorate compare \\\n      {one} \\\n      {other}"),
+                    [one, other] => {
+                        let [one, other] = [one, other].map(|file| quote_for_shell(file));
+                        writeln!(text, "    quorate compare \\\n      {one} \\\n      {other}")
+                    }
                     [log] => writeln!(text, "    log: {log}"),
                     _ => Ok(()),
                 };

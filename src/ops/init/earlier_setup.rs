@@ -6,8 +6,7 @@ use quorate_init::{
     BUILD_SCRIPT, BuildMethod, ExistingWorkflows, FlakePackage, Forge, GeneratedFile, ImageVariant,
     POLICY_PATH, ProjectSettings, WorkflowSource,
 };
-use quorate_report::init::format_variant_options;
-use quorate_report::style::quote_for_shell;
+use quorate_report::init::start_rebuild_command;
 use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::{Repository, Tag};
@@ -213,16 +212,13 @@ impl EarlierSetup {
             }
         }
 
+        let rebuild = start_rebuild_command(project).with_options("--build", project.build_command());
         if let Some(target) = &self.sibling_target {
             steps.push(format!(
-                "a second builder now needs one run for each variant: add `--target {target}` to its command, and run another with `{}`",
-                format_image_options(project)
+                "a second builder now needs one run for each variant: add `--target {target}` to its command, and also run `{rebuild} …`"
             ));
         } else if project.build_command().is_some() {
-            steps.push(format!(
-                "a second builder now needs one run for each image, such as `quorate rebuild {} …`",
-                format_image_options(project)
-            ));
+            steps.push(format!("a second builder now needs one run for each image, such as `{rebuild} …`"));
         }
         steps.push(format!(
             "from now on, put each withdrawal into the `[[image]]` of its image: at the end of {POLICY_PATH}, it only applies to the last one"
@@ -230,12 +226,6 @@ impl EarlierSetup {
 
         steps
     }
-}
-
-/// The arguments of `rebuild` that select the image and its build.
-fn format_image_options(project: &ProjectSettings) -> String {
-    let build = project.build_command().map(|build| format!(" --build {}", quote_for_shell(build)));
-    format!("{}{}{}", project.image(), format_variant_options(project), build.unwrap_or_default())
 }
 
 /// Reads the value of a `uses:` or `component:` line. Returns `None` if it names no workflow of quorate.

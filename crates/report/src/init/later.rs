@@ -5,6 +5,7 @@ use quorate_types::oci::NixSystem;
 use quorate_verify::attestation::summary::SUMMARY_V1;
 
 use super::advice::{AdviceParagraph, InitAdvice};
+use crate::printed_command::PrintedCommand;
 
 impl InitAdvice<'_> {
     pub(super) fn list_later_sections(&self) -> [(&'static str, Vec<AdviceParagraph>); 2] {
@@ -24,7 +25,7 @@ impl InitAdvice<'_> {
         };
         let image = format!("{}:{}", self.project.image(), self.project.image_tag("1.4.2"));
         AdviceParagraph::new(format!("to withdraw a release, commit this change of the policy, and {start}:"))
-            .with_lines([format!("quorate policy withdraw {image} >> {POLICY_PATH}")])
+            .with_lines([format!("{} >> {POLICY_PATH}", PrintedCommand::new("policy withdraw", image))])
     }
 
     /// How to try the new jobs, and how to return to the old ones.
@@ -128,12 +129,12 @@ impl InitAdvice<'_> {
                 "`--record --key env:NAME` for `quorate promote`",
             ),
         };
-        let root = self.format_trusted_root();
+        let root = self.trusted_root_path().map(|path| format!(" --trusted-root {path}")).unwrap_or_default();
 
         [
             AdviceParagraph::new("tell users in your README how to check the image:").with_lines([
                 format!("- In a browser: [download the HTML page of a release]({url}/{place}) and open it."),
-                format!("- With quorate, in a clone: `quorate verify {image}:{latest} --policy {POLICY_PATH}{root}`"),
+                format!("- With quorate, in a clone: `{}`", self.compose_verify()),
                 format!(
                     "- With cosign, which trusts our release job instead of counting votes: `cosign verify-attestation \
                      --type {SUMMARY_V1} --key record.key.pub{root} {image}:{latest}`"

@@ -19,7 +19,7 @@ use serde_json::Value;
 pub use self::advice::{ForgeChanges, InitAdvice, render_script_advice};
 pub use self::command::{InitCommand, InitRun};
 pub use self::old_steps::describe_merge_job;
-pub use self::second_builder::format_variant_options;
+pub use self::second_builder::start_rebuild_command;
 pub use self::settings::{DerivedSettingRow, render_numbered_settings};
 use crate::json::{json_types, to_json_document};
 use crate::render::RenderReport;

@@ -1,15 +1,14 @@
 //! The steps of `init` that lead to two agreeing builds.
 
-use std::fmt::Write as _;
-
 use quorate_init::{
     BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, FlakeOutputs, Forge, POLICY_PATH, ProjectSettings,
     SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH,
 };
 use quorate_types::oci::NixSystem;
+use quorate_verify::policy::TransparencyLevel;
 
 use super::advice::{AdviceParagraph, InitAdvice};
-use crate::style::quote_for_shell;
+use crate::printed_command::PrintedCommand;
 
 /// The placeholder for a repository that belongs to the second builder.
 const VOTES_REPOSITORY: &str = "REGISTRY/OWNER/votes";
@@ -17,23 +16,23 @@ const VOTES_REPOSITORY: &str = "REGISTRY/OWNER/votes";
 impl InitAdvice<'_> {
     /// The step that finds the causes of differing builds, unless the build cannot run in the sandbox.
     pub(super) fn describe_check(&self) -> Option<AdviceParagraph> {
-        let mut command = "quorate rebuild --check".to_owned();
+        let mut command = PrintedCommand::without_arguments("rebuild").with_switch("--check");
         if let Some(outputs) = self.project.flake_outputs() {
-            command.push_str(&self.format_package(outputs));
+            command = self.add_package(command, outputs);
             // By default, the check builds for the system of the machine, which the flake may not have.
             if let [only] = self.project.systems() {
-                let _ = write!(command, " --platform {}", only.tag_suffix());
+                command = command.with_option("--platform", only.tag_suffix());
             }
         } else {
             let build = self.project.build_command().filter(|build| !needs_docker(build))?;
-            let _ = write!(command, "{} --network", self.format_git_hosts());
+            command = self.add_git_hosts(command).with_switch("--network");
             if build != BUILD_SCRIPT_COMMAND {
-                let _ = write!(command, " --build {}", quote_for_shell(build));
+                command = command.with_option("--build", build);
             }
         }
 
         let text = format!("build twice, on Linux with {}:", self.list_programs());
-        Some(AdviceParagraph::new(text).with_lines([command]))
+        Some(AdviceParagraph::new(text).with_lines([command.to_string()]))
     }
 
     /// The steps that add a second builder, with and without write access to the repository of the image.
@@ -62,12 +61,7 @@ impl InitAdvice<'_> {
             "in that case, add `{setting}: {VOTES_REPOSITORY}` below {place} in {}. Users must name the repository too:",
             project.workflow_path()
         );
-        let verify = format!(
-            "quorate verify {}:{} --policy {POLICY_PATH}{} --votes-from {VOTES_REPOSITORY}",
-            project.image(),
-            project.latest_tag(),
-            self.format_trusted_root()
-        );
+        let verify = self.compose_verify().with_option("--votes-from", VOTES_REPOSITORY);
 
         let add_builder = format!(
             "quorate policy add-builder basement --operator NAME --public-key basement.key.pub >> {POLICY_PATH}"
@@ -76,10 +70,10 @@ impl InitAdvice<'_> {
         [
             AdviceParagraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
                 .with_lines(["quorate key generate basement.key".to_owned(), add_builder]),
-            AdviceParagraph::new(start + ":").with_lines([rebuild.clone()]),
+            AdviceParagraph::new(start + ":").with_lines([rebuild.to_string()]),
             AdviceParagraph::new("without write access to your registry, it stores the votes in a public repository of its owner:")
-                .with_lines([format!("{rebuild} --votes-to {VOTES_REPOSITORY}")]),
-            AdviceParagraph::new(read_votes).with_lines([verify]),
+                .with_lines([rebuild.with_option("--votes-to", VOTES_REPOSITORY).to_string()]),
+            AdviceParagraph::new(read_votes).with_lines([verify.to_string()]),
             self.describe_quorum_of_two(),
         ]
     }
@@ -114,51 +108,46 @@ impl InitAdvice<'_> {
         }
     }
 
-    /// The option for a private Sigstore after a space, or an empty text.
-    pub(super) fn format_trusted_root(&self) -> String {
-        if self.project.has_trusted_root() {
-            format!(" --trusted-root {TRUSTED_ROOT_PATH}")
-        } else {
-            String::new()
-        }
+    /// The trusted root of a private Sigstore.
+    pub(super) fn trusted_root_path(&self) -> Option<&'static str> {
+        self.project.has_trusted_root().then_some(TRUSTED_ROOT_PATH)
     }
 
-    fn format_git_hosts(&self) -> String {
-        self.linked_sources.other_hosts.iter().flat_map(|host| [" --git-host ", host]).collect()
+    fn add_git_hosts(&self, rebuild: PrintedCommand) -> PrintedCommand {
+        rebuild.with_options("--git-host", self.linked_sources.other_hosts.iter())
     }
 
-    /// The options that name the outputs of a flake, after a space.
-    fn format_package(&self, outputs: &FlakeOutputs) -> String {
-        let git_hosts = if outputs.has_submodules() { self.format_git_hosts() } else { String::new() };
-        format!("{git_hosts} --package {}", quote_for_shell(&outputs.to_option_value()))
+    /// Adds the options that name the outputs of a flake.
+    fn add_package(&self, rebuild: PrintedCommand, outputs: &FlakeOutputs) -> PrintedCommand {
+        let rebuild = if outputs.has_submodules() { self.add_git_hosts(rebuild) } else { rebuild };
+        rebuild.with_option("--package", outputs.to_option_value())
     }
 
-    fn compose_rebuild(&self) -> String {
-        let systems: Vec<&str> = self.project.systems().iter().map(NixSystem::tag_suffix).collect();
-        let mut command = format!(
-            "quorate rebuild --policy {POLICY_PATH} --key basement.key --platform {} --every 10m{}",
-            systems.join(","),
-            self.format_trusted_root()
-        );
+    /// The check of the newest release, in a clone of the project.
+    pub(super) fn compose_verify(&self) -> PrintedCommand {
+        PrintedCommand::new("verify", format!("{}:{}", self.project.image(), self.project.latest_tag()))
+            .with_option("--policy", POLICY_PATH)
+            .with_options("--trusted-root", self.trusted_root_path())
+    }
 
-        if self.project.is_further_image() {
-            let _ = write!(command, " {}", self.project.image());
-        }
-        command.push_str(&format_variant_options(self.project));
+    fn compose_rebuild(&self) -> PrintedCommand {
+        let project = self.project;
+        let systems: Vec<&str> = project.systems().iter().map(NixSystem::tag_suffix).collect();
+        let mut command = start_rebuild_command(project)
+            .with_option("--policy", POLICY_PATH)
+            .with_option("--key", "basement.key")
+            .with_option("--platform", systems.join(","))
+            .with_option("--every", "10m")
+            .with_options("--trusted-root", self.trusted_root_path())
+            .with_options("--transparency", project.transparency().map(TransparencyLevel::as_str))
+            .with_options("--signing-config", project.has_signing_config().then_some(SIGNING_CONFIG_PATH));
 
-        if let Some(level) = self.project.transparency() {
-            let _ = write!(command, " --transparency {}", level.as_str());
+        if let Some(build) = project.build_command() {
+            let build = if needs_docker(build) { "COMMAND" } else { build };
+            command = self.add_git_hosts(command).with_switch("--network").with_option("--build", build);
         }
-        if self.project.has_signing_config() {
-            let _ = write!(command, " --signing-config {SIGNING_CONFIG_PATH}");
-        }
-
-        if let Some(build) = self.project.build_command() {
-            let build = if needs_docker(build) { "COMMAND".to_owned() } else { quote_for_shell(build) };
-            let _ = write!(command, "{} --network --build {build}", self.format_git_hosts());
-        }
-        if let Some(outputs) = self.project.flake_outputs().filter(|_| self.project.has_own_installables()) {
-            command.push_str(&self.format_package(outputs));
+        if let Some(outputs) = project.flake_outputs().filter(|_| project.has_own_installables()) {
+            command = self.add_package(command, outputs);
         }
 
         command
@@ -177,11 +166,16 @@ impl InitAdvice<'_> {
     }
 }
 
-/// The options with which `rebuild` finds a variant, after a space. Empty for the main image.
-pub fn format_variant_options(project: &ProjectSettings) -> String {
-    let options =
-        || format!(" --target {} --commit-prefix {}", project.vote_target(), project.commit_prefix());
-    project.variant().map(|_| options()).unwrap_or_default()
+/// `rebuild` with the arguments that tell this image from the other images and variants of its policy.
+pub fn start_rebuild_command(project: &ProjectSettings) -> PrintedCommand {
+    let image = project.is_further_image().then(|| project.image());
+    let command = PrintedCommand::without_arguments("rebuild").with_arguments(image);
+    if project.variant().is_none() {
+        return command;
+    }
+    command
+        .with_option("--target", project.vote_target())
+        .with_option("--commit-prefix", project.commit_prefix())
 }
 
 /// Whether a build command needs a Docker daemon, which the sandbox of `rebuild` does not have.
