@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_report::status::{ReleaseRow, ReleaseState, RowTag};
 use quorate_types::reason::Reason;
-use quorate_verify::policy::model::tag_role::is_tag_named_after;
+use quorate_verify::policy::model::tag_role::{has_whole_version, is_tag_named_after};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};
 
@@ -68,7 +68,7 @@ fn belongs_only_to(
     // The tag of the version 2026.3 also reads as the line of 2026.3.1.
     let is_whole_version = |version: &ReleaseVersion| {
         tag.kind == Some(TagKind::Immutable)
-            && tag.name.as_str().contains(&version.to_string())
+            && has_whole_version(&tag.name, version, rules)
             && !approved.contains(version)
     };
     lacks_votes

@@ -52,8 +52,18 @@ pub fn find_tag_role(tag: &Tag, rules: &[&ImageRule]) -> TagRole {
 
 /// Whether the name of a tag has this version or one of its lines, as `1.4.2` and `1.4` do for 1.4.2.
 pub fn is_tag_named_after(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRule]) -> bool {
-    let in_name = rules.iter().find_map(|rule| rule.find_tag_rule(tag)?.guess_version_in_tag(tag));
-    in_name.into_iter().chain(list_versions_in_tag(tag)).any(|in_name| in_name.equals_or_is_line_of(version))
+    guess_versions(tag, rules).iter().any(|in_name| in_name.equals_or_is_line_of(version))
+}
+
+/// Whether the name of a tag has this version, and not only one of its lines.
+pub fn has_whole_version(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRule]) -> bool {
+    guess_versions(tag, rules).iter().any(|in_name| in_name.is_whole_name_of(version))
+}
+
+/// The versions that the name of a tag may have, with and without its rule.
+fn guess_versions(tag: &Tag, rules: &[&ImageRule]) -> Vec<ReleaseVersion> {
+    let by_rule = rules.iter().find_map(|rule| rule.find_tag_rule(tag)?.guess_version_in_tag(tag));
+    by_rule.into_iter().chain(list_versions_in_tag(tag)).collect()
 }
 
 /// Whether a tag is a final version of three or more numbers, such as `2.0.7` or `v2.0.7`.

@@ -4,7 +4,7 @@ use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
 use super::samples::{SampleImage, sample_policy};
-use crate::policy::model::tag_role::is_tag_named_after;
+use crate::policy::model::tag_role::{has_whole_version, is_tag_named_after};
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::{ImageRule, ReleaseExpectations, TagKind};
 
@@ -170,5 +170,6 @@ fn a_tag_is_named_after_a_version_or_its_line() {
         [("web-1.4", true), ("web-1.5", false), ("v1.4.2", true), ("1.4.3", false), ("latest", false)]
     {
         assert_eq!(is_tag_named_after(&parse_tag(tag), &version, &[&rule]), expected, "{tag}");
+        assert_eq!(has_whole_version(&parse_tag(tag), &version, &[&rule]), tag == "v1.4.2", "{tag}");
     }
 }
