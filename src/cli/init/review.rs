@@ -162,7 +162,8 @@ impl SettingsReview<'_> {
                 }
                 set_build(
                     request,
-                    parse_build_answer(answer.trim_start_matches("nix build "), &[]).map_err(invalid)?,
+                    parse_build_answer(answer.trim_start_matches("nix build "), &[])
+                        .map_err(invalid_answer_error)?,
                 );
                 Ok(())
             }
@@ -187,27 +188,29 @@ impl SettingsReview<'_> {
     fn set_option(&self, request: &mut InitRequest, option: &'static str, value: &str) -> Result<(), Error> {
         match option {
             "--image" => {
-                request.image = Some(parse_image_name(value).map_err(invalid)?);
+                request.image = Some(parse_image_name(value).map_err(invalid_answer_error)?);
                 // The files of a further image are named after it.
                 if request.earlier.take().is_some() {
                     request.continue_earlier_setup(self.forge, self.detected)?;
                     if request.earlier.is_none() {
-                        return Err(invalid("the policy has this image already"));
+                        return Err(invalid_answer_error("the policy has this image already"));
                     }
                 }
             }
             "--platform" => {
-                let platforms: Vec<PlatformArg> = flatten_lists(&[value.parse().map_err(invalid)?]);
+                let platforms: Vec<PlatformArg> =
+                    flatten_lists(&[value.parse().map_err(invalid_answer_error)?]);
                 request.platforms = platforms.into_iter().map(|PlatformArg(platform)| platform).collect();
             }
             "--package" => {
-                let outputs = FlakeOutputs::new(&value.parse().map_err(invalid)?).map_err(invalid)?;
+                let outputs = FlakeOutputs::new(&value.parse().map_err(invalid_answer_error)?)
+                    .map_err(invalid_answer_error)?;
                 set_build(request, BuildMethod::Flake(outputs));
             }
-            "--build" => request.build = Some(parse_one_line_command(value).map_err(invalid)?),
-            "--branch" => request.branch = Some(value.parse().map_err(invalid)?),
-            "--git-tags" => request.git_tags = Some(value.parse().map_err(invalid)?),
-            _ => request.image_tag_prefix = Some(value.parse().map_err(invalid)?),
+            "--build" => request.build = Some(parse_one_line_command(value).map_err(invalid_answer_error)?),
+            "--branch" => request.branch = Some(value.parse().map_err(invalid_answer_error)?),
+            "--git-tags" => request.git_tags = Some(value.parse().map_err(invalid_answer_error)?),
+            _ => request.image_tag_prefix = Some(value.parse().map_err(invalid_answer_error)?),
         }
 
         request.command.set(option, value);
@@ -236,6 +239,6 @@ fn remove_quotes(answer: &str) -> &str {
     ['\'', '"', '`'].into_iter().find_map(unquote).unwrap_or(answer)
 }
 
-fn invalid(why: impl Display) -> Error {
+fn invalid_answer_error(why: impl Display) -> Error {
     Error::invalid_request(why.to_string())
 }

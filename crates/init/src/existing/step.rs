@@ -44,7 +44,7 @@ impl OldStep {
     /// Records an input or an option, unless the new build replaces it. Its value may be a secret, and is not kept.
     pub(super) fn add_option(&mut self, line: usize, name: &str, value: &str) {
         if !is_replaced_option(name, value) && self.other_options.len() < MAX_FINDINGS {
-            self.other_options.push((line, shorten(name)));
+            self.other_options.push((line, shorten_title(name)));
         }
     }
 }
@@ -53,7 +53,7 @@ impl CiJobReader<'_> {
     /// Records the step that was just read. On GitLab, `node` is one script of the job.
     pub(super) fn finish_step(&mut self, node: &YamlNode) {
         let texts = [node.get("name"), node.get("uses"), node.get("run"), node.clone()];
-        let title = texts.iter().flat_map(YamlNode::lines).next().map(|(_, text)| shorten(text));
+        let title = texts.iter().flat_map(YamlNode::lines).next().map(|(_, text)| shorten_title(text));
         let caches =
             ["cachix-action", "cachix ", "attic", "-cache-action", "nix-cache", "cache-nix", "actions/cache"];
 
@@ -85,7 +85,7 @@ pub(super) fn is_replaced_option(name: &str, value: &str) -> bool {
     }
 }
 
-fn shorten(text: &str) -> String {
+fn shorten_title(text: &str) -> String {
     text.char_indices()
         .nth(MAX_TITLE_CHARS)
         .map_or_else(|| text.to_owned(), |(end, _)| format!("{}…", &text[..end]))
