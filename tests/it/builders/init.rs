@@ -126,6 +126,34 @@ fn github_gets_a_workflow_and_a_policy_for_its_jobs() {
 }
 
 #[test]
+fn the_tutorial_describes_the_files_and_jobs_of_its_command() {
+    let tutorial = fs::read_to_string("docs/tutorial.md").unwrap();
+    let command = tutorial.lines().find(|line| line.starts_with("quorate init")).unwrap();
+    let checkout = Checkout::with_origin("https://github.com/acme/app");
+    checkout.run(&command.split(' ').skip(1).collect::<Vec<_>>()).exits(0);
+
+    let policy = checkout.read("quorate.toml");
+    for text in ["ghcr.io/acme/app", "quorum = 1", "app-image"] {
+        assert!(tutorial.contains(&format!("`{text}`")) && policy.contains(text), "{text}: {policy}");
+    }
+
+    assert!(tutorial.contains(GITHUB_WORKFLOW));
+    let workflow = checkout.read(GITHUB_WORKFLOW);
+    for (part, jobs) in [("images", ["build", "image"]), ("release", ["assemble", "promote"])] {
+        let (_, call) = workflow.split_once(&format!("\n  {part}:\n")).unwrap();
+        let called =
+            checkout.read(call.lines().find_map(|line| line.trim().strip_prefix("uses: ./")).unwrap());
+        assert!(tutorial.contains(&format!("part `{part}`")), "{part}");
+        for job in jobs {
+            assert!(
+                tutorial.contains(&format!("job `{job}`")) && called.contains(&format!("\n  {job}:\n")),
+                "{job}"
+            );
+        }
+    }
+}
+
+#[test]
 fn gitlab_gets_a_file_to_include() {
     let checkout = Checkout::with_origin("https://gitlab.com/Acme/tools/app.git");
     fs::write(checkout.root().join("flake.nix"), "packages.x86_64-linux.app-image = 1;").unwrap();
