@@ -76,6 +76,25 @@ const approved = { file: recorded("approved.html"), result: "✓ Approved: 2 ind
 const missing = "✗ Not approved: votes are missing";
 const disagrees = "✗ Not approved: a builder dissents";
 
+if (SCREENSHOTS) {
+  test("the picture of the manual", async () => {
+    const page = await browser.newPage({ offline: true, viewport: { width: 816, height: 786 } });
+    await page.goto(pathToFileURL(approved.file).href);
+    await headline(page, approved.result);
+    await page.evaluate(() => {
+      // As in the text of the manual, ghcr.io stands for the registry of the test.
+      const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
+      for (let text = texts.nextNode(); text; text = texts.nextNode()) {
+        text.nodeValue = text.nodeValue?.replace(/127\.0\.0\.1:\d+/, "ghcr.io") ?? null;
+      }
+      // The frame sets the picture off from a white page.
+      const frame = document.body.appendChild(document.createElement("div"));
+      Object.assign(frame.style, { position: "fixed", inset: "0", border: "2px solid #d0d7de" });
+    });
+    await page.screenshot({ path: `${SCREENSHOTS}/release-page.png`, caret: "initial" });
+  });
+}
+
 visit("approved", approved, async (page) => {
   assert.equal(await page.title(), "acme/app 1.4.2: release check");
   assert.equal(await page.textContent("#status"), approved.result);
