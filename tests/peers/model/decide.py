@@ -818,7 +818,7 @@ def their_build(rule, repository, expect, declared):
         (st.source, rule.sources, "source"),
         (st.target, rule.targets, "target"),
     ):
-        # dissent.md: a signed dissent needs no target, and no allowed source.
+        # promotion-rules.md: a signed dissent needs no target, and no allowed source.
         if st.dissents and (word == "source" or value is None):
             continue
         if listed is not None and value is None:
@@ -1036,7 +1036,7 @@ class Group:
             self.word = "refused"
 
     def add_dissents(self, other: "Group") -> None:
-        """dissent.md: a dissent counts under every name and source that the rule accepts."""
+        """promotion-rules.md: a dissent counts under every name and source that the rule accepts."""
         for p in other.disputed:
             cells = self.cells.setdefault(p, {})
             for name, status in other.cells[p].items():
@@ -1252,7 +1252,7 @@ class Commits:
         return next((g for g in selected if g.word != "met"), None) or self.bypassed(selected) or selected[0]
 
     def bypassed(self, selected: list[Group]) -> Group | None:
-        """dissent.md: only what a quorum states leads a request away from a disputed release."""
+        """promotion-rules.md: only what a quorum states leads a request away from a disputed release."""
         disputed = [g for g in self.all if g.disputed]
         confirmed = [v for g in selected for v in g.versions(self.rule)]
         stated = [name for name in self.names if any(self.is_named(g.version_names(self.rule), name) for g in self.all)]
@@ -1382,7 +1382,7 @@ def decide_under(case, pol, rules, rule):
         one = Group(pol, rule, n, raised, image, key, own, [b for b in backings if b.st.joins(key)])
         # The same target, commit and sequence, under any name and source.
         same = [s for other, of in groups.items() if other[2:] == key[2:] for s in of]
-        # dissent.md: a signed dissent without a target counts for every target.
+        # promotion-rules.md: a signed dissent without a target counts for every target.
         if key[2] is not None:
             without_target = [s for other, of in groups.items() if other[2:] == (None, *key[3:]) for s in of]
             same += [s for s in without_target if s.st.dissents]
