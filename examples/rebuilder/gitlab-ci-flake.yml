@@ -39,6 +39,7 @@ build:
   tags: [saas-linux-small-$ARCH]
   image: docker.io/nixos/nix:2.34.8
   before_script:
+    - if [ -n "${VOTES_LOGIN-}" ]; then echo 'give VOTES_LOGIN the environment scope quorate'; exit 1; fi
     - test "$ARCH" = amd64 || mv "quorate-$ARCH" quorate
   script:
     - mkdir builds

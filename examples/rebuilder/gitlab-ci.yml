@@ -29,6 +29,7 @@ build:
   needs: [plan]
   image: { name: "docker.io/moby/buildkit:v0.35.1", entrypoint: [""] }
   before_script:
+    - if [ -n "${VOTES_LOGIN-}" ]; then echo 'give VOTES_LOGIN the environment scope quorate'; exit 1; fi
     - apk add coreutils git git-lfs gnupg openssh-keygen
   script:
     - mkdir builds

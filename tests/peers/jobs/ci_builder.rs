@@ -262,6 +262,9 @@ fn vote_on_gitlab([node, modules]: [&Path; 2], nix: Option<&Path>) {
     assert_eq!(run().matches("building v1.0.0").count(), if nix.is_some() { 2 } else { 1 });
     builder.assert_has_quorum();
     assert!(!run().contains("building v1.0.0"));
+
+    gitlab.set("VOTES_LOGIN", "ci:secret");
+    gitlab.create_pipeline(&builder.checkout).run(&[]).assert_job_failed("build", 1, "environment scope");
 }
 
 fn vote_on_gitea([gitea, modules, runner, node, bwrap, buildkit]: [&Path; 6], nix: Option<&Path>) {

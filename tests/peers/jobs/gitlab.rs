@@ -195,7 +195,7 @@ impl PipelineResult {
 
     /// Asserts that a job ended with an exit code, and printed a text.
     #[track_caller]
-    fn assert_job_failed(self, job: &str, code: i32, text: &str) {
+    pub(crate) fn assert_job_failed(self, job: &str, code: i32, text: &str) {
         let lines: Vec<&str> = self.log.lines().filter(|line| line.starts_with(job)).collect();
         let has_code = lines.iter().any(|line| line.trim_end().ends_with(&format!("FAIL {code}")));
         assert!(
