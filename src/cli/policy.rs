@@ -202,7 +202,7 @@ impl CliCommand for PolicyArgs {
                 if policy.is_some_and(|policy| policy.image_rules().len() > 1) {
                     session.warn(
                         "`quorate.toml` has several images: put these lines into the `[[image]]` of this release. At the \
-                         end of the file, they only apply to the last image",
+                         end of the file, they are lost if you remove the last image",
                     );
                 }
 

@@ -134,7 +134,7 @@ pub(super) struct PromoteArgs {
         hide_env_values = true
     )]
     release_log_key: Vec<SeparatedList<KeySource>>,
-    /// Write each step to this file. After an interrupted run, the same command continues from it
+    /// Write each step to this file. After an interrupted run, the same command reports what the tags named before
     #[arg(long, value_name = "FILE", env = "QUORATE_JOURNAL")]
     journal: Option<PathBuf>,
     /// Show what would happen, but write nothing

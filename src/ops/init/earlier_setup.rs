@@ -220,9 +220,6 @@ impl EarlierSetup {
         } else if project.build_command().is_some() {
             steps.push(format!("a second builder now needs one run for each image, such as `{rebuild} …`"));
         }
-        steps.push(format!(
-            "from now on, put each withdrawal into the `[[image]]` of its image: at the end of {POLICY_PATH}, it only applies to the last one"
-        ));
 
         steps
     }

@@ -148,7 +148,10 @@ fn a_withdrawal_warns_if_the_policy_has_several_images() {
     let policy = std::fs::read_to_string(env.path("quorate.toml")).unwrap();
     let other = "[[image]]\nrepository = \"ghcr.io/acme/other\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n";
     env.write("quorate.toml", format!("{policy}\n{other}"));
-    withdraw().notes("only apply to the last image");
+    let withdrawal = withdraw().notes("has several images").stdout;
+
+    env.write("quorate.toml", format!("{policy}\n{other}{withdrawal}"));
+    env.quorate(&["verify", &release.reference]).exits(1).fails_with("withdrawn");
 }
 
 #[test]
