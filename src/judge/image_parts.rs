@@ -82,12 +82,14 @@ pub(super) async fn read_manifest_and_config(
         ImagePart { media_type: raw.media_type, bytes: raw.bytes }
     };
 
-    let config = match Manifest::parse(manifest.bytes.clone()) {
+    // The parsed manifest does not count towards the memory limit, so it must not wait for the download.
+    let descriptor = Manifest::parse(manifest.bytes.clone()).map(|parsed| parsed.config);
+    let config = match descriptor {
         // The decision refuses a larger configuration.
-        Ok(parsed) if parsed.config.size <= ImageConfig::MAX_BYTES => {
-            images::fetch_blob_by_digest(registry, store, parsed.config.digest, ImageConfig::MAX_BYTES)
+        Ok(config) if config.size <= ImageConfig::MAX_BYTES => {
+            images::fetch_blob_by_digest(registry, store, config.digest, ImageConfig::MAX_BYTES)
                 .await?
-                .map(|bytes| ImagePart { media_type: parsed.config.media_type, bytes })
+                .map(|bytes| ImagePart { media_type: config.media_type, bytes })
         }
         _ => None,
     };
