@@ -32,7 +32,7 @@ use crate::judge::image_parts::{
 pub struct InspectRequest {
     /// The image. A tag is resolved once.
     pub image: Reference,
-    /// Names the builders. It also names the slots of their votes in registries without the referrers API.
+    /// Names the builders. It also names the slots of the votes that have tags.
     pub policy: Option<Policy>,
     /// The trusted keys and authorities. Statements are verified only if there is a policy, too.
     pub trusts: Option<NamedTrusts>,
@@ -107,7 +107,7 @@ struct ImageInspector<'a> {
     registry: &'a Registry,
     repository: &'a Repository,
     policy_and_trusts: Option<(&'a Policy, &'a NamedTrusts)>,
-    /// The slots of votes, if the registry has no referrers API.
+    /// The slots of the policy. Without a policy, they are only listed if the registry has no referrers API.
     slots: OnceCell<Vec<Slot>>,
 }
 
@@ -292,15 +292,13 @@ impl ImageInspector<'_> {
         };
 
         let slots = match listed {
-            Referrers::Listed(_) => &[],
+            Referrers::Listed(_) if self.policy_and_trusts.is_none() => &[],
             // Without a policy, only the list of all tags shows the slots.
-            Referrers::Unsupported => {
-                self.slots.get_or_try_init(|| self.registry.list_slots(self.repository)).await?.as_slice()
-            }
+            _ => self.slots.get_or_try_init(|| self.registry.list_slots(self.repository)).await?.as_slice(),
         };
         let search =
             VoteSearch { repository: self.repository, subject: digest, slots, predicate_types: &types };
-        Ok(self.registry.read_votes_with_referrers(search, listed, UnlistedVotes::Skip).await?)
+        Ok(self.registry.read_votes_with_referrers(search, listed, UnlistedVotes::Read).await?)
     }
 
     fn check_bundles(&self, collected: CollectedBundles) -> Vec<InspectedBundle> {

@@ -44,6 +44,8 @@ fn a_vote_that_is_not_listed_is_found() {
     attest(&first, ARM64.1, "1");
     promote(&first).exits(0);
     env.quorate(&["verify", &env.reference("latest")]).exits(0);
+    let inspected = env.quorate(&["inspect", &first.reference, "--policy", "quorate.toml"]).exits(0).stdout;
+    assert!(inspected.contains("github"), "{inspected}");
     // An unlisted vote on the release that a tag leaves is found, too.
     let second = env.assemble_candidate("git-2", "again");
     for (_, system) in [AMD64, ARM64] {

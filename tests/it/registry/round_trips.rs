@@ -6,9 +6,10 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use quorate_bed::{Auth, RegistryOptions};
+use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, RegistryOptions};
 use quorate_support::TestEnv;
 use quorate_support::waiting::with_rising_latency;
+use quorate_types::oci::media_type;
 
 /// Measures commands on a registry with this latency.
 struct RequestMeter {
@@ -111,6 +112,23 @@ fn verify_and_promote() {
 }
 
 #[test]
+fn verify_with_votes_that_were_listed_late() {
+    with_meter(|meter| {
+        let env = start_bearer_env(true);
+        let release = env.assemble_candidate("git-1", "hello");
+        let empty =
+            CannedResponse::status(200).body(media_type::INDEX, r#"{"schemaVersion":2,"manifests":[]}"#);
+        env.bed.registry.add_fault(Fault::new(FaultAction::Status(empty)).path("/referrers/"));
+        env.attest_all(&release, &["github", "garnix"]);
+        env.bed.registry.clear_faults();
+
+        // Each of the 4 votes is only read by its tag, and the next tag of its slot is absent.
+        let by_digest = format!("{}@{}", env.repository(), release.digest);
+        meter.assert_cost(&env, &["verify", &by_digest], 14 + 6, 5);
+    });
+}
+
+#[test]
 fn verify_from_an_attached_pack() {
     with_meter(|meter| {
         for referrers in [true, false] {
@@ -174,8 +192,8 @@ fn attest_and_inspect() {
     with_meter(|meter| {
         // With the referrers API, votes that are not listed are searched for at the same time as older
         // signatures: this is one more request, but no more round trip.
-        // `inspect` also reads cosign's three tags, and the referrers tag.
-        for (referrers, attest, list) in [(true, (12, 8), (6 + 4, 4)), (false, (20, 14), (12 + 3, 4))] {
+        // `inspect` also reads cosign's three tags, the referrers tag, and the tags of three builders.
+        for (referrers, attest, list) in [(true, (12, 8), (6 + 4 + 3, 4)), (false, (20, 14), (12 + 3, 4))] {
             let env = start_bearer_env(referrers);
             let release = env.assemble_candidate("git-1", "hello");
             let image = &release.images[0];

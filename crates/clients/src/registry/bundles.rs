@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::{FutureExt as _, try_join, try_join_all};
 use quorate_image::attachment::{PREDICATE_TYPE_ANNOTATION, may_have_predicate_type, to_referrer_descriptor};
 use quorate_types::limits::{MAX_ATTESTATION_BYTES, MAX_ATTESTATIONS};
 use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Slot, media_type};
@@ -86,8 +86,45 @@ impl Registry {
         search: VoteSearch<'_>,
         unlisted: UnlistedVotes<'_>,
     ) -> Result<CollectedBundles, RegistryError> {
+        let reads_tags = matches!(unlisted, UnlistedVotes::Read | UnlistedVotes::Require);
+        if reads_tags && !self.is_known_to_lack_referrers_api(search)? {
+            return Box::pin(self.read_list_and_tags_together(search, unlisted)).await;
+        }
+
         let referrers = self.fetch_referrers(search.repository, search.subject).await?;
         self.read_votes_with_referrers(search, referrers, unlisted).await
+    }
+
+    /// The tags are needed with and without the referrers API, so they do not wait for its answer. A vote that is listed
+    /// and also has a tag is downloaded once.
+    async fn read_list_and_tags_together(
+        &self,
+        search: VoteSearch<'_>,
+        unlisted: UnlistedVotes<'_>,
+    ) -> Result<CollectedBundles, RegistryError> {
+        let listed = async {
+            Ok::<_, RegistryError>(match self.fetch_referrers(search.repository, search.subject).await? {
+                Referrers::Listed(listed) => (true, listed),
+                Referrers::Unsupported => {
+                    (false, self.fetch_referrers_tag(search.repository, search.subject).await?)
+                }
+            })
+        };
+        let ((by_api, listed), tagged) =
+            try_join(listed, self.fetch_tagged_manifests(search, 1).map(Ok)).await?;
+
+        let tagged = match tagged {
+            Err(RegistryError::Denied { .. }) if by_api && matches!(unlisted, UnlistedVotes::Read) => {
+                self.fetch_allowed_tags(search).await?
+            }
+            tagged => tagged?,
+        };
+        Ok(CollectedBundles { by_api, ..self.fetch_bundles(search, tagged, listed).await? })
+    }
+
+    fn is_known_to_lack_referrers_api(&self, search: VoteSearch<'_>) -> Result<bool, RegistryError> {
+        let repository = &*self.locate_reads(search.repository);
+        Ok(self.host_for(repository)?.lacks_referrers_api(repository.path(), search.subject))
     }
 
     /// Like [`Self::read_votes`], for an image whose referrers are known.
@@ -129,13 +166,9 @@ impl Registry {
         let (by_api, listed, tagged) = match referrers {
             Referrers::Listed(listed) => (true, listed, Vec::new()),
             Referrers::Unsupported => {
-                let mut reads = Vec::new();
-                for tags in self.list_slot_tags(search) {
-                    reads.push(async move { tags.fetch_manifests(2).await });
-                }
                 let shared_tag = self.fetch_referrers_tag(search.repository, search.subject);
-                let (tagged, listed) = try_join(try_join_all(reads), shared_tag).await?;
-                (false, listed, tagged.into_iter().flatten().collect())
+                let (tagged, listed) = try_join(self.fetch_tagged_manifests(search, 2), shared_tag).await?;
+                (false, listed, tagged)
             }
         };
 
@@ -148,20 +181,40 @@ impl Registry {
         &self,
         search: VoteSearch<'_>,
     ) -> Result<CollectedBundles, RegistryError> {
-        let repository = &*self.locate_reads(search.repository);
-        let search = VoteSearch { repository, ..search };
-        if self.host_for(repository)?.lacks_referrers_api(repository.path(), search.subject) {
+        if self.is_known_to_lack_referrers_api(search)? {
             return Ok(CollectedBundles::default());
         }
 
-        match self.read_tagged_votes(search).await {
-            Err(RegistryError::Denied { .. }) => {}
-            collected => return collected,
-        }
+        let tagged = match self.fetch_tagged_manifests(search, 1).await {
+            Err(RegistryError::Denied { .. }) => self.fetch_allowed_tags(search).await?,
+            tagged => tagged?,
+        };
+        self.fetch_bundles(search, tagged, Vec::new()).await
+    }
 
+    /// Reads the bundles under the derived tags. A denied read is an error.
+    async fn read_tagged_votes(&self, search: VoteSearch<'_>) -> Result<CollectedBundles, RegistryError> {
+        let tagged = self.fetch_tagged_manifests(search, 1).await?;
+        self.fetch_bundles(search, tagged, Vec::new()).await
+    }
+
+    async fn fetch_tagged_manifests(
+        &self,
+        search: VoteSearch<'_>,
+        first_batch_size: usize,
+    ) -> Result<Vec<TaggedManifest>, RegistryError> {
+        let mut reads = Vec::new();
+        for tags in self.list_slot_tags(search) {
+            reads.push(tags.fetch_manifests(first_batch_size));
+        }
+        Ok(try_join_all(reads).await?.into_iter().flatten().collect())
+    }
+
+    /// Reads the derived tags again after a denial, and takes a denied tag for an absent one.
+    async fn fetch_allowed_tags(&self, search: VoteSearch<'_>) -> Result<Vec<TaggedManifest>, RegistryError> {
         // Artifactory returns 403 for an absent tag with some logins (<https://github.com/sigstore/cosign/issues/2973>).
         // That is only the cause if the login still works.
-        self.fetch_referrers(repository, search.subject).await?;
+        self.fetch_referrers(search.repository, search.subject).await?;
 
         let mut reads = Vec::new();
         for tags in self.list_slot_tags(search) {
@@ -172,19 +225,7 @@ impl Registry {
                 }
             });
         }
-        let tagged = try_join_all(reads).await?.into_iter().flatten().collect();
-        self.fetch_bundles(search, tagged, Vec::new()).await
-    }
-
-    /// Reads the bundles under the derived tags. A denied read is an error.
-    async fn read_tagged_votes(&self, search: VoteSearch<'_>) -> Result<CollectedBundles, RegistryError> {
-        let mut reads = Vec::new();
-        for tags in self.list_slot_tags(search) {
-            reads.push(async move { tags.fetch_manifests(1).await });
-        }
-
-        let tagged = try_join_all(reads).await?.into_iter().flatten().collect();
-        self.fetch_bundles(search, tagged, Vec::new()).await
+        Ok(try_join_all(reads).await?.into_iter().flatten().collect())
     }
 
     fn list_slot_tags<'a>(&'a self, search: VoteSearch<'a>) -> Vec<SlotTags<'a>> {
