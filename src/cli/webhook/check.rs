@@ -12,6 +12,7 @@ use quorate_report::style::format_count;
 use quorate_report::webhook::{UpgradeCheckReport, UpgradeFindings};
 use quorate_system::files;
 use quorate_types::error::Error;
+use quorate_verify::attestation::NamedTrusts;
 
 use crate::admission::certificate::ServerCertificateFiles;
 use crate::admission::certificate::check_server_certificate;
@@ -99,8 +100,18 @@ impl WebhookCheckArgs {
 
         let comparison = async {
             let RunningWebhook { client, settings } = running?;
-            let new_trusts = new_trusts?;
-            let trusts = settings.load_trusts(&new_loader()).await?;
+            // Without the trusted roots, no vote can be checked. But an exemption that ends is still a loss.
+            let or_no_trusts = |trusts: Result<NamedTrusts, Error>| {
+                trusts.unwrap_or_else(|error| {
+                    session.warn(&format!("only exemptions are compared: {}", error.to_string_with_causes()));
+                    NamedTrusts::default()
+                })
+            };
+            let (trusts, new_trusts) = match new_trusts {
+                Ok(new_trusts) => (or_no_trusts(settings.load_trusts(&new_loader()).await), new_trusts),
+                failed => (NamedTrusts::default(), or_no_trusts(failed)),
+            };
+
             let selector = self.namespace_selector.as_deref();
             let (images, failure) = list_needed_images(&client, &settings, &self.namespace, selector).await?;
             if let Some(failure) = failure {

@@ -235,7 +235,7 @@ pub(crate) async fn compare_answers(
         images.iter().zip(answers).filter(|(_, after)| !after.answer.is_allowed()).unzip();
     let (installed_answers, _) = installed.judge(&suspects, &VerifySource::Registry).await;
 
-    let names: BTreeSet<&String> = images.iter().map(|image| &image.image_use.written).collect();
+    let names: BTreeSet<&str> = images.iter().map(|image| remove_pin(&image.image_use.written)).collect();
     let mut findings = UpgradeFindings { image_count: names.len(), ..UpgradeFindings::default() };
     let mut doubtful = Vec::new();
     let kept_votes_deadline = Instant::now() + new.time_limit;
@@ -279,12 +279,12 @@ pub(crate) async fn compare_answers(
 /// A Pod and the template of its workload are judged separately, because only the Pod has the digest that runs. The most
 /// severe finding stands for both.
 fn list_each_image_once(mut findings: UpgradeFindings) -> UpgradeFindings {
-    let mut listed = BTreeSet::new();
+    let mut listed = BTreeSet::<String>::new();
     for list in [&mut findings.lost, &mut findings.newly_enforced, &mut findings.undecided] {
-        list.retain(|affected| !listed.contains(&affected.image));
-        list.sort_by(|one, other| one.image.cmp(&other.image));
+        list.retain(|affected| !listed.contains(remove_pin(&affected.image)));
+        list.sort_by_cached_key(|affected| (remove_pin(&affected.image).to_owned(), affected.image.clone()));
         list.dedup_by(|repeated, first| {
-            let is_same_image = repeated.image == first.image;
+            let is_same_image = remove_pin(&repeated.image) == remove_pin(&first.image);
             if is_same_image {
                 first.namespaces.append(&mut repeated.namespaces);
             }
@@ -294,10 +294,16 @@ fn list_each_image_once(mut findings: UpgradeFindings) -> UpgradeFindings {
         for affected in list {
             affected.namespaces.sort();
             affected.namespaces.dedup();
-            listed.insert(affected.image.clone());
+            listed.insert(remove_pin(&affected.image).to_owned());
         }
     }
     findings
+}
+
+/// The name in the template of a workload, for the `app:1.0@sha256:…` that the webhook has written into a Pod.
+fn remove_pin(image: &str) -> &str {
+    let has_tag = |name: &&str| name.rsplit('/').next().is_some_and(|last| last.contains(':'));
+    image.split_once('@').map(|(name, _)| name).filter(has_tag).unwrap_or(image)
 }
 
 /// The answers of the installed and the new settings. `None` unless the kept votes decide both.
@@ -333,15 +339,17 @@ mod tests {
             namespaces: vec![namespace.to_owned()],
         };
         let findings = list_each_image_once(UpgradeFindings {
-            lost: [("web", "shop"), ("pay", "shop"), ("web", "lab"), ("web", "shop")].map(affected).into(),
-            undecided: [("web", "shop"), ("mail", "shop")].map(affected).into(),
+            lost: [("web:1", "shop"), ("pay", "shop"), ("web:1@sha256:a", "lab"), ("web:1", "shop")]
+                .map(affected)
+                .into(),
+            undecided: [("web:1@sha256:b", "shop"), ("r:5000/mail@sha256:c", "shop")].map(affected).into(),
             ..UpgradeFindings::default()
         });
 
         let describe = |list: &[AffectedImage]| -> Vec<String> {
             list.iter().map(|one| format!("{} in {}", one.image, one.namespaces.join(", "))).collect()
         };
-        assert_eq!(describe(&findings.lost), ["pay in shop", "web in lab, shop"]);
-        assert_eq!(describe(&findings.undecided), ["mail in shop"]);
+        assert_eq!(describe(&findings.lost), ["pay in shop", "web:1 in lab, shop"]);
+        assert_eq!(describe(&findings.undecided), ["r:5000/mail@sha256:c in shop"]);
     }
 }

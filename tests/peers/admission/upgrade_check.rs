@@ -101,6 +101,16 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
     let patch = json!({"data": {"quorate.toml": wide_policy, "cluster.toml": exempting}}).to_string();
     cluster.kubectl(&["patch", "configmap/quorate", "--namespace=quorate", "--patch", &patch]);
     assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "--refuse-loss").exits(1)), [2, 0, 0]);
+
+    // The same holds while the TUF repository of the installed webhook is down.
+    let with_tuf = format!("{wide_policy}\n{trust}");
+    let root = std::fs::read_to_string(env.path("tuf-root.json")).unwrap();
+    let patch = json!({"data": {"quorate.toml": with_tuf, "tuf-root.json": root}}).to_string();
+    cluster.kubectl(&["patch", "configmap/quorate", "--namespace=quorate", "--patch", &patch]);
+    let ended =
+        check(&with_tuf, CLUSTER_TOML, "--refuse-loss").exits(1).notes("only exemptions are compared");
+    assert_eq!(count_findings(&ended), [2, 0, 0]);
+    assert_eq!(count_findings(&check(&with_tuf, &exempting, "--refuse-loss").exits(0)), [0, 0, 0]);
 }
 
 /// The numbers of the lost, the newly enforced and the undecided images.
