@@ -287,6 +287,11 @@ fn list_differing_results(row: &PlatformRow, cell: &BuilderCell) -> Vec<(String,
                     sides.push((format!("statement {}", number + 1), *content));
                 }
             }
+
+            // The user waives the statement that differs from the other builders.
+            let agreed = cells_with(VoteStatus::Counted).find_map(|other| other.content);
+            sides
+                .extend(agreed.filter(|_| !sides.is_empty()).map(|agreed| ("the others".to_owned(), agreed)));
             sides
         }
         (VoteStatus::Dissent, Some(content)) => {

@@ -132,6 +132,7 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
     for side in [
         "≠ narHash of statement 1:",
         "≠ narHash of statement 2:",
+        "≠ narHash of the others: sha256-pQp",
         "= configuration:",
         "waiver of statement 2\n",
     ] {
