@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_report::status::{ReleaseRow, ReleaseState, RowTag};
 use quorate_types::reason::Reason;
-use quorate_verify::policy::model::tag_role::{has_whole_version, is_tag_named_after};
+use quorate_verify::policy::model::tag_role::{accepts_prereleases, has_whole_version, is_tag_named_after};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};
 
@@ -46,7 +46,11 @@ fn find_released_version(
     approved: &[ReleaseVersion],
     rules: &[&ImageRule],
 ) -> Option<ReleaseVersion> {
-    let version = find_version(tag).filter(|_| tag.kind == Some(TagKind::Immutable))?;
+    // The version 1.4 gets its tag from the rule for lines, which is not immutable.
+    let is_version_tag = |version: &ReleaseVersion| {
+        tag.kind == Some(TagKind::Immutable) || has_whole_version(&tag.name, version, rules)
+    };
+    let version = find_version(tag).filter(is_version_tag)?;
     // If the votes state no version, only the order shows that the tag is an old one.
     let is_plausible = tag.version.is_some() || approved.iter().all(|later| version < *later);
     (is_plausible && is_tag_named_after(&tag.name, &version, rules)).then_some(version)
@@ -71,9 +75,12 @@ fn belongs_only_to(
             && has_whole_version(&tag.name, version, rules)
             && !approved.contains(version)
     };
+    let could_have_tag = |version: &ReleaseVersion| {
+        is_in_name(version) && (!version.is_prerelease() || accepts_prereleases(&tag.name, rules))
+    };
     lacks_votes
         && own.iter().any(is_in_name)
-        && (own.iter().any(is_whole_version) || !approved.iter().any(is_in_name))
+        && (own.iter().any(is_whole_version) || !approved.iter().any(could_have_tag))
 }
 
 /// The version in the votes, or else in the name of a version tag.

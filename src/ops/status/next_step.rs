@@ -9,7 +9,7 @@ use quorate_verify::policy::TagKind;
 use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
 
 use super::StatusRun;
-use super::overview::{find_first_voted_version, is_from_before};
+use super::overview::FirstVotedVersions;
 
 impl StatusRun<'_> {
     /// The most urgent command for these repositories. A preview has none, and the plan of the scheduled job replaces it.
@@ -90,7 +90,7 @@ impl StatusRun<'_> {
     pub(super) fn list_remedies(&self, status: &RepositoryStatus) -> Vec<Remedy> {
         let mut remedies = Vec::new();
         let mut without_their_votes = Vec::new();
-        let first_version = find_first_voted_version(&status.rows);
+        let first_versions = FirstVotedVersions::find(&status.rows);
 
         for row in status.rows.iter().filter(|row| row.state != ReleaseState::Other && !row.is_artifact) {
             let behind = row.list_tags_behind();
@@ -122,7 +122,7 @@ impl StatusRun<'_> {
 
             let was_released = |(is_immutable, tag): &(bool, &Tag)| {
                 row.has_votes
-                    || *is_immutable && (row.candidate_tag().is_some() || !is_from_before(tag, first_version))
+                    || *is_immutable && (row.candidate_tag().is_some() || !first_versions.is_from_before(tag))
             };
             if row.state == ReleaseState::Unapproved {
                 without_their_votes

@@ -38,7 +38,7 @@ fn remove_platform_images(rows: &mut Vec<ReleaseRow>) {
 
 /// Marks the images of other jobs, and the versions from before the first vote.
 fn mark_other_images(rows: &mut [ReleaseRow]) {
-    let first_version = find_first_voted_version(rows).cloned();
+    let first_versions = FirstVotedVersions::find(rows);
     let planned = rows.iter().flat_map(|row| &row.promotion).flat_map(|promotion| &promotion.tags);
     let planned: BTreeSet<Tag> = planned.map(|tag| tag.name.clone()).collect();
 
@@ -47,8 +47,7 @@ fn mark_other_images(rows: &mut [ReleaseRow]) {
             matches!(row.state, ReleaseState::Waiting | ReleaseState::Unapproved | ReleaseState::Refused);
         let has_own_tag =
             row.tags.iter().any(|tag| is_candidate_tag(&tag.name) || planned.contains(&tag.name));
-        let has_only_old_versions =
-            row.release_tags().all(|tag| is_from_before(&tag.name, first_version.as_ref()));
+        let has_only_old_versions = row.release_tags().all(|tag| first_versions.is_from_before(&tag.name));
 
         if is_unapproved && !row.has_votes && !has_own_tag && has_only_old_versions {
             row.state = ReleaseState::Other;
@@ -56,16 +55,35 @@ fn mark_other_images(rows: &mut [ReleaseRow]) {
     }
 }
 
-/// The lowest version of a release with votes.
-pub(super) fn find_first_voted_version(rows: &[ReleaseRow]) -> Option<&ReleaseVersion> {
-    rows.iter().filter(|row| row.release_tags().next().is_some()).filter_map(|row| row.version.as_ref()).min()
+/// The versions with which the votes of a repository begin.
+pub(super) struct FirstVotedVersions {
+    /// The version of the earliest release with votes.
+    earliest: Option<ReleaseVersion>,
+    /// The lower versions that were released with votes later.
+    backports: Vec<ReleaseVersion>,
 }
 
-/// Whether a release tag has a lower version than all releases with votes, or is another job's build number.
-pub(super) fn is_from_before(tag: &Tag, first_version: Option<&ReleaseVersion>) -> bool {
-    let Some(version) = find_version_in_tag(tag) else { return false };
-    first_version
-        .is_none_or(|first| version < *first || is_usual_version(first) && !is_usual_version(&version))
+impl FirstVotedVersions {
+    pub(super) fn find(rows: &[ReleaseRow]) -> Self {
+        let releases = rows.iter().filter(|row| row.release_tags().next().is_some());
+        let releases = releases.filter_map(|row| Some((row.sequence.unwrap_or(0), row.version.as_ref()?)));
+        let earliest = releases.clone().min().map(|(_, version)| version);
+        let backports = releases.map(|(_, version)| version).filter(|version| Some(*version) < earliest);
+        Self { earliest: earliest.cloned(), backports: backports.cloned().collect() }
+    }
+
+    /// Whether a release tag has a version from before the votes, or is another job's build number. A backport only begins
+    /// the votes of its own line.
+    pub(super) fn is_from_before(&self, tag: &Tag) -> bool {
+        let Some(version) = find_version_in_tag(tag) else { return false };
+        let Some(earliest) = &self.earliest else { return true };
+
+        let follows_backport = self
+            .backports
+            .iter()
+            .any(|backport| *backport <= version && backport.shares_minor_line_with(&version));
+        version < *earliest && !follows_backport || is_usual_version(earliest) && !is_usual_version(&version)
+    }
 }
 
 fn sort_newest_first(rows: &mut [ReleaseRow]) {

@@ -61,6 +61,26 @@ fn earlier_releases_are_folded_once_a_release_has_the_new_quorum() {
 }
 
 #[test]
+fn an_earlier_version_of_two_numbers_is_folded() {
+    let (env, _) = start_with_history(LINES, ["1.3", "1.4"]);
+    release(&env, "1.5", "30");
+
+    assert_alarms(&env, &[]);
+    preview(&env, 2).exits(0);
+}
+
+#[test]
+fn an_approved_prerelease_does_not_belong_to_the_line_of_an_earlier_release() {
+    let (env, _) = start_with_history(LINES, ["1.4.1", "1.4.2"]);
+    release(&env, "1.4.3-rc.1", "30");
+    assert_alarms(&env, &["latest"]);
+
+    release(&env, "2.0.0", "40");
+    assert_alarms(&env, &[]);
+    preview(&env, 2).exits(0);
+}
+
+#[test]
 fn an_earlier_release_with_the_image_of_an_approved_release_is_folded() {
     let (env, [_, old]) = start_with_history(LINES, ["1.4.1", "1.4.2"]);
     move_tag_by_hand(&env, &old.digest, "git-v1.5.0", "");

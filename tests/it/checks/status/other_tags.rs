@@ -30,6 +30,20 @@ fn other_tags_and_earlier_versions_share_one_line() {
 }
 
 #[test]
+fn a_backport_only_ends_the_earlier_versions_of_its_own_line() {
+    let env = start_with_quorum_of_two();
+    for tag in ["1.3.4", "1.4.0"] {
+        push_index_without_votes(&env, tag);
+    }
+    release(&env, "1.5.0", "10");
+    release(&env, "1.3.5", "20");
+    assert!(!env.quorate(&["status"]).exits(0).stdout.contains('✗'));
+
+    push_index_without_votes(&env, "1.3.6");
+    assert!(env.quorate(&["status"]).exits(0).stdout.contains("✗ `1.3.6` names an unapproved image"));
+}
+
+#[test]
 fn the_waiting_release_is_shown_among_many_other_tags() {
     let env = start_with_quorum_of_two();
     release(&env, "1.0.0", "10");

@@ -60,6 +60,11 @@ pub fn has_whole_version(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRul
     guess_versions(tag, rules).iter().any(|in_name| in_name.is_whole_name_of(version))
 }
 
+/// Whether a tag could point to a pre-release. A line such as `1.4` usually cannot.
+pub fn accepts_prereleases(tag: &Tag, rules: &[&ImageRule]) -> bool {
+    rules.iter().find_map(|rule| rule.find_tag_rule(tag)).is_none_or(TagRule::accepts_prereleases)
+}
+
 /// The versions that the name of a tag may have, with and without its rule.
 fn guess_versions(tag: &Tag, rules: &[&ImageRule]) -> Vec<ReleaseVersion> {
     let by_rule = rules.iter().find_map(|rule| rule.find_tag_rule(tag)?.guess_version_in_tag(tag));

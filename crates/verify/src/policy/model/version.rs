@@ -182,7 +182,8 @@ impl ReleaseVersion {
     }
 
     /// Whether it has fewer than three numbers, like the line `1.4`.
-    pub(crate) fn is_release_line(&self) -> bool {
+    #[doc(hidden)]
+    pub fn is_release_line(&self) -> bool {
         self.numbers.len() < 3 && !self.is_prerelease()
     }
 
@@ -195,6 +196,12 @@ impl ReleaseVersion {
     /// Whether a tag of this version may name a release of the `other` one: it is equal, or its line.
     pub fn equals_or_is_line_of(&self, other: &Self) -> bool {
         self == other || (self.is_release_line() && other.numbers.starts_with(&self.numbers))
+    }
+
+    /// Whether both begin with the same two numbers, as 1.4.2 and 1.4.7 do.
+    #[doc(hidden)]
+    pub fn shares_minor_line_with(&self, other: &Self) -> bool {
+        self.numbers.iter().take(2).eq(other.numbers.iter().take(2))
     }
 
     /// Whether a tag of this version names exactly the `stated` one. `1.4` names the version 1.4, but is only the line of 1.4.0.
