@@ -171,6 +171,10 @@ fn platforms_are_narrowed_only_on_clear_evidence() {
         (&format!("{action} linux/amd64,windows/amd64"), "amd64?"),
         ("- run: docker build -t a/b . && docker manifest push a/b", "amd64,arm64?"),
         ("- uses: docker/setup-qemu-action@v3\n- run: docker build --push -t a/b $OPTIONS .", "amd64,arm64?"),
+        (
+            "- uses: docker/setup-qemu-action@v3\n- run: docker build --push -t a/b --platform amd64 .",
+            "amd64",
+        ),
         ("- uses: docker/bake-action@v6\n  with: { push: true }", "amd64,arm64?"),
         ("- run: skopeo copy docker-archive:result docker://a/b:1", "amd64,arm64?"),
         ("- run: make push-image", "amd64,arm64?"),

@@ -248,6 +248,50 @@ fn other_work_is_listed_also_in_the_step_that_builds() {
 }
 
 #[test]
+fn the_conditions_and_variables_of_a_build_are_listed() {
+    let step = "\
+- if: ${{ !contains(github.ref, '-rc') }}
+  env: { DOCKER_DEFAULT_PLATFORM: linux/386, IMAGE: ghcr.io/acme/app }
+  run: docker build --push -t $IMAGE:$GITHUB_REF_NAME .";
+    let run = project(&workflow_with(step)).run(&["init"]).exits(0);
+    let run = run.notes("line 6: the option `if`\n      line 7: the option `env.DOCKER_DEFAULT_PLATFORM`\n");
+    assert!(!run.stderr.contains("env.IMAGE"), "{}", run.stderr);
+}
+
+#[test]
+fn a_second_registry_is_mentioned_although_its_name_cannot_be_read() {
+    let step = READABLE.replace(" .", " -t $HUB_USER/app:$GITHUB_REF_NAME .");
+    project(&workflow_with(&step)).run(&["init"]).exits(0).notes("old.yml:6 may push to a second repository");
+}
+
+#[test]
+fn a_gitlab_job_has_its_inherited_scripts_and_the_artifacts_of_earlier_stages() {
+    let pipeline = "\
+default: { before_script: [./collect-notices] }
+compile: { stage: build, script: [make], artifacts: { paths: [dist] } }
+report: { stage: deploy, script: [make], artifacts: { paths: [report] } }
+push: { script: [docker build --push -t acme/app .] }
+";
+    let checkout = project_with(&[("Dockerfile", "FROM scratch\n"), (".gitlab-ci.yml", pipeline)]);
+    let run = checkout.run(&["init"]).exits(0);
+    run.notes("line 1: ./collect-notices").notes("waits for `compile` (.gitlab-ci.yml:2)");
+}
+
+#[test]
+fn the_workflow_that_moves_latest_counts_beside_the_workflow_of_git_tags() {
+    let steps =
+        "- run: ./collect-notices\n- run: docker build --platform amd64,arm64 --push -t ghcr.io/acme/app .";
+    let of_branch = workflow_with(steps).replace("tags: ['v*']", "branches: [main]");
+    let checkout = project_with(&[
+        ("Dockerfile", "FROM scratch\n"),
+        (OLD_WORKFLOW, &workflow_with(READABLE)),
+        (".github/workflows/main.yml", &of_branch),
+    ]);
+    let run = checkout.run(&["init"]).exits(0).notes("line 6: ./collect-notices");
+    assert!(list_guesses(&run).contains(&"platforms"), "{}", run.stderr);
+}
+
+#[test]
 fn only_images_are_offered_as_further_images() {
     let flake = "let wrap = a: buildImage { }; in { packages = { app = buildImage { }; worker = wrap 1; \
                  sd-image = makeDisk { }; sbom = scan app; }; }";

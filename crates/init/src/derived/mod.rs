@@ -169,9 +169,18 @@ impl<'a> ExistingReleaseJobs<'a> {
         self.describing_jobs.iter().copied().find_map(|job| job.description.as_deref())
     }
 
+    /// The jobs that move `latest`. One may be in the workflow of a branch, which does not describe the release.
+    fn list_latest_jobs(&self) -> impl Iterator<Item = &'a CiImageJob> {
+        let moves_latest = |push: &ImagePush| {
+            push.tag == PushedTagKind::Latest && self.is_same_image(push.repository.as_ref())
+        };
+        self.pushing_jobs.iter().copied().filter(move |job| job.pushes.iter().any(moves_latest))
+    }
+
     /// The steps of the old release, in the order of their files.
     pub fn list_steps(&self) -> Vec<&OldStep> {
-        let steps = self.describing_jobs.iter().flat_map(|job| &job.steps);
+        let jobs = self.describing_jobs.iter().copied().chain(self.list_latest_jobs());
+        let steps = jobs.flat_map(|job| &job.steps);
         steps
             .map(|step| ((&step.line, &step.title), step))
             .collect::<BTreeMap<_, _>>()
@@ -193,6 +202,12 @@ impl<'a> ExistingReleaseJobs<'a> {
         pushes
             .filter_map(|push| push.repository.as_ref())
             .find(|other| *other != image && have_same_name(other, image))
+    }
+
+    /// A line that pushes an image whose name cannot be read, in addition to this image.
+    pub fn find_unread_push(&self) -> Option<&FileLine> {
+        let mut pushes = self.describing_jobs.iter().flat_map(|job| &job.pushes);
+        pushes.find(|push| self.image.is_some() && push.repository.is_none()).map(|push| &push.line)
     }
 
     /// The platforms of a release. `published` has the platforms of the current `latest`, if they are known.
@@ -238,6 +253,13 @@ impl<'a> ExistingReleaseJobs<'a> {
                 .extend(DEFAULT_SYSTEMS.iter().filter_map(|system| Platform::from_any_name(system).ok()));
         }
 
+        let mut of_latest = self.list_latest_jobs().flat_map(|job| &job.platforms);
+        let is_missing = |platform: &Platform| {
+            NixSystem::for_platform(platform).is_some() && !platforms.contains(platform)
+        };
+        let further = of_latest.find(|(_, platform)| platform.as_ref().is_some_and(is_missing));
+        let further = further.map(|(line, _)| format!("{line} builds `latest` for a further platform"));
+
         let systems = platforms.iter().filter_map(NixSystem::for_platform).collect();
         let setting = match sources {
             Some(sources) if found_count == platforms.len() => DerivedSetting::read(systems, sources),
@@ -248,7 +270,7 @@ impl<'a> ExistingReleaseJobs<'a> {
             unclear_line.map(|line| format!("`init` cannot read all platforms of the old release at {line}"));
         let lost = unsupported
             .map(|names| format!("quorate does not support {names}, so the next release lacks it"));
-        setting.guessed_if([unclear]).with_doubts([lost])
+        setting.guessed_if([unclear, further]).with_doubts([lost])
     }
 
     /// The text before the version in the tags of the image, such as `v`.

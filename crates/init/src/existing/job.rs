@@ -140,6 +140,8 @@ pub(super) struct CiJobReader<'a> {
     pub(super) runner_labels: Vec<ShellWord>,
     /// Whether the job has a login of a registry.
     pub(super) has_login: bool,
+    /// Whether a build of the job has a list of platforms.
+    pub(super) lists_platforms: bool,
     /// A step that would push images if the job has a login.
     pub(super) publishing_step: Option<usize>,
     /// The tags of docker/metadata-action. They only count if a job of the workflow pushes.
@@ -157,6 +159,7 @@ impl<'a> CiJobReader<'a> {
             variables,
             runner_labels: Vec::new(),
             has_login: false,
+            lists_platforms: false,
             publishing_step: None,
             planned_pushes: Vec::new(),
             step: OldStep::default(),
@@ -209,6 +212,7 @@ impl<'a> CiJobReader<'a> {
         }
 
         self.job.runs_builds = true;
+        self.lists_platforms |= !platforms.is_empty();
         self.step.builds.push(build.clone());
         self.job.builds.push((self.file_line(line), build));
         self.add_platforms(platforms);

@@ -8,6 +8,8 @@ use crate::BuildMethod;
 
 /// Longer titles and names of options are cut.
 const MAX_TITLE_CHARS: usize = 60;
+/// The whole step is searched for each variable, so further variables are not listed.
+const MAX_CHECKED_VARIABLES: usize = 20;
 /// The inputs and options of a build or push that the readers take over, or that have no effect on the new jobs.
 const REPLACED_OPTIONS: &str = "t tag tags f file dockerfile containerfiles context target platform platforms arch archs \
     custom-platform customPlatform system build-arg build-args label labels d destination image bare load pull no-cache \
@@ -47,6 +49,16 @@ impl OldStep {
             self.other_options.push((line, shorten_title(name)));
         }
     }
+
+    /// Records the variables that only a tool can read, such as `DOCKER_DEFAULT_PLATFORM`.
+    pub(super) fn add_unused_variables(&mut self, step: &YamlNode) {
+        let [variables, script, inputs] = ["env", "run", "with"].map(|key| step.get(key));
+        for (name, _) in variables.entries().into_iter().take(MAX_CHECKED_VARIABLES) {
+            if ![&script, &inputs].iter().any(|user| user.mentions_any(&[name.text()])) {
+                self.add_option(name.line, &format!("env.{}", name.text()), "");
+            }
+        }
+    }
 }
 
 impl CiJobReader<'_> {
@@ -81,6 +93,7 @@ pub(super) fn is_replaced_option(name: &str, value: &str) -> bool {
         "sbom" | "provenance" => ["false", "none"].contains(&value),
         // A condition can leave out releases that the new jobs push, such as pre-releases.
         "push" => !value.contains('$') || value.contains("pull_request"),
+        "if" => value.contains("pull_request"),
         name => name.is_empty() || REPLACED_OPTIONS.split_whitespace().any(|replaced| replaced == name),
     }
 }

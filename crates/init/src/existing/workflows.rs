@@ -15,7 +15,9 @@ use crate::{Forge, ForgeRepository, GitTagFormat};
 const MAX_JOBS: usize = 100;
 const MAX_CALL_DEPTH: usize = 3;
 /// Words that suggest a build for ARM in addition to the platforms that were found.
-const ARM_WORDS: [&str; 4] = ["arm64", "aarch64", "/arm", "qemu"];
+const ARM_WORDS: [&str; 3] = ["arm64", "aarch64", "/arm"];
+/// The stages of a GitLab pipeline that lists none.
+const DEFAULT_STAGES: [&str; 3] = ["build", "test", "deploy"];
 /// The least that a job of a workflow takes from the search budget.
 const MIN_JOB_COST_BYTES: usize = 10_000;
 /// Longer titles of steps and keys of a matrix are cut.
@@ -47,6 +49,14 @@ struct WorkflowJob {
     needs: Vec<(FileLine, String)>,
     planned_pushes: Vec<ImagePush>,
     job: CiImageJob,
+}
+
+/// The place of a job in a pipeline of GitLab.
+struct StagedJob {
+    name: YamlNode,
+    position: Option<usize>,
+    has_artifacts: bool,
+    has_needs: bool,
 }
 
 impl WorkflowReader<'_> {
@@ -183,6 +193,8 @@ impl WorkflowReader<'_> {
 
     fn read_gitlab_pipeline(&self, path: &str, document: &YamlNode) -> Vec<WorkflowJob> {
         let mut found = Vec::new();
+        let mut stages = Vec::new();
+        let inherited = [document.clone(), document.get("default")];
         let jobs = document.entries().into_iter().filter(|(name, _)| !name.text().starts_with('.'));
         for (name, job) in jobs.take(MAX_JOBS) {
             let definitions = collect_extended_jobs(document, job, 0);
@@ -203,7 +215,13 @@ impl WorkflowReader<'_> {
                 continue;
             }
 
-            let job_bytes: usize = definitions.iter().map(YamlNode::expanded_bytes).sum();
+            let get_inherited = |key: &str| {
+                let scripts = inherited.iter().map(|scope| scope.get(key)).chain([get(key)]);
+                scripts.filter(|_| get("script").exists()).rfind(YamlNode::exists).unwrap_or_default()
+            };
+            let all_scripts = [get_inherited("before_script"), get("script"), get_inherited("after_script")];
+
+            let job_bytes: usize = definitions.iter().chain(&all_scripts).map(YamlNode::expanded_bytes).sum();
             let is_within_budget = self.root_variables.spend_search_budget(job_bytes);
             if !is_within_budget {
                 continue;
@@ -225,16 +243,38 @@ impl WorkflowReader<'_> {
                     .push(ShellWord { line: name.line, text: "saas-linux-small-amd64".to_owned() });
             }
 
-            for scripts in ["before_script", "script", "after_script"].map(get) {
+            for scripts in all_scripts {
                 for script in scripts.scalars() {
                     reader.read_script(script.text(), script.line, NO_STEP_ID, name.text());
                     reader.finish_step(script);
                 }
             }
             found.push(finish_job(reader, name, job));
+            stages.push(StagedJob {
+                name: name.clone(),
+                position: find_stage_position(document, &get("stage")),
+                has_artifacts: get("artifacts").get("paths").exists(),
+                has_needs: get("needs").exists(),
+            });
         }
 
+        // Without `needs`, a job gets the artifacts of all earlier stages.
+        for (job, own) in found.iter_mut().zip(&stages).filter(|(_, own)| !own.has_needs) {
+            let earlier = stages.iter().filter(|other| other.has_artifacts && other.position < own.position);
+            job.needs.extend(earlier.flat_map(|other| list_names(path, &other.name)));
+        }
         found
+    }
+}
+
+/// `None` for the stage `.pre`, which precedes all others.
+fn find_stage_position(pipeline: &YamlNode, stage: &YamlNode) -> Option<usize> {
+    let name = if stage.exists() { stage.text() } else { "test" };
+    let stages = pipeline.get("stages");
+    if stages.exists() {
+        stages.items().iter().take(MAX_JOBS).position(|listed| listed.text() == name)
+    } else {
+        DEFAULT_STAGES.iter().position(|listed| *listed == name)
     }
 }
 
@@ -246,6 +286,7 @@ fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode, workflow
         reader.finish_step(job);
     }
 
+    let job_condition = job.get("if");
     for step in job.get("steps").items().iter().filter(|step| !is_only_for_pull_requests(step)) {
         set_variables(&mut reader.variables, NO_PREFIX, &step.get("env"));
         let script = step.get("run");
@@ -268,6 +309,12 @@ fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode, workflow
         } else {
             reader.read_action(step);
         }
+
+        for condition in [&job_condition, &step.get("if")].into_iter().filter(|condition| condition.exists())
+        {
+            reader.step.add_option(condition.line, "if", condition.text());
+        }
+        reader.step.add_unused_variables(step);
         reader.finish_step(step);
     }
 }
@@ -275,9 +322,11 @@ fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode, workflow
 fn finish_job(mut reader: CiJobReader<'_>, name: &YamlNode, job: &YamlNode) -> WorkflowJob {
     let mut platforms = reader.job.platforms.iter().filter_map(|(_, platform)| platform.as_ref());
     let builds_for_arm = platforms.any(|platform| platform.architecture().starts_with("arm"));
-    if !builds_for_arm
-        && let Some(scalar) = job.scalars().into_iter().find(|scalar| scalar.mentions_any(&ARM_WORDS))
-    {
+    // Many jobs set up an emulator although their build lists only one platform.
+    let suggests_arm = |scalar: &&YamlNode| {
+        scalar.mentions_any(&ARM_WORDS) || !reader.lists_platforms && scalar.mentions_any(&["qemu"])
+    };
+    if !builds_for_arm && let Some(scalar) = job.scalars().into_iter().find(suggests_arm) {
         reader.job.arm_mention = Some(reader.file_line(scalar.line));
     }
 

@@ -157,7 +157,15 @@ impl InitAdvice<'_> {
     /// How to keep pushing to a second registry.
     fn describe_copy(&self) -> Option<AdviceParagraph> {
         let jobs = self.select_old_jobs();
-        let copy = jobs.find_copy()?;
+        let (finding, copy) = if let Some(copy) = jobs.find_copy() {
+            (format!("the old jobs also push {copy}"), copy.to_string())
+        } else {
+            let line = jobs.find_unread_push()?;
+            (
+                format!("{line} may push to a second repository, whose name `init` cannot read"),
+                "REPOSITORY".to_owned(),
+            )
+        };
         let setting = match self.project.forge() {
             Forge::GitHub => format!(
                 "`copy-to: {copy}` and the secrets COPY_USERNAME and COPY_PASSWORD to the job `release`"
@@ -171,7 +179,7 @@ impl InitAdvice<'_> {
         };
 
         Some(AdviceParagraph::new(format!(
-            "the old jobs also push {copy}. To copy each release there, add {setting}. In {POLICY_PATH}, repeat the \
+            "{finding}. To copy each release there, add {setting}. In {POLICY_PATH}, repeat the \
              `[[image]]` for that repository, with `names = [\"{}\"]`",
             self.project.image()
         )))
