@@ -8,6 +8,7 @@ use clap::builder::BoolishValueParser;
 use quorate_clients::registry::Access;
 use quorate_report::pack as report;
 use quorate_report::page::data::{Base64Bytes, PageData, ReleasePageTemplate};
+use quorate_report::printed_command::PrintedCommand;
 use quorate_report::verdict::{VerdictNoteCode, to_refusal_error};
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
@@ -155,7 +156,15 @@ impl PackArgs {
         }
         match to_refusal_error(&verdict) {
             None => Ok(data),
-            Some(error) => Err(Error::refusal("the release page would refuse this image").caused_by(error).hint("a page applies only the policy: run `quorate verify` without further options to see the reason")),
+            Some(error) => {
+                let image = self.image.reference.repository.at_digest(verdict.digest);
+                Err(Error::refusal("the release page would refuse this image")
+                    .caused_by(error)
+                    .hint_with_command(
+                        "a page applies only the policy. To see the reason, run:\n",
+                        PrintedCommand::new("verify", image),
+                    ))
+            }
         }
     }
 }

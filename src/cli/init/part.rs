@@ -71,7 +71,7 @@ impl InitArgs {
         }
 
         let advice = if copies.replaced.is_empty() {
-            "the project had no copies. If its jobs name a commit of quorate, change that commit instead"
+            "the project had no copies. If its jobs name a commit of quorate, change that commit instead, and delete these new files"
                 .to_owned()
         } else {
             format!(

@@ -89,11 +89,17 @@ impl StoreChoice {
         // The Nix daemon ignores the options of an untrusted user.
         let sandbox = config.find_setting("sandbox");
         if own_store.sandbox.is_some() && sandbox != "true" {
-            let problem = format!("Nix has `sandbox = {sandbox}`, so a build could read the key");
-            return Err(Error::invalid_request(problem).hint(
-                "set `sandbox = true` in nix.conf; or use two containers: `--build-only DIR` without the key, then \
-                 `--sign-only DIR`",
-            ));
+            let (risk, alternative) = if is_for_vote {
+                (
+                    "the key",
+                    "; or use two containers: `--build-only DIR` without the key, then `--sign-only DIR`",
+                )
+            } else {
+                ("the files of this machine", "")
+            };
+            let problem = format!("Nix has `sandbox = {sandbox}`, so a build could read {risk}");
+            return Err(Error::invalid_request(problem)
+                .hint(format!("set `sandbox = true` in nix.conf{alternative}")));
         }
         Ok(Self { obstacle: Some(obstacle), ..in_machine_store })
     }
