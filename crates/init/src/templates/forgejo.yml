@@ -80,7 +80,7 @@ jobs:
       TASK: ${{ github.event.inputs.release && 'withdrawal' || (__is_build__) && 'build' || 'late-votes' }}
       CANDIDATE: __repository__:${{ github.event.inputs.release || format('__commit_prefix__{0}', github.sha) }}
       COMMIT: ${{ github.event.inputs.release && 'any' || github.sha }}
-      QUORATE_PROMOTE_REF: ${{ github.event.inputs.release && 'any' || github.ref }}
+      QUORATE_PROMOTE_REF: ${{ github.event.inputs.release && 'any' || github.ref || 'any' }}
       QUORATE_POLICY: quorate.toml
       QUORATE_CREDS_ENV: LOGIN
       LOGIN: ${{ __registry_user__ }}:${{ secrets.REGISTRY_TOKEN }}
