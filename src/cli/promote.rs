@@ -27,8 +27,9 @@ use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{SigstoreTrust, VerifierId};
+use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
-use quorate_verify::policy::{Policy, TransparencyLevel, VerdictPurpose};
+use quorate_verify::policy::{ImageRule, Policy, TransparencyLevel, VerdictPurpose};
 use url::Url;
 
 use super::anchor::{check_log_keys, load_log_keys};
@@ -218,7 +219,7 @@ impl CliCommand for PromoteArgs {
             no_attachments: self.no_attachments,
             raised_quorum,
             commit: self.approval.expect_commit.0.clone(),
-            git_ref: self.expand_git_ref(),
+            git_ref: self.expand_git_ref(&policy.rules_for_repository(destination))?,
             only_versions: Vec::new(),
             // The checkout only tells which votes to wait for.
             checked_out_commit: if self.wait.is_some() { git::find_head_commit().await } else { None },
@@ -244,8 +245,7 @@ impl CliCommand for PromoteArgs {
 
         let image = &self.image.reference;
         let lacks_log_key = log_keys.is_none() && !policy.release_logs_for(destination).is_empty();
-        let for_candidate =
-            |candidate: &Reference| format_for_candidate(session, image, candidate, lacks_log_key);
+        let for_candidate = |candidate: &Reference| self.format_dry_run(candidate, lacks_log_key, session);
         let missing_index = MissingIndex { image, has_policy: true, for_candidate: &for_candidate };
         let mut report = match result {
             // With `--untag`, an earlier run may have removed the tag.
@@ -274,17 +274,6 @@ impl CliCommand for PromoteArgs {
     }
 }
 
-/// The user's own request, with the candidate instead of an image that does not exist.
-fn format_for_candidate(
-    session: &CommandSession,
-    image: &Reference,
-    candidate: &Reference,
-    lacks_log_key: bool,
-) -> Option<String> {
-    let command = session.typed.with_image(image, candidate)?;
-    Some(if lacks_log_key { format!("{command} --release-log-key {KEY_PLACEHOLDER}") } else { command })
-}
-
 fn to_command_output(report: PromoteReport) -> CommandOutput {
     let error = match report.outcome() {
         PromotionOutcome::Moved | PromotionOutcome::Unchanged => {
@@ -311,9 +300,43 @@ impl PromoteArgs {
         self.wait.unwrap_or_default() + copy_timeout.unwrap_or_default() + step_timeout * MAX_TIMED_STEPS
     }
 
-    fn expand_git_ref(&self) -> Option<String> {
-        let name = self.git_ref.as_deref().filter(|name| *name != NO_REQUIREMENT)?;
-        Some(if name.starts_with("refs/") { name.to_owned() } else { format!("refs/tags/{name}") })
+    /// The full form of `--ref`. A job passes a full ref, which may belong to another image. But if a person's version had
+    /// no effect, all versions of the commit would be released.
+    fn expand_git_ref(&self, rules: &[&ImageRule]) -> Result<Option<String>, Error> {
+        let given = self.git_ref.as_ref().filter(|name| *name != NO_REQUIREMENT);
+        let Some(name) = given.filter(|name| !name.starts_with("refs/")) else { return Ok(given.cloned()) };
+
+        let git_ref = format!("refs/tags/{name}");
+        let looks_like_version =
+            ReleaseVersion::find_in_name(name).is_some_and(|(_, version)| !version.is_release_line());
+        if looks_like_version
+            && !rules.is_empty()
+            && rules.iter().all(|rule| rule.parse_version_of_ref(&git_ref).is_none())
+        {
+            return Err(Error::invalid_request(format!("the policy reads no version from the git tag `{name}`")).hint(
+                "give `--ref` the git tag as git has it, and compare it with `refs` and `git_tags` in the policy. For a \
+                 branch, write `refs/heads/NAME`",
+            ));
+        }
+        Ok(Some(git_ref))
+    }
+
+    /// The user's request for a candidate, instead of an image that does not exist. Only its plan shows whether it would undo
+    /// a rollback.
+    fn format_dry_run(
+        &self,
+        candidate: &Reference,
+        lacks_log_key: bool,
+        session: &CommandSession,
+    ) -> Option<String> {
+        let mut options = Vec::new();
+        if lacks_log_key {
+            options.extend(["--release-log-key", KEY_PLACEHOLDER]);
+        }
+        if !self.dry_run {
+            options.push("--dry-run");
+        }
+        session.typed.with_image(&self.image.reference, candidate, &options)
     }
 
     fn collect_expected_tags(&self) -> Result<BTreeMap<Tag, ExpectedTagTarget>, Error> {

@@ -127,12 +127,17 @@ impl TypedCommand {
         Self { words: kept }.with_options(&replacement)
     }
 
-    /// This command for another image.
-    pub(super) fn with_image(&self, typed: &Reference, other: &Reference) -> Option<String> {
-        let other = other.to_string();
+    /// This command for another image, with further options.
+    pub(super) fn with_image(
+        &self,
+        typed: &Reference,
+        other: &Reference,
+        options: &[&str],
+    ) -> Option<String> {
         let is_image = |word: &str| parse_image_name::<Reference>(word).is_ok_and(|image| image == *typed);
-        let words = self.to_printable_words()?.iter();
-        Some(format_command(words.map(|word| if is_image(word) { other.as_str() } else { word.as_str() })))
+        let words =
+            self.words.iter().map(|word| if is_image(word) { other.to_string() } else { word.clone() });
+        Self { words: words.collect() }.with_options(options)
     }
 }
 

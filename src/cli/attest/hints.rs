@@ -36,7 +36,7 @@ impl AttestArgs {
         session: &CommandSession,
     ) -> Error {
         if error.is_not_found() {
-            let for_candidate = |candidate: &Reference| session.typed.with_image(&self.image, candidate);
+            let for_candidate = |candidate: &Reference| session.typed.with_image(&self.image, candidate, &[]);
             let missing = MissingIndex {
                 image: &self.image,
                 has_policy: policy.is_some(),
@@ -103,7 +103,7 @@ impl AttestArgs {
                     "check out {voted}, build it, and attest that build. If the image is also meant to be the build of your \
                      commit, whose votes are still missing, name it by its digest"
                 ),
-                typed.with_image(&self.image, by_digest),
+                typed.with_image(&self.image, by_digest, &[]),
             ),
             DissentMistake::Rejected(Reason::SignerUnknown, _) => {
                 "sign as a builder that the policy lists. If this policy is out of date, name the current one with `--policy`"

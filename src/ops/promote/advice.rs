@@ -28,8 +28,14 @@ impl PromotionAdvisor<'_> {
         }
 
         // The promotion of a fix also moves `latest` to the newest release, which would undo a rollback.
+        let advances_other_release =
+            plan.tags.iter().any(|tag| tag.is_before_approved && tag.is_passed_to_newer_release);
+        // `--ref` only names one version.
+        let lacks_versions =
+            arguments.git_ref.is_some() && plan.verdict.approval()?.refs_by_version().len() > 1;
+
         let mut arguments = arguments.clone();
-        if plan.tags.iter().any(|tag| tag.is_before_approved && tag.is_passed_to_newer_release) {
+        if advances_other_release || lacks_versions {
             let own_tags = plan.tags.iter().filter(|tag| tag.points_to_release());
             arguments.tags = own_tags.map(|tag| tag.tag.clone()).collect();
         }

@@ -502,3 +502,16 @@ fn a_deleted_git_tag_neither_blocks_its_correction_nor_gets_a_tag() {
         }
     }
 }
+
+#[test]
+fn a_fix_does_not_take_latest_from_a_version_without_its_own_tag() {
+    let [candidate, last, fix] = [(0, "v1.5.0-rc.1", 'A'), (0, "v1.5.0", 'A'), (1, "v1.4.3", 'B')]
+        .map(|(commit, git_ref, content)| build_of(commit, git_ref, content));
+    let only_latest = Promotion { tags: vec!["latest".to_owned()], ..Promotion::of_candidate(last) };
+    let steps = [
+        run_jobs(candidate, [vote_by(0, candidate), promote_candidate(candidate)]),
+        run_jobs(last, [vote_by(0, last), Action::Promote(only_latest)]),
+        run_jobs(fix, [vote_by(0, fix), promote_candidate(fix)]),
+    ];
+    assert_keeps_all_promises(&History { setup: simple_setup(), steps: steps.concat() });
+}

@@ -147,7 +147,7 @@ pub enum Action {
         checker: Checker,
         tag: String,
     },
-    /// Ask `verify` about the name of the git tag, such as `v1.4.2`, while the candidate also has the tag `git-v1.4.2`.
+    /// Ask `verify` and `promote` about the name of the git tag, such as `v1.4.2`, while the candidate also has the tag `git-v1.4.2`.
     CheckGitTag,
     Status(AfterStatus),
     /// One run of the scheduled job. A fault hits its first promotion, and then the next run follows.

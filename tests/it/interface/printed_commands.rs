@@ -110,7 +110,7 @@ fn a_user_who_begins_with_promote_gets_a_release() {
     user.follow("quorate promote APP:1.4.2", "there is no image");
 
     let promote = user.read_printed_commands("quorate promote APP:1.4.2 --quorum 2", "there is no image");
-    assert!(promote.ends_with(":git-v1.4.2 --quorum 2"), "{promote}");
+    assert!(promote.ends_with(":git-v1.4.2 --quorum 2 --dry-run"), "{promote}");
     user.follow(&promote, "2 votes are missing");
     user.follow(&promote, "1 vote is missing");
     let status = user.follow("quorate verify APP:1.4.2 --policy quorate.toml", "there is no image");

@@ -24,8 +24,11 @@ fn a_job_only_waits_for_the_version_of_its_git_tag() {
     assert_eq!(json!([report["version"], report["pending"], report["versions"]]), json!(["1.4.3", true, []]));
 
     vote(&env, &fix, "garnix", "refs/tags/web/v1.4.3", "10");
-    for other in ["any", "api/v1.4.3", "refs/heads/main"] {
+    for other in ["any", "refs/tags/api/v1.4.3", "refs/heads/main", "main"] {
         assert_eq!(promote(&env, &fix, &["--ref", other]).exits(1).json()["version"], "1.43.0");
+    }
+    for mistyped in ["1.4.3", "v1.4.3", "tags/web/v1.4.3"] {
+        promote(&env, &fix, &["--ref", mistyped]).exits(2).fails_with("reads no version");
     }
     let report = promote(&env, &fix, &job).exits(0).json();
     assert_eq!(report["versions"], json!([{"version": "1.4.3", "refs": ["refs/tags/web/v1.4.3"]}]));

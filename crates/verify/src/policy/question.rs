@@ -115,6 +115,8 @@ pub struct CommitHints {
     pub git_ref: Option<String>,
     /// For the scheduled job: if the commit has one of these versions, its other versions do not count.
     pub only_versions: Vec<ReleaseVersion>,
+    /// With [`VerdictPurpose::Leave`]: whether the tag points to the image now.
+    pub is_under_tag: bool,
 }
 
 impl CommitHints {

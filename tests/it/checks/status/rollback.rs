@@ -77,13 +77,17 @@ fn the_advice_for_a_fix_keeps_the_rollback() {
 }
 
 #[test]
-fn verify_does_not_advise_to_undo_a_rollback() {
+fn the_hint_for_a_missing_tag_does_not_undo_a_rollback() {
     let env = start_with_line_tags();
     let [_, bad] = roll_back(&env);
     move_tag_by_hand(&env, &bad.digest, "git-v1.5.0", "");
 
     let hint = env.quorate(&["verify", &env.reference("v1.5.0")]).exits(2).notes("has `1.5.0`").stderr;
     assert!(hint.contains("quorate status") && !hint.contains("promote"), "{hint}");
+
+    let hint = env.quorate(&["promote", "--", &env.reference("v1.5.0")]).exits(2).stderr;
+    run_printed_command(&env, &hint.lines().last().unwrap().trim().into()).exits(0);
+    assert_ne!(env.tag_digest("latest"), Some(bad.digest));
 }
 
 #[test]

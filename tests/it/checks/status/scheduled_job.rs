@@ -270,3 +270,50 @@ fn each_candidate_tag_of_a_corrected_version_keeps_its_row() {
     let expected = ["1.43.0 skip git-tag-missing", "1.4.3 promote 1.4.3,latest"];
     assert_eq!(plan_job(&env, &write_git_tags(&env, &[("1.4.3", "10")])), expected);
 }
+
+#[test]
+fn a_corrected_version_gets_the_index_of_its_own_job() {
+    for [own, mistaken] in [["", "-v1.43.0"], ["-v1.4.3", ""]] {
+        for own_is_original in [true, false] {
+            let env = start_with_quorum_of_two();
+            let fix = approve(&env, "1.4.3", "10");
+            vote(&env, &fix, "github", "refs/tags/v1.43.0", "10");
+            let [own, mistaken] =
+                [own, mistaken].map(|suffix| format!("git-{}{suffix}", format_commit("10")));
+            move_tag_by_hand(&env, &fix.digest, &own, if own_is_original { "" } else { "another index" });
+            move_tag_by_hand(
+                &env,
+                &fix.digest,
+                &mistaken,
+                if own_is_original { "another index" } else { "" },
+            );
+
+            let report = env.quorate_with(&PLAN, &write_git_tags(&env, &[("1.4.3", "10")])).exits(0).json();
+            let promoted = list_rows(&report).iter().filter(|row| row["job"]["action"] == "promote");
+            let digests: Vec<_> = promoted.map(|row| &row["digest"]).collect();
+            assert_eq!(digests, [&json!(env.tag_digest(&own))]);
+        }
+    }
+}
+
+#[test]
+fn the_remedy_of_the_job_covers_each_version_that_git_has() {
+    let env = start_with_line_tags();
+    let earlier = release(&env, "1.4.2", "10");
+    let shared = approve(&env, "1.4.3", "20");
+    for (builder, version) in
+        ["github", "garnix"].into_iter().flat_map(|name| [(name, "2.0.0"), (name, "20.0.0")])
+    {
+        vote(&env, &shared, builder, &format!("refs/tags/v{version}"), "20");
+    }
+    promote(&env, &shared, &["--tag", "1,1.4.3,2,2.0.0,latest"]).exits(0);
+    move_tag_by_hand(&env, &earlier.digest, "1", "");
+
+    let git_tags = write_git_tags(&env, &[("1.4.2", "10"), ("1.4.3", "20"), ("2.0.0", "20")]);
+    let report = env.quorate_with(&PLAN, &git_tags).exits(0).json();
+    let failed = list_rows(&report).iter().find(|row| row["job"]["action"] == "fail").unwrap();
+    let mut commands = failed["job"]["remedies"].as_array().unwrap().iter().map(|remedy| &remedy["command"]);
+    run_printed_command(&env, commands.find(|command| command.to_string().contains("promote")).unwrap())
+        .exits(0);
+    assert_eq!([env.tag_digest("1"), env.tag_digest("20.0.0")], [Some(shared.digest), None]);
+}

@@ -32,7 +32,7 @@ impl Image {
         let counts = |commit: Commit| !has_owner || self.can_belong_to(commit, tag);
 
         let approved = self.commits_for(tag).iter().filter(|approved| counts(approved.commit));
-        let best = approved.map(|approved| self.fit_existing_tag(tag, &self.as_released(approved))).max();
+        let best = approved.map(|approved| self.fit_as_released(tag, approved)).max();
         let has_waiting_version = self.votes.iter().any(|vote| {
             let is_approved = self.commits_for(tag).iter().any(|approved| approved.commit == vote.commit);
             let has_version = self.list_stated_versions(vote.commit).next().is_some();
@@ -48,14 +48,22 @@ impl Image {
         }
     }
 
-    /// The commit with only the versions that rank this index. If some have their version tag on it, only those count.
-    fn as_released(&self, approved: &ApprovedCommit) -> ApprovedCommit {
+    /// If some versions of the commit have their version tag on this index, only those rank it. The exception is a tag on
+    /// this index that accepts none of them.
+    fn fit_as_released(&self, tag: &str, approved: &ApprovedCommit) -> Fit {
         let has_tag = |version: Version| self.version_tags.get(&version) == Some(&true);
-        let mut released = self.without_other_indexes(approved, &[]);
+        let whole = self.without_other_indexes(approved, &[]);
+        let mut released = whole.clone();
         if approved.list_versions().any(has_tag) {
             released.refs.retain(|git_ref| git_ref.version().is_none_or(has_tag));
         }
-        released
+
+        match self.fit_existing_tag(tag, &released) {
+            fit @ (Fit::Refused | Fit::Prerelease) if self.tags.contains(tag) => {
+                fit.max(self.fit_existing_tag(tag, &whole))
+            }
+            fit => fit,
+        }
     }
 
     /// Whether a statement has a further version of a commit that was released with this index. Fewer builders than the quorum
@@ -88,7 +96,7 @@ impl Image {
         disputed.any(|commit| {
             let has_tag =
                 commit.list_versions().any(|version| self.version_tags.get(&version) == Some(&true));
-            has_tag && self.fit_existing_tag(tag, &self.as_released(commit)) > fit
+            has_tag && self.fit_as_released(tag, commit) > fit
         })
     }
 

@@ -28,6 +28,8 @@ pub struct Image {
     pub time: Option<Commit>,
     /// For each stated version that has a tag: whether the tag names this index.
     pub version_tags: BTreeMap<Version, bool>,
+    /// The tags that point to this index.
+    pub tags: BTreeSet<String>,
     /// All votes and dissents about the image.
     pub statements: Vec<Vote>,
     /// The statements that are neither revoked nor waived. They show the commits that the index can belong to.
@@ -136,6 +138,9 @@ impl Model {
             commits_with_quorum,
             time: seconds.map(Commit::from_sequence),
             version_tags: self.find_version_tags(place, &index.digest, &statements),
+            tags: (repository.tags.iter().filter(|(_, digest)| **digest == index.digest))
+                .map(|(tag, _)| tag.clone())
+                .collect(),
             statements,
             standing,
             votes,

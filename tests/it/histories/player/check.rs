@@ -58,6 +58,7 @@ impl Player<'_> {
 
         let image = self.project.reference(RepositoryRole::Origin, &build.git_ref.to_string());
         self.run_check(Checker::Verify, &image, None);
+        self.run(&split_arguments(&format!("promote {image}"), &[]), None);
         self.restore_state(start);
     }
 

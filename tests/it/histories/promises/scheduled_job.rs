@@ -78,8 +78,8 @@ pub fn check_versions_in_git(model: &Model, tasks: &[Value], git_tags: &GitTags)
             !was_released && release.list_versions().any(|own| own == version) && request.must_succeed(model);
         let is_handled = |task: &Value| {
             // The job promotes all versions of a commit together, so another one can block it.
-            task["job"]["action"] == "fail"
-                || task["job"]["cause"] == "replaced" && task["commit"] == commit.hash()
+            let is_stopped = task["job"]["action"] == "fail" || task["job"]["cause"] == "replaced";
+            is_stopped && task["commit"] == commit.hash()
                 || task["job"]["tags"].as_array().unwrap().iter().any(|tag| *tag == name)
         };
         require!(

@@ -132,7 +132,7 @@ impl DecisionInput<'_> {
         requested_images.retain(|platform, _| expected.includes_platform(platform));
         let finder = ReleaseFinder::new(rule, &requested_images, expected, required.quorum);
         let releases =
-            limit_to_tagged_versions(finder.list_releases(&commits), rule, candidate, &expected.purpose);
+            limit_to_tagged_versions(finder.list_releases(&commits), rule, candidate, expected, hints);
 
         let (withdrawals, is_withdrawal_confirmed) =
             find_withdrawal(policy, candidate.digest(), &collected, &releases);

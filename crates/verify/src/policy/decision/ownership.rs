@@ -15,7 +15,7 @@ use crate::policy::model::builder::Builder;
 use crate::policy::model::tag::derive_version_tags;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
-use crate::policy::question::{ImageEvidence, VerdictPurpose};
+use crate::policy::question::{CommitHints, ImageEvidence, ReleaseExpectations, VerdictPurpose};
 
 impl Candidate {
     /// Counts the version tags of a promoted release as written. So the plan of a promotion is the same before and after its
@@ -117,19 +117,24 @@ pub(super) fn limit_to_tagged_versions(
     releases: Vec<Release>,
     rule: &ImageRule,
     candidate: &Candidate,
-    purpose: &VerdictPurpose,
+    expected: &ReleaseExpectations,
+    hints: &CommitHints,
 ) -> Vec<Release> {
-    if !matches!(purpose, VerdictPurpose::Leave(_)) {
-        return releases;
-    }
-
+    let VerdictPurpose::Leave(tag) = &expected.purpose else { return releases };
     let ownership = IndexOwnership::new(rule, candidate, std::iter::empty());
-    let limit = |release: &Release| {
+    let fits_tag = |release: &Release| release.confirmed.position_under_tag(tag).is_ok();
+
+    let limit = |release: Release| {
         // One builder must not take its version from a release.
         let versions = &release.confirmed.versions;
-        release.limited_to(&ownership.list_tagged_versions(release.group.target.as_deref(), versions))
+        let limited =
+            release.limited_to(&ownership.list_tagged_versions(release.group.target.as_deref(), versions));
+
+        // `latest` beside the tag `1.5.0-rc.1` shows that 1.5.0 was released too. A fix for 1.4 must not take it.
+        let is_released_by_tag = hints.is_under_tag && fits_tag(&release) && !fits_tag(&limited);
+        if is_released_by_tag { release } else { limited }
     };
-    releases.iter().map(limit).collect()
+    releases.into_iter().map(limit).collect()
 }
 
 /// The tags that [`Candidate::set_version_tags`] needs. If the votes leave no choice, no tag must be read.

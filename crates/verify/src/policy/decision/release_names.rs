@@ -44,7 +44,7 @@ impl<'a> ReleaseName<'a> {
         }
 
         Self::in_release_tag(tag, rule, releases)
-            .or_else(|| Self::of_stated_version(&ReleaseVersion::find_in_name(tag.as_str())?.1, releases))
+            .or_else(|| Self::of_version_in_name(tag.as_str(), releases))
             .or_else(|| after_git.filter(|digits| is_commit_hash(digits)).map(Self::Commit))
     }
 
@@ -60,9 +60,19 @@ impl<'a> ReleaseName<'a> {
         // The digits of the commit are no version, unless a pre-release contains them.
         let (before, after) = tag.as_str().split_once(digits)?;
         let in_whole_tag = ReleaseVersion::find_in_name(tag.as_str()).filter(|(at, _)| *at < before.len());
-        let beside = [after, before.trim_end_matches(['-', '_', '.'])].map(ReleaseVersion::find_in_name);
-        (in_whole_tag.iter().chain(beside.iter().flatten()))
-            .find_map(|(_, version)| Self::of_stated_version(version, releases))
+        let beside = [after, before.trim_end_matches(['-', '_', '.'])];
+        in_whole_tag
+            .and_then(|(_, version)| Self::of_stated_version(&version, releases))
+            .or_else(|| beside.into_iter().find_map(|name| Self::of_version_in_name(name, releases)))
+    }
+
+    /// The version in a name such as `git-v1.4.3` or `git-v1.4.3-alpine`.
+    fn of_version_in_name(name: &str, releases: &'a [Release]) -> Option<Self> {
+        let (start, longest) = ReleaseVersion::find_in_name(name)?;
+        let shorter =
+            name.get(start..).and_then(|rest| rest.parse().ok()).map(|rest| list_versions_in_tag(&rest));
+        let mut readings = [longest].into_iter().chain(shorter.into_iter().flatten());
+        readings.find_map(|version| Self::of_stated_version(&version, releases))
     }
 
     pub(super) fn of_stated_version(version: &ReleaseVersion, releases: &'a [Release]) -> Option<Self> {

@@ -240,6 +240,12 @@ impl ImageRule {
         self.targets.is_empty() || target.is_some_and(|target| self.targets.contains(target))
     }
 
+    /// The version in a git ref, if the rule accepts votes for this ref.
+    #[doc(hidden)]
+    pub fn parse_version_of_ref(&self, git_ref: &str) -> Option<ReleaseVersion> {
+        self.git_tags.parse_version(git_ref).filter(|_| self.allows_ref(Some(git_ref)))
+    }
+
     /// Whether a vote may name this git ref. A `*` in the policy matches any characters.
     pub(crate) fn allows_ref(&self, git_ref: Option<&str>) -> bool {
         let is_listed =

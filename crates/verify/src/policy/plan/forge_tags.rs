@@ -58,8 +58,7 @@ impl ForgeTags {
     pub fn list_versions(&self, rules: &[&ImageRule]) -> TaggedVersions {
         let mut versions = TaggedVersions::default();
         for (git_ref, commit) in &self.0 {
-            let accepting = rules.iter().filter(|rule| rule.allows_ref(Some(git_ref)));
-            for version in accepting.filter_map(|rule| rule.git_tags.parse_version(git_ref)) {
+            for version in rules.iter().filter_map(|rule| rule.parse_version_of_ref(git_ref)) {
                 versions.0.entry(commit.to_string()).or_default().push(version);
             }
         }

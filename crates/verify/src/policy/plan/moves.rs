@@ -7,13 +7,13 @@ use quorate_types::reason::Reason;
 use super::former_release::{FormerRelease, find_former_release};
 use crate::attestation::CommitHash;
 use crate::policy::decision::candidate::Candidate;
-use crate::policy::decision::decide;
 use crate::policy::decision::release::ReleasePosition;
 use crate::policy::decision::verdict::{Approval, Verdict};
+use crate::policy::decision::{DecisionInput, ExtraRequirements};
 use crate::policy::model::Policy;
 use crate::policy::model::tag::{TagKind, TagMismatch};
 use crate::policy::model::version::ReleaseVersion;
-use crate::policy::question::{ImageEvidence, ReleaseExpectations};
+use crate::policy::question::{CommitHints, ImageEvidence, ReleaseExpectations};
 
 /// What a tag names before it moves.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -117,8 +117,13 @@ impl CurrentTagTarget {
         now: Timestamp,
         tag: &Tag,
     ) -> (Self, Verdict) {
-        let expected = ReleaseExpectations::for_tagged_release(tag);
-        let verdict = decide(policy, candidate, evidence, now, &expected);
+        let expected = &ReleaseExpectations::for_tagged_release(tag);
+        let hints = CommitHints { is_under_tag: true, ..CommitHints::default() };
+        let judge = |candidate: &Candidate| {
+            let input = DecisionInput { policy, candidate, evidence, now, expected };
+            input.decide(&hints, ExtraRequirements::default()).verdict
+        };
+        let verdict = judge(candidate);
 
         let deleted_count =
             verdict.refusals.iter().filter(|refusal| refusal.reason == Reason::ChildAbsent).count();
@@ -128,8 +133,7 @@ impl CurrentTagTarget {
         } else if deleted_count == candidate.manifest_descriptors().len() {
             Self::Deleted { digest: verdict.digest }
         } else {
-            let remainder = decide(policy, &candidate.ignoring_deleted_children(), evidence, now, &expected);
-            Self::from_verdict(&remainder, tag).into_former()
+            Self::from_verdict(&judge(&candidate.ignoring_deleted_children()), tag).into_former()
         };
 
         if matches!(target, Self::Other { .. })

@@ -9,7 +9,7 @@ use quorate_types::oci::{Digest, Tag};
 use super::forge_tags::TaggedVersions;
 use super::release_tags::{ReleaseTag, ReleaseTags, TagChange, TagForm};
 use crate::attestation::CommitHash;
-use crate::policy::model::version::ReleaseVersion;
+use crate::policy::model::version::{ReleaseVersion, list_versions_in_candidate_tag};
 
 /// The job with this prefix also has the images whose tags contain no commit.
 const DEFAULT_PREFIX: &str = "git-";
@@ -99,8 +99,13 @@ impl ScheduledJob {
     pub fn plan(&self, releases: &[JobRelease]) -> Vec<JobStep> {
         // Several rows can claim one version. The index of the newest release job gets it.
         let mut by_preference: Vec<_> = releases.iter().enumerate().collect();
-        by_preference
-            .sort_by_key(|(_, release)| (release.candidate_tags.is_empty(), Reverse(release.sequence)));
+        by_preference.sort_by_cached_key(|(_, release)| {
+            (
+                release.candidate_tags.is_empty(),
+                Reverse(release.sequence),
+                Reverse(release.rank_candidate_tags()),
+            )
+        });
 
         let mut steps = vec![JobStep::Nothing; releases.len()];
         let mut planned = BTreeSet::new();
@@ -291,6 +296,16 @@ impl ScheduledJob {
 }
 
 impl JobRelease {
+    /// The job of a deleted git tag can leave its own index of the commit. So an index with the tag `git-COMMIT-VERSION`
+    /// comes first, and then one with the plain tag `git-COMMIT`, which the last job has moved.
+    fn rank_candidate_tags(&self) -> Option<(bool, bool)> {
+        let rank = |tag: &Tag| {
+            let versions = list_versions_in_candidate_tag(tag);
+            (versions.contains(&self.version), versions.is_empty() && split_candidate_tag(tag).is_some())
+        };
+        self.candidate_tags.iter().map(rank).max()
+    }
+
     /// Whether the main version was promoted. A commit with several git tags has further versions.
     fn is_released(&self) -> bool {
         self.is_version_released(&self.version)

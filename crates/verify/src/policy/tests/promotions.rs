@@ -99,6 +99,7 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
         waits_for_votes: has_option("wait"),
         git_ref: case.git_ref.clone(),
         only_versions: case.in_git.iter().map(|version| ReleaseVersion::parse(version).unwrap()).collect(),
+        ..CommitHints::default()
     };
     let verdict = decide_promotion(&image("new").to_decision_input(&policy, &expected), &hints);
     let Some(approval) = verdict.approval() else {

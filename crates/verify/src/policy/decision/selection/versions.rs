@@ -11,8 +11,7 @@ use crate::policy::question::CommitHints;
 
 /// The version that the git ref of a job has for the image of this rule.
 pub(super) fn parse_version_of_job(rule: &ImageRule, hints: &CommitHints) -> Option<ReleaseVersion> {
-    let git_ref = hints.git_ref.as_deref().filter(|git_ref| rule.allows_ref(Some(git_ref)))?;
-    rule.git_tags.parse_version(git_ref)
+    rule.parse_version_of_ref(hints.git_ref.as_deref()?)
 }
 
 impl ReleaseSelector<'_> {

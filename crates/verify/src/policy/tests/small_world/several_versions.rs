@@ -88,8 +88,14 @@ fn the_votes_for_other_versions_of_a_commit_do_not_change_a_named_version() {
             }
 
             for &released in world.iter().filter(|(_, votes)| *votes == 2) {
-                let locate = |world: &[(&str, usize)]| locate_latest(&policy, world, parse_tag(released.0));
-                assert_eq!(locate(&world), locate(&[released]), "{released:?} in {world:?}");
+                // `latest` accepts no pre-release, so it can only have come here with a final version.
+                let highest = world.iter().copied().rfind(|(_, votes)| *votes == 2);
+                let ranking = highest.filter(|_| released.0.contains("-rc")).unwrap_or(released);
+                assert_eq!(
+                    locate_latest(&policy, &world, parse_tag(released.0)),
+                    locate_latest(&policy, &[ranking], parse_tag(ranking.0)),
+                    "{released:?} in {world:?}"
+                );
             }
         }
     }
