@@ -262,6 +262,10 @@ fn the_conditions_and_variables_of_a_build_are_listed() {
 fn a_second_registry_is_mentioned_although_its_name_cannot_be_read() {
     let step = READABLE.replace(" .", " -t $HUB_USER/app:$GITHUB_REF_NAME .");
     project(&workflow_with(&step)).run(&["init"]).exits(0).notes("old.yml:6 may push to a second repository");
+
+    let merge = format!("{READABLE}\n- run: docker buildx imagetools create $(jq -r .tags <meta.json) $(ls)");
+    let run = project(&workflow_with(&merge)).run(&["init"]).exits(0);
+    assert!(!run.stderr.contains("second repository"), "{}", run.stderr);
 }
 
 #[test]

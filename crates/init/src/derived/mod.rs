@@ -206,7 +206,12 @@ impl<'a> ExistingReleaseJobs<'a> {
 
     /// A line that pushes an image whose name cannot be read, in addition to this image.
     pub fn find_unread_push(&self) -> Option<&FileLine> {
-        let mut pushes = self.describing_jobs.iter().flat_map(|job| &job.pushes);
+        let mut pushes = self.describing_jobs.iter().flat_map(|job| {
+            // The usual merge job computes its tags from the output of docker/metadata-action, which was read.
+            job.pushes
+                .iter()
+                .filter(|push| push.tag != PushedTagKind::Unknown || job.index_creation.is_none())
+        });
         pushes.find(|push| self.image.is_some() && push.repository.is_none()).map(|push| &push.line)
     }
 
