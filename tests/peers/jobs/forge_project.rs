@@ -262,7 +262,7 @@ impl<'a> ForgeProject<'a> {
     /// Runs the printed command of the second builder, until its votes for an image tag count on all platforms.
     pub(crate) fn run_second_builder(&self, tag: &str, votes: VotesIn) {
         run_git(&self.home.path().join(SECOND_ACCOUNT).join("app"), &["pull", "--quiet"]);
-        let text = if votes == VotesIn::OwnRepository { "--votes-to" } else { "rebuild --policy" };
+        let text = if votes == VotesIn::OwnRepository { "--votes-to" } else { " --every " };
         let log = self.home.path().join("rebuild.log");
         let mut rebuild = self.as_second_builder(self.find_printed_command(text));
         let _running = ServerProcess::start(&mut rebuild, &log, |_| Some(()));
@@ -282,7 +282,7 @@ impl<'a> ForgeProject<'a> {
     /// Runs the printed command of the second builder without `--every`. Asserts its success, and returns its report.
     pub(crate) fn run_one_round_of_second_builder(&self) -> String {
         run_git(&self.home.path().join(SECOND_ACCOUNT).join("app"), &["pull", "--quiet"]);
-        let line = replace_printed(self.find_printed_line("rebuild --policy"), " --every 10m", "");
+        let line = replace_printed(self.find_printed_line(" --every "), " --every 10m", "");
         ProgramOutput::from_command(&mut self.as_second_builder(self.to_command(&line))).exits(0).stdout
     }
 
