@@ -352,12 +352,12 @@ pub fn check_newest_tags(
             continue;
         };
         // A build without a version replaces another such build without a search.
-        let has_no_version =
-            |image: &Image| matches!(image.fit_as_holder(tag), Fit::Accepted(Position { version: None, .. }));
+        let has_no_version = |fit: Fit| matches!(fit, Fit::Accepted(Position { version: None, .. }));
         let previous = write.seen.as_ref().and_then(|digest| before.find_image(place, digest));
         let promoted = request.find_release(before).filter(|release| release.digest == image.digest);
-        if has_no_version(promoted.as_ref().unwrap_or(&image))
-            && previous.as_ref().is_some_and(has_no_version)
+        // The request selects the commit, also if the index has a further one with a version.
+        let fit = promoted.map_or_else(|| image.fit_as_holder(tag), |release| release.fit_tag(tag));
+        if has_no_version(fit) && previous.is_some_and(|previous| has_no_version(previous.fit_as_holder(tag)))
         {
             continue;
         }
