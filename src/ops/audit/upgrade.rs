@@ -3,6 +3,7 @@
 //! During an outage, an administrator must be able to raise `stale` or to add an exemption. So an outage is no finding, and
 //! the images are compared by the votes that the webhook has kept. Only an image that loses its exemption must be readable.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -282,7 +283,10 @@ fn list_each_image_once(mut findings: UpgradeFindings) -> UpgradeFindings {
     let mut listed = BTreeSet::<String>::new();
     for list in [&mut findings.lost, &mut findings.newly_enforced, &mut findings.undecided] {
         list.retain(|affected| !listed.contains(remove_pin(&affected.image)));
-        list.sort_by_cached_key(|affected| (remove_pin(&affected.image).to_owned(), affected.image.clone()));
+        // The name with the digest comes first, and stays.
+        list.sort_by_cached_key(|affected| {
+            (remove_pin(&affected.image).to_owned(), Reverse(affected.image.len()))
+        });
         list.dedup_by(|repeated, first| {
             let is_same_image = remove_pin(&repeated.image) == remove_pin(&first.image);
             if is_same_image {
@@ -349,7 +353,7 @@ mod tests {
         let describe = |list: &[AffectedImage]| -> Vec<String> {
             list.iter().map(|one| format!("{} in {}", one.image, one.namespaces.join(", "))).collect()
         };
-        assert_eq!(describe(&findings.lost), ["pay in shop", "web:1 in lab, shop"]);
+        assert_eq!(describe(&findings.lost), ["pay in shop", "web:1@sha256:a in lab, shop"]);
         assert_eq!(describe(&findings.undecided), ["r:5000/mail@sha256:c in shop"]);
     }
 }

@@ -153,7 +153,7 @@ pub(crate) fn use_helper_in_pods(cluster: &Cluster) {
          --set credentialHelper.image=open.test/system/helper@$(cat helper.digest)"
     ));
     let log = cluster.kubectl("logs job/quorate-upgrade-check --namespace=quorate");
-    assert!(log.contains("0 of 2 running images") && !log.contains("not be compared"), "{log}");
+    assert!(log.contains("0 of 1 running image ") && !log.contains("not be compared"), "{log}");
 
     cluster.assert_runs("next", &next);
     cluster.kubectl("create job audit --from=cronjob/quorate-audit --namespace=quorate");
