@@ -130,6 +130,22 @@ fn a_dissent_that_is_not_listed_yet_stops_a_promotion() {
     assert_eq!(env.tag_digest("latest"), None);
 }
 
+/// With some logins, Artifactory denies each tag that does not exist.
+#[test]
+fn a_denied_tag_does_not_hide_the_dissent_under_the_tag_before_it() {
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
+    let path = format!("/v2/acme/app/referrers/{}", release.images[0].manifest_digest);
+    let cached_list = client::get(&env.host(), &path, None).unwrap().body;
+    env.bed.registry.add_fault(Fault::new(FaultAction::Replace(cached_list)).path(&path));
+    env.bed.registry.add_fault(Fault::status(403).path(".q-github.0"));
+    env.quorate(&["verify", &release.reference]).exits(0);
+
+    dissent(&env, &release);
+    env.bed.registry.add_fault(Fault::status(403).path(".q-basement.1"));
+    env.quorate(&["verify", &release.reference]).exits(1).fails_with("a builder dissents");
+}
+
 #[test]
 fn latest_leaves_a_copied_release_after_the_former_registry_has_closed() {
     let mirrored = MirroredRelease::new();

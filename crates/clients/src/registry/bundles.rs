@@ -13,7 +13,7 @@ use super::Registry;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
 use super::referrers::Referrers;
-use super::vote_tags::{MAX_BUNDLE_MANIFEST_BYTES, SlotTags, TaggedManifest};
+use super::vote_tags::{DeniedTag, MAX_BUNDLE_MANIFEST_BYTES, SlotTags, TaggedManifest};
 use crate::parallel::join_until_error;
 
 /// The most bytes of a bundle.
@@ -111,7 +111,7 @@ impl Registry {
             })
         };
         let ((by_api, listed), tagged) =
-            try_join(listed, self.fetch_tagged_manifests(search, 1).map(Ok)).await?;
+            try_join(listed, self.fetch_tagged_manifests(search, 1, DeniedTag::IsError).map(Ok)).await?;
 
         let tagged = match tagged {
             Err(RegistryError::Denied { .. }) if by_api && matches!(unlisted, UnlistedVotes::Read) => {
@@ -167,7 +167,8 @@ impl Registry {
             Referrers::Listed(listed) => (true, listed, Vec::new()),
             Referrers::Unsupported => {
                 let shared_tag = self.fetch_referrers_tag(search.repository, search.subject);
-                let (tagged, listed) = try_join(self.fetch_tagged_manifests(search, 2), shared_tag).await?;
+                let own_tags = self.fetch_tagged_manifests(search, 2, DeniedTag::IsError);
+                let (tagged, listed) = try_join(own_tags, shared_tag).await?;
                 (false, listed, tagged)
             }
         };
@@ -185,7 +186,7 @@ impl Registry {
             return Ok(CollectedBundles::default());
         }
 
-        let tagged = match self.fetch_tagged_manifests(search, 1).await {
+        let tagged = match self.fetch_tagged_manifests(search, 1, DeniedTag::IsError).await {
             Err(RegistryError::Denied { .. }) => self.fetch_allowed_tags(search).await?,
             tagged => tagged?,
         };
@@ -194,7 +195,7 @@ impl Registry {
 
     /// Reads the bundles under the derived tags. A denied read is an error.
     async fn read_tagged_votes(&self, search: VoteSearch<'_>) -> Result<CollectedBundles, RegistryError> {
-        let tagged = self.fetch_tagged_manifests(search, 1).await?;
+        let tagged = self.fetch_tagged_manifests(search, 1, DeniedTag::IsError).await?;
         self.fetch_bundles(search, tagged, Vec::new()).await
     }
 
@@ -202,10 +203,13 @@ impl Registry {
         &self,
         search: VoteSearch<'_>,
         first_batch_size: usize,
+        denied: DeniedTag,
     ) -> Result<Vec<TaggedManifest>, RegistryError> {
+        let VoteSearch { repository, subject, slots, .. } = search;
         let mut reads = Vec::new();
-        for tags in self.list_slot_tags(search) {
-            reads.push(tags.fetch_manifests(first_batch_size));
+        for slot in BTreeSet::from_iter(slots) {
+            let tags = SlotTags { registry: self, repository, subject, slot };
+            reads.push(tags.fetch_manifests(first_batch_size, denied));
         }
         Ok(try_join_all(reads).await?.into_iter().flatten().collect())
     }
@@ -215,23 +219,7 @@ impl Registry {
         // Artifactory returns 403 for an absent tag with some logins (<https://github.com/sigstore/cosign/issues/2973>).
         // That is only the cause if the login still works.
         self.fetch_referrers(search.repository, search.subject).await?;
-
-        let mut reads = Vec::new();
-        for tags in self.list_slot_tags(search) {
-            reads.push(async move {
-                match tags.fetch_manifests(1).await {
-                    Err(RegistryError::Denied { .. }) => Ok(Vec::new()),
-                    found => found,
-                }
-            });
-        }
-        Ok(try_join_all(reads).await?.into_iter().flatten().collect())
-    }
-
-    fn list_slot_tags<'a>(&'a self, search: VoteSearch<'a>) -> Vec<SlotTags<'a>> {
-        let VoteSearch { repository, subject, slots, .. } = search;
-        let slots = BTreeSet::from_iter(slots).into_iter();
-        slots.map(|slot| SlotTags { registry: self, repository, subject, slot }).collect()
+        self.fetch_tagged_manifests(search, 1, DeniedTag::IsAbsent).await
     }
 
     /// Reads tagged and listed manifests, each once.

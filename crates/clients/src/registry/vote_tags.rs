@@ -29,6 +29,14 @@ pub(super) enum TaggedManifest {
     Repeated,
 }
 
+/// What it means if the registry denies the read of a tag.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum DeniedTag {
+    IsError,
+    /// The slot ends there. The manifests under its earlier tags still count.
+    IsAbsent,
+}
+
 /// The tag that a vote got.
 pub(super) struct VoteTag {
     pub(super) tag: Tag,
@@ -50,6 +58,7 @@ impl SlotTags<'_> {
     pub(super) async fn fetch_manifests(
         self,
         first_batch_size: usize,
+        denied: DeniedTag,
     ) -> Result<Vec<TaggedManifest>, RegistryError> {
         let mut found = Vec::new();
         let seen = Mutex::default();
@@ -60,7 +69,8 @@ impl SlotTags<'_> {
             }
 
             let end = MAX_SLOT_TAGS.min(next + (next / 2).clamp(first_batch_size, MAX_CONCURRENT_TAGS));
-            found.extend(try_join_all((next..end).map(|number| self.fetch_tag(number, &seen))).await?);
+            found
+                .extend(try_join_all((next..end).map(|number| self.fetch_tag(number, denied, &seen))).await?);
         }
 
         Ok(found.into_iter().flatten().collect())
@@ -103,12 +113,15 @@ impl SlotTags<'_> {
     async fn fetch_tag(
         self,
         number: usize,
+        denied: DeniedTag,
         seen: &Mutex<BTreeSet<Digest>>,
     ) -> Result<Option<TaggedManifest>, RegistryError> {
         let reference = self.repository.at_tag(self.numbered_tag(number)?);
-        let Some(fetched) = self.registry.fetch_tag_or_late_write(&reference).await? else {
-            return Ok(None);
+        let found = match self.registry.fetch_tag_or_late_write(&reference).await {
+            Err(RegistryError::Denied { .. }) if denied == DeniedTag::IsAbsent => None,
+            found => found?,
         };
+        let Some(fetched) = found else { return Ok(None) };
         if !lock(seen).insert(fetched.digest) {
             return Ok(Some(TaggedManifest::Repeated));
         }
