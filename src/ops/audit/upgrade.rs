@@ -18,12 +18,14 @@ use quorate_cluster::listed_object::{ListedObject, NeededImages};
 use quorate_cluster::namespaces::find_enforcement_mode;
 use quorate_cluster::upgrade::InstalledWebhook;
 use quorate_cluster::{
-    AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, RunningImageId, Workload,
+    AdmissionDecision, ClusterSettings, EnforcementMode, ImageCoverage, ImageUse, RunningImageId, Workload,
+    find_image_coverage,
 };
 use quorate_report::webhook::{AffectedImage, UpgradeFindings};
+use quorate_system::clock;
 use quorate_system::files::BundleFiles;
 use quorate_types::error::Error;
-use quorate_types::oci::{Reference, Repository, TagOrDigest};
+use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 use tokio::time::{Instant, timeout_at};
@@ -60,6 +62,17 @@ impl RunningImage {
         let image = Ok(image.repository.at_digest(*digest));
         let image_use = ImageUse { image, running: None, ..self.image_use.clone() };
         Some(Self { image_use, namespaces: self.namespaces.clone() })
+    }
+
+    /// Whether only a tag is known, and the `new` settings end the exemption of a digest to which it may point.
+    fn may_lose_exemption(&self, installed: &ComparedSettings, new: &ComparedSettings) -> bool {
+        let (Ok(Reference { repository, .. }), None) = (&self.image_use.image, self.to_pinned()) else {
+            return false;
+        };
+
+        let exemptions = installed.cluster.iter().flat_map(ClusterSettings::exemptions);
+        let mut digests = exemptions.filter_map(|exemption| exemption.digest);
+        digests.any(|digest| installed.exempts(repository, digest) && !new.exempts(repository, digest))
     }
 }
 
@@ -132,6 +145,12 @@ impl ComparedSettings {
 
     pub(crate) fn enforces(&self, namespace: &str) -> bool {
         find_enforcement_mode(self.cluster.as_ref(), namespace) == EnforcementMode::Enforce
+    }
+
+    fn exempts(&self, repository: &Repository, digest: Digest) -> bool {
+        let Self { policy, cluster, .. } = self;
+        let coverage = find_image_coverage(policy, cluster.as_ref(), repository, Some(digest), clock::now());
+        matches!(coverage, ImageCoverage::Exempt(_))
     }
 }
 
@@ -254,6 +273,13 @@ pub(crate) async fn compare_answers(
             (_, after) if after.is_allowed() => {}
             // The webhook has no kept votes for an exempt image, so a failed read stops its next Pod too.
             (AdmissionDecision::Exempt(_), _) => findings.lost.push(after),
+            (AdmissionDecision::Undecided(_), _)
+                if image.may_lose_exemption(installed.settings, new.settings) =>
+            {
+                after.detail =
+                    format!("its tag may point to a digest whose exemption ends: {}", after.detail);
+                findings.lost.push(after);
+            }
             (AdmissionDecision::Met(_), AdmissionDecision::Undecided(_)) => doubtful.push(image),
             (AdmissionDecision::Undecided(_), _) | (_, AdmissionDecision::Undecided(_)) => {
                 findings.undecided.push(after);

@@ -4,8 +4,8 @@
 use quorate_bed::{Fault, Tuf};
 use quorate_support::peers::api_server::{ApiServer, CLUSTER_TOML};
 use quorate_support::peers::vote_store::VoteStore;
-use quorate_support::{ProgramOutput, TestEnv};
-use serde_json::json;
+use quorate_support::{ProgramOutput, Release, TestEnv};
+use serde_json::{Value, json};
 
 pub(crate) fn check_upgrades(cluster: &ApiServer) {
     let env = TestEnv::start();
@@ -41,12 +41,7 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
     ]);
     cluster.kubectl(&["create", "clusterrolebinding", "check", "--clusterrole=check", account]);
 
-    let check = |policy: &str, settings: &str, options: &str| {
-        env.write("new.toml", policy);
-        env.write("new-cluster.toml", settings);
-        let command = format!("webhook check --policy new.toml --cluster new-cluster.toml -o json {options}");
-        env.quorate_with(&command.split_whitespace().collect::<Vec<_>>(), &[("KUBECONFIG", "kubeconfig")])
-    };
+    let check = |policy: &str, settings: &str, options: &str| run_check(&env, policy, settings, options);
     let policy = env.policy_text(2);
     assert_eq!(count_findings(&check(&policy, CLUSTER_TOML, "--refuse-loss").exits(0)), [0, 0, 0]);
 
@@ -84,6 +79,17 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
         assert_eq!(count_findings(&run), [2, 0, 0]);
     }
 
+    check_upgrades_during_outage(cluster, &env, &unapproved);
+}
+
+fn check_upgrades_during_outage(cluster: &ApiServer, env: &TestEnv, unapproved: &Release) {
+    let check = |policy: &str, settings: &str, options: &str| run_check(env, policy, settings, options);
+    let install = |files: Value| {
+        let patch = json!({ "data": files }).to_string();
+        cluster.kubectl(&["patch", "configmap/quorate", "--namespace=quorate", "--patch", &patch]);
+    };
+    let policy = env.policy_text(2);
+
     env.bed.registry.add_fault(Fault::status(503));
     let longer_outage = CLUSTER_TOML.replacen('\n', "\nstale = \"3d\"\n", 1);
     assert_eq!(count_findings(&check(&policy, &longer_outage, "--refuse-loss").exits(0)), [0, 0, 2]);
@@ -98,19 +104,31 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
         format!("{CLUSTER_TOML}[[exempt]]\nrepository = {:?}\nreason = \"outage\"\n", env.repository());
     let wide_policy = policy.replace("acme/app", "acme/*");
     assert_eq!(count_findings(&check(&wide_policy, &exempting, "--refuse-loss").exits(0)), [0, 0, 0]);
-    let patch = json!({"data": {"quorate.toml": wide_policy, "cluster.toml": exempting}}).to_string();
-    cluster.kubectl(&["patch", "configmap/quorate", "--namespace=quorate", "--patch", &patch]);
+    install(json!({"quorate.toml": wide_policy, "cluster.toml": exempting}));
     assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "--refuse-loss").exits(1)), [2, 0, 0]);
 
-    // The same holds while the TUF repository of the installed webhook is down.
+    // No node has reported the digests of these Pods, so each tag may point to an exempt digest.
+    let by_digest =
+        format!("{exempting}digest = {:?}\nuntil = \"2999-01-01T00:00:00Z\"\n", unapproved.digest);
+    install(json!({"cluster.toml": by_digest}));
+    assert_eq!(count_findings(&check(&wide_policy, &by_digest, "--refuse-loss").exits(0)), [0, 0, 2]);
+    assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "--refuse-loss").exits(1)), [2, 0, 0]);
+
+    // An ended exemption is also a loss while the TUF repository of the installed webhook is down.
     let with_tuf = format!("{wide_policy}\n{trust}");
     let root = std::fs::read_to_string(env.path("tuf-root.json")).unwrap();
-    let patch = json!({"data": {"quorate.toml": with_tuf, "tuf-root.json": root}}).to_string();
-    cluster.kubectl(&["patch", "configmap/quorate", "--namespace=quorate", "--patch", &patch]);
+    install(json!({"quorate.toml": with_tuf, "cluster.toml": exempting, "tuf-root.json": root}));
     let ended =
         check(&with_tuf, CLUSTER_TOML, "--refuse-loss").exits(1).notes("only exemptions are compared");
     assert_eq!(count_findings(&ended), [2, 0, 0]);
     assert_eq!(count_findings(&check(&with_tuf, &exempting, "--refuse-loss").exits(0)), [0, 0, 0]);
+}
+
+fn run_check(env: &TestEnv, policy: &str, settings: &str, options: &str) -> ProgramOutput {
+    env.write("new.toml", policy);
+    env.write("new-cluster.toml", settings);
+    let command = format!("webhook check --policy new.toml --cluster new-cluster.toml -o json {options}");
+    env.quorate_with(&command.split_whitespace().collect::<Vec<_>>(), &[("KUBECONFIG", "kubeconfig")])
 }
 
 /// The numbers of the lost, the newly enforced and the undecided images.
