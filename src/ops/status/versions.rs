@@ -63,9 +63,27 @@ impl StatusRun<'_> {
             let preview = self.preview_versions(verdict, tagged).await?;
             // The votes can be too old for a promotion.
             if preview.1.verdict.group.is_some() {
+                if let Some(version) = find_hidden_version(deleted, &own, &rules) {
+                    Box::pin(self.add_deleted_release(&mut own, verdict, version)).await?;
+                }
                 Box::pin(self.add_tagged_release(&mut own, preview, &rules)).await?;
             }
             releases.extend(others.into_iter().chain(own));
+        }
+        Ok(())
+    }
+
+    /// Adds a row for one deleted version of the commit in `verdict`.
+    async fn add_deleted_release(
+        &self,
+        releases: &mut Vec<FoundRelease>,
+        verdict: &Verdict,
+        version: ReleaseVersion,
+    ) -> Result<(), Error> {
+        let (_, report) = self.preview_versions(verdict, vec![version]).await?;
+        if report.verdict.group.is_some() {
+            let tags = copy_candidate_tags(releases, &report.verdict);
+            releases.push(FoundRelease { tags, ..to_empty_release(&report.verdict) });
         }
         Ok(())
     }
@@ -81,10 +99,7 @@ impl StatusRun<'_> {
         let mut tagged =
             existing.map_or_else(|| to_empty_release(&report.verdict), |index| releases.remove(index));
 
-        let mut candidate_tags: BTreeSet<Tag> = BTreeSet::new();
         for other in releases.iter_mut() {
-            candidate_tags
-                .extend(other.tags.iter().filter(|tag| tag.kind.is_none()).map(|tag| tag.name.clone()));
             take_release_tags(&mut tagged, other, rules);
 
             let own_version = Vec::from_iter(other.verdict.version.clone());
@@ -92,10 +107,8 @@ impl StatusRun<'_> {
             other.promotion = self.describe_promotion(arguments, report).await;
         }
 
-        // They show which job the release belongs to.
         if tagged.tags.iter().all(|tag| tag.kind.is_some()) {
-            let to_row_tag = |name| RowTag::new(name, None, RefusalSummary::of(&report.verdict));
-            tagged.tags.extend(candidate_tags.into_iter().map(to_row_tag));
+            tagged.tags.extend(copy_candidate_tags(releases, &report.verdict));
         }
         tagged.promotion = self.describe_promotion(arguments, report).await;
         releases.push(tagged);
@@ -136,10 +149,37 @@ fn to_empty_release(verdict: &Verdict) -> FoundRelease {
     }
 }
 
+/// A row shows the highest version of its commit, so it can hide a lower one. Returns the highest of the `deleted` final versions
+/// that has neither a row nor a version tag. With a row for each, one builder's votes could displace other candidates.
+fn find_hidden_version(
+    deleted: Vec<ReleaseVersion>,
+    releases: &[FoundRelease],
+    rules: &[&ImageRule],
+) -> Option<ReleaseVersion> {
+    let is_shown = |version: &ReleaseVersion| {
+        releases.iter().any(|release| {
+            release.verdict.version.as_ref() == Some(version)
+                || release.tags.iter().any(|tag| is_version_tag(tag, version, rules))
+        })
+    };
+    deleted.into_iter().filter(|version| !version.is_prerelease() && !is_shown(version)).max()
+}
+
+/// The candidate tags of a commit's releases, for a further row with this verdict. They show which job the row belongs to.
+fn copy_candidate_tags(releases: &[FoundRelease], verdict: &Verdict) -> Vec<RowTag> {
+    let tags = releases.iter().flat_map(|release| &release.tags).filter(|tag| tag.kind.is_none());
+    let names: BTreeSet<Tag> = tags.map(|tag| tag.name.clone()).collect();
+    names.into_iter().map(|name| RowTag::new(name, None, RefusalSummary::of(verdict))).collect()
+}
+
+fn is_version_tag(tag: &RowTag, version: &ReleaseVersion, rules: &[&ImageRule]) -> bool {
+    VersionTagName::parse(rules, &tag.name).is_some_and(|name| name.version == *version)
+}
+
 /// A check reports the highest version of a commit, so the row of a deleted 1.43.0 has the tags of the released 1.4.3.
 fn take_release_tags(tagged: &mut FoundRelease, other: &mut FoundRelease, rules: &[&ImageRule]) {
     let is_tag_of = |tag: &RowTag, verdict: &Verdict| {
-        VersionTagName::parse(rules, &tag.name).is_some_and(|name| Some(name.version) == verdict.version)
+        verdict.version.as_ref().is_some_and(|version| is_version_tag(tag, version, rules))
     };
     if !other.tags.iter().any(|tag| is_tag_of(tag, &tagged.verdict)) {
         return;

@@ -79,7 +79,8 @@ fn a_mistyped_git_tag_of_the_same_commit_gets_no_tag() {
     for builder in ["github", "garnix"] {
         vote(&env, &candidate, builder, "refs/tags/v1.0.1", "10");
     }
-    assert_eq!(plan_job(&env, &write_git_tags(&env, &[("1.1.0", "10")])), ["1.1.0 promote 1.1.0,latest"]);
+    let expected = ["1.1.0 promote 1.1.0,latest", "1.0.1 skip git-tag-missing"];
+    assert_eq!(plan_job(&env, &write_git_tags(&env, &[("1.1.0", "10")])), expected);
 }
 
 #[test]
@@ -227,6 +228,36 @@ fn a_deleted_version_neither_holds_up_nor_hides_the_other_version_of_its_commit(
         dissent(&env, &fix, "1.4.3", "20");
         assert_eq!(plan_job(&env, &git_tags), [SKIPPED, "1.4.3 fail dissent"]);
     }
+}
+
+#[test]
+fn a_deleted_version_below_its_correction_is_skipped_too() {
+    const SKIPPED: &str = "1.4.3 skip git-tag-missing";
+    for builders in [&["github"][..], &["github", "garnix"]] {
+        let env = start_with_line_tags();
+        release(&env, "1.4.2", "10");
+        let feature = approve(&env, "1.5.0", "20");
+        for builder in builders {
+            vote(&env, &feature, builder, "refs/tags/v1.4.3", "20");
+        }
+
+        let git_tags = write_git_tags(&env, &[("1.4.2", "10"), ("1.5.0", "20")]);
+        assert_eq!(plan_job(&env, &git_tags), ["1.5.0 promote 1,1.5.0,latest", SKIPPED]);
+        promote(&env, &feature, &["--tag", "1,1.5.0,latest"]).exits(0);
+        assert_eq!(plan_job(&env, &git_tags), [SKIPPED]);
+        assert!(!env.quorate_with(&PLAN, &git_tags).stdout.contains("quorate promote"));
+    }
+}
+
+#[test]
+fn a_released_version_without_its_git_tag_is_not_skipped() {
+    let env = start_with_quorum_of_two();
+    let shared = release(&env, "1.4.3", "10");
+    for builder in ["github", "garnix"] {
+        vote(&env, &shared, builder, "refs/tags/v1.5.0", "10");
+    }
+    promote(&env, &shared, &[]).exits(0);
+    assert_eq!(plan_job(&env, &write_git_tags(&env, &[("1.5.0", "10")])), [""; 0]);
 }
 
 #[test]
