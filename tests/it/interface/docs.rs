@@ -346,7 +346,9 @@ fn every_policy_loads() {
     assert!(loaded >= 3, "there are examples");
     let examples = blocks(&read(POLICY), "toml");
     for example in &examples {
-        load(POLICY, &complete_policy(&examples[0], example));
+        // The example of a rotation needs any second key.
+        let example = example.replace("garnix-july.pub", "basement.pub");
+        load(POLICY, &complete_policy(&examples[0], &example));
     }
 }
 
