@@ -78,7 +78,7 @@ const disagrees = "✗ Not approved: a builder dissents";
 
 if (SCREENSHOTS) {
   test("the picture of the manual", async () => {
-    const page = await browser.newPage({ offline: true, viewport: { width: 816, height: 786 } });
+    const page = await browser.newPage({ offline: true, viewport: { width: 816, height: 802 } });
     await page.goto(pathToFileURL(approved.file).href);
     await headline(page, approved.result);
     await page.evaluate(() => {
