@@ -168,7 +168,7 @@ impl BuildDisagreement {
     /// The digest of each statement, with its label.
     pub(crate) fn label_statements(&self) -> impl Iterator<Item = (String, &Digest)> {
         (1..).zip(&self.statements).map(|(number, digest)| match self.statements.len() {
-            1 => ("digest for a waiver".to_owned(), digest),
+            1 => ("statement digest for a waiver".to_owned(), digest),
             _ => (format!("digest for a waiver of statement {number}"), digest),
         })
     }

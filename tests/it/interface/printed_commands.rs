@@ -263,7 +263,7 @@ fn a_refusal_leads_to_the_differing_file_and_to_the_waiver() {
 
     // The pushed layers are compressed, so the dissent still does not lead to them.
     let again = user.run(&explain).exits(1).notes("quorate compare").stdout;
-    assert!(again.contains("digest for a waiver\n    sha256:"), "{again}");
+    assert!(again.contains("statement digest for a waiver\n    sha256:"), "{again}");
     assert!(user.run("quorate explain signed-dissent").exits(0).stdout.contains("[[waive]]"));
 }
 
