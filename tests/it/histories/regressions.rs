@@ -515,3 +515,15 @@ fn a_fix_does_not_take_latest_from_a_version_without_its_own_tag() {
     ];
     assert_keeps_all_promises(&History { setup: simple_setup(), steps: steps.concat() });
 }
+
+#[test]
+fn the_scheduled_job_moves_no_deleted_tag_through_old_releases() {
+    let builds = [build_of(0, "v1.4.2", 'A'), build_of(1, "v1.5.0", 'B')];
+    let release = |build| run_jobs(build, [vote_by(0, build), vote_by(1, build), promote_candidate(build)]);
+    let mut steps = builds.map(release).concat();
+    let deletion = Action::EditRegistry(RegistryEdit::DeleteTag("staging".to_owned()));
+    steps.extend([deletion, Action::ScheduledJob].map(|action| Step::new(builds[1], action)));
+
+    let setup = Setup { tag_rules: TagRules::Environments, quorum: 2, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps });
+}

@@ -202,6 +202,7 @@ impl ScheduledJob {
         }
 
         let due = by_job.0.iter().filter(|tag| self.is_due(tag, release));
+        let due = due.filter(|tag| !self.is_left_to_later_release(tag, release, releases));
         let (writes, without_git_tag): (Vec<_>, Vec<_>) =
             due.partition(|tag| self.has_git_tag(&release.commit, release.version_of(tag)));
         let list_names = |is_selected: &dyn Fn(&ReleaseTag) -> bool| -> Vec<Tag> {
@@ -264,6 +265,27 @@ impl ScheduledJob {
             TagChange::Replace(image) => !is_higher(image) || !release.is_version_released(version),
             TagChange::Adopt(image) => !is_higher(image),
         }
+    }
+
+    /// If a tag such as `staging` was deleted, the plan of each released version creates it. Only the latest commit gets it, so
+    /// that the tag does not pass through old releases.
+    fn is_left_to_later_release(
+        &self,
+        tag: &ReleaseTag,
+        release: &JobRelease,
+        releases: &[JobRelease],
+    ) -> bool {
+        let gets_tag = |other: &JobRelease| {
+            let JobReleaseState::Approved { by_job, is_refused: false, .. } = &other.state else {
+                return false;
+            };
+            let planned = by_job.0.iter().find(|planned| planned.name == tag.name);
+            planned.is_some_and(|planned| self.has_git_tag(&other.commit, other.version_of(planned)))
+        };
+
+        tag.change == TagChange::Create
+            && release.is_version_released(release.version_of(tag))
+            && releases.iter().any(|other| other.sequence > release.sequence && gets_tag(other))
     }
 
     /// A candidate that cannot be released fails the job until the project has given it up. A job that always fails would
