@@ -354,8 +354,9 @@ fn assert_updates_work_without_webhook(cluster: &Cluster) {
     let mut pod = pod_spec(&cluster.release("2", &TWO_BUILDERS));
     pod["containers"][0]["command"] = json!(["/bin/sleep", "0"]);
     pod["restartPolicy"] = "Never".into();
-    pod["nodeSelector"] = json!({ "jobs": "run" });
     let job = json!({ "apiVersion": "batch/v1", "kind": "Job", "metadata": { "name": "task" }, "spec": { "template": { "spec": pod } } });
+    // Only the scheduler heeds a cordon. With a node selector, the kubelet could get the Pod before the label, and reject it.
+    cluster.kubectl("cordon node1");
     cluster.apply("shop", &job).exits(0);
     poll_until("the Pod of the Job", || {
         cluster.list("pods --namespace=shop --selector=job-name=task").len() == 1
@@ -373,7 +374,7 @@ fn assert_updates_work_without_webhook(cluster: &Cluster) {
     let debug = "kubectl debug \"$(kubectl get pods -n shop -l app=web -o name)\" --namespace=shop --image=other --profile=general";
     ProgramOutput::from_command(&mut cluster.script(debug)).exits(1).notes("failed calling webhook");
 
-    cluster.kubectl("label node node1 jobs=run");
+    cluster.kubectl("uncordon node1");
     cluster.kubectl("wait --for=condition=Complete job/task --namespace=shop --timeout=5m");
     cluster.kubectl("label pods --namespace=shop --selector=app=web team=blue");
     cluster.kubectl("scale deployment/web --namespace=shop --replicas=0");
