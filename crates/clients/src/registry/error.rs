@@ -411,7 +411,8 @@ impl RegistryError {
             Self::PullsReserved { host } => format!("try again later, or get a higher limit with `docker login {host}`; downloaded manifests stay in the cache"),
             Self::Server { .. } => "try again later".to_owned(),
             Self::Setup(_) => TLS_SETUP_HINT.to_owned(),
-            Self::Timeout { .. } => "run the same command again, with a longer `--timeout` if necessary".to_owned(),
+            Self::Timeout { whole_run: true, .. } => "run the same command again, with a longer `--timeout` if necessary".to_owned(),
+            Self::Timeout { whole_run: false, .. } => "check the network and the registry; then run the same command again".to_owned(),
             Self::Malformed { .. } => "a proxy or a portal may have answered".to_owned(),
             Self::DigestMismatch { .. } | Self::SizeMismatch { .. } => {
                 "do not trust this registry or proxy until the cause is known".to_owned()

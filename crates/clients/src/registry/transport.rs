@@ -335,15 +335,13 @@ impl Registry {
             builder = builder.header(CONTENT_LENGTH, "0");
         }
 
-        let time_limit = match (&request.receiver, &request.body) {
-            (Some(_), _) | (_, Some((_, RequestPayload::File(..) | RequestPayload::Relay(..)))) => {
-                self.time_left()
-            }
-            _ => self.http.request_timeout(),
-        };
+        // A layer can be so large that its transfer needs all the time of the run.
+        let whole_run = request.receiver.is_some()
+            || matches!(request.body, Some((_, RequestPayload::File(..) | RequestPayload::Relay(..))));
+        let time_limit = if whole_run { self.time_left() } else { self.http.request_timeout() };
         match tokio::time::timeout(time_limit, self.receive_response(builder, request, request_line)).await {
             Ok(result) => result,
-            Err(_) => Err(RegistryError::Timeout { asked: request_line.clone(), whole_run: false }.into()),
+            Err(_) => Err(RegistryError::Timeout { asked: request_line.clone(), whole_run }.into()),
         }
     }
 

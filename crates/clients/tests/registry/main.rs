@@ -357,7 +357,9 @@ async fn silent_and_slow_registries_end_in_a_timeout() {
     let bed = start_registry(true);
     push_subject(&bed);
     bed.add_fault(Fault::new(FaultAction::Hang));
-    assert_eq!(error_reason(quick().fetch_manifest(&tag_reference(&bed, "v1")).await), "registry-timeout");
+    let of_request = quick().fetch_manifest(&tag_reference(&bed, "v1")).await.unwrap_err();
+    assert_eq!(of_request.reason(), "registry-timeout");
+    assert!(!of_request.hint().contains("--timeout"), "that option does not change the limit of a request");
     let (host, _) = start_raw_server(|out| {
         write!(out, "HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n")?;
         loop {
@@ -370,7 +372,9 @@ async fn silent_and_slow_registries_end_in_a_timeout() {
     let registry =
         Registry::new(RegistryClientOptions { deadline: Duration::from_millis(300), ..client_options() })
             .unwrap();
-    assert_eq!(error_reason(registry.fetch_manifest(&tag_reference(&bed, "v1")).await), "registry-timeout");
+    let of_run = registry.fetch_manifest(&tag_reference(&bed, "v1")).await.unwrap_err();
+    assert_eq!(of_run.reason(), "registry-timeout");
+    assert!(of_run.hint().contains("--timeout"));
     bed.clear_faults();
     let again = registry.with_deadline(Duration::from_secs(300));
     assert!(again.fetch_manifest(&tag_reference(&bed, "v1")).await.unwrap().is_some());
