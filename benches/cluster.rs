@@ -307,7 +307,12 @@ fn measure_new_replica(env: &TestEnv, images: &[String], (tag, tagged_digest): (
     assert_eq!(second.answer(&images[0]), "met");
     print_time("has approved a kept image, while the registry is down");
     // The search in the store can take longer than one review may. A controller would then create the Pod again.
-    poll_until("the kept tag", || second.pin(tag).as_deref() == Some(tagged_digest));
+    let mut pinned = None;
+    poll_until("the kept tag", || {
+        pinned = second.pin(tag);
+        pinned.is_some()
+    });
+    assert_eq!(pinned.as_deref(), Some(tagged_digest));
     print_time("has pinned a kept tag");
     poll_until("all images", || second.metric("quorate_kept_images") == u64::from(KEPT_IMAGES));
     print_time("has imported all images");
