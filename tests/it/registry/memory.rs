@@ -33,7 +33,7 @@ fn measure(env: &TestEnv, arguments: &[&str]) -> (ProgramOutput, u64) {
     let status = format!("/proc/{}/status", child.id());
     // The output is read while the program runs, because a pipe holds little.
     let run = std::thread::spawn(move || ProgramOutput::wait_for(child));
-    let mut peak = 0;
+    let (mut peak, mut peak_of_file) = (0, 0);
     while !run.is_finished() {
         // This is a high-water mark, so nothing between two reads is missed.
         let text = fs::read_to_string(&status).unwrap_or_default();
@@ -45,7 +45,9 @@ fn measure(env: &TestEnv, arguments: &[&str]) -> (ProgramOutput, u64) {
             let line = text.lines().find_map(|line| line.strip_prefix(name))?;
             line.trim().trim_end_matches(" kB").parse().ok()
         };
-        let held = field("VmHWM:").zip(field("RssFile:")).map(|(mark, file)| mark.saturating_sub(file));
+        // Pages of the file that the kernel has dropped are still part of the mark.
+        peak_of_file = field("RssFile:").unwrap_or(0).max(peak_of_file);
+        let held = field("VmHWM:").map(|mark| mark.saturating_sub(peak_of_file));
         peak = held.unwrap_or(0).max(peak);
         std::thread::sleep(Duration::from_millis(1));
     }
