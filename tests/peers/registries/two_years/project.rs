@@ -242,8 +242,9 @@ impl<'a> Project<'a> {
     }
 
     pub(super) fn list_rows(&self) -> Vec<Value> {
-        let status = self.run("status --all -o json").exits(0).json();
-        assert_eq!(status["complete"], true);
+        let output = self.run("status --all -o json").exits(0);
+        let status = output.json();
+        assert_eq!(status["complete"], true, "{}{status}", output.stderr);
         status["repositories"][0]["releases"].as_array().unwrap().clone()
     }
 
