@@ -235,8 +235,10 @@ impl RegistrySnapshot {
             };
 
             match &result {
-                // This can be the memory limit of one caller.
-                Err(error @ RegistryError::TooMany { .. }) => return Err(error.duplicate()),
+                // The next caller may have more memory or time.
+                Err(
+                    error @ (RegistryError::TooMany { .. } | RegistryError::Timeout { whole_run: true, .. }),
+                ) => return Err(error.duplicate()),
                 Err(error @ RegistryError::Throttled { .. }) => {
                     lock(&self.lasting_rate_limits).insert(host.to_owned(), error.duplicate());
                 }

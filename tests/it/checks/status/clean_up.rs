@@ -1,6 +1,6 @@
 //! The lists in `keep`, and the promise of `complete`.
 
-use quorate_bed::{Fault, RegistryOptions, client};
+use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
 use quorate_support::{AMD64, ARM64, TestEnv};
 use serde_json::{Value, json};
 
@@ -136,6 +136,24 @@ fn the_origin_keeps_the_dissent_about_the_copy_of_one_platform() {
     let votes = list_votes(&env, &copied);
     assert_eq!(votes.len(), 3);
     assert!(votes.iter().all(|vote| is_kept(find_repository(&report, "acme/app"), &json!(vote))));
+}
+
+#[test]
+fn an_origin_that_is_too_slow_for_a_verdict_leaves_no_gap() {
+    let env = start_with_quorum_of_two();
+    let production = add_production(&env);
+    let copied = approve(&env, "1.0.0", "10");
+    promote(&env, &copied, &["--to", &production]).exits(0);
+    dissent(&env, &copied, "1.0.0", "10");
+    let votes = list_votes(&env, &copied);
+
+    let referrers = format!("acme/app/referrers/{}", copied.images[0].manifest_digest);
+    env.bed.registry.add_fault(Fault::new(FaultAction::Hang).path(&referrers).times(1));
+    let report = run_status(&env, 0, &["--all", &production]);
+
+    assert_eq!(report["complete"], true, "{report:#}");
+    assert_eq!(votes.len(), 3);
+    assert!(votes.iter().all(|vote| is_kept(&report["repositories"][0], &json!(vote))));
 }
 
 #[test]
