@@ -306,6 +306,10 @@ fn connection_failure(message: String, cause: reqwest::Error) -> FailedAttempt<S
     let kind = if cause.is_timeout() { ServiceFailureKind::Timeout } else { ServiceFailureKind::Unreachable };
     let error = match tls::find_tls_problem(&cause) {
         Some(TlsProblem::UnknownIssuer) => kind.to_error(message).hint(PRIVATE_CA_HINT),
+        // `--timeout` does not change the limit of a request.
+        _ if cause.is_timeout() => {
+            kind.to_error(message).hint("check the network and the service; then run the same command again")
+        }
         _ => kind.to_error(message),
     };
     failed_attempt(kind, RetryAdvice::Soon, error.caused_by(cause.without_url()))

@@ -116,7 +116,7 @@ pub enum RegistryError {
         tag: String,
     },
     /// A request, or the whole run, took longer than its limit.
-    #[error("{asked}: {}", if *.whole_run { "the time limit of the whole run was reached" } else { "no complete answer within the time limit of a request" })]
+    #[error("{asked}: {}", if *.whole_run { "no complete answer in time" } else { "no complete answer within the time limit of a request" })]
     Timeout {
         /// The request.
         asked: RequestLine,

@@ -10,8 +10,8 @@ mod support;
 
 use std::collections::BTreeMap;
 use std::io::Write;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
@@ -344,6 +344,19 @@ async fn bodies_are_cut_off_at_their_limit() {
 }
 
 // ---- time and failure
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_layer_has_all_the_time_of_the_run() {
+    let bed = start_registry(true);
+    bed.add_fault(Fault::new(FaultAction::Hang));
+    let (request_timeout, deadline) = (Duration::from_millis(300), Duration::from_secs(3));
+    let registry =
+        Registry::new(RegistryClientOptions { request_timeout, deadline, ..client_options() }).unwrap();
+    let sink = Arc::new(Mutex::new(|_: Option<&[u8]>| {}));
+
+    let result = registry.stream_blob(&repository(&bed), Digest::of(b"layer"), 5, sink).await;
+    assert!(matches!(result, Err(RegistryError::Timeout { whole_run: true, .. })), "{result:?}");
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn silent_and_slow_registries_end_in_a_timeout() {

@@ -599,7 +599,7 @@ codes! {
                 fix: "check the URL and the network; for your own certificate authority, add `--ca-file FILE`";
             Timeout = "service-timeout",
                 meaning: "The answer was not complete in time.",
-                fix: "try again with a longer `--timeout`";
+                fix: "check the network and try again; if the whole command ran out of time, raise `--timeout`";
             ServerError = "service-server-error",
                 meaning: "The service answered each time with status 408, 429 or 5xx.",
                 fix: "try again later";
@@ -631,7 +631,7 @@ codes! {
                 see: "registries.md#logins";
             Timeout = "registry-timeout",
                 meaning: "The answer was not complete in time.",
-                fix: "try again with a longer `--timeout`";
+                fix: "check the network and try again; if the whole command ran out of time, raise `--timeout`";
             Denied = "registry-denied",
                 meaning: "The registry refused the login (status 401 or 403).",
                 fix: "run `docker login` with an account that can pull; `assemble`, `attest` and `promote` also push";
