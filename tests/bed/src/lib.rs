@@ -61,7 +61,7 @@ pub use rekor_v1::RekorV1;
 pub use service::{Serve, Service};
 use sha2::{Digest, Sha256};
 pub use store::{Resource, Store, StoreKind, StoredManifest, StoredRepository};
-pub use token_service::{TokenOptions, TokenService};
+pub use token_service::{TokenLifetime, TokenService};
 pub use traffic::{RecordedRequest, round_trip_depth};
 pub use trusted_root::{keyless_root, trusted_root};
 pub use tsa::Tsa;

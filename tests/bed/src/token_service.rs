@@ -1,6 +1,7 @@
 //! A token service for registries with external authentication.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::sync::Mutex;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -22,29 +23,37 @@ pub type TokenService = Service<TokenServiceState>;
 
 pub struct TokenServiceState {
     authority: TlsAuthority,
-    options: TokenOptions,
+    user: String,
+    password: String,
+    lifetime: Mutex<TokenLifetime>,
 }
 
-/// The user and the token lifetime of a token service.
-#[derive(Clone, Debug)]
-pub struct TokenOptions {
-    /// The user name.
-    pub user: String,
-    /// The password.
-    pub password: String,
-    /// How long a token is valid, in whole seconds. Tokens can expire up to one second earlier.
-    pub lifetime: Duration,
+/// How long new tokens last.
+#[derive(Clone, Copy, Debug)]
+pub struct TokenLifetime {
+    /// How long a registry accepts a token. It can expire up to one second earlier.
+    pub seconds: u64,
     /// The value of `expires_in`, which may be wrong.
-    pub claimed_lifetime: Duration,
+    pub claimed_seconds: u64,
 }
 
 impl TokenService {
     /// The issuer and the audience of the tokens.
     pub const NAME: &str = "quorate-bed";
 
-    /// Starts a service with a new key.
-    pub fn start(options: TokenOptions) -> TokenService {
-        Service::spawn(TokenServiceState { authority: TlsAuthority::generate(Self::NAME), options })
+    /// Starts a service with a new key. Its tokens last five minutes.
+    pub fn start(user: &str, password: &str) -> TokenService {
+        Service::spawn(TokenServiceState {
+            authority: TlsAuthority::generate(Self::NAME),
+            user: user.to_owned(),
+            password: password.to_owned(),
+            lifetime: Mutex::new(TokenLifetime { seconds: 300, claimed_seconds: 300 }),
+        })
+    }
+
+    /// Changes the lifetime of all later tokens.
+    pub fn set_lifetime(&self, lifetime: TokenLifetime) {
+        *self.state.lifetime.lock().expect("copying never panics") = lifetime;
     }
 
     /// The root certificate (PEM) for the verification of tokens.
@@ -57,9 +66,10 @@ impl Serve for TokenServiceState {
     const PATH: &'static str = "/token";
 
     fn serve(&self, request: &http::Request<Bytes>) -> Response<Bytes> {
-        let TokenServiceState { authority, options } = self;
+        let TokenServiceState { authority, user, password, lifetime } = self;
+        let lifetime = *lifetime.lock().expect("copying never panics");
         let sent = request.headers().get(http::header::AUTHORIZATION).and_then(|value| value.to_str().ok());
-        if sent != Some(&basic_auth(&options.user, &options.password)) {
+        if sent != Some(&basic_auth(user, password)) {
             return typed_response(StatusCode::UNAUTHORIZED, "text/plain", "wrong user name or password");
         }
         let query = request.uri().query().unwrap_or_default();
@@ -72,16 +82,16 @@ impl Serve for TokenServiceState {
         let claims = json!({
             "iss": TokenService::NAME,
             "aud": TokenService::NAME,
-            "sub": options.user,
+            "sub": user,
             "jti": "1",
             "iat": now - LEEWAY_SECONDS,
             "nbf": now - LEEWAY_SECONDS,
-            "exp": now - LEEWAY_SECONDS + options.lifetime.as_secs(),
+            "exp": now - LEEWAY_SECONDS + lifetime.seconds,
             "access": access,
         });
         let signed = [header, claims].map(|part| URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         let signature = URL_SAFE_NO_PAD.encode(authority.sign(signed.as_bytes()));
-        let body = json!({"token": format!("{signed}.{signature}"), "expires_in": options.claimed_lifetime.as_secs()});
+        let body = json!({"token": format!("{signed}.{signature}"), "expires_in": lifetime.claimed_seconds});
         typed_response(StatusCode::OK, "application/json", body.to_string())
     }
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use libtest_mimic::Trial;
-use quorate_bed::{Fault, FaultAction, TlsAuthority};
+use quorate_bed::{Fault, FaultAction, TlsAuthority, TokenLifetime};
 use quorate_support::peers::clients::Skopeo;
 use quorate_support::peers::project::{
     ARCHITECTURES, BuiltImage, PeerProject, combined_output, run_successfully,
@@ -27,7 +27,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             },
         ),
         peers.trial("strangers_are_refused_by_docker_registry_with_tokens", needs, |[program, skopeo]| {
-            let service = start_token_service(300, 300);
+            let service = start_token_service();
             let registry = RealRegistry::start_distribution(program, &RegistryAccess::Token(&service));
             strangers_are_refused(&Publisher::start(&registry, skopeo));
         }),
@@ -142,17 +142,18 @@ fn loopback_over_tls(publisher: &Publisher) {
     assert!(publisher.tags().contains(&"wished".to_owned()));
 }
 
-/// A token expires after two seconds, while its service announces `claimed` seconds. The log takes longer than two
-/// seconds, so `attest` needs a new token to attach the bundle.
-fn a_token_may_run_out(registry: &Path, skopeo: &Path, claimed: u64) {
-    let service = start_token_service(2, claimed);
+/// The log takes longer than a token lasts, so `attest` needs a new token to attach the bundle.
+fn a_token_may_run_out(registry: &Path, skopeo: &Path, claimed_seconds: u64) {
+    let service = start_token_service();
     let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Token(&service));
     let publisher = Publisher::start(&registry, skopeo);
     assert!(publisher.assemble_command("known").output().unwrap().status.success());
-    publisher
-        .project
-        .log
-        .add_fault(Fault::new(FaultAction::Delay(Duration::from_millis(2500))).method("POST").times(1));
+
+    // The tokens only become short now, because skopeo fails if one expires early.
+    let lifetime = TokenLifetime { seconds: 10, claimed_seconds };
+    service.set_lifetime(lifetime);
+    let delay = FaultAction::Delay(Duration::from_secs(lifetime.seconds + 1));
+    publisher.project.log.add_fault(Fault::new(delay).method("POST").times(1));
     service.clear_requests();
     let candidate = format!("{}:known", publisher.project.repository());
     let (_, system) = ARCHITECTURES[0];

@@ -111,7 +111,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             },
         ),
         peers.trial("main_job_on_docker_registry_with_tokens", needs, move |[registry, skopeo]| {
-            let service = start_token_service(300, 300);
+            let service = start_token_service();
             run_whole_release(
                 &RealRegistry::start_distribution(registry, &RegistryAccess::Token(&service)),
                 skopeo,

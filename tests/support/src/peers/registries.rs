@@ -5,11 +5,10 @@ use std::fs;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use quorate_bed::{TlsAuthority, TokenOptions, TokenService};
+use quorate_bed::{TlsAuthority, TokenService};
 use serde_json::json;
 use tempfile::TempDir;
 
@@ -221,10 +220,7 @@ impl RealRegistry {
     }
 }
 
-/// A token service for the one user. Tokens are good for `lifetime`, and declared as good for
-/// `claimed`, in whole seconds.
-pub fn start_token_service(lifetime: u64, claimed: u64) -> TokenService {
-    let [lifetime, claimed_lifetime] = [lifetime, claimed].map(Duration::from_secs);
-    let (user, password) = (USER.to_owned(), PASSWORD.to_owned());
-    TokenService::start(TokenOptions { user, password, lifetime, claimed_lifetime })
+/// A token service for the one user.
+pub fn start_token_service() -> TokenService {
+    TokenService::start(USER, PASSWORD)
 }
