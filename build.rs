@@ -9,6 +9,7 @@ fn main() {
     println!("cargo::rerun-if-changed=build.rs");
 
     let setting = |name| env::var(name).unwrap_or_default();
+    // rustc links a static program with `-static-pie`, which contradicts `-no-pie`.
     let is_static = setting("CARGO_CFG_TARGET_FEATURE").contains("crt-static");
     if setting("PROFILE") == "debug" && setting("TARGET") == "x86_64-unknown-linux-gnu" && !is_static {
         println!("cargo::rustc-link-arg-bins=-no-pie");
