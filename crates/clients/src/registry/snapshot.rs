@@ -1,7 +1,9 @@
 //! One read of a registry, which all steps of a command share. It is for commands that write nothing.
 //!
-//! Each list, tag and manifest is requested once, and later reads get the same answer, also if it is an error. Only the
-//! content of manifests outlives the run. The next run asks for their presence again, with HEAD requests.
+//! Each list, tag and manifest is requested once, and later reads get the same answer, also if it is an error. A read is
+//! repeated if its caller ran out of memory or time.
+//!
+//! Only the content of manifests outlives the run. The next run asks for their presence again, with HEAD requests.
 
 use std::collections::{BTreeSet, HashMap};
 use std::hash::Hash;
