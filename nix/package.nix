@@ -8,7 +8,7 @@
 }:
 rustPlatform.buildRustPackage {
   pname = "quorate";
-  inherit ((builtins.fromTOML (builtins.readFile ../Cargo.toml)).package) version;
+  inherit ((builtins.fromTOML (builtins.readFile ../Cargo.toml)).workspace.package) version;
   src = lib.cleanSource ../.;
   cargoLock.lockFile = ../Cargo.lock;
   env.QUORATE_VERSION_COMMIT = sourceCommit;
