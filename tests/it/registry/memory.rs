@@ -15,7 +15,7 @@ use serde_json::json;
 
 /// The limit in kB: 100 MB less the largest size of a published program (`.ci/gate/stages.sh`). The file of
 /// this unoptimised program does not count, because it is larger and the kernel can drop its pages.
-const MAX_MEMORY_KB: u64 = 78_000;
+const MAX_MEMORY_KB: u64 = 76_000;
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const MIB: usize = 1024 * 1024;
 
