@@ -60,8 +60,8 @@ codes! {
                 see: "predicates.md#vote";
             SignerUnknown = "signer-unknown",
                 meaning: "No builder of the policy made this signature.",
-                cause: "the builder is not in the policy, or its key was replaced",
-                fix: "add the builder to the policy, or attest with the key in the policy";
+                cause: "the builder is not in this copy of the policy, or its key was replaced",
+                fix: "use the project's current policy, add the builder to it, or attest with the key in the policy";
             SignerKind = "signer-kind",
                 meaning: "The bundle was signed with a certificate, but the policy accepts only keys.",
                 cause: "a signature without a key (keyless)",
@@ -798,8 +798,11 @@ codes! {
             Differs = "differs",
                 meaning: "The build of this machine is not the published image. A second build had the same result, unless \
                     the report states that Nix cannot repeat it.",
-                fix: "run the printed `quorate compare`. If an input has changed since the first build, the project must fix \
-                    it and make a new release. If the published image is wrong, `--record-dissent` blocks the release";
+                fix: "run the printed `quorate compare`. If an input has changed since the first build, and the version is \
+                    not released yet, the project runs all its CI jobs again. If the version is given up, \
+                    `quorate policy withdraw` ends this failure. If the published image is wrong, `--record-dissent` \
+                    blocks the release",
+                see: "dissent.md#if-rebuild-reports-a-difference";
             Unstable = "unstable",
                 meaning: "Two builds of one commit on this machine gave different images, or a derivation had two \
                     different outputs.",
@@ -901,8 +904,10 @@ codes! {
                 fix: "fix the printed cause, and run the same command again";
             Missing = "missing",
                 meaning: "The builder has no vote for this platform.",
-                cause: "the builder is late, its votes are in another repository, or a clean-up deleted them",
-                fix: "have the builder attest, or name its repository with `--votes-from`";
+                cause: "the builder is late or down, its votes are in another repository, or a clean-up deleted them",
+                fix: "have the builder attest, or name its repository with `--votes-from`. If it is down, let a spare \
+                    builder vote",
+                see: "operations.md#if-a-builder-is-down";
             Rejected = "rejected",
                 meaning: "The builder has a vote for this platform, but it does not count.",
                 cause: "the code below the table of votes",
