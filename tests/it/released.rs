@@ -29,7 +29,8 @@ use std::path::{Path, PathBuf};
 use facts::{Facts, lost_facts};
 
 /// The commits of the releases.
-const RELEASES: [&str; 7] = ["af3bda1", "eafd272", "680d4ad", "f11bfe7", "2bfd921", "5dcaff4", "4cb4cfa3"];
+const RELEASES: [&str; 8] =
+    ["af3bda1", "eafd272", "680d4ad", "f11bfe7", "2bfd921", "5dcaff4", "4cb4cfa3", "02426c39"];
 /// The commit of the last release.
 const LAST_RELEASE: &str = RELEASES[RELEASES.len() - 1];
 
