@@ -94,7 +94,9 @@ mod tests {
     fn run_git(folder: &Path, arguments: &str) -> String {
         let output = Command::new("git")
             .current_dir(folder)
-            .env("GIT_CONFIG_GLOBAL", "/dev/null")
+            .env_clear()
+            .env("PATH", env::var_os("PATH").unwrap())
+            .env("GIT_CONFIG_NOSYSTEM", "1")
             .args(["-c", "user.name=test", "-c", "user.email=test@example.com"])
             .args(arguments.split(' '))
             .output()

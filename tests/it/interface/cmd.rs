@@ -2,7 +2,12 @@
 //!
 //! `TRYCMD=overwrite cargo test --test it cmd` writes `tests/cmd/usage.md` again.
 
+use std::path::Path;
+
 #[test]
 fn help_and_usage_errors_are_as_reviewed() {
-    trycmd::TestCases::new().case("tests/cmd/usage.md").env("COLUMNS", "100").env("GITHUB_ACTIONS", "");
+    trycmd::TestCases::new()
+        .register_bin("quorate", Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cmd/quorate"))
+        .env("PROGRAM", env!("CARGO_BIN_EXE_quorate"))
+        .case("tests/cmd/usage.md");
 }

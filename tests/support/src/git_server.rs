@@ -4,7 +4,7 @@ use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
@@ -100,7 +100,7 @@ fn serve(folder: &Path, mut stream: &TcpStream) {
             [b"\r\n".to_vec(), fs::read(folder.join(&path[1..])).unwrap()].concat()
         }
         None => {
-            let mut git = Command::new("git");
+            let mut git = crate::clean_command("git");
             git.arg("http-backend").env("GIT_PROJECT_ROOT", folder).env("GIT_HTTP_EXPORT_ALL", "1");
             git.envs([("REQUEST_METHOD", method), ("PATH_INFO", path), ("QUERY_STRING", query)]);
             git.envs([

@@ -1,5 +1,6 @@
 //! Runs `quorate` and git, and checks their results.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::LazyLock;
@@ -27,6 +28,21 @@ pub fn quorate_program() -> &'static Path {
         folder.join("quorate")
     });
     &PROGRAM
+}
+
+/// The only variables that a test passes on: the places of programs and of scratch files, the file for coverage, and the
+/// memory settings that the gate gives the peers in Go.
+const KEPT_VARIABLES: [&str; 5] = ["PATH", "TMPDIR", "LLVM_PROFILE_FILE", "GOGC", "GOMEMLIMIT"];
+
+/// A command without the developer's variables. Tests start each program in this way.
+///
+/// An inherited login, proxy or `CI` changes results. With the `GIT_DIR` of a hook, git would commit to the developer's
+/// checkout.
+pub fn clean_command(program: impl AsRef<OsStr>) -> Command {
+    let kept = KEPT_VARIABLES.into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+    let mut command = Command::new(program);
+    command.env_clear().envs(kept).env("GIT_CONFIG_NOSYSTEM", "1");
+    command
 }
 
 /// The result of a program run.
@@ -95,12 +111,11 @@ impl From<Output> for ProgramOutput {
 
 /// Runs git in a folder, without the settings of the user.
 pub fn run_git(folder: &Path, arguments: &[&str]) -> String {
-    let output = Command::new("git")
+    let output = clean_command("git")
         .args(["-c", "user.name=a", "-c", "user.email=a@r.example"])
         .args(arguments)
         .current_dir(folder)
         .env("HOME", folder)
-        .env("GIT_CONFIG_NOSYSTEM", "1")
         .env("GIT_COMMITTER_DATE", "1763700000 +0100")
         .stdin(Stdio::null())
         .output()

@@ -9,7 +9,7 @@ use quorate_bed::{Bed, RegistryOptions, client};
 use serde_json::Value;
 
 use crate::keys::write_builder_keys;
-use crate::{ProgramOutput, quorate_program};
+use crate::{ProgramOutput, clean_command, quorate_program};
 
 pub const COMMIT: &str = "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
 pub const OTHER_COMMIT: &str = "00aa2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
@@ -142,37 +142,16 @@ impl TestEnv {
     }
 
     fn program_command(&self, program: &Path, arguments: &[&str]) -> Command {
-        let mut command = Command::new(program);
-        command.args(arguments).current_dir(self.folder.path());
-        for (name, _) in std::env::vars_os() {
-            if name.to_string_lossy().starts_with("QUORATE_") {
-                command.env_remove(name);
-            }
-        }
+        let mut command = clean_command(program);
         command
+            .args(arguments)
+            .current_dir(self.folder.path())
             .env("QUORATE_POLICY", "quorate.toml")
             .env("QUORATE_TRUSTED_ROOT", "root.json")
             .env("QUORATE_REKOR_URL", self.bed.log.url())
             .env("QUORATE_TSA_URL", self.bed.tsa.url())
-            // Hide the developer's credentials.
             .env("DOCKER_CONFIG", self.folder.path())
-            .env("HOME", self.folder.path())
-            .env_remove("XDG_CACHE_HOME")
-            .env_remove("GITHUB_TOKEN")
-            .env_remove("KUBECONFIG")
-            .env_remove("KUBERNETES_SERVICE_HOST")
-            // Hide the CI system that runs the tests, so that `quorate` writes no outputs there.
-            .env_remove("GITHUB_ACTIONS")
-            .env_remove("GITLAB_CI")
-            .env_remove("BUILDKITE")
-            .env_remove("CIRCLECI")
-            .env_remove("FORGEJO_ACTIONS")
-            .env_remove("GITEA_ACTIONS")
-            .env_remove("ACTIONS_ID_TOKEN_REQUEST_URL")
-            .env_remove("ACTIONS_ID_TOKEN_REQUEST_TOKEN")
-            .env_remove("SIGSTORE_ID_TOKEN")
-            .env_remove("CIRCLE_OIDC_TOKEN_V2")
-            .env_remove("DOCKER_METADATA_OUTPUT_JSON");
+            .env("HOME", self.folder.path());
         command
     }
 

@@ -4,6 +4,8 @@ use std::fs;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
+use crate::clean_command;
+
 pub struct Measurement {
     pub elapsed: Duration,
     /// The peak memory in MiB.
@@ -14,7 +16,7 @@ pub struct Measurement {
 /// Runs a command with GNU time, in the command's folder and environment.
 pub fn measure_command(command: &Command) -> Measurement {
     let file = tempfile::NamedTempFile::new().unwrap();
-    let mut timed = Command::new("/usr/bin/time");
+    let mut timed = clean_command("/usr/bin/time");
     timed.args(["-q", "-f", "%M", "-o"]).arg(file.path());
     timed.arg(command.get_program()).args(command.get_args());
     timed.current_dir(command.get_current_dir().unwrap());

@@ -108,7 +108,6 @@ impl UpstreamProject {
             ("QUORATE_SINCE", "any"),
             ("QUORATE_SYSTEM", AMD64.1),
         ]);
-        command.env_remove("XDG_STATE_HOME");
         command
     }
 

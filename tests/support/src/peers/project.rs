@@ -2,9 +2,9 @@
 
 use std::ffi::OsString;
 use std::fmt::Write as _;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
-use std::{env, fs};
 
 use quorate_bed::image::{self, Image};
 use quorate_bed::{RekorV2, Tsa, trusted_root};
@@ -150,10 +150,8 @@ impl PeerProject {
         command
             .args(arguments)
             .current_dir(self.folder.path())
-            // The credentials of whoever runs the tests are no part of them.
             .env("DOCKER_CONFIG", self.folder.path())
             .env("HOME", self.folder.path())
-            .env_remove("GITHUB_TOKEN")
             .env("QUORATE_POLICY", self.path("quorate.toml"))
             .env("QUORATE_TRUSTED_ROOT", self.path("trusted_root.json"))
             .env("QUORATE_REKOR_URL", self.log.url())
@@ -186,10 +184,7 @@ pub fn candidate_tag() -> String {
 
 /// The binary, with nothing of this process's settings.
 pub fn quorate_command() -> Command {
-    let mut command = Command::new(crate::quorate_program());
-    for (name, _) in env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("QUORATE_")) {
-        command.env_remove(name);
-    }
+    let mut command = crate::clean_command(crate::quorate_program());
     command.stdin(Stdio::null());
     command
 }

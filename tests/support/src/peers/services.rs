@@ -211,12 +211,7 @@ impl SigstoreServices {
 
 /// cosign without any setting of this machine: what it keeps is in `home`.
 pub fn cosign_command(program: &Path, home: &Path) -> Command {
-    let mut command = Command::new(program);
-    let foreign =
-        |name: &str| ["COSIGN_", "SIGSTORE_", "TUF_", "REKOR_"].iter().any(|of| name.starts_with(of));
-    for (name, _) in env::vars_os().filter(|(name, _)| foreign(&name.to_string_lossy())) {
-        command.env_remove(name);
-    }
+    let mut command = crate::clean_command(program);
     command.env("HOME", home).env("DOCKER_CONFIG", home).env("COSIGN_PASSWORD", "").current_dir(home);
     command
 }
