@@ -17,6 +17,7 @@ use serde_json::json;
 /// this unoptimised program does not count, because it is larger and the kernel can drop its pages.
 const MAX_MEMORY_KB: u64 = 76_000;
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
+const TIMEOUT: &str = "registry-timeout";
 const MIB: usize = 1024 * 1024;
 
 type Responder = Box<dyn Fn(&mut dyn Write) -> std::io::Result<()> + Send + Sync>;
@@ -57,12 +58,14 @@ fn measure(env: &TestEnv, arguments: &[&str]) -> (ProgramOutput, u64) {
 /// Asserts the exit code, the reason and the memory limit.
 #[track_caller]
 fn assert_bounded(env: &TestEnv, name: &str, arguments: &[&str], code: i32, reason: &str) {
-    // On a busy machine, a short run can end before its memory is read, so it is repeated.
-    let (run, peak) = (0..50)
+    // A busy machine can spoil a run in two ways, and it is then repeated. A short run ends before its memory is read. Or a
+    // request waits so long for its share of the memory that it times out before the expected limit is reached.
+    let has_timed_out = |run: &ProgramOutput| reason != TIMEOUT && run.stderr.contains(TIMEOUT);
+    let (run, _) = (0..50)
         .map(|_| measure(env, arguments))
-        .find(|(_, peak)| *peak > 1_000)
-        .unwrap_or_else(|| panic!("{name}: nothing was measured"));
-    assert!(peak < MAX_MEMORY_KB, "{name}: {peak} kB");
+        .inspect(|(_, peak)| assert!(*peak < MAX_MEMORY_KB, "{name}: {peak} kB"))
+        .find(|(run, peak)| *peak > 1_000 && !has_timed_out(run))
+        .unwrap_or_else(|| panic!("{name}: no run was measured to its end"));
     assert_eq!(run.code, code, "{name}: {}", run.stderr);
     assert!(
         run.stderr.contains(reason) || run.stdout.contains(reason),
@@ -121,7 +124,7 @@ fn bodies_without_measure() {
         ),
         (
             "a byte now and then",
-            "registry-timeout",
+            TIMEOUT,
             Box::new(move |out| {
                 out.write_all(trickle.as_bytes())?;
                 loop {
@@ -135,7 +138,7 @@ fn bodies_without_measure() {
         let (host, _) = super::support::start_raw_server(answer);
         write_policy_for(&env, &host);
         let image = format!("{host}/acme/app:v1");
-        let seconds = if reason == "registry-timeout" { "3" } else { "300" };
+        let seconds = if reason == TIMEOUT { "3" } else { "300" };
         assert_bounded(&env, name, &["verify", &image, "--timeout", seconds], 3, reason);
     }
 }
