@@ -35,10 +35,10 @@ jobs:
           version="$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)"
           rustup toolchain install "$version" --profile minimal
           rustup default "$version"
-      - name: All code compiles, and the tests pass
+      - name: All code compiles, and the tests pass with new cases for the property tests
         run: |
           cargo check --locked --workspace --all-targets --all-features
-          cargo test --locked
+          PROPTEST_RNG_SEED=$((1 + GITHUB_RUN_NUMBER)) cargo test --locked
 
   new-histories:
     runs-on: ubuntu-24.04
@@ -54,7 +54,7 @@ jobs:
       - name: A thousand seeds that no earlier run has played
         run: |
           first=$((100000 + 1000 * GITHUB_RUN_NUMBER))
-          HISTORY_SEEDS="$first..$((first + 1000))" bash .ci/run histories
+          PROPTEST_RNG_SEED=$first HISTORY_SEEDS="$first..$((first + 1000))" bash .ci/run histories
 
   fuzz:
     runs-on: ubuntu-24.04
