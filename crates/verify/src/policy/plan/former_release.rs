@@ -21,6 +21,24 @@ pub(super) struct FormerRelease {
     pub(super) version: Option<ReleaseVersion>,
 }
 
+/// Sorts the builds that statements about an index state. Earlier fields take precedence.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RankedBuild {
+    can_own_index: bool,
+    position: BuildPosition,
+    version: Option<ReleaseVersion>,
+}
+
+/// The position of a build for one tag. Earlier fields take precedence.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct BuildPosition {
+    is_accepted_by_tag: bool,
+    /// The version, if the tag follows versions.
+    ordering_version: Option<ReleaseVersion>,
+    sequence: u64,
+    commit: CommitHash,
+}
+
 /// The newest release that the verified statements about an unapproved image show. `None` if it has no vote.
 pub(super) fn find_former_release(
     policy: &Policy,
@@ -43,21 +61,26 @@ pub(super) fn find_former_release(
         statements
     };
     let all_builds: Vec<_> = statements.iter().map(|(_, statement)| &statement.build).collect();
-    let ordering_version =
-        |version: &Option<ReleaseVersion>| version.clone().filter(|_| tag_rule.kind == TagKind::Newest);
     let find_newest = |builds: &[&BuildPredicate]| {
         let ownership = IndexOwnership::new(rule, candidate, builds.iter().map(|build| build.sequence));
         let ranked = builds.iter().map(|build| {
             let git_ref = build.git_ref.as_deref();
             let stated = git_ref.and_then(|git_ref| rule.git_tags.parse_version(git_ref));
             let stated = stated.filter(|_| tag_rule.feed.accepts_git_tags());
-            let can_own = ownership.can_belong_to(build.sequence, build.target.as_deref(), stated.as_slice());
+            let can_own_index =
+                ownership.can_belong_to(build.sequence, build.target.as_deref(), stated.as_slice());
 
             let has_accepted_ref = tag_rule.feed.accepts_ref(git_ref);
             let version = stated.filter(|_| has_accepted_ref);
-            let is_accepted = tag_rule.accepted_version(tag, has_accepted_ref, version.as_slice()).is_ok();
-            let order = (is_accepted, ordering_version(&version), build.sequence, build.commit.clone());
-            (can_own, order, version)
+            let position = BuildPosition {
+                is_accepted_by_tag: tag_rule
+                    .accepted_version(tag, has_accepted_ref, version.as_slice())
+                    .is_ok(),
+                ordering_version: version.clone().filter(|_| tag_rule.kind == TagKind::Newest),
+                sequence: build.sequence,
+                commit: build.commit.clone(),
+            };
+            RankedBuild { can_own_index, position, version }
         });
         // Statements about another index or another line only count if there are no others.
         ranked.max()
@@ -65,11 +88,11 @@ pub(super) fn find_former_release(
 
     // A single statement could claim the index for an old commit. So the votes of a quorum are also read by themselves.
     let by_quorum =
-        find_newest(&list_builds_with_quorum(&statements, quorum)).filter(|(can_own, ..)| *can_own);
+        find_newest(&list_builds_with_quorum(&statements, quorum)).filter(|build| build.can_own_index);
     let newest =
-        find_newest(&all_builds).into_iter().chain(by_quorum).max_by_key(|(_, order, _)| order.clone());
-    let (_, (_, _, sequence, commit), version) = newest?;
-    Some(FormerRelease { sequence, commit, version })
+        find_newest(&all_builds).into_iter().chain(by_quorum).max_by_key(|build| build.position.clone());
+    let RankedBuild { position, version, .. } = newest?;
+    Some(FormerRelease { sequence: position.sequence, commit: position.commit, version })
 }
 
 /// If some versions of a commit have their tags on the index, leaves out the statements for its other versions. One builder
