@@ -25,12 +25,16 @@ use crate::terminal::{ColorChoice, Printer, fit_reports_to_stdout};
 /// The process ends this long after its time limit. Requests end first, with a more precise error.
 const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(2);
 
-/// Tasks that have no command of their name, each with the command that does it.
-const COMMANDS_FOR_TASKS: [(&str, &str); 4] = [
-    ("vote", "quorate attest IMAGE"),
-    ("sign", "quorate attest IMAGE"),
-    ("rollback", "quorate promote IMAGE:VERSION --tag latest --allow-rollback"),
-    ("withdraw", "quorate policy withdraw IMAGE"),
+/// Tasks that have no command of their name, each with the command that does it, and what to know before running it.
+const COMMANDS_FOR_TASKS: [(&str, &str, Option<&str>); 4] = [
+    ("vote", "quorate attest IMAGE", None),
+    ("sign", "quorate attest IMAGE", None),
+    (
+        "rollback",
+        "quorate promote IMAGE:VERSION --allow-rollback",
+        Some("it also moves `latest`: try `--dry-run` first, and add `--tag 1.4` for an older line"),
+    ),
+    ("withdraw", "quorate policy withdraw IMAGE", None),
 ];
 
 /// Runs the command line and returns the exit code.
@@ -128,13 +132,15 @@ fn parse_arguments(
 /// Adds a tip to the error about a command such as `quorate vote`.
 fn suggest_command_for_task(mut error: clap::Error) -> clap::Error {
     let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
-    let Some((task, command)) = COMMANDS_FOR_TASKS.into_iter().find(|(task, _)| task == word) else {
+    let Some((task, command, caution)) = COMMANDS_FOR_TASKS.into_iter().find(|(task, ..)| task == word)
+    else {
         return error;
     };
 
     error.remove(ContextKind::SuggestedSubcommand);
-    let tip = format!("for '{task}', use: {command}");
-    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    let mut tips = vec![format!("for '{task}', use: {command}").into()];
+    tips.extend(caution.map(Into::into));
+    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tips));
     error
 }
 

@@ -178,7 +178,7 @@ fn a_task_that_is_no_command_names_its_command() {
     for (task, command) in [
         ("vote", "quorate attest IMAGE"),
         ("sign", "quorate attest IMAGE"),
-        ("rollback", "quorate promote IMAGE:VERSION --tag latest --allow-rollback"),
+        ("rollback", "quorate promote IMAGE:VERSION --allow-rollback"),
         ("withdraw", "quorate policy withdraw IMAGE"),
     ] {
         env.quorate(&[task]).exits(2).notes(command);

@@ -31,6 +31,21 @@ fn assert_no_advice(env: &TestEnv) {
 }
 
 #[test]
+fn the_tip_for_a_rollback_moves_all_tags() {
+    let env = start_with_line_tags();
+    let good = release(&env, "1.4.2", "10");
+    release(&env, "1.4.3", "20");
+
+    let tip = env.quorate(&["rollback"]).exits(2).stderr;
+    let (command, rest) = tip.split_once("use: ").unwrap().1.split_once('\n').unwrap();
+    let caution = rest.lines().next().unwrap();
+    assert!(["`latest`", "--dry-run", "--tag 1.4"].iter().all(|part| caution.contains(part)), "{tip}");
+
+    run_printed_command(&env, &command.replace("IMAGE:VERSION", &env.reference("1.4.2")).into()).exits(0);
+    assert_eq!(["latest", "1"].map(|tag| env.tag_digest(tag).unwrap()), [good.digest.as_str(); 2]);
+}
+
+#[test]
 fn the_advice_leads_from_a_rollback_to_a_withdrawal() {
     let env = start_with_line_tags();
     let [good, _] = roll_back(&env);

@@ -153,9 +153,10 @@ fn remove_builder(project: &mut Project<'_>) {
 
 fn roll_back(project: &mut Project<'_>) {
     let older = &project.releases[project.releases.len() - 2].version;
-    project
-        .run(&find_in_guide("quorate promote IMAGE:VERSION").replace("IMAGE:VERSION", &project.image(older)))
-        .exits(0);
+    let dry_run =
+        find_in_guide("quorate promote IMAGE:VERSION").replace("IMAGE:VERSION", &project.image(older));
+    project.run(&dry_run).exits(0);
+    project.run(&dry_run.replace(" --dry-run", "")).exits(0);
     project.assert_latest(older);
 }
 
