@@ -307,6 +307,7 @@ impl ImageInspector<'_> {
         inspected.extend(collected.skipped.into_iter().map(|skipped| InspectedBundle {
             bundle: skipped.digest,
             statement: None,
+            statement_digest: None,
             standing: BundleVerification::Rejected { reason: skipped.reason, detail: skipped.detail },
         }));
         inspected
@@ -315,16 +316,23 @@ impl ImageInspector<'_> {
     fn check_bundle(&self, bytes: &[u8]) -> InspectedBundle {
         let parsed = Bundle::parse(bytes);
         let statement = parsed.as_ref().ok().map(|bundle| bundle.statement().clone());
+        let statement_digest = parsed.as_ref().ok().map(Bundle::payload_digest);
         let bundle = Digest::of(bytes);
 
         let rejected = |rejection: BundleRejection, statement| InspectedBundle {
             bundle: rejection.bundle,
             statement,
+            statement_digest,
             standing: BundleVerification::Rejected { reason: rejection.reason, detail: rejection.detail },
         };
         let Some((policy, trusts)) = self.policy_and_trusts else {
             return match parsed {
-                Ok(_) => InspectedBundle { bundle, statement, standing: BundleVerification::Unverified },
+                Ok(_) => InspectedBundle {
+                    bundle,
+                    statement,
+                    statement_digest,
+                    standing: BundleVerification::Unverified,
+                },
                 Err(why) => rejected(BundleRejection::from_unreadable_bytes(bytes, why), None),
             };
         };
@@ -333,9 +341,15 @@ impl ImageInspector<'_> {
             Err(rejection) => return rejected(*rejection, statement),
         };
 
-        let builder = policy.find_builder(proven.statement_digest_and_signer().1);
+        let (statement_digest, signer) = proven.statement_digest_and_signer();
+        let builder = policy.find_builder(signer);
         let builder = builder.map(|builder| builder.name.clone()).unwrap_or_default();
         let time = proven.verified_time_range().map(|(first, _)| first);
-        InspectedBundle { bundle, statement, standing: BundleVerification::Proven { builder, time } }
+        InspectedBundle {
+            bundle,
+            statement,
+            statement_digest: Some(statement_digest),
+            standing: BundleVerification::Proven { builder, time },
+        }
     }
 }

@@ -76,6 +76,9 @@ pub struct InspectedBundle {
     pub bundle: Digest,
     /// The statement, if it could be read.
     pub statement: Option<Statement>,
+    /// The SHA-256 of the signed statement, which a waiver names.
+    #[doc(hidden)]
+    pub statement_digest: Option<Digest>,
     /// Whether the statement is verified.
     pub standing: BundleVerification,
 }
@@ -122,16 +125,29 @@ fn render_tree_branches(text: &mut String, indent: &str, node: &ManifestNode) {
             let _ = writeln!(text, "{indent}{}{}", if number == 0 { branch } else { trunk }, part.trim_end());
         }
 
-        if let Some(below) = below {
-            let _ = writeln!(text, "{indent}{trunk}{}", below.descriptor.digest);
-            render_tree_branches(text, &format!("{indent}{trunk}"), below);
+        let indent = format!("{indent}{trunk}");
+        match below {
+            Some(BelowLine::Manifest(child)) => {
+                let _ = writeln!(text, "{indent}{}", child.descriptor.digest);
+                render_tree_branches(text, &indent, child);
+            }
+            Some(BelowLine::StatementDigest(digest)) => {
+                let _ = writeln!(text, "{indent}  statement digest for a waiver:\n{indent}  {digest}");
+            }
+            None => {}
         }
     }
 }
 
-/// The lines directly below a manifest, each with the child manifest that it introduces, if any.
-fn list_tree_branches(node: &ManifestNode) -> Vec<(String, Option<&ManifestNode>)> {
-    let mut lines: Vec<(String, Option<&ManifestNode>)> = Vec::new();
+/// What a line of the tree introduces. Its digest is printed in full, so that it can be copied.
+enum BelowLine<'a> {
+    Manifest(&'a ManifestNode),
+    StatementDigest(Digest),
+}
+
+/// The lines directly below a manifest.
+fn list_tree_branches(node: &ManifestNode) -> Vec<(String, Option<BelowLine<'_>>)> {
+    let mut lines = Vec::new();
     if let Some(problem) = &node.problem {
         lines.push((format!("✗ {problem}"), None));
     }
@@ -142,11 +158,15 @@ fn list_tree_branches(node: &ManifestNode) -> Vec<(String, Option<&ManifestNode>
         lines.push((format!("configuration {} for {}", image.config, image.platform), None));
     }
 
-    lines.extend(node.evidence.iter().map(|bundle| (describe_bundle(bundle), None)));
+    for bundle in &node.evidence {
+        lines.push((describe_bundle(bundle), bundle.statement_digest.map(BelowLine::StatementDigest)));
+    }
     lines.extend(
         node.others.iter().map(|other| (format!("{}  {}", describe_attachment(other), other.digest), None)),
     );
-    lines.extend(node.children.iter().map(|child| (describe_child(&child.descriptor), Some(child))));
+    for child in &node.children {
+        lines.push((describe_child(&child.descriptor), Some(BelowLine::Manifest(child))));
+    }
 
     lines
 }
@@ -238,6 +258,8 @@ json_types! {
         reason: Option<&'static str> as Reason,
         detail: Option<&'a String>,
         statement: Option<StatementJson<'a>>,
+        /// The SHA-256 of the signed statement, which a waiver names.
+        statement_digest: Option<String> as Digest and AddedLater,
     }
     struct StatementJson<'a> {
         name: String,
@@ -312,6 +334,7 @@ fn to_inspected_bundle_json(inspected: &InspectedBundle) -> InspectedBundleJson<
         reason,
         detail,
         statement,
+        statement_digest: to_optional_string(inspected.statement_digest),
     }
 }
 

@@ -68,6 +68,7 @@ fn the_tree_shows_platforms_and_verified_votes() {
     assert_eq!(amd64["evidence"][0]["standing"], "proven");
     assert_eq!(amd64["evidence"][0]["builder"], "github");
     assert_eq!(amd64["evidence"][0]["statement"]["commit"], COMMIT);
+    assert!(run.stdout.contains(amd64["evidence"][0]["statementDigest"].as_str().unwrap()), "{}", run.stdout);
     assert_eq!(amd64["referrers"][0]["digest"], sbom.as_str());
     let arm64 = platform(&document, "linux/arm64");
     assert_eq!((&arm64["referrers"], arm64["evidence"].as_array().unwrap().len()), (&json!([]), 1));
