@@ -61,7 +61,7 @@ enum AnchorSubcommand {
     /// Add releases that already have their tags
     #[command(after_help = "Example:\n  quorate anchor submit ghcr.io/acme/app:1.4.2 --key releases.key")]
     Submit {
-        /// Images, by tag or digest, the oldest first
+        /// Images, the oldest first. A version tag selects the version to log
         #[arg(value_name = "IMAGE", value_parser = parse_image_name::<Reference>, required = true)]
         images: Vec<Reference>,
         #[command(flatten)]

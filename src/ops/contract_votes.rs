@@ -44,7 +44,7 @@ pub async fn build_contract_calls(
     (image, evidence_from): (&Reference, &[Repository]),
 ) -> Result<(Verdict, Vec<ContractCall>), Error> {
     let repository = &image.repository;
-    let hints = CommitHints::for_image(&image.clone().into());
+    let hints = CommitHints::for_log_entry(&image.clone().into());
     let context = &JudgingContext::new(registry, policy, trusts, evidence_from, VotePurpose::LastingResult)
         .with_commit_hints(&hints);
     let expected = build_requirements(policy, repository, None, None, VerdictPurpose::Verify)?;

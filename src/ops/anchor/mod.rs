@@ -469,7 +469,7 @@ pub async fn submit_to_release_logs(
     log_keys: &ReleaseLogKeys,
 ) -> Result<(Verdict, AnchorReport), Error> {
     // Tag rules may need more votes than the quorum, so the log records the highest quorum that the release meets.
-    let hints = CommitHints::for_image(&image.clone().into());
+    let hints = CommitHints::for_log_entry(&image.clone().into());
     let context = &JudgingContext::new(registry, policy, trusts, evidence_from, VotePurpose::LastingResult)
         .with_commit_hints(&hints);
     let expected = build_requirements(policy, &image.repository, None, None, VerdictPurpose::Verify)?;

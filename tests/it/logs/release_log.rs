@@ -134,6 +134,41 @@ fn a_release_is_in_the_log_before_its_tags_move() {
 }
 
 #[test]
+fn a_mistyped_version_stays_out_of_the_log_and_a_waiver_ends_it() {
+    let log_env = ReleaseLogEnv::start();
+    let env = &log_env.env;
+    let (fix, later) = (log_env.approved_release("1.4.3", "10"), log_env.approved_release("1.5.0", "20"));
+    let mistake = ["--sequence", "10", "--commit", &format!("{:0>40}", 10), "--ref", "refs/tags/v1.43.0"];
+    for builder in ["github", "garnix"] {
+        env.attest_platforms(&fix, builder, &mistake).exits(0);
+    }
+    for (tag, release) in [("1.4.3", &fix), ("1.5.0", &later), ("latest", &later)] {
+        log_env.move_tag(tag, &release.digest);
+    }
+
+    // `max_age` only limits promotions.
+    edit_policy(env, "quorum = 2", "quorum = 2\nmax_age = \"1s\"");
+    for version in ["1.4.3", "1.5.0"] {
+        env.quorate(&["anchor", "submit", &env.reference(version), "--key", "releases.key"]).exits(0);
+    }
+    assert_eq!(log_env.verify("latest")["verdict"], "met");
+
+    let tree = env.quorate(&["inspect", &env.reference("1.4.3")]).exits(0).stdout;
+    let mut waivers = String::new();
+    for vote in tree.split(", v1.43.0,").skip(1) {
+        let digest = vote.split_whitespace().find(|word| word.starts_with("sha256:")).unwrap();
+        writeln!(waivers, "[[waive]]\nstatement = '{digest}'\nreason = 'typo'\nuntil = 2100-01-01T00:00:00Z")
+            .unwrap();
+    }
+    assert_eq!(log_env.verify("1.4.3")["version"], "1.43.0");
+    edit_policy(env, "[[anchor]]", &format!("{waivers}[[anchor]]"));
+    assert_eq!(log_env.verify("1.4.3")["version"], "1.4.3");
+
+    log_env.move_tag("latest", &fix.digest);
+    assert_eq!(log_env.refusal_reason("latest"), "tag-outdated");
+}
+
+#[test]
 fn a_tag_that_names_an_older_release_is_refused() {
     let log_env = ReleaseLogEnv::start();
     let (old, new) = (log_env.approved_release("1.4.0", "10"), log_env.approved_release("1.5.0", "20"));

@@ -117,11 +117,18 @@ pub struct CommitHints {
     pub only_versions: Vec<ReleaseVersion>,
     /// With [`VerdictPurpose::Leave`]: whether the tag points to the image now.
     pub is_under_tag: bool,
+    /// With [`VerdictPurpose::Verify`]: whether the verdict becomes the entry of a release log or a contract.
+    pub is_for_log_entry: bool,
 }
 
 impl CommitHints {
     /// The hints of a request that does not wait.
     pub fn for_image(image: &ImageName) -> Self {
         Self { source_tag: image.tag().cloned(), ..Self::default() }
+    }
+
+    /// The hints of a request that logs a release without promoting it.
+    pub fn for_log_entry(image: &ImageName) -> Self {
+        Self { is_for_log_entry: true, ..Self::for_image(image) }
     }
 }

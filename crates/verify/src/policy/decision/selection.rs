@@ -416,7 +416,10 @@ impl<'a> ReleaseSelector<'a> {
     /// A commit can have its quorum before all builders have voted for its git tag.
     fn find_awaited_version(&self, selected: &[&Release]) -> Option<AwaitedVersion> {
         if !self.is_promotion() {
-            return None;
+            let release = selected.first()?;
+            let version = self.find_version_of_log_entry(release)?;
+            let lacks_votes = !release.confirmed.versions.contains(&version);
+            return lacks_votes.then(|| AwaitedVersion { version, group: release.group.clone() });
         }
 
         let mut open_tags: Vec<&Tag> =

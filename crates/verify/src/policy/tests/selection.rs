@@ -277,3 +277,25 @@ fn an_index_only_loses_its_position_if_all_its_images_are_deleted() {
     let lacks_platform = image(&["1 main main"]).with_deleted_images(1);
     assert_eq!(judge_tag(&policy, &lacks_platform, "latest"), "former 1");
 }
+
+#[test]
+fn a_log_entry_has_the_version_in_its_source_tag_or_none() {
+    let log = |commits: &[&str], tag: &str| {
+        let hints = CommitHints::for_log_entry(&format!("ghcr.io/acme/app:{tag}").parse().unwrap());
+        let (policy, check) = (policy(""), ReleaseExpectations::default());
+        let verdict = decide_promotion(&image(commits).to_decision_input(&policy, &check), &hints);
+        verdict.approval().map(|approval| approval.git_ref().unwrap_or_default().to_owned())
+    };
+
+    let both = ["a v1.4.3 v1.4.3", "a v1.43.0 v1.43.0"];
+    for (commits, tag, expected) in [
+        (&both[..], "1.4.3", Some("refs/tags/v1.4.3")),
+        (&both, "git-v1.4.3", Some("refs/tags/v1.4.3")),
+        (&both, "git-aaaaaaa", Some("refs/tags/v1.43.0")),
+        (&["a v1.4.3 v1.4.3", "a v1.43.0"], "git-aaaaaaa", Some("refs/tags/v1.4.3")),
+        (&["a v1.4.3", "a v1.43.0 v1.43.0"], "git-v1.4.3", None),
+        (&["a main main", "a v1.4.3"], "1.4.3", Some("refs/heads/main")),
+    ] {
+        assert_eq!(log(commits, tag).as_deref(), expected, "{commits:?}: {tag}");
+    }
+}

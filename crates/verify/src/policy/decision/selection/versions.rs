@@ -28,10 +28,11 @@ impl ReleaseSelector<'_> {
         release.list_whole_versions().filter(is_listed).cloned().collect()
     }
 
-    /// The versions of a release that a promotion names: in `--tag`, or else in its source tag, or else in `--ref`.
+    /// The versions of a release that a promotion names: in `--tag`, or else in its source tag, or else in `--ref`. An
+    /// entry of a release log has the version in its source tag, and a check has all versions.
     pub(super) fn list_named_versions(&self, release: &Release) -> Vec<ReleaseVersion> {
         if !self.is_promotion() {
-            return Vec::new();
+            return Vec::from_iter(self.find_version_of_log_entry(release));
         }
 
         let tags = self.expected.named_tags().iter();
@@ -42,6 +43,12 @@ impl ReleaseSelector<'_> {
         }
 
         Vec::from_iter(self.find_version_of_source(release).or_else(|| self.find_version_of_job(release)))
+    }
+
+    /// Without a confirmed version, the entry has none, so it cannot have a wrong one.
+    pub(super) fn find_version_of_log_entry(&self, release: &Release) -> Option<ReleaseVersion> {
+        let can_log_version = self.hints.is_for_log_entry && !release.confirmed.versions.is_empty();
+        self.find_version_of_source(release).filter(|_| can_log_version)
     }
 
     fn find_version_of_source(&self, release: &Release) -> Option<ReleaseVersion> {
