@@ -28,6 +28,8 @@ pub const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild.v1+json";
 /// How far the vote for one ref and platform has come. The most severe state is the last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RebuildStatus {
+    /// The policy has withdrawn the image, so it needs no vote.
+    Withdrawn,
     /// An earlier run has voted.
     Already,
     Voted,
@@ -57,7 +59,8 @@ pub enum RebuildStatus {
 }
 
 impl RebuildStatus {
-    const CODES: [(Self, &str); 14] = [
+    const CODES: [(Self, &str); 15] = [
+        (Self::Withdrawn, "withdrawn"),
         (Self::Already, "already"),
         (Self::Voted, "voted"),
         (Self::Waiting, "waiting"),
@@ -82,7 +85,7 @@ impl RebuildStatus {
     fn symbol_and_color(self) -> (&'static str, Option<ResultTone>) {
         match self {
             Self::Already | Self::Voted | Self::Built => ("✓", Some(ResultTone::Good)),
-            Self::Waiting | Self::Unbuilt => ("·", None),
+            Self::Withdrawn | Self::Waiting | Self::Unbuilt => ("·", None),
             Self::Dissented | Self::Unstable | Self::Differs => ("≠", Some(ResultTone::Bad)),
             Self::Rejected
             | Self::Failed
@@ -248,6 +251,11 @@ impl RebuildRow {
         [name, self.platform.as_deref().unwrap_or_default(), &self.describe_result()].map(to_printable_line)
     }
 
+    /// The labels of the two images that differ, with equal widths.
+    fn name_compared_images(&self) -> [&'static str; 2] {
+        if self.status == RebuildStatus::Unstable { ["first ", "second"] } else { ["built ", "pushed"] }
+    }
+
     fn finding_id(&self) -> Option<String> {
         let status =
             if self.status == RebuildStatus::Dissented { RebuildStatus::Differs } else { self.status };
@@ -328,11 +336,11 @@ impl RebuildReport {
 
         let new = self.rows_with(RebuildStatus::Voted).count();
         let earlier = self.rows_with(RebuildStatus::Already).count();
-        format!(
-            "{}, {earlier} earlier, {} open",
-            format_count(new, "new vote"),
-            self.builds.len() - new - earlier
-        )
+        let withdrawn = self.rows_with(RebuildStatus::Withdrawn).count();
+        let open = self.builds.len() - new - earlier - withdrawn;
+
+        let totals = format!("{}, {earlier} earlier, {open} open", format_count(new, "new vote"));
+        if withdrawn == 0 { totals } else { format!("{totals}, {withdrawn} withdrawn") }
     }
 
     /// The metrics in the text format of Prometheus.
@@ -389,7 +397,7 @@ impl RenderReport for RebuildReport {
                 );
                 text.push_str(&line.replacen(symbol, &style.paint(color, symbol), 1));
 
-                text.push_str(&describe_causes(&row.groups, 4, ["one  ", "other"]));
+                text.push_str(&describe_causes(&row.groups, 4, row.name_compared_images()));
                 for line in &row.log {
                     let _ = writeln!(text, "    | {line}");
                 }

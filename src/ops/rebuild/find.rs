@@ -20,6 +20,7 @@ use quorate_verify::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
 };
 use quorate_verify::policy::rejected_votes::find_rejected_votes;
+use quorate_verify::policy::withdrawn_images::find_platform_withdrawal;
 use quorate_verify::policy::{AgreementLevel, Glob};
 
 use super::{RebuildProject, RebuildRun, RebuildTask, TagTimeLimit};
@@ -336,6 +337,16 @@ impl RebuildRun<'_> {
             let work = if let Some((policy, commit_image)) = &votes {
                 let GatheredImage { candidate, evidence, .. } =
                     images_of_refs.get(&git_ref.name).unwrap_or(commit_image);
+                // A person who names a withdrawn image wants to examine it.
+                if project.candidate.is_none()
+                    && let Some(withdrawal) = find_platform_withdrawal(policy, candidate, system)
+                {
+                    let row = new_report_row(project, git_ref, Some(system));
+                    let detail = format!("withdrawn: {}", withdrawal.reason);
+                    tasks.push(RebuildTask::Report(row.with_status(RebuildStatus::Withdrawn, detail)));
+                    continue;
+                }
+
                 let checkout = RefToRebuild {
                     builder: &self.voter.name,
                     source: project.source_uri.as_deref(),

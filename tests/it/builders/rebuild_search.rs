@@ -1,4 +1,4 @@
-//! Which releases `rebuild` finds: the tags of candidates, `--since`, and the platforms of `--work`.
+//! Which releases `rebuild` finds: the tags of candidates, `--since`, withdrawals, and the platforms of `--work`.
 
 use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
 use quorate_support::{AMD64, ARM64, ProgramOutput, build_image};
@@ -140,4 +140,33 @@ fn a_runner_builds_only_its_platform_of_the_work() {
     let mut all = project.rebuild_command_without_key(&["--build-only", "builds", "--work", "work.json"]);
     let run = project.without_key_files(|| ProgramOutput::from_command(all.env_remove("QUORATE_SYSTEM")));
     assert_eq!(list_build_statuses(&run.exits(0)), ["v1.0.0 built", "v1.0.0 built"]);
+}
+
+#[test]
+fn a_round_skips_a_withdrawn_image_unless_it_is_named() {
+    let project = new_project();
+    project.env.write(IMAGE, build_image("amd64", "one").docker_archive());
+    let differing = project.commit_and_tag("v1.1.0");
+    project.publish(&differing, &["other.tar"]);
+    project.vote(&differing, "refs/tags/v1.1.0", "other.tar", &[]);
+    let rebuild = |more: &[&str], code| list_build_statuses(&project.rebuild(more).exits(code));
+
+    // A withdrawn commit is not enough.
+    let entry = format!(
+        "[[image.withdrawn]]\nconfigs = ['sha256:{differing:0<64}']\ncommit = '{differing}'\nreason = 'bad'"
+    );
+    project.edit_policy("[[builder]]", &format!("{entry}\n[[builder]]"));
+    let text = project.rebuild(&["-o", "text"]).exits(1).stdout;
+    assert!(text.contains(" built ") && text.contains(" pushed "), "{text}");
+
+    let candidate = project.candidate(&differing);
+    let entry = project.env.quorate(&["policy", "withdraw", &candidate, "--reason", "drift"]).exits(0).stdout;
+    project.edit_policy("[[builder]]", &format!("{entry}\n[[builder]]"));
+    let builds = project.read("builds.log");
+    assert_eq!(rebuild(&[], 0), ["v1.1.0 withdrawn"]);
+    let text = project.rebuild(&["--state", "new", "-o", "text"]).exits(0).stdout;
+    assert!(text.contains("withdrawn: drift") && text.contains("0 open, 1 withdrawn"), "{text}");
+    assert_eq!(project.read("builds.log"), builds);
+
+    assert_eq!(rebuild(&[&candidate], 1), ["v1.1.0 differs"]);
 }

@@ -60,6 +60,14 @@ pub fn has_whole_version(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRul
     guess_versions(tag, rules).iter().any(|in_name| in_name.is_whole_name_of(version))
 }
 
+/// Whether a tag is named after this version or one of its lines, and its rule accepts the version.
+pub fn is_tag_for_version(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRule]) -> bool {
+    let accepts_version =
+        |rule: &TagRule| rule.accepted_version(tag, true, std::slice::from_ref(version)) == Ok(Some(version));
+    is_tag_named_after(tag, version, rules)
+        && rules.iter().find_map(|rule| rule.find_tag_rule(tag)).is_none_or(accepts_version)
+}
+
 /// Whether a tag could point to a pre-release. A line such as `1.4` usually cannot.
 pub fn accepts_prereleases(tag: &Tag, rules: &[&ImageRule]) -> bool {
     rules.iter().find_map(|rule| rule.find_tag_rule(tag)).is_none_or(TagRule::accepts_prereleases)
@@ -160,6 +168,22 @@ mod tests {
         let role = |tag: &str| find_tag_role(&tag.parse().unwrap(), &[]);
         assert_eq!(["1.4.2", "v1.4", "1.5.0-rc.1"].map(role), [TagRole::Version; 3]);
         assert_eq!(["1.4.2-amd64", "91bcabc", "git-v1.4.2"].map(role), [TagRole::Candidate; 3]);
+    }
+
+    #[test]
+    fn a_tag_is_for_the_versions_in_its_name_that_its_rule_accepts() {
+        let lines = VERSIONS.replace("'latest*'", "'{major}.{minor}'");
+        let policy = sample_policy(&format!("quorum = 2\n{lines}"), "");
+        let list_tags = |version: &str| {
+            let version = ReleaseVersion::parse(version).unwrap();
+            let tags = ["1.5.0", "v1.5.0", "1.5.0-rc.1", "1.5", "1.4", "latest"].into_iter();
+            let fits =
+                |tag: &&str| is_tag_for_version(&tag.parse().unwrap(), &version, &[&policy.image_rules()[0]]);
+            tags.filter(fits).collect::<Vec<_>>()
+        };
+
+        assert_eq!(list_tags("1.5.0"), ["1.5.0", "v1.5.0", "1.5"]);
+        assert_eq!(list_tags("1.5.0-rc.1"), ["1.5.0-rc.1"]);
     }
 
     #[test]

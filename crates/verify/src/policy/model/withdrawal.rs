@@ -64,7 +64,7 @@ impl Policy {
     }
 
     /// The `[[image.withdrawn]]` entry with this digest, in any image rule.
-    fn find_withdrawal(&self, digest: &Digest) -> Option<&Withdrawal> {
+    pub(crate) fn find_withdrawal(&self, digest: &Digest) -> Option<&Withdrawal> {
         self.image_rules.iter().flat_map(|rule| &rule.withdrawn).find(|one| one.configs.contains(digest))
     }
 }

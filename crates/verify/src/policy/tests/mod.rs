@@ -27,3 +27,4 @@ mod tag_rules;
 mod tag_searches;
 pub(crate) mod vectors;
 mod verdicts;
+mod withdrawn_images;
