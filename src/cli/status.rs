@@ -1,14 +1,14 @@
 //! `quorate status`.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_clients::registry::Access;
 use quorate_report::printed_command::{PrintedCommand, UserOptions};
 use quorate_report::status::{
-    ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, RowTag, StatusReport,
+    ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, StatusReport,
 };
 use quorate_report::style::format_count;
 use quorate_system::{clock, files};
@@ -118,7 +118,9 @@ impl CliCommand for StatusArgs {
         let error = find_lost_approvals(&report)
             .or_else(|| find_failed_read(&report, run.reads_all))
             .or_else(|| new_policy.as_ref().and_then(|_| self.find_unjudged_releases(&report, &policy)));
-        if let Some(warning) = describe_ended_disputes(&report) {
+        for warning in
+            self.describe_preview_of_itself(session).into_iter().chain(describe_ended_disputes(&report))
+        {
             session.warn(&warning);
         }
         let notes = if run.job.is_some() {
@@ -196,6 +198,28 @@ impl StatusArgs {
         })
     }
 
+    /// The warning if both policies are one file. That happens easily, because `--policy` has a default.
+    fn describe_preview_of_itself(&self, session: &CommandSession) -> Option<String> {
+        let new = self.new_policy.as_deref()?;
+        let current = self.rules.policy.clone().or_else(files::find_default_policy)?;
+        let file = new.canonicalize().ok()?;
+        if current.canonicalize().ok()? != file {
+            return None;
+        }
+
+        let checkout = Path::new(".").canonicalize().ok()?;
+        let in_checkout = file.strip_prefix(checkout).ok().or_else(|| file.file_name().map(Path::new))?;
+        let preview = PrintedCommand::without_arguments("status")
+            .with_arguments(&self.repositories)
+            .with_option("--policy", format_path(&Path::new("../main").join(in_checkout)))
+            .with_option("--new-policy", format_path(new));
+        Some(format!(
+            "the preview has compared nothing, because `--policy` and `--new-policy` are the same file. Give the policy \
+             from before your change as `--policy`:\ngit worktree add ../main origin/main\n{}",
+            session.format_command(preview)
+        ))
+    }
+
     /// `verify` takes no policy from the current folder, so the printed commands name it.
     fn to_user_options(&self, session: &CommandSession) -> UserOptions {
         let typed = session.typed.to_user_options();
@@ -251,7 +275,7 @@ fn find_unjudged_row(status: &RepositoryStatus) -> Option<&ReleaseRow> {
         row.has_approved_tag()
             || matches!(row.change, Some(ApprovalChange::Gains(_)))
             || matches!(row.state, ReleaseState::Disputed | ReleaseState::Withdrawn)
-            || row.promotion.is_some() && !row.tags.iter().any(RowTag::is_alarm)
+            || row.promotion.is_some() && !row.has_alarm()
     };
     let mut tagged =
         status.rows.iter().filter(|row| row.release_tags().next().is_some() && !row.is_history());

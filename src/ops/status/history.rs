@@ -16,44 +16,63 @@ pub(super) fn mark_history(rows: &mut [ReleaseRow], rules: &[&ImageRule]) {
     if rows.iter().any(|row| row.state == ReleaseState::Unreadable && row.release_tags().next().is_some()) {
         return;
     }
-    let approved_rows = rows.iter().filter(|row| row.has_approved_tag());
-    let Some(first_sequence) = approved_rows.filter_map(|row| row.sequence).min() else { return };
-
-    let approved_tags = rows.iter().flat_map(|row| &row.tags).filter(|tag| tag.is_approved_release_tag());
-    let approved: Vec<_> = approved_tags.filter_map(find_version).collect();
+    let Some(earliest) = EarliestRelease::find(rows) else { return };
+    let approved: Vec<_> = rows.iter().flat_map(list_approved_versions).collect();
 
     // Several commits can share an index. A check of a line such as `1.4` then reports the approved one.
-    let mut earlier: BTreeMap<_, Vec<_>> = BTreeMap::new();
+    let mut by_index: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for row in rows.iter().filter(|row| row.state == ReleaseState::Unapproved) {
-        let is_earlier = row.sequence.is_some_and(|sequence| sequence < first_sequence);
+        let is_earlier = row.sequence.is_some_and(|sequence| sequence < earliest.sequence);
         if is_earlier && row.votes.iter().all(|platform| platform.have > 0) {
-            let versions = row.tags.iter().filter_map(|tag| find_released_version(tag, &approved, rules));
-            earlier.entry(row.digest).or_default().extend(versions);
+            let versions = row.tags.iter().filter_map(|tag| find_released_version(tag, rules));
+            by_index
+                .entry(row.digest)
+                .or_default()
+                .extend(versions.filter(|version| *version < earliest.version));
         }
     }
 
     for row in rows {
-        let Some(own) = earlier.get(&row.digest) else { continue };
+        let Some(own) = by_index.get(&row.digest) else { continue };
         for tag in row.tags.iter_mut().filter(|tag| tag.is_alarm()) {
             tag.is_history = belongs_only_to(tag, own, &approved, rules);
         }
+
+        let is_on_row = |version: &&ReleaseVersion| {
+            row.tags.iter().any(|tag| tag.is_history && is_tag_named_after(&tag.name, version, rules))
+        };
+        row.earlier_versions = own.iter().filter(is_on_row).cloned().collect();
     }
 }
 
+/// Where the approved releases begin. One builder can state any sequence, so an earlier release also needs a lower version.
+struct EarliestRelease {
+    sequence: u64,
+    /// The version of the earliest approved release that has one.
+    version: ReleaseVersion,
+}
+
+impl EarliestRelease {
+    fn find(rows: &[ReleaseRow]) -> Option<Self> {
+        let approved = rows.iter().filter(|row| row.has_approved_tag());
+        let versioned =
+            approved.clone().filter_map(|row| Some((row.sequence?, list_approved_versions(row).min()?)));
+        let (_, version) = versioned.min()?;
+        Some(Self { sequence: approved.filter_map(|row| row.sequence).min()?, version })
+    }
+}
+
+fn list_approved_versions(row: &ReleaseRow) -> impl Iterator<Item = ReleaseVersion> {
+    row.tags.iter().filter(|tag| tag.is_approved_release_tag()).filter_map(find_version)
+}
+
 /// The version of a version tag, if it fits the votes.
-fn find_released_version(
-    tag: &RowTag,
-    approved: &[ReleaseVersion],
-    rules: &[&ImageRule],
-) -> Option<ReleaseVersion> {
+fn find_released_version(tag: &RowTag, rules: &[&ImageRule]) -> Option<ReleaseVersion> {
     // The version 1.4 gets its tag from the rule for lines, which is not immutable.
     let is_version_tag = |version: &ReleaseVersion| {
         tag.kind == Some(TagKind::Immutable) || has_whole_version(&tag.name, version, rules)
     };
-    let version = find_version(tag).filter(is_version_tag)?;
-    // If the votes state no version, only the order shows that the tag is an old one.
-    let is_plausible = tag.version.is_some() || approved.iter().all(|later| version < *later);
-    (is_plausible && is_tag_named_after(&tag.name, &version, rules)).then_some(version)
+    find_version(tag).filter(is_version_tag).filter(|version| is_tag_named_after(&tag.name, version, rules))
 }
 
 /// Whether a tag only lacks votes for one of the `own` versions, and is no line of an `approved` version.

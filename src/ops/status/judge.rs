@@ -3,16 +3,20 @@
 use std::collections::BTreeSet;
 
 use quorate_report::status::{ApprovalChange, Promotion, RefusalSummary, RowTag};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository, Tag};
 use quorate_verify::policy::decision::ended_disputes::{EndedDispute, list_ended_disputes};
 use quorate_verify::policy::decision::promotion::CommitHints;
+use quorate_verify::policy::model::tag_role::has_whole_version;
+use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::withdrawn_images::WithdrawnIndex;
 use quorate_verify::policy::{ImageEvidence, Policy, ReleaseExpectations, TagKind, Verdict, VoteStatus};
 
 use super::tags::{ListedTag, TaggedImage};
 use super::{StatusRun, read_concurrently};
 use crate::judge::context::{JudgedImage, JudgingContext};
-use crate::judge::image_parts::fetch_required_manifest;
+use crate::judge::image_parts::{GatheredImage, fetch_required_manifest};
 use crate::judge::tagged_release::TagReader;
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 
@@ -26,6 +30,7 @@ pub(super) struct ImageReleases {
     pub(super) has_votes: bool,
     /// Whether the manifest is no image, as that of a Helm chart.
     pub(super) is_artifact: bool,
+    pub(super) withdrawn_index: Option<WithdrawnIndex>,
 }
 
 /// One commit of an index, with its tags.
@@ -96,26 +101,31 @@ impl StatusRun<'_> {
         let (release_tags, other_tags): (Vec<_>, Vec<_>) =
             image.tags.iter().partition(|tag| tag.kind.is_some());
         let by_digest = release_tags.is_empty().then_some(None);
+        let policy = self.context.policy;
         let mut last_verdict = None;
         for tag in release_tags.into_iter().map(Some).chain(by_digest) {
             let mut verdicts = Vec::new();
             for context in self.contexts() {
                 let context = context.with_memory_share(shares);
                 let judged = verify_tag(&context, repository, image.digest, tag.map(|tag| &tag.name)).await?;
-                found.commit_time = judged.gathered.candidate.commit_time();
-                found.has_votes |= has_statements(context.policy, &judged.gathered.evidence, &judged.verdict);
+                let GatheredImage { candidate, evidence, .. } = &judged.gathered;
+                found.commit_time = candidate.commit_time();
+                found.has_votes |= has_statements(context.policy, evidence, &judged.verdict);
+                if verdicts.is_empty() {
+                    found.withdrawn_index = WithdrawnIndex::find(policy, candidate, evidence, clock::now());
+                }
                 verdicts.push(judged.verdict);
             }
 
             if let Some((tag, verdict)) = tag.zip(verdicts.first()) {
-                found.add_tag(tag, verdict, &verdicts);
+                found.add_tag(policy, tag, verdict, &verdicts);
             }
             last_verdict = verdicts.into_iter().next();
         }
 
         if let Some(verdict) = last_verdict.filter(|_| !found.has_votes) {
             for tag in other_tags {
-                found.add_tag(tag, &verdict, &[]);
+                found.add_tag(policy, tag, &verdict, &[]);
             }
         }
         Ok(found)
@@ -151,7 +161,7 @@ impl StatusRun<'_> {
             }
 
             let promotion = self.describe_promotion(arguments, report).await;
-            if let Some(release) = found.add_tag(tag, &verdict, &verdicts) {
+            if let Some(release) = found.add_tag(self.context.policy, tag, &verdict, &verdicts) {
                 release.offer_promotion(promotion);
             }
         }
@@ -203,6 +213,14 @@ fn has_statements(policy: &Policy, evidence: &ImageEvidence, verdict: &Verdict) 
         || evidence.attestations.iter().any(|vote| policy.find_builder(vote.signer()).is_some())
 }
 
+/// A check reports the highest version of a commit, also for the tag `1.4.3` if the votes state 1.43.0 too.
+fn find_version_of_tag(policy: &Policy, tag: &ListedTag, verdict: &Verdict) -> Option<ReleaseVersion> {
+    let rules = policy.rules_for_repository(&verdict.repository);
+    // The versions ascend, so `1.5.0-rc.1` is not read as 1.5.0 with a suffix.
+    let named = verdict.commit_versions.iter().find(|version| has_whole_version(&tag.name, version, &rules));
+    named.filter(|_| tag.kind.is_some()).or(verdict.version.as_ref()).cloned()
+}
+
 /// The difference between the verdicts of the policy and of the new policy, if there are two.
 fn compare_verdicts(verdicts: &[Verdict]) -> Option<ApprovalChange> {
     let [current, new] = verdicts else { return None };
@@ -218,6 +236,7 @@ impl ImageReleases {
     /// In a preview, `compared` has the verdicts of both policies.
     fn add_tag(
         &mut self,
+        policy: &Policy,
         tag: &ListedTag,
         verdict: &Verdict,
         compared: &[Verdict],
@@ -255,7 +274,7 @@ impl ImageReleases {
         }
 
         let row_tag = RowTag::new(tag.name.clone(), tag.kind, RefusalSummary::of(verdict));
-        release.tags.push(RowTag { version: verdict.version.clone(), ..row_tag });
+        release.tags.push(RowTag { version: find_version_of_tag(policy, tag, verdict), ..row_tag });
         Some(release)
     }
 

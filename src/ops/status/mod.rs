@@ -12,10 +12,13 @@
 //! | `state` | the row of one release |
 //! | `overview` | the order of the rows, and the images that are no releases |
 //! | `history` | the releases from before the quorum was raised |
+//! | `withdrawn` | the tags that stay on a withdrawn release |
+//! | `further_versions` | the versions that get no command, because their commit is released |
 //! | `next_step` | the next command, and the remedies for unapproved tags |
 //! | `job_selection`, `job` | the images that the scheduled job needs, and its task for each row |
 //! | `keep`, `keep_gaps` | the lists for a clean-up, and why they may be incomplete |
 
+mod further_versions;
 mod history;
 mod job;
 mod job_selection;
@@ -29,6 +32,7 @@ mod selection;
 mod state;
 mod tags;
 mod versions;
+mod withdrawn;
 
 use std::collections::BTreeSet;
 
@@ -113,11 +117,15 @@ impl<'a> StatusRun<'a> {
             status.rows.push(state::to_unreadable_row(None, std::slice::from_ref(tag), error.clone()));
         }
 
-        history::mark_history(&mut status.rows, &self.context.policy.rules_for_repository(repository));
+        let rules = self.context.policy.rules_for_repository(repository);
+        history::mark_history(&mut status.rows, &rules);
+        withdrawn::mark_withdrawn_tags(&mut status.rows, &tags.listed, &rules);
         overview::arrange_rows(&mut status, self.reads_all || job.is_some());
         if let Some((options, job)) = &job {
             Box::pin(self.plan_job(options, job, &mut status)).await;
             status.keep_gaps.push("`--scheduled-job` reads no attachments".to_owned());
+        } else if self.new_context.is_none() {
+            Box::pin(self.withhold_commands_for_further_versions(&mut status)).await;
         }
         status.remedies = self.list_remedies(&status);
         ReadRepository { status, tags }

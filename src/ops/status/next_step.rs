@@ -1,5 +1,7 @@
 //! The command that a release engineer runs next, and the remedies that only a person can choose.
 
+use std::collections::BTreeMap;
+
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::TagAction;
 use quorate_report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
@@ -36,12 +38,16 @@ impl StatusRun<'_> {
         let behind = status.rows.iter().filter(|row| !row.list_tags_behind().is_empty());
         let undecided_version = behind.filter_map(|row| row.version.as_ref()).max();
 
-        let mut newest = status.rows.iter().take_while(|row| row.state != ReleaseState::Released);
+        let is_released = |row: &ReleaseRow| {
+            row.state == ReleaseState::Released || row.commit_released_as.is_some() && row.has_approved_tag()
+        };
+        let mut newest = status.rows.iter().take_while(|row| !is_released(row));
         newest.find_map(|row| match row.state {
             ReleaseState::Disputed => Some(to_verify_command(status, row, row.candidate_tag()?)),
             ReleaseState::Waiting
                 if row.commit.is_some()
                     && row.can_reach_quorum
+                    && row.commit_released_as.is_none()
                     && (row.version.is_none() || row.version.as_ref() > undecided_version) =>
             {
                 Some(self.advisor(&status.repository).advise_wait(to_awaited_promotion(status, row)?))
@@ -89,6 +95,7 @@ impl StatusRun<'_> {
     /// command cannot restore.
     pub(super) fn list_remedies(&self, status: &RepositoryStatus) -> Vec<Remedy> {
         let mut remedies = Vec::new();
+        let mut rollbacks: BTreeMap<String, Vec<Tag>> = BTreeMap::new();
         let mut without_their_votes = Vec::new();
         let first_versions = FirstVotedVersions::find(&status.rows);
 
@@ -113,9 +120,10 @@ impl StatusRun<'_> {
                 {
                     remedies.push(restore_immutable_tag(&tag.name, promotion));
                 } else if !plans.iter().any(|plan| plan.has_command() && plan.rollback_command.is_none()) {
-                    let rollback = plans.iter().find_map(|plan| plan.rollback_command.clone());
-                    let rollback = rollback.filter(|_| self.job.is_none());
-                    remedies.extend(rollback.map(|command| move_tag_back(&tag.name, &command)));
+                    let rollback = plans.iter().find_map(|plan| plan.rollback_command.as_ref());
+                    if let Some(command) = rollback.filter(|_| self.job.is_none()) {
+                        rollbacks.entry(command.to_string()).or_default().push(tag.name.clone());
+                    }
                     unexplained.push((is_immutable, &tag.name));
                 }
             }
@@ -130,6 +138,7 @@ impl StatusRun<'_> {
             }
         }
 
+        remedies.extend(rollbacks.into_iter().map(|(command, tags)| move_tags_back(&tags, command)));
         remedies.extend(self.restore_votes(status, &without_their_votes));
         remedies
     }
@@ -225,9 +234,11 @@ fn restore_immutable_tag(tag: &Tag, promotion: &Promotion) -> Remedy {
     }
 }
 
-fn move_tag_back(tag: &Tag, command: &PrintedCommand) -> Remedy {
+fn move_tags_back(tags: &[Tag], command: String) -> Remedy {
+    let (verb, pronoun) = if tags.len() == 1 { ("was", "it") } else { ("were", "them") };
+    let tags = format_tag_list(tags);
     Remedy {
-        detail: format!("if `{tag}` was moved by hand, move it back to the newest approved release"),
-        command: command.to_string(),
+        detail: format!("if {tags} {verb} moved by hand, move {pronoun} back to the newest approved release"),
+        command,
     }
 }

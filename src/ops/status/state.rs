@@ -17,7 +17,7 @@ const WAIVER_NOTICE: SignedDuration = SignedDuration::from_hours(14 * 24);
 
 impl ImageReleases {
     pub(super) fn into_rows(self, policy: &Policy) -> impl Iterator<Item = ReleaseRow> {
-        let Self { releases, platform_images, commit_time, has_votes, is_artifact } = self;
+        let Self { releases, platform_images, commit_time, has_votes, is_artifact, withdrawn_index } = self;
         releases.into_iter().map(move |release| {
             let row = to_row(release, policy);
             let platform_images = platform_images.clone();
@@ -26,6 +26,7 @@ impl ImageReleases {
                 platform_images,
                 has_votes,
                 is_artifact,
+                withdrawn_index: withdrawn_index.clone(),
                 ..row
             }
         })

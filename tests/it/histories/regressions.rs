@@ -495,7 +495,9 @@ fn a_deleted_git_tag_neither_blocks_its_correction_nor_gets_a_tag() {
                 vec![Step::new(first, move_latest())],
                 after_rollback.map(|action| Step::new(correction, action)).into(),
                 release(later, own_job(later)),
-                vec![Step::new(later, verify_latest())],
+                [Action::Status(AfterStatus::RunNextCommand), verify_latest()]
+                    .map(|action| Step::new(later, action))
+                    .into(),
             ];
             let setup = Setup { quorum: 2, has_commit_time: true, has_release_log: true, ..simple_setup() };
             assert_keeps_all_promises(&History { setup, steps: steps.concat() });

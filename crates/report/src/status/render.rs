@@ -1,5 +1,6 @@
 //! The report of `status` for people: as text, and as the summary of a CI job.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use jiff::{SignedDuration, Timestamp};
@@ -162,7 +163,8 @@ fn list_cells(row: &ReleaseRow, now: Timestamp) -> [TableCell; HEADER.len()] {
         _ => state.code(),
     };
     let tone = match state {
-        _ if row.is_history() => None,
+        ReleaseState::Unapproved if !row.has_alarm() => None,
+        ReleaseState::Withdrawn if row.withdrawn_index.is_some() && !row.has_alarm() => None,
         ReleaseState::Ready if !row.list_tags_behind().is_empty() => Some(ResultTone::Pending),
         ReleaseState::Ready | ReleaseState::Released => Some(ResultTone::Good),
         ReleaseState::Waiting | ReleaseState::Unreadable => Some(ResultTone::Pending),
@@ -213,6 +215,11 @@ fn list_remarks(row: &ReleaseRow, now: Timestamp) -> Vec<String> {
     }
 
     remarks.extend(row.promotion.as_ref().and_then(|promotion| describe_plan(row, promotion)));
+    if let Some(released) = &row.commit_released_as {
+        remarks.push(format!(
+            "its commit is already released as {released}, so a further version may be a mistake"
+        ));
+    }
     remarks.extend(row.job.as_ref().and_then(describe_job_task));
     if let Some(EndingWaiver { builder, until }) = &row.ending_waiver {
         let time_left = format_duration(until.duration_since(now));
@@ -313,11 +320,19 @@ fn describe_other_images(report: &StatusReport, status: &RepositoryStatus) -> Op
     if !versions.is_empty() {
         parts.push(format!("{} without votes", format_count(versions.len(), "version")));
     }
-    let folded = status.rows.iter().filter(|row| is_folded(report, row)).count();
-    if folded > 0 {
-        parts.push(format!("{} below today's quorum", format_count(folded, "earlier version")));
-    }
+    parts.extend(describe_folded_versions(report, status));
     (!parts.is_empty()).then(|| format!("not shown: {}", parts.join(", ")))
+}
+
+/// Lost, unread and replaced votes look like a raised quorum, so the reader must be able to check the versions.
+fn describe_folded_versions(report: &StatusReport, status: &RepositoryStatus) -> Option<String> {
+    let folded = status.rows.iter().filter(|row| is_folded(report, row));
+    let versions: BTreeSet<_> = folded.clone().flat_map(|row| &row.earlier_versions).collect();
+    let (lowest, highest) = (versions.first()?, versions.last()?);
+
+    let range = if lowest == highest { lowest.to_string() } else { format!("{lowest} to {highest}") };
+    let count = format_count(folded.count(), "earlier version");
+    Some(format!("{count} below today's quorum ({range}), which `verify` refuses"))
 }
 
 fn describe_left_out(status: &RepositoryStatus) -> Option<String> {

@@ -11,6 +11,7 @@ use quorate_verify::policy::decision::ended_disputes::EndedDispute;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::release_tags::ReleaseTags;
 use quorate_verify::policy::plan::scheduled_job::JobStep;
+use quorate_verify::policy::withdrawn_images::WithdrawnIndex;
 use quorate_verify::policy::{PlatformRow, Refusal, TagKind, Verdict, VerdictOutcome};
 
 use super::Remedy;
@@ -38,6 +39,12 @@ pub struct ReleaseRow {
     pub can_reach_quorum: bool,
     /// Whether the manifest is no image, as that of a Helm chart.
     pub is_artifact: bool,
+    /// Set if the policy lists the configuration of every image of the index.
+    pub withdrawn_index: Option<WithdrawnIndex>,
+    /// The versions under which it was released before the quorum was raised.
+    pub earlier_versions: Vec<ReleaseVersion>,
+    /// The final version under which the commit is released, if a command for this row would release a further one.
+    pub commit_released_as: Option<ReleaseVersion>,
     /// Why the release is not approved, or why `promote` refuses its tags.
     pub refusal: Option<RefusalSummary>,
     /// Why the row is unreadable.
@@ -81,9 +88,9 @@ pub struct RowTag {
     pub refusal: Option<RefusalSummary>,
     /// Whether the release has the quorum of this tag, and only lacks the higher one that `verify` requires.
     pub is_for_lower_environment: bool,
-    /// Whether the tag is left from the time before the quorum was raised.
+    /// Whether the tag is left from the time before the quorum was raised, or before its release was withdrawn.
     pub is_history: bool,
-    /// The version in the verdict on this tag. A commit can have several.
+    /// The version of the commit that a version tag has in its name. For other tags, the version in the verdict.
     pub version: Option<ReleaseVersion>,
 }
 
@@ -159,7 +166,11 @@ impl ReleaseRow {
 
     /// Whether the release is from before the quorum was raised, and none of its tags needs attention.
     pub fn is_history(&self) -> bool {
-        self.state == ReleaseState::Unapproved && !self.tags.iter().any(RowTag::is_alarm)
+        self.state == ReleaseState::Unapproved && !self.has_alarm()
+    }
+
+    pub fn has_alarm(&self) -> bool {
+        self.tags.iter().any(RowTag::is_alarm)
     }
 
     pub fn candidate_tag(&self) -> Option<&Tag> {

@@ -7,7 +7,7 @@ use super::{dissent, list_states, read_text, release, run_status};
 use crate::promotion::former_release::edit_policy;
 use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
 
-const LINES: &str = "tag = [{ name = '{version}', rule = 'immutable' }, { name = '{major}.{minor}', rule = 'newest' }, \
+pub(super) const LINES: &str = "tag = [{ name = '{version}', rule = 'immutable' }, { name = '{major}.{minor}', rule = 'newest' }, \
                      { name = '{major}', rule = 'newest' }, { name = 'latest', rule = 'newest' }]";
 
 /// Releases two versions with one vote, and raises the quorum.
@@ -29,7 +29,7 @@ fn preview(env: &TestEnv, quorum: usize) -> ProgramOutput {
 }
 
 #[track_caller]
-fn assert_alarms(env: &TestEnv, expected: &[&str]) {
+pub(super) fn assert_alarms(env: &TestEnv, expected: &[&str]) {
     let text = read_text(env);
     let alarms: Vec<_> = text.split("✗ `").skip(1).filter_map(|rest| rest.split('`').next()).collect();
     assert_eq!(alarms, expected, "{text}");
@@ -44,8 +44,8 @@ fn earlier_releases_are_folded_once_a_release_has_the_new_quorum() {
 
         release(&env, "1.5.0", "30");
         let text = read_text(&env);
-        assert!(text.ends_with("not shown: 2 earlier versions below today's quorum"), "{text}");
-        assert!(!text.contains("1.4"), "{text}");
+        let line = "2 earlier versions below today's quorum (1.4.2 to 1.5.0-rc.1), which `verify` refuses";
+        assert!(text.strip_suffix(line).is_some_and(|table| !table.contains("1.4")), "{text}");
         let all = env.quorate(&["status", "--all"]).exits(0).stdout;
         assert!(all.contains("1.4.2") && !all.contains('✗') && !all.contains("not shown"), "{all}");
         assert_eq!(
@@ -53,11 +53,33 @@ fn earlier_releases_are_folded_once_a_release_has_the_new_quorum() {
             json!([["1.5.0", "released"], ["1.5.0-rc.1", "unapproved"], ["1.4.2", "unapproved"]])
         );
 
-        preview(&env, 2).exits(0);
+        let unchanged = preview(&env, 2).exits(0).stdout;
+        assert!(unchanged.split_whitespace().collect::<Vec<_>>().join(" ").ends_with(line), "{unchanged}");
         preview(&env, 3).exits(1);
         assert_eq!(preview(&env, 1).exits(0).stdout.matches("gains its approval").count(), 2);
         env.quorate(&["verify", &env.reference("1.4.2")]).exits(1);
     }
+}
+
+#[test]
+fn one_vote_with_a_low_sequence_folds_no_later_version() {
+    let (env, _) = start_with_history(LINES, ["1.4.1", "1.4.2"]);
+    let earliest = release(&env, "1.5.0", "30");
+    release(&env, "1.7.0", "40");
+    // Neither a backport nor a mistyped version of the earliest release moves the limit.
+    release(&env, "1.3.9", "50");
+    for builder in ["github", "garnix"] {
+        vote(&env, &earliest, builder, "refs/tags/v1.50.0", "30");
+    }
+    assert_alarms(&env, &[]);
+
+    for (version, sequence) in [("1.6.0", "1"), ("2.0.0", "2")] {
+        let build = voted_build(&env, &format!("refs/tags/v{version}"), sequence);
+        move_tag_by_hand(&env, &build.digest, version, "");
+    }
+    assert_alarms(&env, &["2.0.0", "1.6.0"]);
+    assert!(read_text(&env).contains("(1.4.1 to 1.4.2)"));
+    preview(&env, 2).exits(3);
 }
 
 #[test]

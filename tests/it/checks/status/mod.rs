@@ -8,6 +8,7 @@ mod next_command;
 mod other_tags;
 mod rollback;
 mod scheduled_job;
+mod withdrawn;
 
 use quorate_bed::{Fault, client, image};
 use quorate_support::{AMD64, ProgramOutput, Release, TestEnv};
@@ -251,7 +252,7 @@ fn a_preview_that_cannot_judge_a_release_does_not_pass() {
     let stated = ["--sequence", "20", "--commit", commit, "--ref", "refs/tags/v1.1.0", "--votes-to", &votes];
     env.attest(&second, "garnix", AMD64.1, &stated).exits(0);
     promote(&env, &second, &["--votes-from", &votes]).exits(0);
-    preview(3, &[]).fails_with("neither policy approves");
+    preview(3, &[]).notes("neither policy approves");
     preview(0, &["--votes-from", &votes]);
 
     let rule = format!(
@@ -261,6 +262,23 @@ fn a_preview_that_cannot_judge_a_release_does_not_pass() {
     edit_policy(&env, "[[builder]]", &format!("{rule}\n[[builder]]"));
     preview(3, &["--votes-from", &votes]).notes("does not cover");
     preview(0, &["--votes-from", &votes, &env.repository()]);
+}
+
+#[test]
+fn a_preview_of_a_file_against_itself_warns() {
+    const WARNING: &str = "the preview has compared nothing";
+    let env = start_with_quorum_of_two();
+    release(&env, "1.0.0", "10");
+    let repository = env.repository();
+
+    for (current, new) in [(&[][..], "quorate.toml"), (&["--policy", "quorate.toml"], "./quorate.toml")] {
+        let run = env.quorate(&[&["status", &repository, "--new-policy", new], current].concat());
+        let command = format!("quorate status {repository} --policy ../main/quorate.toml --new-policy {new}");
+        run.exits(0).notes(WARNING).notes(&command);
+    }
+
+    std::fs::copy(env.path("quorate.toml"), env.path("equal.toml")).unwrap();
+    assert!(!env.quorate(&["status", "--new-policy", "equal.toml"]).exits(0).stderr.contains(WARNING));
 }
 
 #[test]

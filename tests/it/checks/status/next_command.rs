@@ -6,7 +6,8 @@ use serde_json::{Value, json};
 
 use super::{
     approve, dissent, list_rows, list_states, list_votes, push_index_without_votes, put_json, read_text,
-    release, run_next_command, run_status, start_with_quorum_of_two,
+    release, run_next_command, run_printed_command, run_status, start_with_line_tags,
+    start_with_quorum_of_two,
 };
 use crate::promotion::former_release::edit_policy;
 use crate::promotion::latest_tag::{move_tag_by_hand, start_env, vote, voted_build};
@@ -153,4 +154,66 @@ fn the_next_command_after_a_dissent_is_no_rollback() {
 
     run_next_command(&env).exits(1).fails_with("a builder dissents");
     assert_eq!(env.tag_digest("latest"), Some(disputed.digest));
+}
+
+#[test]
+fn a_further_version_of_a_released_commit_gets_no_command() {
+    for (version, builders, has_own_index, state) in [
+        ("1.43.0", &["github", "garnix"][..], false, "ready"),
+        ("1.43.0", &["github", "garnix"], true, "ready"),
+        ("1.43.0", &["github"], false, "waiting"),
+        ("1.0.3", &["github", "garnix"], false, "ready"),
+    ] {
+        let env = start_with_line_tags();
+        let fix = release(&env, "1.4.3", "10");
+        for builder in builders {
+            vote(&env, &fix, builder, &format!("refs/tags/v{version}"), "10");
+        }
+        let annotation = if has_own_index { "another index" } else { "" };
+        move_tag_by_hand(&env, &fix.digest, &format!("git-v{version}"), annotation);
+
+        let report = run_status(&env, 0, &[]);
+        assert_eq!([&report["next"], &report["repositories"][0]["remedies"]], [&Value::Null, &json!([])]);
+        let row = list_rows(&report).iter().find(|row| row["state"] == state).unwrap();
+        assert_eq!(row["promotion"]["createsVersionTag"] == true, state == "ready");
+        assert!(read_text(&env).contains("its commit is already released as 1.4.3"));
+
+        push_index_without_votes(&env, "latest");
+        run_next_command(&env).exits(0);
+        assert_eq!([env.tag_digest("latest"), env.tag_digest(version)], [Some(fix.digest), None]);
+
+        voted_build(&env, "refs/tags/v1.5.0", "20");
+        let next = run_status(&env, 0, &[])["next"].to_string();
+        assert!(next.contains(":git-20 --wait"), "{next}");
+    }
+}
+
+#[test]
+fn a_further_version_gets_its_command_after_a_prerelease() {
+    let env = start_with_line_tags();
+    let candidate = release(&env, "1.5.0-rc.1", "10");
+    for builder in ["github", "garnix"] {
+        vote(&env, &candidate, builder, "refs/tags/v1.5.0", "10");
+    }
+    run_next_command(&env).exits(0);
+    assert_eq!(env.tag_digest("1.5.0"), Some(candidate.digest));
+}
+
+#[test]
+fn one_remedy_moves_several_tags_back() {
+    let env = start_with_line_tags();
+    let good = release(&env, "1.4.0", "10");
+    let unapproved = voted_build(&env, "refs/tags/v1.5.0", "20");
+    for tag in ["1.5.0", "1", "latest"] {
+        move_tag_by_hand(&env, &unapproved.digest, tag, "");
+    }
+
+    let text = read_text(&env);
+    assert!(
+        text.contains("if `latest` and `1` were moved by hand") && text.matches("--adopt").count() == 1,
+        "{text}"
+    );
+    run_printed_command(&env, &run_status(&env, 0, &[])["repositories"][0]["remedies"][0]["command"])
+        .exits(0);
+    assert_eq!(["latest", "1"].map(|tag| env.tag_digest(tag).unwrap()), [good.digest.as_str(); 2]);
 }

@@ -8,8 +8,8 @@ use super::CheckResult;
 use super::promote::Request;
 use super::scheduled_job::GitTags;
 use super::status::check_advance;
-use crate::histories::git::{GitRef, Version};
-use crate::histories::model::{Fit, Model, TagKind};
+use crate::histories::git::{Commit, GitRef, Version};
+use crate::histories::model::{Fit, Image, Model, TagKind};
 use crate::histories::process::Outcome;
 
 /// A printed `promote` command.
@@ -87,7 +87,35 @@ pub fn check_advice(
             write.tag
         );
     }
+    if *plan == ShownPlan::Status {
+        check_no_further_version(before, command, outcome)?;
+    }
     check_advance(command, outcome)
+}
+
+fn check_no_further_version(before: &Model, command: &str, outcome: &Outcome) -> CheckResult {
+    for write in &outcome.tag_writes {
+        let Some(version) = Version::parse(&write.tag) else { continue };
+        let list_commits = |reference: &str, version: Version| -> BTreeSet<Commit> {
+            let image = before.find_image(write.place, reference).filter(Image::is_valid_release);
+            let commits = image.into_iter().flat_map(|image| image.commits);
+            commits
+                .filter(|one| one.list_versions().any(|own| own == version))
+                .map(|one| one.commit)
+                .collect()
+        };
+
+        let tagged = before.repository(write.place).tags.keys().filter_map(|tag| Version::parse(tag));
+        let finals = tagged.filter(|other| other.is_final && *other != version);
+        let released: BTreeSet<_> =
+            finals.flat_map(|other| list_commits(&other.to_string(), other)).collect();
+        require!(
+            list_commits(&write.digest, version).is_disjoint(&released),
+            NoMistakeIsAdvised,
+            "`{command}` released {version}, although its commit was released"
+        );
+    }
+    Ok(())
 }
 
 /// A command in the plan of the scheduled job only gives its image the tags of versions that git has at its commit.

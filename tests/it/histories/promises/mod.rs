@@ -68,6 +68,8 @@ pub enum Promise {
     StatusAgrees,
     /// The `promote` command of `status` succeeds, and writes a tag (invariant 36).
     NextCommandAdvances,
+    /// Without the git tags, `status` advises no further version of a commit whose final version is released.
+    NoMistakeIsAdvised,
     /// A printed `promote` command only writes tags if its report has a plan. It has the key of the release log, and takes
     /// no tag from an approved release for a third one (invariant 36).
     OnlyPlansAdvise,

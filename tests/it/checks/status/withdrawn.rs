@@ -1,0 +1,93 @@
+//! The tags that stay on a withdrawn release.
+
+use quorate_bed::{Fault, image};
+use quorate_support::TestEnv;
+use serde_json::json;
+
+use super::history::{LINES, assert_alarms};
+use super::{list_rows, release, run_next_command, run_status, withdraw};
+use crate::promotion::former_release::edit_policy;
+use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
+
+fn start_with_lines() -> TestEnv {
+    let env = start_env(LINES);
+    edit_policy(&env, "quorum = 1", "quorum = 2");
+    env
+}
+
+#[test]
+fn only_the_tags_that_can_leave_a_withdrawn_release_keep_their_alarms() {
+    let env = start_with_lines();
+    release(&env, "1.4.2", "10");
+    let broken = release(&env, "1.5.0", "20");
+    withdraw(&env, &broken);
+    assert_alarms(&env, &["latest", "1"]);
+
+    run_next_command(&env).exits(0);
+    assert_alarms(&env, &[]);
+    let row = list_rows(&run_status(&env, 0, &[]))[0].clone();
+    assert_eq!(json!([row["state"], row["unapprovedTags"]]), json!(["withdrawn", ["1.5", "1.5.0"]]));
+    env.quorate(&["verify", &env.reference("1.5.0")]).exits(1).fails_with("withdrawn");
+
+    release(&env, "1.5.1", "30");
+    assert_alarms(&env, &[]);
+    move_tag_by_hand(&env, &broken.digest, "1.5", "");
+    assert_alarms(&env, &["1.5"]);
+}
+
+#[test]
+fn latest_keeps_its_alarm_without_a_valid_release() {
+    let env = start_with_lines();
+    withdraw(&env, &release(&env, "1.5.0", "20"));
+    assert_alarms(&env, &["latest"]);
+}
+
+#[test]
+fn one_vote_gives_a_withdrawn_release_no_further_tag() {
+    for (tag, sequence) in [("9.0.0", "20"), ("9.0", "30"), ("1.5.0-rc.1", "20"), ("1.4.2", "10")] {
+        let env = start_with_lines();
+        release(&env, "1.4.2", "10");
+        let broken = release(&env, "1.5.0", "20");
+        withdraw(&env, &broken);
+        run_next_command(&env).exits(0);
+
+        vote(&env, &broken, "github", &format!("refs/tags/v{tag}"), sequence);
+        move_tag_by_hand(&env, &broken.digest, tag, "");
+        assert_alarms(&env, &[tag]);
+    }
+}
+
+#[test]
+fn a_withdrawal_ends_the_alarm_about_a_release_with_one_vote() {
+    let env = start_with_lines();
+    release(&env, "1.4.2", "10");
+    let unapproved = voted_build(&env, "refs/tags/v2.0.0", "20");
+    move_tag_by_hand(&env, &unapproved.digest, "2.0.0", "");
+
+    // Its builder can vote for any commit, so a withdrawn commit is not enough.
+    let (other, commit) = (image::digest(b"other"), &image::digest(b"20")[7..47]);
+    let entry = format!("[[image.withdrawn]]\nconfigs = ['{other}']\ncommit = '{commit}'\nreason = 'bad'");
+    edit_policy(&env, "[[builder]]", &format!("{entry}\n[[builder]]"));
+    assert_eq!(list_rows(&run_status(&env, 0, &[]))[0]["state"], "withdrawn");
+    assert_alarms(&env, &["2.0.0"]);
+
+    withdraw(&env, &unapproved);
+    assert_alarms(&env, &[]);
+}
+
+#[test]
+fn a_line_keeps_its_alarm_if_one_of_its_releases_cannot_be_read() {
+    let env = start_env(LINES);
+    let builds = [("1.4.1", "10"), ("1.4.2", "20"), ("1.5.0", "30")].map(|(version, sequence)| {
+        let build = voted_build(&env, &format!("refs/tags/v{version}"), sequence);
+        promote(&env, &build, &[]).exits(0);
+        build
+    });
+    withdraw(&env, &builds[0]);
+    withdraw(&env, &builds[1]);
+    assert_alarms(&env, &[]);
+
+    env.bed.registry.add_fault(Fault::status(403).path(&builds[0].images[0].manifest_digest));
+    let text = env.quorate(&["status"]).exits(3).stdout;
+    assert!(text.contains("✗ `1.4` names") && !text.contains("✗ `1.4.2`"), "{text}");
+}
