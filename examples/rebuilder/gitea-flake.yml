@@ -10,7 +10,7 @@ env:
   QUORATE_POLICY: quorate.toml
   QUORATE_BUILDER: basement
   QUORATE_BUILD_PLATFORM: amd64,arm64
-  # The package of the flake. If the policy has `targets`, remove this line.
+  # The package that the project's CI builds.
   QUORATE_REBUILD_PACKAGE: image
   QUORATE_REBUILD_REF: refs/tags/*
   QUORATE_SIGNED_BY: allowed_signers
@@ -19,13 +19,20 @@ env:
 jobs:
   plan:
     runs-on: quorate
+    outputs:
+      idle: ${{ steps.plan.outputs.idle }}
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with: { persist-credentials: false }
-      # A refused release must not stop the other ones. The job `sign` reports it.
-      - run: |
+      # A run is idle if the plan succeeds and has no work. A refused release must not stop the other ones, so the job
+      # `sign` reports it.
+      - id: plan
+        run: |
           mkdir plan
-          ./quorate rebuild --sign-only builds --work plan/work.json --dry-run || test -s plan/work.json
+          if ./quorate rebuild --sign-only builds --work plan/work.json --dry-run; then
+            if grep -qF '"jobs":[]' plan/work.json; then echo idle=true >>"$GITHUB_OUTPUT"; fi
+          fi
+          test -s plan/work.json
         env:
           QUORATE_CREDS_ENV: git.example=LOGIN
           LOGIN: ${{ secrets.VOTES_LOGIN }}
@@ -33,6 +40,7 @@ jobs:
         with: { name: plan, path: plan, retention-days: 1 }
   build:
     needs: plan
+    if: needs.plan.outputs.idle != 'true'
     strategy:
       fail-fast: false
       matrix:
@@ -45,10 +53,7 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
         with: { name: plan, path: plan }
-      - if: matrix.arch != 'amd64'
-        run: mv "quorate-$ARCH" quorate
-        env:
-          ARCH: ${{ matrix.arch }}
+      - run: test "$(uname -m)" = x86_64 || mv quorate-arm64 quorate
       - run: |
           unset ACTIONS_RUNTIME_TOKEN GITEA_TOKEN GITHUB_TOKEN
           exec ./quorate rebuild --build-only builds --work plan/work.json
@@ -63,8 +68,8 @@ jobs:
       - if: always()
         run: chmod -R u+w .
   sign:
-    needs: build
-    if: always()
+    needs: [plan, build]
+    if: always() && needs.plan.outputs.idle != 'true'
     # Each archive gets a job of its own. In a shared folder, one archive could write through the links of another.
     strategy:
       fail-fast: false

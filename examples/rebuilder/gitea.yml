@@ -16,13 +16,20 @@ env:
 jobs:
   plan:
     runs-on: quorate
+    outputs:
+      idle: ${{ steps.plan.outputs.idle }}
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with: { persist-credentials: false }
-      # A refused release must not stop the other ones. The job `sign` reports it.
-      - run: |
+      # A run is idle if the plan succeeds and has no work. A refused release must not stop the other ones, so the job
+      # `sign` reports it.
+      - id: plan
+        run: |
           mkdir plan
-          ./quorate rebuild --sign-only builds --work plan/work.json --dry-run || test -s plan/work.json
+          if ./quorate rebuild --sign-only builds --work plan/work.json --dry-run; then
+            if grep -qF '"jobs":[]' plan/work.json; then echo idle=true >>"$GITHUB_OUTPUT"; fi
+          fi
+          test -s plan/work.json
         env:
           QUORATE_CREDS_ENV: git.example=LOGIN
           LOGIN: ${{ secrets.VOTES_LOGIN }}
@@ -30,6 +37,7 @@ jobs:
         with: { name: plan, path: plan, retention-days: 1 }
   build:
     needs: plan
+    if: needs.plan.outputs.idle != 'true'
     runs-on: linux-amd64
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
@@ -45,8 +53,8 @@ jobs:
         uses: actions/upload-artifact@ff15f0306b3f739f7b6fd43fb5d26cd321bd4de5 # v3.2.1
         with: { name: results, path: results, retention-days: 1 }
   sign:
-    needs: build
-    if: always()
+    needs: [plan, build]
+    if: always() && needs.plan.outputs.idle != 'true'
     runs-on: quorate
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0

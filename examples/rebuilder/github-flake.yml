@@ -11,7 +11,7 @@ env:
   QUORATE_POLICY: quorate.toml
   QUORATE_BUILDER: basement
   QUORATE_BUILD_PLATFORM: amd64,arm64
-  # The package of the flake. If the policy has `targets`, remove this line.
+  # The package that the project's CI builds.
   QUORATE_REBUILD_PACKAGE: image
   QUORATE_REBUILD_REF: refs/tags/*
   QUORATE_SIGNED_BY: allowed_signers
@@ -20,19 +20,27 @@ jobs:
   plan:
     runs-on: ubuntu-24.04
     permissions: { contents: read, packages: read }
+    outputs:
+      idle: ${{ steps.plan.outputs.idle }}
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with: { persist-credentials: false }
-      # A refused release must not stop the other ones. The job `sign` reports it.
-      - run: |
+      # A run is idle if the plan succeeds and has no work. A refused release must not stop the other ones, so the job
+      # `sign` reports it.
+      - id: plan
+        run: |
           mkdir plan
-          ./quorate rebuild --sign-only builds --work plan/work.json --dry-run || test -s plan/work.json
+          if ./quorate rebuild --sign-only builds --work plan/work.json --dry-run; then
+            if grep -qF '"jobs":[]' plan/work.json; then echo idle=true >>"$GITHUB_OUTPUT"; fi
+          fi
+          test -s plan/work.json
         env:
           GITHUB_TOKEN: ${{ github.token }}
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with: { name: plan, path: plan, retention-days: 1 }
   build:
     needs: plan
+    if: needs.plan.outputs.idle != 'true'
     strategy:
       fail-fast: false
       matrix:
@@ -46,10 +54,7 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: { name: plan, path: plan }
-      - if: matrix.arch != 'amd64'
-        run: mv "quorate-$ARCH" quorate
-        env:
-          ARCH: ${{ matrix.arch }}
+      - run: test "$(uname -m)" = x86_64 || mv quorate-arm64 quorate
       - uses: cachix/install-nix-action@8aa03977d8d733052d78f4e008a241fd1dbf36b3 # v31.10.6
       # `rebuild` has a Nix store of its own, which needs user namespaces.
       - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
@@ -64,8 +69,8 @@ jobs:
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with: { name: "results-${{ matrix.arch }}", path: results, retention-days: 1 }
   sign:
-    needs: build
-    if: always()
+    needs: [plan, build]
+    if: always() && needs.plan.outputs.idle != 'true'
     # Each archive gets a job of its own. In a shared folder, one archive could write through the links of another.
     strategy:
       fail-fast: false

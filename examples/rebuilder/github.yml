@@ -17,19 +17,27 @@ jobs:
   plan:
     runs-on: ubuntu-24.04
     permissions: { contents: read, packages: read }
+    outputs:
+      idle: ${{ steps.plan.outputs.idle }}
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with: { persist-credentials: false }
-      # A refused release must not stop the other ones. The job `sign` reports it.
-      - run: |
+      # A run is idle if the plan succeeds and has no work. A refused release must not stop the other ones, so the job
+      # `sign` reports it.
+      - id: plan
+        run: |
           mkdir plan
-          ./quorate rebuild --sign-only builds --work plan/work.json --dry-run || test -s plan/work.json
+          if ./quorate rebuild --sign-only builds --work plan/work.json --dry-run; then
+            if grep -qF '"jobs":[]' plan/work.json; then echo idle=true >>"$GITHUB_OUTPUT"; fi
+          fi
+          test -s plan/work.json
         env:
           GITHUB_TOKEN: ${{ github.token }}
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with: { name: plan, path: plan, retention-days: 1 }
   build:
     needs: plan
+    if: needs.plan.outputs.idle != 'true'
     runs-on: ubuntu-24.04
     permissions: { contents: read }
     steps:
@@ -46,8 +54,8 @@ jobs:
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with: { name: results, path: results, retention-days: 1 }
   sign:
-    needs: build
-    if: always()
+    needs: [plan, build]
+    if: always() && needs.plan.outputs.idle != 'true'
     runs-on: ubuntu-24.04
     permissions: { contents: read, packages: write, id-token: write }
     steps:

@@ -9,7 +9,7 @@ variables:
   QUORATE_POLICY: quorate.toml
   QUORATE_BUILDER: basement
   QUORATE_BUILD_PLATFORM: amd64,arm64
-  # The package of the flake. If the policy has `targets`, remove this line.
+  # The package that the project's CI builds.
   QUORATE_REBUILD_PACKAGE: image
   QUORATE_REBUILD_REF: refs/tags/*
   QUORATE_SIGNED_BY: allowed_signers
@@ -40,7 +40,7 @@ build:
   image: docker.io/nixos/nix:2.34.8
   before_script:
     - if [ -n "${VOTES_LOGIN-}" ]; then echo 'give VOTES_LOGIN the environment scope quorate'; exit 1; fi
-    - test "$ARCH" = amd64 || mv "quorate-$ARCH" quorate
+    - test "$(uname -m)" = x86_64 || mv quorate-arm64 quorate
   script:
     - mkdir builds
     - ./quorate rebuild --build-only builds --work work.json --platform "$ARCH"

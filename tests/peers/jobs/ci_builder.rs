@@ -19,10 +19,18 @@ use serde_json::{Value, json};
 use super::actions::Checkout;
 use super::gitea::{Gitea, use_stand_ins};
 use super::gitlab::GitLab;
+use super::manual::{read_printed_block, replace_printed};
 
 /// The build of the project. It fails if it gets a secret.
 const BUILD_SCRIPT: &str = "if env | grep -E '^(LOGIN|VOTES_LOGIN|BUILDER_KEY|SIGSTORE_ID_TOKEN|GITEA_TOKEN)='; then exit 1; fi\n\
                             cp image.tar \"$RESULT\"\n";
+
+/// The conclusions of the jobs `plan`, `build` and `sign`.
+type Conclusions = [&'static str; 3];
+const IDLE: Conclusions = ["success", "skipped", "skipped"];
+const VOTED: Conclusions = ["success", "success", "success"];
+const REFUSED: Conclusions = ["success", "success", "failure"];
+const NOT_PLANNED: Conclusions = ["failure", "skipped", "failure"];
 
 /// Each package copies an image of the commit, so this machine can build both.
 pub(super) fn format_flake(folder: &str) -> String {
@@ -84,7 +92,16 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             ),
         ]
     };
-    [("", false), ("a_flake_", true)].into_iter().flat_map(for_project).collect()
+    let mut trials: Vec<Trial> =
+        [("", false), ("a_flake_", true)].into_iter().flat_map(for_project).collect();
+    trials.push(peers.trial(
+        "ci_builder::a_cross_flake_with_two_images",
+        [Act, SshKeygen, Nix],
+        |[act, _, nix]| {
+            vote_for_cross_flake(act, nix);
+        },
+    ));
+    trials
 }
 
 /// The example for a forge. With `nix`, its form for a flake.
@@ -94,28 +111,60 @@ fn read_example(forge: &str, nix: Option<&Path>) -> String {
         .unwrap()
 }
 
-/// Publishes `v1.0.0` for two required platforms, with the first votes.
-fn release_flake(project: &UpstreamProject) {
-    project.edit_policy("]\noptional = [", ", ");
-    project.env.write("origin/flake.nix", format_flake("."));
-    let images = [AMD64, ARM64].map(|(architecture, system)| {
-        let file = format!("origin/{system}");
-        project.env.write(&file, build_image(architecture, "one").docker_archive());
-        file
-    });
+/// One run of the builder's workflow on GitHub or Gitea.
+struct Round {
+    /// The name and conclusion of each job. act does not list the jobs that it skips.
+    jobs: Vec<[String; 2]>,
+    log: String,
+}
 
-    let commit = project.commit_and_tag("v1.0.0");
-    project.publish(&commit, &images.each_ref().map(String::as_str));
-    for image in &images {
-        project.vote(&commit, "refs/tags/v1.0.0", image, &[]);
+impl Round {
+    fn run_with_act(checkout: &Checkout<'_>, workflow: &Path) -> Self {
+        let log = checkout.run_for(&["schedule"], workflow.to_str().unwrap()).log;
+        // Each run has its own artifacts.
+        fs::remove_dir_all(checkout.path("artifacts")).unwrap();
+        fs::create_dir(checkout.path("artifacts")).unwrap();
+
+        let read_job = |line: &str| {
+            let (name, text) = line.strip_prefix("[second builder/")?.split_once(']')?;
+            let ends = [("Job succeeded", "success"), ("Job failed", "failure")];
+            let (_, conclusion) = ends.into_iter().find(|(end, _)| text.ends_with(end))?;
+            Some([name.to_owned(), conclusion.to_owned()])
+        };
+        Self { jobs: log.lines().filter_map(read_job).collect(), log }
+    }
+
+    fn run_on_gitea(gitea: &Gitea) -> Self {
+        let (jobs, log) = gitea.start_workflow("home/rebuild", "rebuild.yml", &json!({})).wait_for_end();
+        Self { jobs, log }
+    }
+
+    /// Whether the jobs have these conclusions, in each row of a matrix.
+    fn has(&self, conclusions: Conclusions) -> bool {
+        ["plan", "build", "sign"].into_iter().zip(conclusions).all(|(job, wanted)| {
+            let mut rows = self.jobs.iter().filter(|[name, _]| name.starts_with(job)).peekable();
+            (rows.peek().is_some() || wanted == "skipped") && rows.all(|[_, conclusion]| conclusion == wanted)
+        })
+    }
+
+    #[track_caller]
+    fn ends(self, conclusions: Conclusions) -> Self {
+        assert!(self.has(conclusions), "{:?} is not {conclusions:?}\n{}", self.jobs, self.log);
+        self
+    }
+
+    #[track_caller]
+    fn logs(self, text: &str) {
+        assert!(self.log.contains(text), "{text:?} is not in\n{}", self.log);
     }
 }
 
-/// A project whose signed release has its first vote, and the repository of a second builder.
+/// A project with a first builder, and the repository of a second builder.
 struct SecondBuilder<'a> {
     project: UpstreamProject,
     checkout: Checkout<'a>,
     votes: String,
+    is_flake: bool,
     nix_variables: Vec<(&'static str, String)>,
 }
 
@@ -128,12 +177,12 @@ impl<'a> SecondBuilder<'a> {
             |script: &str| ProgramOutput::from_command(&mut env.example_command(script)).exits(0);
 
         let nix_variables = if let Some(nix) = nix {
-            release_flake(&project);
+            project.edit_policy("]\noptional = [", ", ");
+            env.write("origin/flake.nix", format_flake("."));
             symlink(quorate_program(), checkout.path("repository/quorate-arm64")).unwrap();
             install_nix(&mut checkout, nix)
         } else {
             env.write("origin/build-image", BUILD_SCRIPT);
-            project.release_image(&build_image("amd64", "one").docker_archive());
             Vec::new()
         };
         // The manual adds `basement`, so the project's third builder gets another name.
@@ -141,7 +190,6 @@ impl<'a> SecondBuilder<'a> {
         env.write("quorate.toml", project.read("quorate.toml").replace("basement", "office"));
         run_script("rm basement.key basement.key.pub; quorate key generate basement.key");
         run_script("ssh-keygen -q -t ed25519 -N '' -f maintainer");
-        project.git(&["-c", "gpg.format=ssh", "tag", "-f", "-m", "release", "-u", "../maintainer", "v1.0.0"]);
 
         let manual = include_str!("../../../docs/ci-builder.md").replace("\\\n", "");
         run_script(
@@ -163,7 +211,50 @@ impl<'a> SecondBuilder<'a> {
         }
         checkout.env.write("repository/allowed_signers", project.read("maintainer.pub"));
         symlink(quorate_program(), checkout.path("repository/quorate")).unwrap();
-        Self { project, checkout, votes: format!("{votes_host}/home/votes"), nix_variables }
+        Self {
+            project,
+            checkout,
+            votes: format!("{votes_host}/home/votes"),
+            is_flake: nix.is_some(),
+            nix_variables,
+        }
+    }
+
+    /// Publishes a version with the first votes and an unsigned git tag. Returns its commit.
+    fn release_unsigned(&self, git_tag: &str) -> String {
+        let images = if self.is_flake {
+            vec![(AMD64.0, "origin/x86_64-linux"), (ARM64.0, "origin/aarch64-linux")]
+        } else {
+            vec![(AMD64.0, "origin/image.tar")]
+        };
+        for (architecture, file) in &images {
+            self.project.env.write(file, build_image(architecture, git_tag).docker_archive());
+        }
+
+        let commit = self.project.commit_and_tag(git_tag);
+        let files: Vec<&str> = images.into_iter().map(|(_, file)| file).collect();
+        self.project.publish(&commit, &files);
+        for file in files {
+            self.project.vote(&commit, &format!("refs/tags/{git_tag}"), file, &[]);
+        }
+        commit
+    }
+
+    /// Publishes a version with the first votes and a signed git tag. Returns its commit.
+    fn release(&self, git_tag: &str) -> String {
+        let commit = self.release_unsigned(git_tag);
+        self.project.git(&[
+            "-c",
+            "gpg.format=ssh",
+            "tag",
+            "-f",
+            "-m",
+            "release",
+            "-u",
+            "../maintainer",
+            git_tag,
+        ]);
+        commit
     }
 
     /// Writes the jobs to `path`, with the addresses of the test.
@@ -193,48 +284,98 @@ impl<'a> SecondBuilder<'a> {
         self.checkout.git(&["rev-parse", "HEAD"])
     }
 
+    /// Verifies the candidate of a commit, which has no quorum without the votes in the builder's repository.
     #[track_caller]
-    fn assert_has_quorum(&self) {
-        let commit = self.project.git(&["rev-parse", "HEAD"]);
-        assert!(!self.project.is_approved(&commit));
+    fn verify(&self, commit: &str) -> ProgramOutput {
+        assert!(!self.project.is_approved(commit));
 
         let root = self.checkout.path("repository/trusted_root.json");
-        let candidate = self.project.candidate(&commit);
-        self.project
-            .env
-            .quorate(&[
-                "verify",
-                &candidate,
-                "--evidence-from",
-                &self.votes,
-                "--trusted-root",
-                root.to_str().unwrap(),
-            ])
-            .exits(0);
+        self.project.env.quorate(&[
+            "verify",
+            &self.project.candidate(commit),
+            "--evidence-from",
+            &self.votes,
+            "--trusted-root",
+            root.to_str().unwrap(),
+        ])
+    }
+
+    /// Runs the workflow with work, without work, with a refused release, and with both a refused release and work.
+    fn play_rounds(&self, run: impl Fn() -> Round) {
+        let first = self.release("v1.0.0");
+        run().ends(VOTED);
+        self.verify(&first).exits(0);
+
+        run().ends(IDLE);
+
+        let unsigned = self.release_unsigned("v1.1.0");
+        run().ends(REFUSED).logs("source-unsigned");
+
+        let next = self.release("v1.2.0");
+        run().ends(REFUSED).logs("source-unsigned");
+        self.verify(&next).exits(0);
+        self.verify(&unsigned).exits(1);
     }
 }
 
-fn vote_on_github(act: &Path, nix: Option<&Path>) {
+/// Sets up a builder whose repository has this example for GitHub. `play` also gets the path of the workflow.
+fn with_builder_on_github(
+    act: &Path,
+    nix: Option<&Path>,
+    example: &str,
+    play: impl FnOnce(&SecondBuilder<'_>, &Path),
+) {
     let mut checkout = Checkout::new(act, RegistryOptions::default());
     let issuer = Issuer::start("https://token.actions.githubusercontent.com");
     let _fulcio = checkout.trust_issuer(&issuer);
 
     // GitHub sets these variables only in the job with the permission. act has no permissions.
     let variables: Value = checkout.environment.drain(..).collect();
-    let example = read_example("github", nix)
-        .replace("id-token: write }", &format!("id-token: write }}\n    env: {variables}"));
+    let example = example.replace("id-token: write }", &format!("id-token: write }}\n    env: {variables}"));
 
     // Under act, all jobs have one home folder.
-    let example = example.replace("fail-fast: false", "max-parallel: 1");
+    let example = example.replace("fail-fast: false", "fail-fast: false\n      max-parallel: 1");
 
     let host = checkout.env.host();
     let mut builder = SecondBuilder::new(checkout, "github.com", &host, nix);
     builder.checkout.docker_hub = builder.project.env.host();
     let file = builder.write_jobs(".github/workflows/rebuild.yml", &example, "ghcr.io");
     issuer.set_job_claims(github_job("home/rebuild", "rebuild.yml", "refs/heads/main", &builder.commit()));
+    play(&builder, &file);
+}
 
-    builder.checkout.run_for(&["schedule"], file.to_str().unwrap()).exits(0);
-    builder.assert_has_quorum();
+fn vote_on_github(act: &Path, nix: Option<&Path>) {
+    with_builder_on_github(act, nix, &read_example("github", nix), |builder, file| {
+        builder.play_rounds(|| Round::run_with_act(&builder.checkout, file));
+    });
+}
+
+/// CI builds both platforms on amd64. The flake also has a package with the name of the target, which gives another image.
+fn vote_for_cross_flake(act: &Path, nix: &Path) {
+    let packages = "'amd64=.#packages.x86_64-linux.image,arm64=.#packages.x86_64-linux.image-arm64'";
+    let example = read_example("github", Some(nix));
+    let example = replace_printed(&example, "PACKAGE: image", &format!("PACKAGE: {packages}"));
+    let example = replace_printed(&example, "ubuntu-24.04-arm", "ubuntu-24.04");
+
+    with_builder_on_github(act, Some(nix), &example, |builder, file| {
+        let SecondBuilder { project, checkout, .. } = builder;
+        let cross = "x86_64-linux // (with copy ./aarch64-linux; { image-arm64 = image; app = image; });";
+        project.env.write("origin/flake.nix", replace_printed(&format_flake("."), "x86_64-linux;", cross));
+        let commit = builder.release("v1.0.0");
+
+        let second_image =
+            "[[image]]\nrepository = \"r.example/acme/web\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n";
+        checkout.env.write("repository/quorate.toml", project.read("quorate.toml") + second_image);
+        Round::run_with_act(checkout, file).ends(NOT_PLANNED).logs("describe one image");
+
+        let printed = read_printed_block("ci-builder.md", "./quorate rebuild");
+        let (command, _) = printed.split_once(" --").unwrap();
+        let command = replace_printed(command, "ghcr.io/acme/api", &project.env.repository());
+        fs::write(file, replace_printed(&fs::read_to_string(file).unwrap(), "./quorate rebuild", &command))
+            .unwrap();
+        Round::run_with_act(checkout, file).ends(VOTED);
+        builder.verify(&commit).exits(0);
+    });
 }
 
 fn vote_on_gitlab([node, modules]: [&Path; 2], nix: Option<&Path>) {
@@ -258,9 +399,10 @@ fn vote_on_gitlab([node, modules]: [&Path; 2], nix: Option<&Path>) {
     gitlab.set("CI_PIPELINE_SOURCE", "schedule");
     gitlab.set_for("quorate", "VOTES_LOGIN", "ci:secret");
     gitlab.set_for("quorate", "SIGSTORE_ID_TOKEN", &token);
+    let commit = builder.release("v1.0.0");
     let run = || gitlab.create_pipeline(&builder.checkout).run(&[]).assert_passed();
     assert_eq!(run().matches("building v1.0.0").count(), if nix.is_some() { 2 } else { 1 });
-    builder.assert_has_quorum();
+    builder.verify(&commit).exits(0);
     assert!(!run().contains("building v1.0.0"));
 
     gitlab.set("VOTES_LOGIN", "ci:secret");
@@ -284,8 +426,7 @@ fn vote_on_gitea([gitea, modules, runner, node, bwrap, buildkit]: [&Path; 6], ni
     builder.commit();
 
     publish_on_gitea(&gitea, &builder.checkout.path("repository"), &builder.project.read("basement.key"));
-    run_round_on_gitea(&gitea);
-    builder.assert_has_quorum();
+    builder.play_rounds(|| Round::run_on_gitea(&gitea));
 }
 
 /// Pushes the builder's repository to `home/rebuild`, and stores its secrets.
@@ -302,10 +443,10 @@ pub(super) fn publish_on_gitea(gitea: &Gitea, folder: &Path, key: &str) {
     poll_until("the first push", || gitea.call("GET", "repos/home/rebuild", &Value::Null)["empty"] == false);
 }
 
-/// Starts the builder's workflow, and asserts that all its jobs succeed.
+/// Starts the builder's workflow, and asserts that it votes or is idle.
 pub(super) fn run_round_on_gitea(gitea: &Gitea) {
-    let run = gitea.start_workflow("home/rebuild", "rebuild.yml", &json!({}));
-    for job in ["plan", "build", "sign"] {
-        run.wait_for_jobs(job);
+    let round = Round::run_on_gitea(gitea);
+    if !round.has(IDLE) {
+        round.ends(VOTED);
     }
 }

@@ -264,6 +264,12 @@ impl WorkflowRun<'_> {
         String::from_utf8_lossy(&log).into_owned()
     }
 
+    /// The logs of the jobs that have run.
+    fn read_logs(&self, jobs: &[Value]) -> String {
+        let has_run = |job: &&Value| job["conclusion"] == "failure" || job["conclusion"] == "success";
+        jobs.iter().filter(has_run).map(|job| self.read_log(job)).collect()
+    }
+
     /// Waits until a job has ended, asserts its conclusion, and returns its log.
     #[track_caller]
     pub(crate) fn wait_for_job(&self, name: &str, conclusion: &str) -> String {
@@ -273,8 +279,7 @@ impl WorkflowRun<'_> {
         });
         let jobs = self.list_jobs();
         let job = find(&jobs);
-        let has_run = |other: &&Value| other["conclusion"] == "failure" || other["conclusion"] == "success";
-        let logs = || jobs.iter().filter(has_run).map(|job| self.read_log(job)).collect::<String>();
+        let logs = || self.read_logs(&jobs);
         assert_eq!(job["conclusion"], conclusion, "the job {name} of run {}\n{}", self.number, logs());
         self.read_log(&job)
     }
@@ -289,6 +294,15 @@ impl WorkflowRun<'_> {
         for name in names {
             self.wait_for_job(name, "success");
         }
+    }
+
+    /// Waits until all jobs have ended. Returns the name and conclusion of each job, and the logs.
+    pub(crate) fn wait_for_end(&self) -> (Vec<[String; 2]>, String) {
+        poll_until("the end of the run", || self.list_jobs().iter().all(|job| job["status"] == "completed"));
+        let jobs = self.list_jobs();
+        let describe =
+            |job: &Value| ["name", "conclusion"].map(|field| job[field].as_str().unwrap().to_owned());
+        (jobs.iter().map(describe).collect(), self.read_logs(&jobs))
     }
 
     /// Presses "Re-run all jobs".
