@@ -1,6 +1,7 @@
 name: publish
 
 # Builds a version tag, releases its image with quorate, and then publishes the archives and packages.
+# It needs no secret, so it also runs in a public copy of the source.
 on:
   push:
     tags: ["v*"]
@@ -50,14 +51,16 @@ jobs:
           - runner: ubuntu-24.04-arm
             name: linux-arm64
             target: aarch64-unknown-linux-musl
-          - runner: macos-15-intel
+          - runner: macos-26-intel
             name: macos-amd64
             target: x86_64-apple-darwin
           - runner: macos-15
             name: macos-arm64
             target: aarch64-apple-darwin
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 60
+    # A failed build uploads nothing, and the release then has no files for that target.
+    continue-on-error: ${{ startsWith(matrix.name, 'macos-') }}
+    timeout-minutes: 90
     permissions:
       contents: read
     steps:
@@ -77,6 +80,8 @@ jobs:
           sudo apt-get install -y -qq --no-install-recommends musl-tools
       - name: Build the archive
         run: .ci/dist archive dist
+        # This limit fails the job. The limit of the job would cancel it, which `continue-on-error` does not cover.
+        timeout-minutes: 60
       - if: runner.os == 'Linux'
         name: Build the image
         run: .ci/dist image "dist/quorate-$(uname -m)" "$ARCH" "dist/image-$ARCH"
@@ -229,6 +234,10 @@ jobs:
     environment: release
     permissions:
       contents: read
+    # A condition cannot read secrets.
+    env:
+      HAS_PYPI_TOKEN: ${{ secrets.PYPI_TOKEN != '' }}
+      HAS_NPM_TOKEN: ${{ secrets.NPM_TOKEN != '' }}
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
@@ -237,14 +246,17 @@ jobs:
         with:
           name: release
           path: dist
-      - name: Upload to PyPI
+      - if: env.HAS_PYPI_TOKEN == 'true'
+        name: Upload to PyPI
         run: pipx run twine upload --skip-existing dist/*.whl # zizmor: ignore[use-trusted-publishing]
         env:
           TWINE_PASSWORD: ${{ secrets.PYPI_TOKEN }}
       # npm bundles its dependencies, so this version pins all of its code.
-      - name: Install an npm that can stage packages
+      - if: env.HAS_NPM_TOKEN == 'true'
+        name: Install an npm that can stage packages
         run: npm install --global --ignore-scripts npm@11.21.3 # zizmor: ignore[adhoc-packages]
-      - name: Stage the packages on npm
+      - if: env.HAS_NPM_TOKEN == 'true'
+        name: Stage the packages on npm
         run: |
           echo "//registry.npmjs.org/:_authToken=$NPM_TOKEN" >.npmrc
           .ci/publish npm dist

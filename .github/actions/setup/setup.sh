@@ -80,8 +80,11 @@ build() {
     local source
     if download_quorate "$built"; then return; fi
     if [[ -z $SOURCE ]]; then
-        echo '::error title=quorate::this runner has no `quorate`. Install it there, or let the jobs build it: push the source of quorate to a public repository, remove the files that `quorate init` wrote, and run `quorate init --pieces HOST/OWNER/quorate@COMMIT`'
+        echo '::error title=quorate::this runner has no `quorate`. Install it there, or let the jobs download it: push the source of quorate and its git tag `vVERSION` to a public repository, remove the files that `quorate init` wrote, and run `quorate init --pieces HOST/OWNER/quorate@COMMIT` with the commit of the git tag `ci-vVERSION`'
         exit 2
+    fi
+    if [[ -z $released_archives ]]; then
+        echo '::notice title=quorate::this commit has no program to download, so the job compiles it. To avoid that, push the git tag `vVERSION` to your copy of quorate, and pin the commit of the git tag `ci-vVERSION` that then appears'
     fi
     source="$(cd "$SOURCE" && pwd -P)"
     case $BUILD_WITH in

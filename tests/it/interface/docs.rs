@@ -157,15 +157,9 @@ fn every_section_that_creates_a_key_links_to_the_warning() {
 fn no_page_names_a_package_or_a_download() {
     for page in list_pages().iter().map(String::as_str).chain(["CHANGELOG.md", "SECURITY.md"]).map(path) {
         let text = fs::read_to_string(&page).unwrap();
-        for name in [
-            "uvx ",
-            "npx quorate",
-            "install quorate\n",
-            "quorate-oci",
-            "quorate-v0",
-            "quorate-vVERSION",
-            "ci-v",
-        ] {
+        for name in
+            ["uvx ", "npx quorate", "install quorate\n", "quorate-oci", "quorate-v0", "quorate-vVERSION"]
+        {
             assert!(!text.contains(name), "{}: {name}", page.display());
         }
     }

@@ -1,4 +1,5 @@
 //! The published files of `quorate`.
 
 pub(crate) mod man_pages;
+mod pinned_copy;
 pub(crate) mod publish;

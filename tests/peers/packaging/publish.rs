@@ -16,12 +16,20 @@ use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::{AMD64, ARM64, ProgramOutput, TestEnv, describe_cell};
 
+use super::pinned_copy;
+
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const PROJECT: &str = "Acme/quorate";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
+        peers.trial("publish::a_project_releases_with_a_pinned_copy", [Peer::Act], |[act]| {
+            pinned_copy::release_with_pinned_copy(act);
+        }),
+        peers.trial("publish::each_upload_needs_its_token", [Peer::Act], |[act]| {
+            pinned_copy::upload_with_one_token(act);
+        }),
         peers.trial("publish::an_image_releases_itself", [Peer::Bash, Peer::Crane], |[_, crane]| {
             release_own_image(crane);
         }),

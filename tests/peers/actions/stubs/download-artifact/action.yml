@@ -13,4 +13,4 @@ runs:
         FOLDER: ${{ inputs.path }}
       run: |
         mkdir -p "$FOLDER"
-        find "$ARTIFACTS" -mindepth 2 -path "$ARTIFACTS/$PATTERN/*" -exec cp -- {} "$FOLDER" \;
+        find "$ARTIFACTS" -mindepth 2 -maxdepth 2 -path "$ARTIFACTS/$PATTERN/*" -exec cp -R -- {} "$FOLDER" \;

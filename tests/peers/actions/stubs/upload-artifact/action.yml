@@ -15,4 +15,4 @@ runs:
       run: |
         if [[ $OVERWRITE == true ]]; then rm -rf "${ARTIFACTS:?}/$NAME"; fi
         mkdir "$ARTIFACTS/$NAME"
-        cp -- "$FOLDER"/* "$ARTIFACTS/$NAME"
+        cp -R -- "$FOLDER"/* "$ARTIFACTS/$NAME"
