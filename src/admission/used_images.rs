@@ -50,6 +50,8 @@ pub(super) struct UsedImage {
     /// Why no votes can decide: the image is gone, its content is bad, or an outage has outlasted its kept votes.
     pub(super) read_failure: Option<Box<str>>,
     pub(super) judgement: Option<Judgement>,
+    /// The rules under which the registry was read for the current refusal, or is due to be read. Empty without a refusal.
+    refusal_rules: Weak<RulesGeneration>,
     /// Whether the log has the current refusal.
     pub(super) is_reported: bool,
 }
@@ -73,6 +75,7 @@ impl UsedImage {
             digest: None,
             read_failure: None,
             judgement: None,
+            refusal_rules: Weak::new(),
             is_reported: false,
         }
     }
@@ -80,6 +83,20 @@ impl UsedImage {
     pub(super) fn record_answer(&mut self, answer: Result<Digest, &Error>) {
         self.digest = answer.ok();
         self.read_failure = answer.err().map(|error| error.to_string_with_causes().into());
+    }
+
+    /// Records whether the name is refused under these rules. Returns whether that refusal is new, or the rules are.
+    pub(super) fn track_refusal(&mut self, generation: &Arc<RulesGeneration>) -> bool {
+        let is_refused = self.find_refusal().is_some();
+        let is_known = self.refusal_rules.as_ptr() == Arc::as_ptr(generation);
+        self.refusal_rules = if is_refused { Arc::downgrade(generation) } else { Weak::new() };
+        is_refused && !is_known
+    }
+
+    /// Forgets when this replica has read the name, so that no pause delays the next read.
+    pub(super) fn forget_reads(&mut self) {
+        self.last_attempt = None;
+        self.last_answer = None;
     }
 
     pub(super) fn is_needed(&self) -> bool {

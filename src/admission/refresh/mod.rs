@@ -2,7 +2,8 @@
 //! refused images that Pods and workloads need.
 //!
 //! Each registry has one task, which reads one image at a time. Replicas share their results, and skip an image that
-//! another replica has refreshed. Each replica judges all needed images, by the kept votes.
+//! another replica has refreshed. Each replica judges all needed images, by the kept votes. If they refuse an image, the
+//! replica reads it at once, and then in each period, whatever other replicas do.
 
 pub(super) mod cluster_objects;
 mod refusals;
@@ -46,11 +47,19 @@ pub(super) struct ImageRefresher {
     jitter: RandomState,
     /// Notified when objects need new Events.
     new_refusal: Notify,
+    /// Notified when a name is due before the next round.
+    read_request: Notify,
 }
 
 impl ImageRefresher {
     pub(super) fn new(guard: Arc<AdmissionGuard>, printer: Printer) -> Arc<Self> {
-        Arc::new(Self { guard, printer, jitter: RandomState::new(), new_refusal: Notify::new() })
+        Arc::new(Self {
+            guard,
+            printer,
+            jitter: RandomState::new(),
+            new_refusal: Notify::new(),
+            read_request: Notify::new(),
+        })
     }
 
     /// Runs until the future is dropped. Without `cluster`, the used images are those of admitted requests.
@@ -129,7 +138,7 @@ impl ImageRefresher {
                     .entry(registry)
                     .or_insert_with(|| tokio::spawn(self.clone().read_in_turn(names, pause)));
             }
-            sleep(self.round_interval()).await;
+            let _ = timeout(self.round_interval(), self.read_request.notified()).await;
         }
     }
 
@@ -157,14 +166,8 @@ impl ImageRefresher {
         let spread = u32::try_from(self.jitter.hash_one(name) % 75).unwrap_or_default();
         let due_age = rules.refresh_period() * (earliest + spread) / 1_000;
 
-        // Votes that no file keeps must be read again for new rules.
-        let is_refused = image.find_refusal().is_some();
-        let has_old_refusal = is_refused
-            && image.judgement.as_ref().is_some_and(|judged| judged.generation.strong_count() == 0);
-        let answer_age = if has_old_refusal { due_age / 10 } else { due_age };
-
         // A missing image, for example, never gets a time in the folder.
-        if image.last_answer.is_some_and(|time| clock::age_of(time) < answer_age)
+        if image.last_answer.is_some_and(|time| clock::age_of(time) < due_age)
             || image.last_attempt.is_some_and(|time| clock::age_of(time) < due_age / 10)
         {
             return false;
@@ -174,7 +177,7 @@ impl ImageRefresher {
         let last_read = self.guard.vote_folder().last_read(&name.reference);
         last_read.is_none_or(|time| clock::elapsed_since(time) >= due_age)
             || image.read_failure.is_some()
-            || (is_refused && name.resolved_tag().is_some())
+            || image.find_refusal().is_some()
     }
 
     /// Reads the names of one registry, and logs the first failure to get access.
@@ -315,6 +318,10 @@ impl ImageRefresher {
         if let (Ok(image), true) = (result, is_needed) {
             self.judge_image(generation, name, name, image).await;
         }
+        // A refusal that this read has found needs no second read.
+        self.guard.used_images.update(name, |used| {
+            used.track_refusal(generation);
+        });
     }
 }
 

@@ -29,9 +29,20 @@ impl ImageRefresher {
                 let pinned = ImageName { reference: image.reference(), pinned_tag: name.tag().cloned() };
                 self.judge_image(&generation, &name, &pinned, image).await;
             }
+            self.request_read_if_newly_refused(&generation, &name);
             tokio::task::yield_now().await;
         }
         self.log_changed_refusals();
+    }
+
+    /// The registry may have votes that arrived after the last read, or that earlier rules did not keep.
+    fn request_read_if_newly_refused(&self, generation: &Arc<RulesGeneration>, name: &ImageName) {
+        self.guard.used_images.update(name, |used| {
+            if used.track_refusal(generation) {
+                used.forget_reads();
+                self.read_request.notify_one();
+            }
+        });
     }
 
     /// The kept votes on a used image, unless its last decision still applies. `digest` is the last answer of the registry.

@@ -1,5 +1,6 @@
 mod histories;
 mod outages;
+mod refused_images;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
