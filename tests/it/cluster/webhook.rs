@@ -60,7 +60,7 @@ fn a_pod_runs_only_with_the_judged_digest() {
         }
         // After a new vote, the next requests but a few are approved.
         env.attest_all(&short, &TWO_BUILDERS);
-        let is_met = |output: &Value| !output["warnings"].to_string().contains("not met");
+        let is_met = |output: &Value| output["auditAnnotations"]["answer"] == "met";
         hook.review_until("/validate", "other", &pod_with_image(&short.reference), is_met).await;
 
         assert_eq!(hook.get_status_page("/healthz").await.0, 200);
