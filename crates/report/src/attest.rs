@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem};
 use quorate_types::text::to_printable_line;
-use quorate_verify::attestation::{Signer, Statement, StatementClaim};
+use quorate_verify::attestation::{CommitHash, Signer, Statement, StatementClaim};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -99,6 +99,9 @@ pub struct BuildMismatch {
     /// How the pushed image (`ours`) and the built image (`theirs`) differ, if both could be read.
     #[doc(hidden)]
     pub comparison: Option<PlatformDifferences>,
+    /// The commit of the pushed image, if its quorum states another one than the build.
+    #[doc(hidden)]
+    pub other_commit: Option<CommitHash>,
 }
 
 /// The result of each build as text.
@@ -158,6 +161,9 @@ fn render_mismatch(mismatch: &BuildMismatch) -> String {
 
     let _ = writeln!(text, "  platform {}", mismatch.system.platform());
     let _ = writeln!(text, "  pushed {}", mismatch.manifest);
+    if let Some(commit) = &mismatch.other_commit {
+        let _ = writeln!(text, "  its votes state another commit, {commit}");
+    }
     if let Some(built) = &mismatch.built_image {
         let _ = writeln!(text, "  built  {}", to_printable_line(built));
     }

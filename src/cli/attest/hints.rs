@@ -6,7 +6,7 @@ use quorate_clients::sigstore::signer::KeySource;
 use quorate_report::attest::BuildMismatch;
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::vote_command::{SigningOptions, name_result_file};
-use quorate_system::ci;
+use quorate_system::{ci, clock};
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{NixSystem, Reference, TagOrDigest};
 use quorate_types::reason::{BuildMismatchCode, Reason};
@@ -79,6 +79,14 @@ impl AttestArgs {
             main.reason,
             platforms.join(", ")
         ));
+
+        if let Some(voted) = &main.other_commit {
+            return Some(error.hint(format!(
+                "`{}` is the image of another commit. Name the candidate of the commit that you have built, or check out \
+                 {voted} and build it",
+                self.image
+            )));
+        }
 
         let can_dissent = is_other_result(main.reason) && self.votes.is_none();
         let dissent = session.typed.with_options(&["--record-dissent"]).filter(|_| can_dissent);
@@ -161,12 +169,15 @@ impl AttestArgs {
         Some(lines.join("\n"))
     }
 
-    /// The named builder, or else the first builder, if it signs with a key.
+    /// The named builder, or else the first builder that can still vote, if it signs with a key.
     fn guess_builder<'p>(&self, policy: &'p Policy) -> Option<&'p Builder> {
         let named = self.build.builder.as_deref();
         let mut with_key =
             policy.builders().iter().filter(|builder| SigningOptions::of(builder, policy).has_key);
-        with_key.find(|builder| named.is_none_or(|name| builder.has_name_or_id(name)))
+        with_key.find(|builder| match named {
+            Some(name) => builder.has_name_or_id(name),
+            None => builder.can_sign_at(clock::now()),
+        })
     }
 
     /// A file for the platform of the request, or else for each platform of the policy.

@@ -318,6 +318,10 @@ impl AttestArgs {
     ) {
         for report in reports {
             let AttestOutcome::Differs(mismatch) = report else { continue };
+            // The images of two commits are expected to differ.
+            if mismatch.other_commit.is_some() {
+                continue;
+            }
             let Some(built) = inputs.find_built_image(mismatch.system) else { continue };
 
             if let Err(error) = explain_mismatch(registry, &self.image.repository, &built, mismatch).await {

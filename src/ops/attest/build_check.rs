@@ -58,6 +58,7 @@ pub(super) async fn compare_build_with_image(
         system: build.system,
         built_image: None,
         comparison: None,
+        other_commit: None,
     };
     let differs = |code: BuildMismatchCode, detail| Ok(Some(new_mismatch(code.code(), detail, code.hint())));
 

@@ -1,5 +1,6 @@
 //! Stops a dissent that would block nothing. Otherwise its builder would rely on it, and the image would be released.
 
+use quorate_clients::registry::Registry;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, TagOrDigest};
@@ -65,40 +66,17 @@ impl DissentCheck<'_> {
 
         // The dissent may state a former name, but the rules are those of the repository that has the image.
         let statement = &Statement { name: repository.clone(), ..statement.clone() };
-        let Some(voted) = self.find_voted_build(statement, load_trusts).await else { return Ok(()) };
+        let voted = find_voted_build(self.request, statement, self.existing, self.policy, load_trusts).await;
+        let Some(voted) = voted else { return Ok(()) };
         let mistake = self.describe_mistake(statement, &voted.group);
 
-        let are_all_votes_read =
-            self.existing.failure.is_none() && self.dissents.iter().all(PreparedVote::has_read_all_votes);
-        if voted.is_meant && are_all_votes_read {
+        if voted.is_meant && self.existing.is_complete_for(self.dissents) {
             return Err(refuse(mistake));
         }
         warn(&to_printable_line(&format!(
             "this dissent blocks none of the votes that were found: {mistake}"
         )));
         Ok(())
-    }
-
-    /// The trusts are only loaded if the statements show another build, so the usual dissent needs no further request.
-    async fn find_voted_build(
-        &self,
-        statement: &Statement,
-        load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
-    ) -> Option<VotedBuild> {
-        let tag = match &self.request.image.target {
-            TagOrDigest::Tag(tag) => Some(tag),
-            TagOrDigest::Digest(_) => None,
-        };
-        let dissent = NewDissent { statement, tag };
-
-        let stated = dissent.compare_with_statements(&self.existing.list_statements())?;
-        let Some(policy) = self.policy else { return Some(stated) };
-        match load_trusts(policy).await {
-            Ok(trusts) => {
-                dissent.compare_with_votes(policy, &self.existing.verify(policy, &trusts), clock::now())
-            }
-            Err(_) => Some(VotedBuild { is_meant: false, ..stated }),
-        }
     }
 
     fn describe_mistake(&self, statement: &Statement, voted: &VoteGroup) -> DissentMistake {
@@ -111,5 +89,44 @@ impl DissentCheck<'_> {
         } else {
             DissentMistake::OtherSequence { own: own.sequence, voted: voted.sequence }
         }
+    }
+}
+
+/// The commit that a quorum states for the pushed image, if the builds differ from it because they are of another commit.
+/// `dissents` are the statements that `--record-dissent` would sign.
+pub(super) async fn find_other_commit(
+    registry: &Registry,
+    request: &AttestRequest,
+    dissents: &[PreparedVote],
+    policy: Option<&Policy>,
+    load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
+) -> Option<CommitHash> {
+    let statement = &dissents.first()?.statement;
+    let existing = ExistingVotes::fetch(registry, request, dissents, policy).await;
+    let voted = find_voted_build(request, statement, &existing, policy, load_trusts).await?;
+
+    let is_certain = voted.is_meant && existing.is_complete_for(dissents);
+    Some(voted.group.commit).filter(|commit| is_certain && *commit != statement.build.commit)
+}
+
+/// The trusts are only loaded if the statements show another build, so the usual dissent needs no further request.
+async fn find_voted_build(
+    request: &AttestRequest,
+    statement: &Statement,
+    existing: &ExistingVotes,
+    policy: Option<&Policy>,
+    load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
+) -> Option<VotedBuild> {
+    let tag = match &request.image.target {
+        TagOrDigest::Tag(tag) => Some(tag),
+        TagOrDigest::Digest(_) => None,
+    };
+    let dissent = NewDissent { statement, tag };
+
+    let stated = dissent.compare_with_statements(&existing.list_statements())?;
+    let Some(policy) = policy else { return Some(stated) };
+    match load_trusts(policy).await {
+        Ok(trusts) => dissent.compare_with_votes(policy, &existing.verify(policy, &trusts), clock::now()),
+        Err(_) => Some(VotedBuild { is_meant: false, ..stated }),
     }
 }

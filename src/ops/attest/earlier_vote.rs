@@ -107,6 +107,7 @@ pub(super) fn conflicting_vote_mismatch(
         system: statement.build.system,
         built_image: None,
         comparison: None,
+        other_commit: None,
     }
 }
 

@@ -41,6 +41,11 @@ impl ExistingVotes {
         existing
     }
 
+    /// Whether each read for the images of `votes` has succeeded.
+    pub(super) fn is_complete_for(&self, votes: &[PreparedVote]) -> bool {
+        self.failure.is_none() && votes.iter().all(PreparedVote::has_read_all_votes)
+    }
+
     /// The statements of quorate's own types, without a check of their signatures.
     pub(super) fn list_statements(&self) -> Vec<Statement> {
         let bundles = self.bundles.iter().filter_map(|bytes| Bundle::parse(bytes).ok());

@@ -26,7 +26,7 @@ use quorate_storage::layer_cache::LayerCache;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Reference, Repository, Slot, Tag};
-use quorate_types::reason::Reason;
+use quorate_types::reason::{BuildMismatchCode, Reason};
 use quorate_verify::anchor::release::hash_image_leaf;
 use quorate_verify::attestation::{
     AcceptedSigner, Attestation, BuildPredicate, NamedTrusts, PublicKey, Signer, Statement, StatementClaim,
@@ -40,8 +40,8 @@ use self::attached_votes::{fetch_attached_votes, limit_wait_for_votes};
 use self::build_check::compare_build_with_image;
 pub(crate) use self::build_check::explain_mismatch;
 pub(super) use self::build_check::fetch_platform_manifest;
-use self::dissent_check::DissentCheck;
 pub(crate) use self::dissent_check::DissentMistake;
+use self::dissent_check::{DissentCheck, find_other_commit};
 use self::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use self::existing_votes::ExistingVotes;
 use self::new_bundle::{sign_and_store_vote, write_bundle_file};
@@ -95,8 +95,8 @@ struct PreparedVote {
 /// The result of comparing a build with the pushed image.
 enum VotePreparation {
     Ready(PreparedVote),
-    /// The build differs, and no dissent is to be signed.
-    Differs(Box<BuildMismatch>),
+    /// The build differs, and this dissent is not to be signed.
+    Differs(Box<BuildMismatch>, PreparedVote),
     /// The build matches, and only dissents are to be signed.
     Undisputed,
 }
@@ -133,16 +133,16 @@ pub(crate) async fn attest_fetched_image(
     let (compared, signing_key) = join(join_all(compared), signing.signing_key(None)).await;
 
     let mut prepared_votes = Vec::new();
-    let mut differences = Vec::new();
+    let mut mismatches = Vec::new();
     for compared in compared {
         match compared? {
             VotePreparation::Ready(ready) => prepared_votes.push(ready),
-            VotePreparation::Differs(difference) => differences.push(AttestOutcome::Differs(*difference)),
+            VotePreparation::Differs(mismatch, dissent) => mismatches.push((*mismatch, dissent)),
             VotePreparation::Undisputed => {}
         }
     }
-    if !differences.is_empty() {
-        return Ok(differences);
+    if !mismatches.is_empty() {
+        return Ok(Box::pin(report_mismatches(registry, request, mismatches, policy, &load_trusts)).await);
     }
     if request.record_dissent && prepared_votes.is_empty() {
         return Err(Error::invalid_request("there is nothing to dissent from: the image matches the build")
@@ -175,6 +175,7 @@ pub(crate) async fn attest_fetched_image(
 
     let mut to_sign = Vec::new();
     let mut reports = Vec::new();
+    let mut differences = Vec::new();
     for prepared in prepared_votes {
         match find_earlier_vote(&prepared.attached_votes, own_votes, &prepared.statement) {
             EarlierVote::Absent => to_sign.push(prepared),
@@ -204,6 +205,26 @@ pub(crate) async fn attest_fetched_image(
         reports.push(report?);
     }
     Ok(reports)
+}
+
+/// The outcomes of builds that differ from the pushed image, each with the dissent that was not requested.
+async fn report_mismatches(
+    registry: &Registry,
+    request: &AttestRequest,
+    mismatches: Vec<(BuildMismatch, PreparedVote)>,
+    policy: Option<&Policy>,
+    load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
+) -> Vec<AttestOutcome> {
+    let (mut mismatches, dissents): (Vec<_>, Vec<_>) = mismatches.into_iter().unzip();
+    let other_commit = find_other_commit(registry, request, &dissents, policy, load_trusts).await;
+
+    // Another commit explains another configuration, but no fault of the pushed image.
+    for mismatch in &mut mismatches {
+        if mismatch.reason == BuildMismatchCode::ConfigDiffers.code() {
+            mismatch.other_commit.clone_from(&other_commit);
+        }
+    }
+    mismatches.into_iter().map(AttestOutcome::Differs).collect()
 }
 
 fn warn_about_uncounted_votes(policy: &Policy, signer: &Signer, votes: &[PreparedVote], warn: impl Fn(&str)) {
@@ -245,11 +266,11 @@ async fn prepare_vote(
     )
     .await;
 
-    let claim = match (compared?, request.record_dissent) {
-        (None, false) => StatementClaim::Build,
-        (Some(difference), false) => return Ok(VotePreparation::Differs(Box::new(difference))),
-        (Some(_), true) => StatementClaim::Dissent { disputes: subject.digest },
-        (None, true) => return Ok(VotePreparation::Undisputed),
+    let mismatch = compared?;
+    let claim = match mismatch {
+        Some(_) => StatementClaim::Dissent { disputes: subject.digest },
+        None if request.record_dissent => return Ok(VotePreparation::Undisputed),
+        None => StatementClaim::Build,
     };
 
     let mut statement = Statement {
@@ -270,20 +291,19 @@ async fn prepare_vote(
     let (attached_votes, warnings) = match attached_votes {
         Ok(read) => read,
         // If the registry then lists no referrer, the dissent gets a tag. So it is found with or without that API.
-        Err(error) if request.record_dissent => (
+        Err(error) if mismatch.is_some() => (
             CollectedBundles { by_api: true, ..CollectedBundles::default() },
             vec![format!("the dissent is not compared with the votes: {}", error.to_string_with_causes())],
         ),
         Err(error) => return Err(error),
     };
-    Ok(VotePreparation::Ready(PreparedVote {
-        statement,
-        repository: repository.clone(),
-        subject,
-        attached_votes,
-        are_votes_read,
-        warnings,
-    }))
+
+    let repository = repository.clone();
+    let vote = PreparedVote { statement, repository, subject, attached_votes, are_votes_read, warnings };
+    Ok(match mismatch {
+        Some(mismatch) if !request.record_dissent => VotePreparation::Differs(Box::new(mismatch), vote),
+        _ => VotePreparation::Ready(vote),
+    })
 }
 
 /// Whether a vote also needs a signature for the contracts of the policy. Contracts only verify P-256 keys.

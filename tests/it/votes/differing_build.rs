@@ -156,6 +156,19 @@ fn a_dissent_with_another_commit_or_an_unknown_key_is_not_signed() {
 }
 
 #[test]
+fn the_image_of_another_release_gets_its_cause_instead_of_a_comparison() {
+    let (env, release) = start_with_quorum();
+    let refused = attest(&env, &release, &["--commit", OTHER_COMMIT]).exits(1).notes("(config-differs)");
+    assert!(refused.stderr.contains("image of another commit"), "{}", refused.stderr);
+    assert!(refused.stdout.contains(COMMIT) && !refused.stdout.contains("message"), "{}", refused.stdout);
+    assert!(!refused.stderr.contains("--record-dissent"), "{}", refused.stderr);
+
+    // One builder must not be able to talk another one out of a dissent.
+    let (env, release) = start_with_votes(RegistryOptions::default(), &["github"]);
+    attest(&env, &release, &["--commit", OTHER_COMMIT]).exits(1).notes("--record-dissent");
+}
+
+#[test]
 fn missing_votes_do_not_stop_a_dissent() {
     let (env, release) = start_with_votes(RegistryOptions::default(), &[]);
     // Neither one builder nor strangers decide which build is meant.
