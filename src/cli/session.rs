@@ -11,6 +11,7 @@ use quorate_clients::http::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 use quorate_clients::registry::{Access, Registry};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::style::TextStyle;
+use quorate_report::style::quote_for_shell;
 use quorate_report::vote_command::VoteCommandSettings;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::{ci, files};
@@ -120,11 +121,17 @@ impl CommandSession {
 
     /// Reads a policy, and prints its warnings.
     pub(super) fn read_policy(&self, path: &Path) -> Result<Policy, Error> {
-        // `policy new … > FILE` leaves an empty file if it fails.
+        // `>` empties the file: after a `policy new` that fails, or if it was typed instead of `>>`.
         if path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
             let commands = format_new_policy_commands(Some(path), self.repository.as_ref());
-            return Err(Error::invalid_request(format!("the policy `{}` is empty", path.display()))
-                .hint(format!("to create a policy:\n{commands}")));
+            let file = quote_for_shell(&format_path(path));
+            let hint = format!(
+                "if `>` has overwritten a policy, restore it with `git restore {file}`, and add lines with `>>`. For a \
+                 first policy:\n{commands}"
+            );
+            return Err(
+                Error::invalid_request(format!("the policy `{}` is empty", path.display())).hint(hint)
+            );
         }
 
         let policy = files::read_policy(path)?;

@@ -191,6 +191,17 @@ fn a_policy_without_its_keys_leads_to_the_keys() {
 }
 
 #[test]
+fn a_policy_that_a_redirection_has_emptied_is_restored() {
+    let user = NewUser::start();
+    user.create_policy();
+    user.run("git add quorate.toml; quorate key generate ../spare.key").exits(0);
+
+    let add = "quorate policy add-builder spare --operator Home --public-key ../spare.key.pub";
+    user.run(&format!("{add} > quorate.toml")).exits(2).notes("`git restore quorate.toml`");
+    user.run(&format!("git restore quorate.toml; {add} >> quorate.toml; quorate policy check")).exits(0);
+}
+
+#[test]
 fn no_hint_puts_a_private_key_into_the_checkout() {
     for line in ["quorate promote APP:1.4.2", "quorate attest APP:1.4.2-amd64"] {
         let user = NewUser::start();

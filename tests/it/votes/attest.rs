@@ -315,6 +315,8 @@ fn keys_are_accepted_in_the_forms_of_secret_stores() {
         assert!(value.len() < 9 || !run.stderr.contains(value), "a secret is not shown: {}", run.stderr);
     }
 
+    env.quorate(&["key", "public", "github.key.pub"]).exits(2).notes("sign with the private key");
+
     // A key that is given instead of its file name is not printed, whatever its form.
     for secret in [pem.clone(), pem.replace('\n', "\\n"), base64(&pem), body(&pem)] {
         let run = env.quorate(&["key", "public", &secret]).exits(2).fails_with("contains a private key");

@@ -152,7 +152,9 @@ impl KeyPair {
                 "a builder needs a key of its own, which no signature policy trusts: `quorate key generate` \
                      makes one",
             ),
-            text if text.contains("BEGIN PUBLIC KEY-----") => refused("it is a public key"),
+            text if text.contains("BEGIN PUBLIC KEY-----") => refused("it is a public key").hint(
+                "sign with the private key: for `NAME.key.pub`, that is `NAME.key`. Only the policy has the public key",
+            ),
             text if text.contains("BEGIN RSA PRIVATE KEY-----") => refused("it is an RSA key"),
             text if text.contains("BEGIN OPENSSH PRIVATE KEY-----") => refused("it is an OpenSSH key"),
             _ => refused("it has no `PRIVATE KEY` block"),
