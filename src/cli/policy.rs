@@ -13,7 +13,9 @@ use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Reference, Repository, TagOrDigest};
 use quorate_types::reason::Reason;
-use quorate_verify::policy::advice::warn_of_unconfirmed_versions;
+use quorate_verify::policy::advice::{
+    count_active_operators, warn_of_unconfirmed_versions, warn_of_unreachable_quorum,
+};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{Policy, TransparencyLevel};
 
@@ -228,8 +230,9 @@ impl CliCommand for PolicyArgs {
                 let extended_policy =
                     files::read_policy_with_appendix(policy, &format!("\n{}", builder.to_toml()))
                         .map_err(|error| explain_refused_builder(error, policy, session))?;
+                let count_operators = |rule| count_active_operators(&extended_policy, rule, clock::now());
                 let fewest_operators =
-                    extended_policy.image_rules().iter().map(|image| image.voices).min().unwrap_or_default();
+                    extended_policy.image_rules().iter().map(count_operators).min().unwrap_or_default();
                 let note = format!(
                     "{fewest_operators} operators can vote with this builder; `quorum` is the number that must agree"
                 );
@@ -339,13 +342,18 @@ fn check_policy(
         .hint("add an `[[image]]`; without it, every release of this repository is refused"));
     }
 
+    let now = clock::now();
     let cluster = cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?.map(|cluster| {
-        let spots = cluster.weak_spots(&policy, clock::now());
+        let spots = cluster.weak_spots(&policy, now);
         (cluster, spots)
     });
-    let report = PolicyCheckReport { policy, image: image.cloned(), cluster };
-    for warning in report.shown_rules().into_iter().filter_map(warn_of_unconfirmed_versions) {
-        session.warn(&warning);
+    let report = PolicyCheckReport { policy, image: image.cloned(), cluster, now };
+    for rule in report.shown_rules() {
+        let warnings =
+            [warn_of_unconfirmed_versions(rule), warn_of_unreachable_quorum(&report.policy, rule, now)];
+        for warning in warnings.into_iter().flatten() {
+            session.warn(&warning);
+        }
     }
 
     let weak_spot_count = report.count_weak_spots();

@@ -178,18 +178,26 @@ pub mod pack {
 pub mod policy {
     use quorate_cluster::ClusterSettings;
     use quorate_report::RenderReport as _;
+    pub use quorate_report::policy::MEDIA_TYPE;
     use quorate_report::policy::{
         AddBuilderReport, WithdrawReport, render_cluster_text, render_policy_check_json, to_cluster_json,
     };
-    pub use quorate_report::policy::{MEDIA_TYPE, render_policy_text, render_policy_text as text};
     use quorate_report::style::TextStyle;
+    use quorate_system::clock;
     use quorate_types::oci::{Digest, Platform, Repository};
     use quorate_verify::policy::{ImageRule, Policy, WeakSpot};
     use serde_json::Value;
 
+    pub use self::render_policy_text as text;
+
+    /// The policy as text: the rule of each image with its weak spots, then the builders.
+    pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule]) -> String {
+        quorate_report::policy::render_policy_text(policy, rules, clock::now())
+    }
+
     /// The JSON document.
     pub fn json(policy: &Policy, rules: &[&ImageRule]) -> Value {
-        render_policy_check_json(policy, rules, None)
+        render_policy_check_json(policy, rules, None, clock::now())
     }
 
     /// The exemptions of a cluster file and their weak spots, as text and as JSON.

@@ -6,6 +6,7 @@ use std::num::NonZeroU32;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::requested_quorum::LOWER_QUORUM_HINT;
 use quorate_verify::policy::{Policy, ReleaseExpectations, RequiredQuorum, Verdict, VerdictPurpose};
 
 /// Checks a raised quorum: it must not be lower than the policy's, or higher than the number of operators.
@@ -63,5 +64,5 @@ fn quorum_too_low_error(requested: NonZeroU32, policy_quorum: NonZeroU32, reposi
     Error::invalid_request(format!(
         "`--quorum {requested}` is lower than the policy's {policy_quorum} for `{repository}`"
     ))
-    .hint("the option can raise the quorum, never lower it")
+    .hint(LOWER_QUORUM_HINT)
 }

@@ -1,5 +1,6 @@
 //! What a platform still needs for its quorum, in words.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use quorate_types::reason::Reason;
@@ -52,20 +53,8 @@ pub(crate) fn find_missing_votes(verdict: &Verdict, row: &PlatformRow) -> Option
 
 /// Describes a platform with fewer votes than its quorum, and names the builders that can still vote.
 fn describe_quorum_gap(verdict: &Verdict, row: &PlatformRow) -> MissingVotesText {
-    let counted_operators: Vec<&str> = row
-        .cells
-        .iter()
-        .filter(|cell| cell.status == VoteStatus::Counted)
-        .map(|cell| cell.operator.as_str())
-        .collect();
-    let may_vote =
-        |cell: &&BuilderCell| cell.can_still_count() && !counted_operators.contains(&cell.operator.as_str());
-    let (rejected, silent): (Vec<&BuilderCell>, Vec<&BuilderCell>) = row
-        .cells
-        .iter()
-        .filter(may_vote)
-        .filter(|cell| matches!(cell.status, VoteStatus::Missing | VoteStatus::Waived | VoteStatus::Rejected))
-        .partition(|cell| has_vote_to_fix(cell));
+    let (rejected, silent): (Vec<&BuilderCell>, Vec<&BuilderCell>) =
+        list_builders_to_ask(row).partition(|cell| has_vote_to_fix(cell));
 
     let missing_count = row.need - row.have;
     let (votes, each) = if missing_count == 1 { ("vote is", "") } else { ("votes are", "each ") };
@@ -87,6 +76,25 @@ fn describe_quorum_gap(verdict: &Verdict, row: &PlatformRow) -> MissingVotesText
     }
 
     MissingVotesText { before_platform: format!("{missing_count} {votes} missing on"), after_platform }
+}
+
+/// The builders whose vote would count now, and would add an operator to the platform.
+fn list_builders_to_ask(row: &PlatformRow) -> impl Iterator<Item = &BuilderCell> {
+    row.cells.iter().filter(|cell| {
+        matches!(cell.status, VoteStatus::Missing | VoteStatus::Waived | VoteStatus::Rejected)
+            && cell.can_vote_now()
+            && !has_counted_vote(row, &cell.operator)
+    })
+}
+
+fn has_counted_vote(row: &PlatformRow, operator: &str) -> bool {
+    row.cells.iter().any(|cell| cell.status == VoteStatus::Counted && cell.operator == operator)
+}
+
+/// Whether the platform misses its quorum even if each builder votes that can do so now.
+pub(crate) fn lacks_active_builders(row: &PlatformRow) -> bool {
+    let operators: BTreeSet<&str> = list_builders_to_ask(row).map(|cell| cell.operator.as_str()).collect();
+    row.digest.is_some() && row.have + operators.len() < row.need
 }
 
 fn list_builder_names(cells: &[&BuilderCell]) -> Vec<String> {

@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::num::NonZeroU32;
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use quorate_cluster::ClusterSettings;
 use quorate_types::glob::Glob;
 use quorate_types::oci::{Digest, Platform, Repository, Tag};
 use quorate_types::reason::WeakSpotCode;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{AcceptedSigner, TransparencyRequirement, WitnessQuorum};
+use quorate_verify::policy::advice::count_active_operators;
 use quorate_verify::policy::forge_patterns::ProtectedRefs;
 use quorate_verify::policy::model::builder::{BuilderCredential, Revocation};
 use quorate_verify::policy::model::git_refs::expand_short_ref;
@@ -31,10 +32,10 @@ use crate::style::{SHORT_HASH_DIGITS, TextStyle, format_short_digest, push_wrapp
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.policy-check.v1+json";
 
 /// The policy as text: the rule of each image with its weak spots, then the builders.
-pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule]) -> String {
+pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule], now: Timestamp) -> String {
     let mut text = format!("policy {}\n", policy.digest());
     for rule in rules {
-        render_image_rule(&mut text, policy, rule);
+        render_image_rule(&mut text, policy, rule, now);
     }
 
     text.push_str("\nbuilders\n");
@@ -58,9 +59,9 @@ pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule]) -> String {
     text
 }
 
-fn render_image_rule(text: &mut String, policy: &Policy, rule: &ImageRule) {
+fn render_image_rule(text: &mut String, policy: &Policy, rule: &ImageRule, now: Timestamp) {
     let _ = writeln!(text, "\n{}", rule.repository());
-    for (name, value) in list_rule_settings(rule) {
+    for (name, value) in list_rule_settings(rule, count_active_operators(policy, rule, now)) {
         push_wrapped_line(text, &format!("  {name:<13} "), 16, &shorten_digests(&to_printable_line(&value)));
     }
 
@@ -131,7 +132,7 @@ fn render_weak_spots(text: &mut String, spots: &[WeakSpot]) {
 }
 
 /// The settings of a rule, without those that are not set.
-fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
+fn list_rule_settings(rule: &ImageRule, active_operators: usize) -> Vec<(&'static str, String)> {
     let join = |items: Vec<String>| items.join(", ");
     let join_set = |set: &BTreeSet<String>| join(set.iter().cloned().collect());
     let platforms = |map: &BTreeMap<_, _>| {
@@ -155,13 +156,7 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
     });
     let age = |age: Option<SignedDuration>| age.map(format_age).unwrap_or_default();
 
-    let needed_operators = rule.run.quorum;
-    let possible_operators = rule.voices;
-    let extra_domains = rule.distinct_by.describe_extra_domains();
-    let distinctness =
-        extra_domains.map(|domains| format!(", each from another {domains}")).unwrap_or_default();
     let environments = rule.environments.iter().map(|(name, quorum)| format!("{name} {quorum}")).collect();
-    let environment = rule.run.environment.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
 
     // Unrestricted targets and refs only get advice in this list. Reporting them as weak spots would make
     // `--strict` refuse policies that it has accepted.
@@ -185,10 +180,7 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
             "single",
             if rule.single { "an image without an index is allowed".to_owned() } else { String::new() },
         ),
-        (
-            "quorum",
-            format!("{needed_operators} of {possible_operators} operators{distinctness}{environment}"),
-        ),
+        ("quorum", describe_quorum(rule, active_operators)),
         ("environments", join(environments)),
         (
             "agree on",
@@ -218,6 +210,21 @@ fn list_rule_settings(rule: &ImageRule) -> Vec<(&'static str, String)> {
         ("sequence from", if rule.min_sequence == 0 { String::new() } else { rule.min_sequence.to_string() }),
     ];
     lines.into_iter().filter(|(_, value)| !value.is_empty()).collect()
+}
+
+/// The quorum, and the number of operators that can still vote.
+fn describe_quorum(rule: &ImageRule, active_operators: usize) -> String {
+    let mut text = format!("{} of {active_operators} operators", rule.run.quorum);
+    if let Some(domains) = rule.distinct_by.describe_extra_domains() {
+        let _ = write!(text, ", each from another {domains}");
+    }
+    if let Some(environment) = &rule.run.environment {
+        let _ = write!(text, " ({environment})");
+    }
+    if active_operators < rule.voices {
+        let _ = write!(text, "; {} more cannot vote now", rule.voices - active_operators);
+    }
+    text
 }
 
 /// The full name of each short form in `refs`.
@@ -500,6 +507,8 @@ json_types! {
         withdrawn: Vec<WithdrawnJson<'a>> as AddedLater,
         quorum: NonZeroU32,
         voices: usize,
+        /// How many operators can sign a vote now. Unlike `voices`, this leaves out retired builders.
+        active_operators: usize as AddedLater,
         /// The properties in which agreeing builders must differ: the operator, and `distinct_by`.
         distinct_by: Vec<&'static str>
             as Words(&["operator", "organisation", "jurisdiction", "infrastructure", "issuer"]) and NonEmptySet,
@@ -575,6 +584,7 @@ pub fn render_policy_check_json(
     policy: &Policy,
     rules: &[&ImageRule],
     cluster: Option<(&ClusterSettings, &[WeakSpot])>,
+    now: Timestamp,
 ) -> Value {
     let anchors = policy.release_logs().iter().map(|anchor| LogRuleJson {
         log: anchor.key().name(),
@@ -586,7 +596,7 @@ pub fn render_policy_check_json(
 
     let body = PolicyJson {
         policy: policy.digest().into(),
-        images: rules.iter().map(|rule| to_image_rule_json(policy, rule)).collect(),
+        images: rules.iter().map(|rule| to_image_rule_json(policy, rule, now)).collect(),
         builders: policy.builders().iter().map(to_builder_json).collect(),
         anchors: anchors.collect(),
         trusts: policy.trusts().iter().map(|(name, rule)| to_trust_json(name, rule)).collect(),
@@ -595,7 +605,7 @@ pub fn render_policy_check_json(
     to_json_document(MEDIA_TYPE, body)
 }
 
-fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule) -> ImageRuleJson<'a> {
+fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule, now: Timestamp) -> ImageRuleJson<'a> {
     let tags = rule.tag_rules();
     let tags = tags.iter().map(|tag| TagRuleJson {
         tags: tag.tags.to_string(),
@@ -626,6 +636,7 @@ fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule) -> ImageRuleJson
         withdrawn: withdrawn.collect(),
         quorum: rule.run.quorum,
         voices: rule.voices,
+        active_operators: count_active_operators(policy, rule, now),
         distinct_by: rule.distinct_by.iter().map(IndependenceDomain::as_str).collect(),
         environments: &rule.environments,
         weak: find_weak_spots(policy, rule).iter().map(Into::into).collect(),
@@ -677,6 +688,8 @@ pub struct PolicyCheckReport {
     pub image: Option<Repository>,
     /// The cluster file, with its weak spots.
     pub cluster: Option<(ClusterSettings, Vec<WeakSpot>)>,
+    /// The time at which the keys of the builders must be valid.
+    pub now: Timestamp,
 }
 
 impl PolicyCheckReport {
@@ -698,11 +711,11 @@ impl PolicyCheckReport {
 impl RenderReport for PolicyCheckReport {
     fn render_text(&self, _: TextStyle) -> String {
         let cluster = self.cluster.as_ref().map(|(cluster, spots)| render_cluster_text(cluster, spots));
-        render_policy_text(&self.policy, &self.shown_rules()) + &cluster.unwrap_or_default()
+        render_policy_text(&self.policy, &self.shown_rules(), self.now) + &cluster.unwrap_or_default()
     }
 
     fn render_json(&self) -> Value {
         let cluster = self.cluster.as_ref().map(|(cluster, spots)| (cluster, spots.as_slice()));
-        render_policy_check_json(&self.policy, &self.shown_rules(), cluster)
+        render_policy_check_json(&self.policy, &self.shown_rules(), cluster, self.now)
     }
 }

@@ -14,7 +14,9 @@ use quorate_verify::policy::{
     BuilderCell, Candidate, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus,
 };
 
-use crate::missing_votes::{MissingVotesText, find_missing_votes, has_vote_to_fix, lacks_required_platform};
+use crate::missing_votes::{
+    MissingVotesText, find_missing_votes, has_vote_to_fix, lacks_active_builders, lacks_required_platform,
+};
 use crate::printed_command::{KEY_PLACEHOLDER, PrintedCommand};
 use crate::split::{PlatformDifferences, advise_on_unread_images};
 use crate::style::{ReportHeadline, ResultTone, join_with_conjunction};
@@ -283,7 +285,7 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
             (MISSING, "assemble an index with all platforms of the policy; more votes do not help")
         }
         VerdictOutcome::Short if rows.iter().all(|row| row.have >= row.need) => {
-            (MISSING, "the policy requires a vote from every builder: have the missing builders attest")
+            (MISSING, silent_builders_hint(verdict))
         }
         VerdictOutcome::Short => (MISSING, missing_votes_hint(verdict)),
     })
@@ -307,7 +309,7 @@ const FIX_VOTES_HINT: &str = "fix the rejected votes, or have another builder at
 /// How to get the missing votes.
 fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     let short = verdict.platforms.iter().filter(|row| row.have < row.need);
-    let rejected = |cell: &&BuilderCell| has_vote_to_fix(cell) && cell.able;
+    let rejected = |cell: &&BuilderCell| has_vote_to_fix(cell) && cell.is_able_now;
     let reasons: BTreeSet<Reason> =
         short.flat_map(|row| row.cells.iter().filter(rejected)).filter_map(|cell| cell.reason).collect();
 
@@ -315,10 +317,24 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
         "some builders have not voted for the git tag of this version: run `quorate attest` there with `--ref`"
     } else if reasons.contains(&Reason::OtherGroup) {
         "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy"
-    } else if reasons.is_empty() {
-        "have these builders attest this image, then try again"
-    } else {
+    } else if !reasons.is_empty() {
         FIX_VOTES_HINT
+    } else if verdict.platforms.iter().any(lacks_active_builders) {
+        "too few builders have a key that is valid now, as `quorate policy check` shows: add a key, or a builder with \
+         `quorate policy add-builder`, and have it attest"
+    } else {
+        "have these builders attest this image, then try again"
+    }
+}
+
+/// How to get the votes that `hear_all` requires in addition to the quorum.
+fn silent_builders_hint(verdict: &Verdict) -> &'static str {
+    let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
+    if cells.any(|cell| cell.reason == Some(Reason::BuilderSilent) && !cell.is_able_now) {
+        "`hear_all` also requires the vote of a builder that has no valid key now: give it a new key, or delete it from the \
+         policy"
+    } else {
+        "the policy requires a vote from every builder: have the missing builders attest"
     }
 }
 

@@ -84,7 +84,7 @@ impl VoteCommands<'_> {
         let is_due = |cell: &&BuilderCell| {
             cell.status == VoteStatus::Missing || cell.reason == Some(Reason::VersionMissing)
         };
-        let due = row.cells.iter().filter(|cell| cell.able).filter(is_due);
+        let due = row.cells.iter().filter(|cell| cell.can_vote_now()).filter(is_due);
 
         // All builders must vote for the same target.
         let target = verdict.group.as_ref().and_then(|group| group.target.as_deref());

@@ -8,6 +8,7 @@ pub(crate) mod inspect;
 pub(crate) mod packs;
 pub(crate) mod page;
 pub(crate) mod policy_rules;
+mod retired_builders;
 pub(crate) mod signed_vectors;
 mod status;
 pub(crate) mod unread_votes;

@@ -223,7 +223,7 @@ fn to_remedies_json(remedies: &[Remedy]) -> Vec<RemedyJson<'_>> {
 fn to_vote_count_json(row: &PlatformRow) -> VoteCountJson<'_> {
     let missing = row.cells.iter().filter(|cell| {
         matches!(cell.status, VoteStatus::Missing | VoteStatus::Rejected | VoteStatus::Waived)
-            && cell.can_still_count()
+            && cell.can_vote_now()
     });
 
     VoteCountJson {

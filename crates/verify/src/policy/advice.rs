@@ -2,6 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
+use quorate_types::oci::NixSystem;
+
+use super::decision::distinct_builders::count_distinct_builders;
 use super::model::git_refs::explain_former_branch;
 use super::model::tag::{TagKind, TagPattern, TagRule};
 use super::model::{ImageRule, Policy};
@@ -34,6 +38,37 @@ pub fn warn_of_unconfirmed_versions(rule: &ImageRule) -> Option<String> {
             "`{}` has no tag rule with `{{version}}`, so an approved commit can get a version that fewer builders than the \
              quorum state. To prevent that, use these tag rules:\n\
              tag = [{{ name = \"{{version}}\", rule = \"immutable\" }}, {{ name = \"latest\", rule = \"newest\" }}]",
+            rule.repository()
+        )
+    })
+}
+
+/// How many distinct operators can sign a vote at `now`, on the required platform that has the fewest.
+///
+/// [`ImageRule::voices`] also counts retired builders, because their earlier votes still approve releases.
+pub fn count_active_operators(policy: &Policy, rule: &ImageRule, now: Timestamp) -> usize {
+    let counts = rule.required.values().map(|system| count_for_system(policy, rule, *system, now));
+    counts.min().unwrap_or_default()
+}
+
+fn count_for_system(policy: &Policy, rule: &ImageRule, system: NixSystem, now: Timestamp) -> usize {
+    let builders = policy.builders().iter();
+    let active = builders.filter(|builder| builder.can_vote_for(system) && builder.can_sign_at(now));
+    count_distinct_builders(active, &rule.distinct_by)
+}
+
+/// A warning if a new release cannot get the highest quorum of the rule, because too many builders are retired.
+pub fn warn_of_unreachable_quorum(policy: &Policy, rule: &ImageRule, now: Timestamp) -> Option<String> {
+    let quorum = rule.environments.values().copied().fold(rule.run.quorum, Ord::max);
+    let counts =
+        rule.platforms().map(|(platform, system)| (count_for_system(policy, rule, system, now), platform));
+    let (active, platform) = counts.min()?;
+
+    let operators = if active == 1 { "operator" } else { "operators" };
+    (active < quorum.get() as usize).then(|| {
+        format!(
+            "`{}` has a quorum of {quorum}, but only {active} {operators} can still vote on {platform}. The keys of the \
+             others are revoked, or not valid now. Before the next release, add a builder or a key",
             rule.repository()
         )
     })

@@ -7,6 +7,10 @@ use quorate_types::oci::Repository;
 
 use super::{Policy, RequiredQuorum, VerdictPurpose};
 
+/// The next step after a request for a lower quorum than the policy's.
+pub const LOWER_QUORUM_HINT: &str = "the option can raise the quorum, never lower it. If a builder is down, let a spare \
+                                     builder vote: `quorate explain missing` has the steps";
+
 /// The values of `--quorum` and `--environment`. They can raise the quorum of the policy, but never lower it.
 #[derive(Debug, Clone, Copy)]
 pub struct RequestedQuorum<'a> {
@@ -52,7 +56,7 @@ impl RequestedQuorum<'_> {
             return Err(Error::invalid_request(format!(
                 "`--environment {name}` requires {quorum} operators for `{repository}`, but the policy requires {policy_quorum}"
             ))
-            .hint("the option can raise the quorum, never lower it"));
+            .hint(LOWER_QUORUM_HINT));
         }
 
         let quorum = self.operators.map_or(*quorum, |raised| raised.max(*quorum));

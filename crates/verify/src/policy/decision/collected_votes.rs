@@ -29,6 +29,7 @@ pub(super) struct CollectedVotes<'a> {
     pub(super) images: &'a BTreeMap<Platform, PlatformImage>,
     /// The version that a vote must name to count, if there is one.
     required_version: Option<&'a ReleaseVersion>,
+    now: Timestamp,
     pub(super) votes: Vec<Vote<'a>>,
     pub(super) provenances: Vec<ProvenanceVote<'a>>,
     /// Why statements of a builder about a manifest do not count.
@@ -57,6 +58,7 @@ impl<'a> CollectedVotes<'a> {
         candidate: &'a Candidate,
         images: &'a BTreeMap<Platform, PlatformImage>,
         required_version: Option<&'a ReleaseVersion>,
+        now: Timestamp,
     ) -> Self {
         Self {
             policy,
@@ -64,6 +66,7 @@ impl<'a> CollectedVotes<'a> {
             candidate,
             images,
             required_version,
+            now,
             votes: Vec::new(),
             provenances: Vec::new(),
             rejection_reasons: BTreeMap::new(),
@@ -111,14 +114,9 @@ impl<'a> CollectedVotes<'a> {
         descriptions.min().unwrap_or_default()
     }
 
-    pub(super) fn add_attestation(
-        &mut self,
-        attestation: &'a Attestation,
-        now: Timestamp,
-        purpose: &VerdictPurpose,
-    ) {
+    pub(super) fn add_attestation(&mut self, attestation: &'a Attestation, purpose: &VerdictPurpose) {
         let repository = self.candidate.repository();
-        let vote = Vote::new(attestation, self.policy, self.rule, repository, now, Some(purpose));
+        let vote = Vote::new(attestation, self.policy, self.rule, repository, self.now, Some(purpose));
         match vote {
             Ok(mut vote) => {
                 // A vote with the wrong system does not count, but it can still be a dissent.
@@ -160,12 +158,11 @@ impl<'a> CollectedVotes<'a> {
     pub(super) fn add_provenance(
         &mut self,
         attestation: &'a Attestation<Provenance>,
-        now: Timestamp,
         purpose: &VerdictPurpose,
     ) {
         let repository = self.candidate.repository();
         let Provenance { manifest, system, .. } = attestation.statement();
-        match ProvenanceVote::new(attestation, self.policy, self.rule, repository, now, Some(purpose)) {
+        match ProvenanceVote::new(attestation, self.policy, self.rule, repository, self.now, Some(purpose)) {
             Ok(mut provenance) => {
                 if let Some(detail) = self.describe_system_mismatch(*manifest, *system) {
                     let reason = Reason::SystemMismatch;
@@ -397,6 +394,7 @@ impl<'a> CollectedVotes<'a> {
         must_still_vote: bool,
         is_expected: &dyn Fn(&CommitHash) -> bool,
     ) -> BuilderCell {
+        let builds_platform = system.is_none_or(|system| builder.can_vote_for(system));
         let new_cell = |status, reason: Option<Reason>, detail: Option<String>| BuilderCell {
             builder: builder.name.clone(),
             operator: builder.operator.clone(),
@@ -405,8 +403,8 @@ impl<'a> CollectedVotes<'a> {
             reason,
             content: None,
             statements: BTreeMap::new(),
-            able: builder.has_uncompromised_credential()
-                && system.is_none_or(|system| builder.can_vote_for(system)),
+            able: builds_platform && builder.can_sign_at_or_after(self.now),
+            is_able_now: builds_platform && builder.can_sign_at(self.now),
         };
 
         let result = tally.and_then(|tally| tally.results.get(builder.name.as_str()));

@@ -53,6 +53,16 @@ use crate::attestation::CommitHash;
 
 /// Judges `candidate` under `policy`.
 ///
+/// The verdict is an approval only if all of this holds for one rule of the policy:
+///
+/// - The image has the platforms that the rule requires, and is not withdrawn.
+/// - It belongs to a release that fits `expected`: its commit, and its tags.
+/// - On each judged platform, a quorum of distinct operators has voted for this release, with the same result. `expected`
+///   can raise the quorum of the rule, but never lower it. With `hear_all`, every builder has voted.
+/// - No builder dissents about this release, or has conflicting votes for it.
+///
+/// The signatures in `evidence` are already verified. Release logs and contracts are checked afterwards.
+///
 /// No verified time may be later than `now`. It is an argument, so that the same input always gives the same
 /// verdict.
 pub fn decide(
@@ -119,30 +129,37 @@ impl DecisionInput<'_> {
         extra: ExtraRequirements<'_>,
     ) -> Decision {
         let Self { policy, candidate, expected, .. } = *self;
+
+        // No vote approves an image that is malformed, or that has the wrong platforms (invariant 8).
         let (images, mut refusals) = candidate.check_platform_images(Some(rule));
         let platforms = PlatformRules::new(rule, candidate, &images, expected);
         refusals.extend(platforms.find_refusals(&images));
 
+        // Each commit is counted by itself, against the highest required quorum (invariants 2 and 4).
         let required = highest_required_quorum(rule, expected, extra.quorum);
         let mut collected = self.collect_votes(rule, &images, extra.version);
         let commits =
             judge_commits(&collected, &images, &platforms, required.quorum.get() as usize, expected);
 
+        // Several commits can have this image, and each of them is a release of its own (invariant 33).
         let mut requested_images = images.clone();
         requested_images.retain(|platform, _| expected.includes_platform(platform));
         let finder = ReleaseFinder::new(rule, &requested_images, expected, required.quorum);
         let releases =
             limit_to_tagged_versions(finder.list_releases(&commits), rule, candidate, expected, hints);
 
+        // A withdrawal refuses the image, whichever of its releases the request names.
         let (withdrawals, is_withdrawal_confirmed) =
             find_withdrawal(policy, candidate.digest(), &collected, &releases);
         let is_withdrawal_disputed = !withdrawals.is_empty() && !is_withdrawal_confirmed;
         refusals.extend(withdrawals);
 
+        // The named release decides. The quorum of another commit does not help it (invariants 32 and 33).
         let selector = ReleaseSelector::new(rule, candidate, &releases, expected, hints);
         let Selection { release, also_named, refusal, awaited } = selector.select_release(extra.group);
         refusals.extend(refusal);
 
+        // Only a met quorum creates an `Approval`, and any refusal discards it (invariant 7).
         let judged = release.as_ref().and_then(|release| commits.get_key_value(&release.group));
         let version = extra.version.or_else(|| release.as_ref()?.version()).cloned();
         let outcome = match release.as_ref().zip(judged) {
@@ -183,6 +200,7 @@ impl DecisionInput<'_> {
         };
         let outcome = if refusals.is_empty() { outcome } else { VerdictOutcome::Refused };
 
+        // The rest explains the outcome, and does not change it.
         let mut verdict = new_verdict(policy, candidate, outcome, refusals);
         verdict.environment = required.environment;
         verdict.distinct_by = rule.distinct_by.clone();
@@ -213,13 +231,13 @@ impl DecisionInput<'_> {
         version: Option<&'a ReleaseVersion>,
     ) -> CollectedVotes<'a> {
         let Self { policy, candidate, evidence, now, expected } = *self;
-        let mut collected = CollectedVotes::new(policy, rule, candidate, images, version);
+        let mut collected = CollectedVotes::new(policy, rule, candidate, images, version, now);
 
         for attestation in &evidence.attestations {
-            collected.add_attestation(attestation, now, &expected.purpose);
+            collected.add_attestation(attestation, &expected.purpose);
         }
         for attestation in &evidence.provenances {
-            collected.add_provenance(attestation, now, &expected.purpose);
+            collected.add_provenance(attestation, &expected.purpose);
         }
         for rejection in &evidence.rejections {
             collected.add_rejection(rejection);

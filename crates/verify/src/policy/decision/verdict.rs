@@ -135,6 +135,9 @@ pub struct BuilderCell {
     pub statements: BTreeMap<Digest, Option<BuildContent>>,
     /// Whether another statement of the builder could count here.
     pub able: bool,
+    /// Whether such a statement would count if the builder signed it now. A key may only become valid later.
+    #[doc(hidden)]
+    pub is_able_now: bool,
 }
 
 /// A statement that is not a vote for this image.
@@ -167,6 +170,12 @@ impl BuilderCell {
     /// Whether another statement of the builder can still count.
     pub fn can_still_count(&self) -> bool {
         self.able && self.reason != Some(Reason::KeyRevoked)
+    }
+
+    /// Whether advice may ask the builder for a vote.
+    #[doc(hidden)]
+    pub fn can_vote_now(&self) -> bool {
+        self.is_able_now && self.can_still_count()
     }
 }
 

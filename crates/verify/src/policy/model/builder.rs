@@ -141,9 +141,27 @@ impl Builder {
     pub fn has_uncompromised_credential(&self) -> bool {
         self.credentials.iter().any(|credential| credential.revoked != Revocation::Compromised)
     }
+
+    /// Whether it has a credential whose signature at `time` would count.
+    #[doc(hidden)]
+    pub fn can_sign_at(&self, time: Timestamp) -> bool {
+        self.credentials.iter().any(|credential| credential.is_valid_at(time))
+    }
+
+    /// Whether it has a credential that is valid at `time`, or that becomes valid later.
+    pub(crate) fn can_sign_at_or_after(&self, time: Timestamp) -> bool {
+        self.credentials.iter().any(|credential| {
+            let earliest = credential.window.from.map_or(time, |from| from.max(time));
+            credential.is_valid_at(earliest)
+        })
+    }
 }
 
 impl BuilderCredential {
+    fn is_valid_at(&self, time: Timestamp) -> bool {
+        self.window.contains_range(time, time) && !self.revoked.is_revoked_at(time)
+    }
+
     /// Whether it is limited to a time span, so that a statement needs a verified time.
     pub fn needs_verified_time(&self) -> bool {
         self.window != ValidityPeriod::default() || matches!(self.revoked, Revocation::From(_))

@@ -1,0 +1,81 @@
+//! Advice only names builders whose signature would count now. Their earlier votes still count.
+
+use quorate_support::{Release, TestEnv};
+use serde_json::json;
+
+use crate::promotion::former_release::edit_policy;
+
+const GARNIX_KEY: &str = "key = \"garnix.key.pub\"";
+const RETIRED: &str = "key = \"garnix.key.pub\"\nrevoked = { from = 2020-01-01T00:00:00Z }";
+
+/// A candidate with the vote of `github`, under a policy that has `credentials` for `garnix`.
+fn start_with_one_vote(credentials: &str) -> (TestEnv, Release) {
+    let env = TestEnv::start();
+    env.quorate(&["key", "generate", "next.key"]).exits(0);
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest_all(&release, &["github"]);
+    edit_policy(&env, GARNIX_KEY, credentials);
+    (env, release)
+}
+
+#[test]
+fn only_a_builder_with_a_valid_key_is_asked_and_counted_as_active() {
+    for (credentials, is_active) in [
+        (RETIRED, false),
+        (r#"keys = [{ key = "garnix.key.pub", until = 2020-01-01T00:00:00Z }]"#, false),
+        (r#"keys = [{ key = "garnix.key.pub", from = 2200-01-01T00:00:00Z }]"#, false),
+        (&RETIRED.replace("2020", "2200"), true),
+        (
+            r#"keys = [{ key = "garnix.key.pub", until = 2020-01-01T00:00:00Z }, { key = "next.key.pub" }]"#,
+            true,
+        ),
+    ] {
+        let (env, release) = start_with_one_vote(credentials);
+        let refused = env.quorate(&["promote", &release.reference]).exits(1).notes("basement");
+        assert_eq!(refused.stderr.contains("garnix"), is_active, "{credentials}: {}", refused.stderr);
+        assert!(is_active || !refused.stdout.contains("--builder garnix"), "{}", refused.stdout);
+
+        let status = env.quorate(&["status", "-o", "json"]).exits(0).json();
+        let missing = if is_active { json!(["garnix", "basement"]) } else { json!(["basement"]) };
+        assert_eq!(status["repositories"][0]["releases"][0]["votes"][0]["missing"], missing, "{status:#}");
+
+        let operators = if is_active { 3 } else { 2 };
+        let check = env.quorate(&["policy", "check"]).exits(0);
+        assert!(check.stdout.contains(&format!("2 of {operators} operators")), "{}", check.stdout);
+        assert!(!check.stderr.contains("can still vote"), "{}", check.stderr);
+        let rule = &env.quorate(&["policy", "check", "-o", "json"]).exits(0).json()["images"][0];
+        assert_eq!((&rule["voices"], &rule["activeOperators"]), (&json!(3), &json!(operators)));
+    }
+}
+
+#[test]
+fn a_quorum_that_needs_a_retired_builder_gets_a_warning_and_no_further_weak_spot() {
+    let (env, release) = start_with_one_vote(GARNIX_KEY);
+    edit_policy(&env, "quorum = 2", "quorum = 3");
+    let list_weak_spots =
+        || env.quorate(&["policy", "check", "-o", "json"]).json()["images"][0]["weak"].clone();
+    let weak_spots = list_weak_spots();
+
+    edit_policy(&env, GARNIX_KEY, RETIRED);
+    env.quorate(&["policy", "check"]).exits(0).notes("only 2 operators can still vote");
+    assert_eq!(list_weak_spots(), weak_spots);
+
+    env.quorate(&["verify", &release.reference, "--quorum", "3"]).exits(1).notes("too few builders");
+}
+
+#[test]
+fn a_vote_of_every_builder_is_not_advised_if_one_is_retired() {
+    let (env, release) = start_with_one_vote(RETIRED);
+    env.attest_all(&release, &["basement"]);
+    env.quorate(&["verify", &release.reference]).exits(0);
+
+    edit_policy(&env, "quorum = 2", "quorum = 2\nhear_all = true");
+    env.quorate(&["verify", &release.reference]).exits(1).notes("garnix").notes("delete it from the");
+}
+
+#[test]
+fn a_policy_that_lacks_a_new_builder_gets_the_advice_of_a_newer_one() {
+    let (env, release) = start_with_one_vote(GARNIX_KEY);
+    env.attest_platforms(&release, "next", &[]).exits(0);
+    env.quorate(&["verify", &release.reference]).exits(1).notes("use its newer policy");
+}
