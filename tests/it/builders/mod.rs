@@ -1,5 +1,6 @@
 //! `init`, CI jobs and the second builder.
 
+mod bad_days;
 pub(crate) mod ci;
 pub(crate) mod init;
 pub(crate) mod init_choices;
