@@ -161,6 +161,18 @@ pub(super) fn find_output_name(installable: &Installable) -> &str {
     installable.attribute().rsplit('.').find(|part| !is_system(part)).unwrap_or(installable.name())
 }
 
+/// The name of an output without its architecture.
+pub(super) fn find_target(installable: &Installable) -> Option<FlakePackage> {
+    let name: FlakePackage = find_output_name(installable).parse().ok()?;
+    Some(split_architecture(&name).map_or(name, |(target, _)| target))
+}
+
+pub(super) fn is_named_like_image(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let has_any = |words: &[&str]| words.iter().any(|word| name.contains(word));
+    has_any(&["image", "docker", "container", "oci"]) && !has_any(&["push", "publish", "load"])
+}
+
 fn package_attribute(name: &str) -> String {
     format!("packages.{SYSTEM_PLACEHOLDER}.{name}")
 }

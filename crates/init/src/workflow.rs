@@ -4,6 +4,7 @@ use quorate_types::oci::NixSystem;
 use quorate_verify::policy::TransparencyLevel;
 
 use crate::existing::DESCRIPTION_KEY;
+use crate::forge::{GITHUB_REGISTRY, GITLAB_REGISTRY};
 use crate::template::{TemplateValues, quote_yaml};
 use crate::{CiSecret, ExistingWorkflows, Forge, ProjectSettings};
 
@@ -11,19 +12,12 @@ const GITHUB_TEMPLATE: &str = include_str!("templates/github.yml");
 const GITLAB_TEMPLATE: &str = include_str!("templates/gitlab.yml");
 const FORGEJO_TEMPLATE: &str = include_str!("templates/forgejo.yml");
 
-/// The registries of github.com and gitlab.com.
-pub(super) const GITHUB_REGISTRY: &str = "ghcr.io";
-pub(super) const GITLAB_REGISTRY: &str = "registry.gitlab.com";
-
 /// The workflow of quorate that builds and signs on GitHub, and its copy in a project.
 pub(super) const IMAGES_WORKFLOW_PATH: &str = ".github/workflows/images.yml";
 pub(super) const COPIED_IMAGES_WORKFLOW_PATH: &str = ".github/workflows/quorate-images.yml";
 
 /// The default systems of `images.yml`.
 pub(super) const DEFAULT_SYSTEMS: [&str; 2] = ["x86_64-linux", "aarch64-linux"];
-
-/// The systems for which Nix builds on the runners of GitHub.
-pub(super) const GITHUB_SYSTEMS: [&str; 3] = ["x86_64-linux", "aarch64-linux", "i686-linux"];
 
 pub(super) fn generate_release_workflow(project: &ProjectSettings) -> String {
     match project.forge {

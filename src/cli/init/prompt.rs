@@ -170,7 +170,7 @@ pub(super) fn set_build(request: &mut InitRequest, build: BuildMethod) {
     let (option, text) = build.to_option();
     request.command.remove("--build");
     request.command.remove("--package");
-    request.command.set(option, &text);
+    request.command.set(option.as_str(), &text);
 
     (request.package, request.build) = match build {
         BuildMethod::Flake(outputs) => (Some(outputs), None),

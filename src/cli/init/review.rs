@@ -4,7 +4,9 @@
 
 use std::fmt::Display;
 
-use quorate_init::{BuildMethod, FlakeOutputs, FlakePackage, Forge, GitTagPattern, list_flake_builds};
+use quorate_init::{
+    BuildMethod, FlakeOutputs, FlakePackage, Forge, GitTagPattern, SettingOption, list_flake_builds,
+};
 use quorate_report::init::{DerivedSettingRow, render_numbered_settings};
 use quorate_types::error::Error;
 
@@ -113,7 +115,7 @@ impl SettingsReview<'_> {
     async fn accept_guesses(&self, proposal: &Proposal) -> Result<Proposal, Error> {
         let mut request = proposal.request.clone();
         for (option, value) in proposal.list_guesses().flat_map(|row| &row.options) {
-            self.set_option(&mut request, option, value)?;
+            self.set_option(&mut request, *option, value)?;
         }
 
         let next = self.propose(request, Some(proposal)).await?;
@@ -128,7 +130,7 @@ impl SettingsReview<'_> {
         let row = proposal.find_row(choice).ok_or_else(|| {
             Error::invalid_request(format!("choose a setting from 1 to {}", proposal.rows.len()))
         })?;
-        let (option, _) = row.options.first().ok_or_else(|| {
+        let &(option, _) = row.options.first().ok_or_else(|| {
             Error::invalid_request("a branch has no versions, so first add git tags to the releases")
         })?;
 
@@ -147,18 +149,18 @@ impl SettingsReview<'_> {
     fn apply_answer(
         &self,
         request: &mut InitRequest,
-        option: &'static str,
+        option: SettingOption,
         answer: &str,
     ) -> Result<(), Error> {
         match option {
-            "--build" | "--package" => {
+            SettingOption::Build | SettingOption::Package => {
                 let is_name = answer.parse::<FlakePackage>().is_ok() && !is_named_like_dockerfile(answer);
                 let images = list_flake_builds(&self.detected.flake_images);
                 if is_name
-                    && (option == "--package"
+                    && (option == SettingOption::Package
                         || images.iter().any(|image| image.value.to_option().1 == answer))
                 {
-                    return self.set_option(request, "--package", answer);
+                    return self.set_option(request, SettingOption::Package, answer);
                 }
                 set_build(
                     request,
@@ -167,27 +169,33 @@ impl SettingsReview<'_> {
                 );
                 Ok(())
             }
-            "--git-tags" | "--branch" => {
+            SettingOption::GitTags | SettingOption::Branch => {
                 (request.git_tags, request.branch) = (None, None);
-                request.command.remove("--git-tags");
-                request.command.remove("--branch");
+                request.command.remove(SettingOption::GitTags.as_str());
+                request.command.remove(SettingOption::Branch.as_str());
 
                 let (first, rest) = answer.split_once([' ', ',']).unwrap_or((answer, ""));
                 if first.contains(['*', '[', '{', '^'])
                     || first.parse::<GitTagPattern>().is_ok() && !first.starts_with("refs/heads/")
                 {
-                    return self.set_option(request, "--git-tags", answer);
+                    return self.set_option(request, SettingOption::GitTags, answer);
                 }
-                self.set_option(request, "--branch", first)?;
-                if rest.is_empty() { Ok(()) } else { self.set_option(request, "--git-tags", rest.trim()) }
+                self.set_option(request, SettingOption::Branch, first)?;
+                if rest.is_empty() {
+                    Ok(())
+                } else {
+                    self.set_option(request, SettingOption::GitTags, rest.trim())
+                }
             }
-            _ => self.set_option(request, option, answer),
+            SettingOption::Image | SettingOption::Platform | SettingOption::ImageTags => {
+                self.set_option(request, option, answer)
+            }
         }
     }
 
-    fn set_option(&self, request: &mut InitRequest, option: &'static str, value: &str) -> Result<(), Error> {
+    fn set_option(&self, request: &mut InitRequest, option: SettingOption, value: &str) -> Result<(), Error> {
         match option {
-            "--image" => {
+            SettingOption::Image => {
                 request.image = Some(parse_image_name(value).map_err(invalid_answer_error)?);
                 // The files of a further image are named after it.
                 if request.earlier.take().is_some() {
@@ -197,38 +205,42 @@ impl SettingsReview<'_> {
                     }
                 }
             }
-            "--platform" => {
+            SettingOption::Platform => {
                 let platforms: Vec<PlatformArg> =
                     flatten_lists(&[value.parse().map_err(invalid_answer_error)?]);
                 request.platforms = platforms.into_iter().map(|PlatformArg(platform)| platform).collect();
             }
-            "--package" => {
+            SettingOption::Package => {
                 let outputs = FlakeOutputs::new(&value.parse().map_err(invalid_answer_error)?)
                     .map_err(invalid_answer_error)?;
                 set_build(request, BuildMethod::Flake(outputs));
             }
-            "--build" => request.build = Some(parse_one_line_command(value).map_err(invalid_answer_error)?),
-            "--branch" => request.branch = Some(value.parse().map_err(invalid_answer_error)?),
-            "--git-tags" => request.git_tags = Some(value.parse().map_err(invalid_answer_error)?),
-            _ => request.image_tag_prefix = Some(value.parse().map_err(invalid_answer_error)?),
+            SettingOption::Build => {
+                request.build = Some(parse_one_line_command(value).map_err(invalid_answer_error)?)
+            }
+            SettingOption::Branch => request.branch = Some(value.parse().map_err(invalid_answer_error)?),
+            SettingOption::GitTags => request.git_tags = Some(value.parse().map_err(invalid_answer_error)?),
+            SettingOption::ImageTags => {
+                request.image_tag_prefix = Some(value.parse().map_err(invalid_answer_error)?)
+            }
         }
 
-        request.command.set(option, value);
+        request.command.set(option.as_str(), value);
         Ok(())
     }
 }
 
-fn describe_answer(option: &str) -> &'static str {
+fn describe_answer(option: SettingOption) -> &'static str {
     match option {
-        "--image" => "The repository, such as `ghcr.io/acme/app`",
-        "--platform" => "The platforms, such as `amd64,arm64`",
-        "--build" | "--package" => {
+        SettingOption::Image => "The repository, such as `ghcr.io/acme/app`",
+        SettingOption::Platform => "The platforms, such as `amd64,arm64`",
+        SettingOption::Build | SettingOption::Package => {
             "A Dockerfile, a flake output such as `.#image`, a command that writes `$RESULT`"
         }
-        "--git-tags" | "--branch" => {
+        SettingOption::GitTags | SettingOption::Branch => {
             "Git tags such as `v*` or `[0-9]*`, a branch such as `main`, both as `main v*`"
         }
-        _ => "The image tag of version 1.4.2, such as `v1.4.2` or `1.4.2`",
+        SettingOption::ImageTags => "The image tag of version 1.4.2, such as `v1.4.2` or `1.4.2`",
     }
 }
 

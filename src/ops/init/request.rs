@@ -3,7 +3,7 @@
 use quorate_init::{
     BUILD_SCRIPT, BUILD_SCRIPT_COMMAND, BuildChoice, BuildMethod, DerivedSetting, ExistingBuild,
     ExistingReleaseJobs, FlakeImage, FlakeOutputs, Forge, GitTagPattern, ImageTagPrefix, ImageVariant,
-    ReleaseBranch, UnclearBuild, WorkflowSource, have_same_name, is_named_like_project,
+    ReleaseBranch, SettingOption, UnclearBuild, WorkflowSource, have_same_name, is_named_like_project,
 };
 use quorate_report::init::InitCommand;
 use quorate_types::error::Error;
@@ -88,7 +88,7 @@ impl InitRequest {
         detected: &DetectedProject,
     ) -> Option<DerivedSetting<Repository>> {
         if let Some(image) = &self.image {
-            return Some(DerivedSetting::from_option(image.clone(), "--image"));
+            return Some(DerivedSetting::from_option(image.clone(), SettingOption::Image));
         }
 
         let usual = detected.old_jobs.derive_image(forge, &detected.home);
@@ -151,14 +151,15 @@ impl InitRequest {
                     if self.image.is_some() { jobs } else { detected.old_jobs.select_release_jobs(None) };
                 jobs.derive_build(&[], &search::find_dockerfiles(top), read_file)
             }
-            (Some(command), _) => {
-                Ok(DerivedSetting::from_option(BuildMethod::Command(command.to_owned()), "--build"))
-            }
+            (Some(command), _) => Ok(DerivedSetting::from_option(
+                BuildMethod::Command(command.to_owned()),
+                SettingOption::Build,
+            )),
             (None, Some(given)) => {
                 let outputs = jobs
                     .use_outputs(given, &detected.flake_images)
                     .map_err(|why| UnclearBuild::because(why.to_string()))?;
-                Ok(DerivedSetting::from_option(BuildMethod::Flake(outputs), "--package"))
+                Ok(DerivedSetting::from_option(BuildMethod::Flake(outputs), SettingOption::Package))
             }
             (None, None) if self.earlier.is_some() || self.variant.is_some() => {
                 let mut old_builds =

@@ -3,7 +3,7 @@
 use quorate_clients::registry::{Access, Registry};
 use quorate_init::{
     BuildMethod, DerivedSetting, DockerfileBuild, ExistingReleaseJobs, FlakeOutputs, Forge, GitTagFormat,
-    LatestTagState, ProjectError, ReleaseBranch, SettingSource,
+    LatestTagState, ProjectError, ReleaseBranch, SettingOption, SettingSource,
 };
 use quorate_report::init::DerivedSettingRow;
 use quorate_types::error::Error;
@@ -79,7 +79,7 @@ impl InitSettings {
         let (git_tags, branch) = choose_releases(request, forge, detected, &jobs, &old_git_tags)?;
 
         let image_tag_prefix = match &request.image_tag_prefix {
-            Some(given) => DerivedSetting::from_option(given.as_str().to_owned(), "--image-tags"),
+            Some(given) => DerivedSetting::from_option(given.as_str().to_owned(), SettingOption::ImageTags),
             None if git_tags.format_tag("") == old_git_tags.value.format_tag("") => jobs.derive_tag_prefix(),
             // A job that pushes the name of its git tag has other image tags now.
             None => find_old_jobs(&detected.checkout.top, &detected.home, &git_tags)
@@ -125,13 +125,13 @@ impl InitSettings {
                 name: "image",
                 derived: self.image.with_value(self.image.value.to_string()),
                 changed_by: "`--image`",
-                options: vec![("--image", self.image.value.to_string())],
+                options: vec![(SettingOption::Image, self.image.value.to_string())],
             };
             let platforms = DerivedSettingRow {
                 name: "platforms",
                 derived: self.systems.with_value(self.join_platforms()),
                 changed_by: "`--platform`",
-                options: vec![("--platform", self.join_platforms().replace(' ', ""))],
+                options: vec![(SettingOption::Platform, self.join_platforms().replace(' ', ""))],
             };
             rows.splice(..0, [image, platforms]);
             rows.push(self.to_image_tags_row(request));
@@ -167,13 +167,13 @@ impl InitSettings {
         let mut options = Vec::new();
         if let Some(branch) = &self.branch.value {
             phrases.push(format!("the branch `{branch}`"));
-            options.push(("--branch", branch.to_string()));
+            options.push((SettingOption::Branch, branch.to_string()));
         }
         if self.releases_git_tags() {
             let pattern = self.git_tags.to_option_value();
             let event = self.git_tags.release_event_types().map_or("", |_| ", with a release on GitHub");
             phrases.push(format!("the tags `{pattern}`{event}"));
-            options.push(("--git-tags", pattern));
+            options.push((SettingOption::GitTags, pattern));
         }
 
         let derived = self.branch.with_value(phrases.join(" and "));
@@ -199,7 +199,7 @@ impl InitSettings {
         let suffix = request.variant.as_ref().map(|name| format!("-{}", name.as_str())).unwrap_or_default();
         let versions = ["1.4.2", "1.4", "1"].map(|version| format!("{prefix}{version}{suffix}, "));
         let derived = self.image_tag_prefix.with_value(versions.concat() + &self.latest_tag);
-        row(derived, vec![("--image-tags", format!("{prefix}{{version}}"))])
+        row(derived, vec![(SettingOption::ImageTags, format!("{prefix}{{version}}"))])
     }
 
     fn join_platforms(&self) -> String {
@@ -239,7 +239,7 @@ fn choose_systems(
 ) -> Result<DerivedSetting<Vec<NixSystem>>, Error> {
     if !request.platforms.is_empty() {
         let systems = request.platforms.iter().map(find_system).collect::<Result<_, _>>()?;
-        return Ok(DerivedSetting::from_option(systems, "--platform"));
+        return Ok(DerivedSetting::from_option(systems, SettingOption::Platform));
     }
     let Some(named) = build.value.flake_outputs().and_then(FlakeOutputs::list_named_systems) else {
         return Ok(old);
@@ -264,7 +264,7 @@ fn choose_releases(
     if let Some(given) = &request.git_tags {
         let git_tags = (detected.checkout.tags.for_option(given, &old_tags.value, forge))
             .map_err(|why| Error::invalid_request(format!("`--git-tags` cannot be used: {why}")))?;
-        return Ok((git_tags, DerivedSetting::from_option(branch, "--git-tags")));
+        return Ok((git_tags, DerivedSetting::from_option(branch, SettingOption::GitTags)));
     }
 
     let setting = if branch.is_none() {
@@ -272,7 +272,7 @@ fn choose_releases(
     } else if old_tags.value.is_released_with(branch.as_ref()) {
         old_tags.with_value(branch)
     } else {
-        DerivedSetting::from_option(branch, "--branch")
+        DerivedSetting::from_option(branch, SettingOption::Branch)
     };
     Ok((old_tags.value.clone(), setting))
 }

@@ -8,16 +8,10 @@ use std::process::Command;
 
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, keyless_root};
-use quorate_support::{AMD64, ARM64, COMMIT, GITHUB_ISSUER, NAR_HASH, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, ARM64, COMMIT, GITHUB_ISSUER, NAR_HASH, ProgramOutput, TestEnv, run_git};
 
 pub(crate) const PIECES: &str = "github.com/OWNER/quorate@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
 pub(crate) const GITHUB_WORKFLOW: &str = ".github/workflows/release-images.yml";
-
-fn git(folder: &Path, words: &[&str]) {
-    let mut git = Command::new("git");
-    git.args(words).current_dir(folder).env("HOME", folder).env("GIT_CONFIG_NOSYSTEM", "1");
-    assert!(git.env_remove("GIT_DIR").status().unwrap().success(), "git {words:?}");
-}
 
 /// A checkout without a commit, in a folder with other files.
 pub(crate) struct Checkout(tempfile::TempDir);
@@ -26,8 +20,8 @@ impl Checkout {
     pub(crate) fn with_origin(origin: &str) -> Self {
         let checkout = Self(tempfile::tempdir().unwrap());
         fs::create_dir(checkout.root()).unwrap();
-        git(&checkout.root(), &["init", "--quiet"]);
-        git(&checkout.root(), &["config", "remote.origin.url", origin]);
+        run_git(&checkout.root(), &["init", "--quiet"]);
+        run_git(&checkout.root(), &["config", "remote.origin.url", origin]);
         checkout
     }
 
@@ -434,8 +428,8 @@ fn latest_ignores_incomplete_releases_branches_and_older_versions() {
     let fulcio = Fulcio::start(&[&github]);
     env.write("root.json", keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[&fulcio]).to_string());
     fs::remove_file(env.path("quorate.toml")).unwrap();
-    git(env.folder(), &["init", "--quiet"]);
-    git(env.folder(), &["config", "remote.origin.url", "https://github.com/Acme/App"]);
+    run_git(env.folder(), &["init", "--quiet"]);
+    run_git(env.folder(), &["config", "remote.origin.url", "https://github.com/Acme/App"]);
     let repository = env.repository();
     let words = [&INIT[..], &["--image", &repository]].concat();
     env.quorate_with(&words, &[("QUORATE_FULCIO_URL", &fulcio.url())]).exits(0);
@@ -696,13 +690,12 @@ fn jobs_use_the_repository_that_quorate_was_installed_from() {
     // Installed from a checkout: only a commit that the remote has is of use to others.
     let source = folder.path().join("source");
     fs::create_dir(&source).unwrap();
-    git(&source, &["init", "--quiet"]);
-    git(&source, &["config", "remote.origin.url", "git@github.com:OWNER/quorate.git"]);
-    let author = ["-c", "user.name=a", "-c", "user.email=a@r.example"];
-    git(&source, &[&author[..], &["commit", "--quiet", "--allow-empty", "--message", "a"]].concat());
+    run_git(&source, &["init", "--quiet"]);
+    run_git(&source, &["config", "remote.origin.url", "git@github.com:OWNER/quorate.git"]);
+    run_git(&source, &["commit", "--quiet", "--allow-empty", "--message", "a"]);
     let path = format!("path+file://{}", source.display());
     assert!(installed(&path).1 > 2);
-    git(&source, &["update-ref", "refs/remotes/origin/main", "HEAD"]);
+    run_git(&source, &["update-ref", "refs/remotes/origin/main", "HEAD"]);
     let (jobs, files) = installed(&path);
     assert!(jobs.contains("    uses: OWNER/quorate/.github/workflows/images.yml@") && files == 2, "{jobs}");
 }
@@ -779,11 +772,9 @@ fn releases_are_tagged_as_the_project_does_it() {
             ("https://codeberg.org/acme/app", ".forgejo/workflows/release-images.yml"),
         ] {
             let checkout = Checkout::with_origin(origin);
-            let commit =
-                ["-c", "user.name=a", "-c", "user.email=a@a.example", "commit", "--quiet", "--allow-empty"];
-            git(&checkout.root(), &[&commit[..], &["--message", "one"]].concat());
-            git(&checkout.root(), &["tag", "nightly"]);
-            git(&checkout.root(), &["tag", tag]);
+            run_git(&checkout.root(), &["commit", "--quiet", "--allow-empty", "--message", "one"]);
+            run_git(&checkout.root(), &["tag", "nightly"]);
+            run_git(&checkout.root(), &["tag", tag]);
             checkout.run(&["key", "generate", "../ci.key"]).exits(0);
             let next =
                 checkout.run(&[&INIT[..], &["--public-key", "../ci.key.pub"]].concat()).exits(0).stderr;
@@ -952,16 +943,16 @@ fn copies_download_the_program_that_wrote_them() {
     fs::create_dir(folder.path().join("bin")).unwrap();
     fs::hard_link(env!("CARGO_BIN_EXE_quorate"), &program).unwrap();
     fs::create_dir_all(source.join(".github/actions/setup")).unwrap();
-    git(&source, &["init", "--quiet"]);
+    run_git(&source, &["init", "--quiet"]);
     // git reads the repository of quorate from this folder.
     let local = format!("[url \"{}\"]\ninsteadOf = https://git.example/acme/quorate\n", source.display());
     fs::write(folder.path().join(".gitconfig"), local).unwrap();
     for (archives, is_copied) in [("00ff=https://git.example/quorate.tar.gz", true), ("'$(id)'", false)] {
         let line = format!("released_archives='{archives}'\n");
         fs::write(source.join(".github/actions/setup/setup.sh"), &line).unwrap();
-        git(&source, &["add", "--all"]);
-        quorate_support::run_git(&source, &["commit", "--quiet", "--message", "pin"]);
-        let commit = quorate_support::run_git(&source, &["rev-parse", "HEAD"]);
+        run_git(&source, &["add", "--all"]);
+        run_git(&source, &["commit", "--quiet", "--message", "pin"]);
+        let commit = run_git(&source, &["rev-parse", "HEAD"]);
         let name = format!("quorate 0.1.0 (git+https://git.example/acme/quorate#{commit})");
         fs::write(
             folder.path().join(".crates2.json"),

@@ -3,10 +3,9 @@
 use quorate_types::nix::{Installable, Installables, SYSTEM_PLACEHOLDER};
 use quorate_types::oci::NixSystem;
 
-use super::build::is_named_like_image;
 use super::{BuildMethod, DerivedSetting, ExistingReleaseJobs};
-use crate::flake_outputs::{find_output_name, split_architecture};
-use crate::{ExistingBuild, FlakeImage, FlakeOutputs, FlakePackage};
+use crate::flake_outputs::{find_output_name, find_target, is_named_like_image, split_architecture};
+use crate::{ExistingBuild, FlakeImage, FlakeOutputs};
 
 /// The platform of an attribute that names none, such as `.#release.image`. quorate's module and most runners have this one.
 const UNNAMED_PLATFORM: &str = "amd64";
@@ -48,12 +47,6 @@ impl ExistingReleaseJobs<'_> {
             .then(|| "`init` cannot see that this is an image; `rebuild --check` asks Nix".to_owned());
         Some(DerivedSetting::from_line(BuildMethod::Flake(outputs), line).guessed_if([doubt]))
     }
-}
-
-/// The name of an output without its architecture.
-pub(super) fn find_target(installable: &Installable) -> Option<FlakePackage> {
-    let name: FlakePackage = find_output_name(installable).parse().ok()?;
-    Some(split_architecture(&name).map_or(name, |(target, _)| target))
 }
 
 fn find_image<'a>(installable: &Installable, flake_images: &'a [FlakeImage]) -> Option<&'a FlakeImage> {

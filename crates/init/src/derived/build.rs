@@ -3,9 +3,11 @@
 use quorate_types::oci::Repository;
 
 use super::old_builds::PushedBuild;
-use super::{BuildMethod, DerivedSetting, ExistingReleaseJobs, SettingSource, join_first_distinct};
+use super::{
+    BuildMethod, DerivedSetting, ExistingReleaseJobs, SettingOption, SettingSource, join_first_distinct,
+};
 use crate::build_script::{BUILD_SCRIPT, find_own_script, run_own_script};
-use crate::flake_outputs::split_architecture;
+use crate::flake_outputs::{is_named_like_image, split_architecture};
 use crate::{
     DockerfileBuild, ExistingBuild, FileLine, FlakeImage, FlakeOutputError, FlakeOutputs, FlakePackage,
     ImageVariant,
@@ -213,8 +215,10 @@ impl ExistingReleaseJobs<'_> {
             let is_other_variant = choice.variant.as_ref() != self.variant;
             (choice.repository.is_some(), is_other_variant, choice.build.value.to_option() != given_option)
         });
-        let without_old_job =
-            || DerivedSetting { source: SettingSource::Given("--build"), ..use_new_dockerfile(given) };
+        let without_old_job = || DerivedSetting {
+            source: SettingSource::Given(SettingOption::Build),
+            ..use_new_dockerfile(given)
+        };
         best.map_or_else(without_old_job, |choice| choice.build)
     }
 
@@ -277,12 +281,6 @@ impl ExistingReleaseJobs<'_> {
 
         built
     }
-}
-
-pub(super) fn is_named_like_image(name: &str) -> bool {
-    let name = name.to_ascii_lowercase();
-    let has_any = |words: &[&str]| words.iter().any(|word| name.contains(word));
-    has_any(&["image", "docker", "container", "oci"]) && !has_any(&["push", "publish", "load"])
 }
 
 /// The build with which the new jobs repeat an old one. `built_images` are the images among the outputs that old jobs build.

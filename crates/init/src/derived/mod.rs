@@ -15,7 +15,7 @@ use quorate_types::oci::{NixSystem, Platform, Repository};
 
 pub use self::build::{BuildChoice, UnclearBuild, list_flake_builds};
 pub use self::old_builds::SeparatePush;
-pub use self::setting::{DerivedSetting, SettingSource};
+pub use self::setting::{DerivedSetting, SettingOption, SettingSource};
 use crate::existing::{CiImageJob, DockerfileBuild, ImagePush, PushedTagKind};
 use crate::workflow::DEFAULT_SYSTEMS;
 use crate::{
@@ -41,11 +41,11 @@ impl BuildMethod {
     }
 
     /// The option of `init` that selects this build, and its value.
-    pub fn to_option(&self) -> (&'static str, String) {
+    pub fn to_option(&self) -> (SettingOption, String) {
         match self {
-            Self::Flake(outputs) => ("--package", outputs.to_option_value()),
-            Self::Command(command) => ("--build", command.clone()),
-            Self::Dockerfile(build) => ("--build", build.to_option_value()),
+            Self::Flake(outputs) => (SettingOption::Package, outputs.to_option_value()),
+            Self::Command(command) => (SettingOption::Build, command.clone()),
+            Self::Dockerfile(build) => (SettingOption::Build, build.to_option_value()),
         }
     }
 

@@ -2,9 +2,9 @@
 
 use quorate_types::oci::Repository;
 
-use super::attributes::find_target;
 use super::{BuildMethod, ExistingReleaseJobs, have_same_name};
 use crate::existing::{CiImageJob, ImagePush, PushedTagKind};
+use crate::flake_outputs::find_target;
 use crate::{ExistingBuild, FileLine, ImageVariant};
 
 /// A build of an old job, and the pushes of its image.

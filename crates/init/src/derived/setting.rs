@@ -15,13 +15,45 @@ pub struct DerivedSetting<T> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SettingSource {
     /// The user gave this option.
-    Given(&'static str),
+    Given(SettingOption),
     /// These places, such as `release.yml:12`, state the value.
     Read(String),
     /// A phrase such as `the default`. It is enough for a project that has released no image yet.
     Assumed(String),
     /// The value may differ from the old release, so the user decides.
     Guessed(String),
+}
+
+/// An option of `init` that sets a derived setting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SettingOption {
+    Image,
+    Platform,
+    Build,
+    Package,
+    Branch,
+    GitTags,
+    ImageTags,
+}
+
+impl SettingOption {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Image => "--image",
+            Self::Platform => "--platform",
+            Self::Build => "--build",
+            Self::Package => "--package",
+            Self::Branch => "--branch",
+            Self::GitTags => "--git-tags",
+            Self::ImageTags => "--image-tags",
+        }
+    }
+}
+
+impl fmt::Display for SettingOption {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
 }
 
 impl fmt::Display for SettingSource {
@@ -36,7 +68,7 @@ impl fmt::Display for SettingSource {
 }
 
 impl<T> DerivedSetting<T> {
-    pub fn from_option(value: T, option: &'static str) -> Self {
+    pub fn from_option(value: T, option: SettingOption) -> Self {
         Self { value, source: SettingSource::Given(option), doubt: None }
     }
 

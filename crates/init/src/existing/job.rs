@@ -3,6 +3,7 @@
 use quorate_diagnosis::shell::ShellWord;
 use quorate_types::oci::{NixSystem, Platform, Repository, Tag};
 
+use super::description::find_description;
 use super::file_line::FileLine;
 use super::old_build::{DockerfileBuild, ExistingBuild};
 use super::step::OldStep;
@@ -10,7 +11,7 @@ use super::trigger::JobTrigger;
 use super::variables::{
     JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT, is_plain_constant,
 };
-use super::yaml::contains_any_ignoring_case;
+use super::yaml::{YamlNode, contains_any_ignoring_case};
 
 /// The tag in the outputs of docker/metadata-action, before the line of its step. The lines of its rules are listed instead of
 /// the lines that use them.
@@ -169,6 +170,19 @@ impl<'a> CiJobReader<'a> {
 
     pub(super) fn file_line(&self, number: usize) -> FileLine {
         FileLine { path: self.path.to_owned(), number }
+    }
+
+    /// Records the step that was just read. On GitLab, `node` is one script of the job.
+    pub(super) fn finish_step(&mut self, node: &YamlNode) {
+        let step = std::mem::take(&mut self.step).finish(self.file_line(node.line), node);
+        if self.job.steps.len() < MAX_FINDINGS {
+            self.job.steps.push(step);
+        }
+
+        if self.job.description.is_none() {
+            let mut lines = node.scalars().into_iter().flat_map(YamlNode::lines);
+            self.job.description = lines.find_map(|(_, text)| find_description(text));
+        }
     }
 
     pub(super) fn finish(mut self) -> CiImageJob {

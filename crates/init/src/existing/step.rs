@@ -1,13 +1,13 @@
 //! The steps of an old job. The readers mark what the new jobs replace, and the user gets a list of everything else.
 
-use super::description::find_description;
-use super::job::{CiJobReader, MAX_FINDINGS};
 use super::yaml::YamlNode;
 use super::{ExistingBuild, FileLine};
 use crate::BuildMethod;
 
 /// Longer titles and names of options are cut.
 const MAX_TITLE_CHARS: usize = 60;
+/// Further options of a step are not listed.
+const MAX_OTHER_OPTIONS: usize = 200;
 /// The whole step is searched for each variable, so further variables are not listed.
 const MAX_CHECKED_VARIABLES: usize = 20;
 /// The inputs and options of a build or push that the readers take over, or that have no effect on the new jobs.
@@ -45,7 +45,7 @@ impl OldStep {
 
     /// Records an input or an option, unless the new build replaces it. Its value may be a secret, and is not kept.
     pub(super) fn add_option(&mut self, line: usize, name: &str, value: &str) {
-        if !is_replaced_option(name, value) && self.other_options.len() < MAX_FINDINGS {
+        if !is_replaced_option(name, value) && self.other_options.len() < MAX_OTHER_OPTIONS {
             self.other_options.push((line, shorten_title(name)));
         }
     }
@@ -59,30 +59,15 @@ impl OldStep {
             }
         }
     }
-}
 
-impl CiJobReader<'_> {
-    /// Records the step that was just read. On GitLab, `node` is one script of the job.
-    pub(super) fn finish_step(&mut self, node: &YamlNode) {
+    /// Completes the step with the title and the caches of its `node`, which begins at `line`.
+    pub(super) fn finish(self, line: FileLine, node: &YamlNode) -> Self {
         let texts = [node.get("name"), node.get("uses"), node.get("run"), node.clone()];
         let title = texts.iter().flat_map(YamlNode::lines).next().map(|(_, text)| shorten_title(text));
         let caches =
             ["cachix-action", "cachix ", "attic", "-cache-action", "nix-cache", "cache-nix", "actions/cache"];
 
-        let step = OldStep {
-            line: self.file_line(node.line),
-            title: title.unwrap_or_default(),
-            uses_nix_cache: node.mentions_any(&caches),
-            ..std::mem::take(&mut self.step)
-        };
-        if self.job.steps.len() < MAX_FINDINGS {
-            self.job.steps.push(step);
-        }
-
-        if self.job.description.is_none() {
-            let mut lines = node.scalars().into_iter().flat_map(YamlNode::lines);
-            self.job.description = lines.find_map(|(_, text)| find_description(text));
-        }
+        Self { line, title: title.unwrap_or_default(), uses_nix_cache: node.mentions_any(&caches), ..self }
     }
 }
 

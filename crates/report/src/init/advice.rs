@@ -1,7 +1,6 @@
 //! The text of `init` on stderr: the derived settings, the files, and then the required steps.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
 use std::path::Path;
 
 use quorate_init::{
@@ -9,12 +8,11 @@ use quorate_init::{
     GeneratedFile, LatestTagState, ProjectSettings, SIGNING_RUNNER_LABEL, SubmodulesAndLfsFiles,
     list_required_secrets,
 };
-use quorate_types::text::to_printable_line;
 use quorate_verify::policy::forge_patterns::ProtectedRefs;
 
 use super::old_steps::list_other_steps;
+use super::paragraph::{AdviceParagraph, write_sections};
 use super::{DerivedSettingRow, InitCommand, InitRun, shorten_copy_path};
-use crate::style::push_line_wrapped_at;
 
 /// The settings that `init` made on the forge.
 #[derive(Debug, Default)]
@@ -45,31 +43,6 @@ pub struct InitAdvice<'a> {
     pub forge_changes: &'a ForgeChanges,
     pub further_steps: &'a [String],
     pub ignored_files: &'a [String],
-}
-
-/// A sentence that is wrapped, and lines below it that stay as they are, because the user copies them.
-pub(super) struct AdviceParagraph {
-    text: String,
-    verbatim_lines: Vec<String>,
-}
-
-impl AdviceParagraph {
-    pub(super) fn new(text: impl Into<String>) -> Self {
-        Self { text: text.into(), verbatim_lines: Vec::new() }
-    }
-
-    pub(super) fn with_lines(mut self, lines: impl IntoIterator<Item = String>) -> Self {
-        self.verbatim_lines.extend(lines);
-        self
-    }
-
-    pub(super) fn write(&self, text: &mut String, label: &str, columns: usize) {
-        let indent = label.chars().count();
-        push_line_wrapped_at(text, label, indent, &to_printable_line(&self.text), columns);
-        for line in &self.verbatim_lines {
-            let _ = writeln!(text, "{:indent$}  {}", "", to_printable_line(line));
-        }
-    }
 }
 
 /// The advice of `init --only build-image`.
@@ -331,14 +304,14 @@ impl InitAdvice<'_> {
     }
 
     fn describe_commit(&self) -> AdviceParagraph {
-        let mut commit = AdviceParagraph::new("commit the files to the default branch");
-        if !self.ignored_files.is_empty() {
-            let paths: BTreeSet<&str> =
-                self.ignored_files.iter().map(|path| shorten_copy_path(path)).collect();
-            commit.text.push_str(". git ignores some, so first run:");
-            commit.verbatim_lines.push(format!("git add -f :/{}", Vec::from_iter(paths).join(" :/")));
+        const COMMIT: &str = "commit the files to the default branch";
+        if self.ignored_files.is_empty() {
+            return AdviceParagraph::new(COMMIT);
         }
-        commit
+
+        let paths: BTreeSet<&str> = self.ignored_files.iter().map(|path| shorten_copy_path(path)).collect();
+        AdviceParagraph::new(format!("{COMMIT}. git ignores some, so first run:"))
+            .with_lines([format!("git add -f :/{}", Vec::from_iter(paths).join(" :/"))])
     }
 
     /// The step for a project whose old jobs may have left a release, if the registry was not read.
@@ -403,29 +376,5 @@ impl InitAdvice<'_> {
             None => format!("git tag {tag} && git push origin {tag}"),
         };
         AdviceParagraph::new(text).with_lines([command])
-    }
-}
-
-/// Writes lists with their headings. An empty list is left out.
-fn write_sections(text: &mut String, sections: &[(&str, Vec<AdviceParagraph>)], columns: usize) {
-    for (heading, paragraphs) in sections.iter().filter(|(_, paragraphs)| !paragraphs.is_empty()) {
-        let _ = writeln!(text, "{heading}:");
-        for paragraph in paragraphs {
-            paragraph.write(text, "  - ", columns);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn sentences_are_wrapped_and_commands_stay_whole() {
-        let mut text = String::new();
-        let step = AdviceParagraph::new("push a git tag to release:")
-            .with_lines(["git push origin v1.0.0".to_owned()]);
-        step.write(&mut text, "  1. ", 20);
-        assert_eq!(text, "  1. push a git tag\n     to release:\n       git push origin v1.0.0\n");
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use quorate_init::{BuildMethod, GeneratedFile};
 
-use super::advice::AdviceParagraph;
+use super::paragraph::AdviceParagraph;
 use super::{DerivedSettingRow, shorten_copy_path};
 use crate::style::quote_for_shell;
 
@@ -53,7 +53,7 @@ impl InitCommand {
         for (option, value) in
             settings.iter().filter(|row| row.derived.is_guess()).flat_map(|row| &row.options)
         {
-            command.set(option, value);
+            command.set(option.as_str(), value);
         }
 
         let text = "This command repeats these settings without a question:";

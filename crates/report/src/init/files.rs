@@ -2,7 +2,8 @@
 
 use quorate_init::{BUILD_SCRIPT, GeneratedFile, POLICY_PATH, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH};
 
-use super::advice::{AdviceParagraph, InitAdvice};
+use super::advice::InitAdvice;
+use super::paragraph::AdviceParagraph;
 use super::shorten_copy_path;
 
 impl InitAdvice<'_> {

@@ -4,7 +4,8 @@ use quorate_init::{ExistingBuild, Forge, LatestTagState, POLICY_PATH};
 use quorate_types::oci::NixSystem;
 use quorate_verify::attestation::summary::SUMMARY_V1;
 
-use super::advice::{AdviceParagraph, InitAdvice};
+use super::advice::InitAdvice;
+use super::paragraph::AdviceParagraph;
 use crate::printed_command::PrintedCommand;
 
 impl InitAdvice<'_> {

@@ -6,6 +6,7 @@ mod files;
 mod later;
 mod old_release;
 mod old_steps;
+mod paragraph;
 mod release_bots;
 mod second_builder;
 mod settings;

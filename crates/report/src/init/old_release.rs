@@ -4,8 +4,9 @@ use quorate_init::{
     BuildChoice, ExistingReleaseJobs, Forge, ImageVariant, LatestTagState, POLICY_PATH, PushingLineKind,
 };
 
-use super::advice::{AdviceParagraph, InitAdvice};
+use super::advice::InitAdvice;
 use super::old_steps::list_other_steps;
+use super::paragraph::AdviceParagraph;
 
 /// More lines of old jobs are only listed by their numbers.
 const MAX_OLD_JOB_LINES: usize = 3;
@@ -102,7 +103,7 @@ impl InitAdvice<'_> {
         let run = self.run.filter(|_| !self.other_builds.is_empty())?;
         let format_command = |BuildChoice { build, repository, variant }: &BuildChoice| {
             let (option, value) = build.value.to_option();
-            let command = run.command.to_further_image().with_values(option, [value]);
+            let command = run.command.to_further_image().with_values(option.as_str(), [value]);
             match (repository, variant) {
                 (Some(repository), _) => command.with_values("--image", [repository]),
                 (None, Some(variant)) => command.with_values("--variant", [variant.as_str()]),

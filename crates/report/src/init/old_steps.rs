@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_init::{BuildMethod, ExistingReleaseJobs, FileLine, OldStep};
 use quorate_types::text::to_printable_line;
 
-use super::advice::AdviceParagraph;
+use super::paragraph::AdviceParagraph;
 
 /// The note that precedes all other output, if a job only joins the images of other jobs.
 pub fn describe_merge_job(line: &FileLine) -> String {

@@ -2,7 +2,8 @@
 
 use quorate_init::Forge;
 
-use super::advice::{AdviceParagraph, InitAdvice};
+use super::advice::InitAdvice;
+use super::paragraph::AdviceParagraph;
 
 const RELEASE_PLEASE: &str = "release-please";
 const SEMANTIC_RELEASE: &str = "semantic-release";

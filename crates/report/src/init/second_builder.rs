@@ -7,7 +7,8 @@ use quorate_init::{
 use quorate_types::oci::NixSystem;
 use quorate_verify::policy::TransparencyLevel;
 
-use super::advice::{AdviceParagraph, InitAdvice};
+use super::advice::InitAdvice;
+use super::paragraph::AdviceParagraph;
 use crate::printed_command::PrintedCommand;
 
 /// The placeholder for a repository that belongs to the second builder.

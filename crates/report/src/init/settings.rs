@@ -1,8 +1,8 @@
 //! The settings of `init` as a table.
 
-use quorate_init::{DerivedSetting, SettingSource};
+use quorate_init::{DerivedSetting, SettingOption, SettingSource};
 
-use super::advice::AdviceParagraph;
+use super::paragraph::AdviceParagraph;
 
 /// A setting of the project as text, with its source.
 pub struct DerivedSettingRow {
@@ -11,7 +11,7 @@ pub struct DerivedSettingRow {
     /// The options that change the setting.
     pub changed_by: &'static str,
     /// The options that give the setting this value.
-    pub options: Vec<(&'static str, String)>,
+    pub options: Vec<(SettingOption, String)>,
 }
 
 impl DerivedSettingRow {
