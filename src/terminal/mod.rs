@@ -143,6 +143,11 @@ impl Printer {
         Ok((read > 0).then(|| answer.trim().to_owned()))
     }
 
+    /// Whether a person sees results and messages on one screen.
+    pub(crate) fn shows_both_streams(self) -> bool {
+        !self.quiet && std::io::stdout().is_terminal() && std::io::stderr().is_terminal()
+    }
+
     /// The width to which messages are wrapped. `None` if stderr is not a terminal.
     pub(crate) fn message_columns(self) -> Option<usize> {
         // A CI runner would execute a command at the start of a new line.

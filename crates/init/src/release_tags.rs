@@ -193,7 +193,18 @@ impl GitTagFormat {
             let width = last.len();
             Some(format!("{line}.{number:0width$}"))
         });
-        self.format_tag(next.as_deref().unwrap_or("1.0.0"))
+        let tag = self.format_tag(next.as_deref().unwrap_or("1.0.0"));
+
+        // After `v1.10.2` and `v1.11`, a fix would move the image tag of `v1.12`.
+        let mut versions = self.tags.iter().filter_map(|tag| tag.strip_prefix(&self.prefix));
+        let has_fixes = versions.any(|version| count_numbers(version) == 3);
+        if has_fixes && count_numbers(&highest) == 2 { tag + ".0" } else { tag }
+    }
+
+    /// The version of [`Self::next_tag`], if it has two numbers. Its image tag is also the tag of its line, which moves.
+    pub fn find_short_next_version(&self) -> Option<String> {
+        let tag = self.next_tag();
+        tag.strip_prefix(&self.prefix).filter(|version| count_numbers(version) == 2).map(str::to_owned)
     }
 
     /// The filter `tags` of a workflow. It has the patterns of the old job, except for those that include tags of another form,
@@ -237,6 +248,11 @@ impl GitTagFormat {
     }
 }
 
+/// The numbers at the start of a version: 3 for `1.4.2`.
+fn count_numbers(version: &str) -> usize {
+    version.split('.').take_while(|part| part.parse::<u64>().is_ok()).count()
+}
+
 fn is_usual_prefix(prefix: &str) -> bool {
     matches!(prefix, "" | "v")
 }
@@ -253,6 +269,8 @@ mod tests {
             (&["0.6.0-rc.1", "0.5.0"], "0.6.0"),
             (&["v1.8.0rc1", "v1.7.0"], "v1.8.0"),
             (&["2026.03"], "2026.04"),
+            (&["v1.11", "v1.10.2"], "v1.12.0"),
+            (&["v1.11", "v1.11-rc.1", "chart-1.0.2"], "v1.12"),
         ] {
             assert_eq!(GitTagFormat::from_existing_tags(tags.iter().copied()).next_tag(), next, "{tags:?}");
         }

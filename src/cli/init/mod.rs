@@ -24,7 +24,7 @@ use quorate_types::oci::{Reference, Repository};
 use quorate_verify::policy::TransparencyLevel;
 
 use self::part::InitPart;
-use self::prompt::{TerminalPrompt, parse_one_line_command};
+use self::prompt::{TerminalPrompt, asks_optional_questions, parse_one_line_command};
 use self::review::{Proposal, SettingsReview};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS};
@@ -37,7 +37,6 @@ use crate::ops::init::{
     DetectedProject, ForgeApi, InitPlan, InitRequest, PrivateSigstore, ProgramOrigin, detect_project_home,
     find_checkout, require_files_absent,
 };
-use crate::terminal::is_interactive;
 
 /// The value of `--pieces` for a project that wants copies.
 const COPIES: &str = "copies";
@@ -48,8 +47,8 @@ const FORGE_TIMEOUT_SECONDS: u64 = 60;
 ///
 /// Afterwards, each git tag such as `v1.4.2` is released by the CI jobs of the project. `init` derives the settings from
 /// the flake or Dockerfile, the git tags, the workflows that push images today, and the current `latest`. It shows each
-/// setting with its source. On a terminal, it asks for values that it cannot find. If a setting is a guess, it lets you
-/// change the settings before it writes a file. Only `--only actions` overwrites files.
+/// setting with its source. On a terminal, it asks for values that it cannot find. If a setting is a guess and `CI` is not
+/// set, it lets you change the settings before it writes a file. Only `--only actions` overwrites files.
 ///
 /// For a Dockerfile, `init` also writes the script `build-image`, which the CI jobs and `quorate rebuild` run. To add
 /// another image to the policy, run `init` again with `--image` or `--variant`, and with `--build` or `--package`.
@@ -200,16 +199,18 @@ impl CliCommand for InitArgs {
 impl InitArgs {
     async fn write_project(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let detected = self.detect_project(session).await?;
-        if let Some(line) = detected.old_jobs.select_release_jobs(self.image.as_ref()).find_merge_job()
+        let columns = session.printer.message_columns().unwrap_or(usize::MAX);
+        let old_jobs = detected.old_jobs.select_release_jobs(self.image.as_ref());
+        if let Some(note) = report::render_kept_build_note(&old_jobs, columns)
             && !detected.checkout.top.join(POLICY_PATH).exists()
         {
-            session.print_note(&report::describe_merge_job(line));
+            session.printer.print_message(&note);
         }
 
         let (forge, mut request) = self.start_request(&detected, session).await?;
         let origin = self.choose_pieces(&mut request, forge, &detected.home, session).await?;
         let review = SettingsReview { session, detected: &detected, forge, is_offline: self.offline };
-        let Proposal { request, settings, .. } = review.settle(request).await?;
+        let Proposal { request, settings, is_reviewed, .. } = review.settle(request).await?;
 
         let plan = InitPlan::new(&request, forge, detected, settings, &origin).await?;
         if plan.project.build_lacks_result() {
@@ -236,12 +237,9 @@ impl InitArgs {
             session.warn(failure);
         }
 
-        let advice = plan.render_advice(
-            &forge_changes,
-            self.dry_run,
-            session.printer.message_columns().unwrap_or(usize::MAX),
-        );
-        Ok(CommandOutput::success(plan.to_report(!self.dry_run)).with_notes([advice]))
+        let advice = plan.render_advice(&forge_changes, self.dry_run, is_reviewed, columns);
+        let report = plan.to_report(!self.dry_run, session.printer.shows_both_streams());
+        Ok(CommandOutput::success(report).with_notes([advice]))
     }
 
     async fn find_home(&self) -> Result<ForgeRepository, Error> {
@@ -391,7 +389,7 @@ impl InitArgs {
             return Ok(origin);
         }
 
-        if is_interactive() {
+        if asks_optional_questions() {
             request.workflow_source =
                 TerminalPrompt::new(session.printer).ask_for_pieces(forge, home).await?;
             request.command.set("--pieces", &PiecesArg(request.workflow_source.clone()).to_string());

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::ValueEnum;
 use quorate_init::{BUILD_SCRIPT, Forge, GeneratedFile};
-use quorate_report::init::{InitReport, render_file_previews, render_script_advice};
+use quorate_report::init::{InitReport, InitRun, render_file_previews, render_script_advice};
 use quorate_system::ci::git;
 use quorate_system::files::new_files::create_all_or_none;
 use quorate_types::error::Error;
@@ -40,11 +40,18 @@ impl InitArgs {
 
         request.command = request.command.with_values("--only", [BUILD_SCRIPT]);
         let review = SettingsReview { session, detected: &detected, forge, is_offline: true };
-        let Proposal { request, settings, rows } = review.settle(request).await?;
+        let Proposal { request, settings, rows, is_reviewed } = review.settle(request).await?;
 
         let jobs = detected.old_jobs.select_release_jobs(Some(&settings.image.value));
         let columns = session.printer.message_columns().unwrap_or(usize::MAX);
-        let advice = render_script_advice(&rows, &request.command, &jobs, &settings.build.value, columns);
+        let run = InitRun {
+            command: &request.command,
+            build: &settings.build.value,
+            checkout_root: &detected.checkout.top,
+            written_files: &[],
+            has_reviewed_settings: is_reviewed,
+        };
+        let advice = render_script_advice(&run, &rows, &jobs, columns);
 
         let files = vec![settings.render_script()?];
         if self.dry_run {
@@ -94,7 +101,12 @@ impl InitArgs {
             notes.push(format!("git ignores some files, so run:\n  git add -f :/{}", ignored.join(" :/")));
         }
 
-        CommandOutput::success(InitReport { checkout_root: top, files, is_written: !self.dry_run })
-            .with_notes(notes)
+        CommandOutput::success(InitReport {
+            checkout_root: top,
+            files,
+            is_written: !self.dry_run,
+            has_shown_paths: false,
+        })
+        .with_notes(notes)
     }
 }

@@ -8,6 +8,7 @@ use quorate_init::{
     UnclearBuild, WorkflowSource,
 };
 use quorate_report::style::quote_for_shell;
+use quorate_system::ci;
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 
@@ -19,6 +20,11 @@ use crate::terminal::{Printer, is_interactive};
 
 /// The most questions of a run. If more values are missing, it lists the options instead.
 const MAX_QUESTIONS: usize = 3;
+
+/// Whether to ask a question without which the run can go on. A CI job can have a terminal on which no person types.
+pub(super) fn asks_optional_questions() -> bool {
+    is_interactive() && !ci::is_ci_job()
+}
 
 /// Asks the user, if the run has a terminal.
 pub(super) struct TerminalPrompt {
@@ -141,6 +147,13 @@ impl TerminalPrompt {
             first_question.push_str("\nits number:");
         }
 
+        if *value == MissingValue::JobImage {
+            first_question.insert_str(
+                0,
+                &format!("{}\nYou can build and push this image later.\n", describe_job_image()),
+            );
+        }
+
         let mut question = first_question.clone();
         while let Some(answer) = self.read_answer(question).await? {
             match parse(&answer) {
@@ -224,6 +237,7 @@ fn option_for(value: &MissingValue) -> &'static str {
         MissingValue::Image => "--image",
         MissingValue::PublicKey => "--public-key",
         MissingValue::JobImage => "--job-image",
+        MissingValue::Build(unclear) if unclear.offers_only_flakes() => "--package",
         MissingValue::Build(_) => "--build",
         MissingValue::Variant(_) => "--variant",
     }
@@ -265,8 +279,7 @@ fn describe_value(value: &MissingValue) -> String {
 /// How to make the image of `--job-image`.
 fn describe_job_image() -> String {
     format!(
-        "
-a Dockerfile for the job image (for a flake: `FROM nixos/nix` and `RUN nix-env -iA nixpkgs.jq`):
+        "a Dockerfile for the job image (for a flake: `FROM nixos/nix` and `RUN nix-env -iA nixpkgs.jq`):
   FROM moby/buildkit:{BUILDKIT_VERSION}
   RUN apk add --no-cache bash coreutils git git-lfs grep jq tar
   COPY quorate /opt/bin/
@@ -290,7 +303,7 @@ fn missing_options_error(missing: &[MissingValue]) -> Error {
 
     let verb = if missing.len() == 1 { "is" } else { "are" };
     let needs_job_image = missing.contains(&MissingValue::JobImage);
-    let job_image = if needs_job_image { describe_job_image() } else { String::new() };
+    let job_image = if needs_job_image { format!("\n{}", describe_job_image()) } else { String::new() };
 
     Error::invalid_request(format!("{} {verb} missing", options.join(", ")))
         .hint(format!("add these options:{lines}{job_image}"))

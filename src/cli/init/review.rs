@@ -10,11 +10,12 @@ use quorate_init::{
 use quorate_report::init::{DerivedSettingRow, render_numbered_settings};
 use quorate_types::error::Error;
 
-use super::prompt::{TerminalPrompt, parse_build_answer, parse_one_line_command, set_build};
+use super::prompt::{
+    TerminalPrompt, asks_optional_questions, parse_build_answer, parse_one_line_command, set_build,
+};
 use crate::cli::session::CommandSession;
 use crate::cli::value_parsers::{PlatformArg, flatten_lists, parse_image_name};
 use crate::ops::init::{DetectedProject, InitPlan, InitRequest, InitSettings, is_named_like_dockerfile};
-use crate::terminal::is_interactive;
 
 /// Seconds to wait for the registry.
 const REGISTRY_TIMEOUT_SECONDS: u64 = 10;
@@ -32,6 +33,8 @@ pub(super) struct Proposal {
     pub(super) request: InitRequest,
     pub(super) settings: InitSettings,
     pub(super) rows: Vec<DerivedSettingRow>,
+    /// Whether a question has shown these settings.
+    pub(super) is_reviewed: bool,
 }
 
 impl Proposal {
@@ -55,17 +58,24 @@ impl Proposal {
 }
 
 impl SettingsReview<'_> {
-    /// The final settings. Without a terminal, and at the end of its input, the guesses stay.
+    /// The final settings. Without a terminal, in a CI job, and at the end of the input, the guesses stay.
     pub(super) async fn settle(&self, request: InitRequest) -> Result<Proposal, Error> {
         let mut proposal = self.propose(request, None).await?;
-        if !is_interactive() || proposal.list_guesses().next().is_none() {
+        if !asks_optional_questions() || proposal.list_guesses().next().is_none() {
             return Ok(proposal);
         }
 
         let columns = self.session.printer.message_columns().unwrap_or(usize::MAX);
-        while let Some(answer) =
-            self.ask(render_numbered_settings(&proposal.rows, columns) + QUESTION).await?
-        {
+        let mut shown_table = String::new();
+        loop {
+            let table = render_numbered_settings(&proposal.rows, columns);
+            let question =
+                if table == shown_table { QUESTION.to_owned() } else { format!("{table}{QUESTION}") };
+            shown_table = table;
+            let Some(answer) = self.ask(question).await? else {
+                return Ok(Proposal { is_reviewed: true, ..proposal });
+            };
+
             let next = match answer.to_lowercase().as_str() {
                 "" | "y" | "yes" => match self.accept_guesses(&proposal).await {
                     // An accepted guess can change another setting, which the user has not seen yet.
@@ -73,7 +83,7 @@ impl SettingsReview<'_> {
                         if next.list_guesses().next().is_none()
                             && next.list_values().eq(proposal.list_values()) =>
                     {
-                        return Ok(next);
+                        return Ok(Proposal { is_reviewed: true, ..next });
                     }
                     next => next,
                 },
@@ -90,7 +100,6 @@ impl SettingsReview<'_> {
                 Err(error) => self.session.printer.print_error(&error),
             }
         }
-        Ok(proposal)
     }
 
     async fn ask(&self, question: String) -> Result<Option<String>, Error> {
@@ -109,7 +118,7 @@ impl SettingsReview<'_> {
             if is_offline { None } else { Some(session.registry_client(REGISTRY_TIMEOUT_SECONDS)?) };
         let previous = previous.map(|previous| &previous.settings);
         let settings = InitSettings::derive(&request, forge, detected, registry.as_ref(), previous).await?;
-        Ok(Proposal { rows: settings.to_rows(&request, detected), request, settings })
+        Ok(Proposal { rows: settings.to_rows(&request, detected), request, settings, is_reviewed: false })
     }
 
     async fn accept_guesses(&self, proposal: &Proposal) -> Result<Proposal, Error> {

@@ -150,6 +150,7 @@ impl InitPlan {
         &self,
         forge_changes: &ForgeChanges,
         is_preview: bool,
+        has_reviewed_settings: bool,
         columns: usize,
     ) -> String {
         let Self { project, detected, settings, new_key, .. } = self;
@@ -159,6 +160,7 @@ impl InitPlan {
             build: &settings.build.value,
             checkout_root: &detected.checkout.top,
             written_files: if is_preview { &[] } else { &files },
+            has_reviewed_settings,
         };
 
         let advice = InitAdvice {
@@ -179,8 +181,13 @@ impl InitPlan {
         advice.render(is_preview, columns)
     }
 
-    pub(crate) fn to_report(&self, is_written: bool) -> InitReport {
-        InitReport { checkout_root: self.detected.checkout.top.clone(), files: self.list_files(), is_written }
+    pub(crate) fn to_report(&self, is_written: bool, has_shown_paths: bool) -> InitReport {
+        InitReport {
+            checkout_root: self.detected.checkout.top.clone(),
+            files: self.list_files(),
+            is_written,
+            has_shown_paths,
+        }
     }
 
     fn list_files(&self) -> Vec<GeneratedFile> {

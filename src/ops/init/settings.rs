@@ -108,7 +108,7 @@ impl InitSettings {
         outputs.check_systems(&self.systems.value).map_err(|why| {
             Error::invalid_request(why.to_string()).hint(
                 "change `--platform`, or name the image of each platform: `--package 'amd64=.#ONE,arm64=.#OTHER'`. In an \
-                 attribute, `SYSTEM` stands for the system of the platform",
+                 attribute, `SYSTEM` stands for the system of the platform, as in `.#legacyPackages.SYSTEM.app.image`",
             )
         })
     }

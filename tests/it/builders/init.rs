@@ -552,17 +552,17 @@ fn a_project_with_a_dockerfile_needs_no_options() {
         fs::write(checkout.root().join(".github/workflows/docker.yml"), DOCKER_WORKFLOW).unwrap();
         let preview = checkout.run(&[&["init", "--dry-run"], more].concat()).exits(0).stderr;
         let run = checkout.run(&[&["init"], more].concat()).exits(0);
-        let line = "   .github/workflows/docker.yml:9: tags: ghcr.io/acme/app:latest\n";
+        let line = "The job is at .github/workflows/docker.yml:9, but ";
         assert!(run.stderr.contains(line), "{}", run.stderr);
         for step in [
-            "(from .github/workflows/docker.yml:4; to change: `--platform`)",
+            "(from docker.yml:4; to change: `--platform`)",
             "--every 10m --network --build 'sh ./build-image'\n",
         ] {
             assert!(preview.contains(step), "{step}: {preview}");
         }
         assert_eq!(
             run.stderr.contains(if jobs.contains("gitlab") {
-                "start: `nix-x86_64-linux`"
+                "start: `nix-x86_64-linux`. Despite their names, they need no Nix"
             } else {
                 "start: `linux-amd64`"
             }),
@@ -794,6 +794,21 @@ fn releases_are_tagged_as_the_project_does_it() {
 }
 
 #[test]
+fn a_version_with_two_numbers_gets_a_third_number_or_a_warning() {
+    for (tags, next, is_warned) in
+        [(["v1.10.2", "v1.11"], "v1.12.0", false), (["v1.10", "v1.11"], "v1.12", true)]
+    {
+        let checkout = Checkout::with_origin("https://github.com/acme/app");
+        run_git(&checkout.root(), &["commit", "--quiet", "--allow-empty", "--message", "one"]);
+        for tag in tags {
+            run_git(&checkout.root(), &["tag", tag]);
+        }
+        let run = checkout.run(&INIT).exits(0).notes(&format!(" git tag {next} && "));
+        assert_eq!(run.stderr.contains("`1.12` would later move to 1.12.1"), is_warned, "{}", run.stderr);
+    }
+}
+
+#[test]
 fn a_build_command_that_leaves_no_image_gets_a_warning() {
     let checkout = Checkout::with_origin("https://github.com/acme/app");
     for (build, warns) in [
@@ -907,12 +922,7 @@ fn an_ssh_origin_with_a_port_needs_the_web_address() {
 #[test]
 fn an_old_build_can_stay() {
     for (step, build, shown) in [
-        (
-            "{ uses: docker/build-push-action@v6, with: { push: true } }",
-            &["--build", "make"][..],
-            "build-metadata: ${{ steps.build.",
-        ),
-        ("run: ko build --bare ./cmd/app", &[], "--oci-layout-path ko-layout ./cmd/app && "),
+        ("run: ko build --bare ./cmd/app", &[][..], "--oci-layout-path ko-layout ./cmd/app && "),
         ("run: ko build ./$(id)", &[], "--oci-layout-path ko-layout . && "),
         ("run: mvn compile jib:build", &["--build", "make"], "build-metadata: target/jib-image.id"),
     ] {
@@ -1004,12 +1014,12 @@ jobs:
     let words = advice.split_whitespace().collect::<Vec<_>>().join(" ");
     let positions = [
         "image docker.io/acme/site (from .github/workflows/old.yml:7; to change: `--image`)",
-        "platforms linux/arm64 (from .github/workflows/old.yml:6; to change: `--platform`)",
-        "build nix build .#oci (from .github/workflows/old.yml:6; to change: `--package`)",
-        "releases the tags `v*` (from .github/workflows/old.yml",
-        "image tags v1.4.2, v1.4, v1, latest (from .github/workflows/old.yml:7",
+        "platforms linux/arm64 (from old.yml:6; to change: `--platform`)",
+        "build nix build .#oci (from old.yml:6; to change: `--package`)",
+        "releases the tags `v*` (from old.yml",
+        "image tags v1.4.2, v1.4, v1, latest (from old.yml:7",
         " check whether .github/workflows/broken.yml pushes images",
-        "can miss such lines",
+        "can miss one",
     ]
     .map(|text| words.find(text).unwrap_or_else(|| panic!("{text}: {advice}")));
     assert!(positions.is_sorted(), "{advice}");

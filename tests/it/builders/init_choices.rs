@@ -67,8 +67,10 @@ fn several_possible_builds_are_a_question() {
     ] {
         let checkout = project_with(files);
         let question =
-            checkout.run(&["init"]).exits(2).fails_with("several are possible").stderr.replace('\'', "");
+            checkout.run(&["init"]).exits(2).notes("several are possible").stderr.replace('\'', "");
         assert!(!checkout.root().join("quorate.toml").exists());
+        let (last_option, _) = choices[1].split_once(' ').unwrap();
+        assert!(question.contains(&format!("`{last_option}` is missing")), "{question}");
 
         for choice in choices {
             assert!(question.contains(&format!(" {choice} ")), "{choice}: {question}");
@@ -97,17 +99,13 @@ fn a_matrix_has_several_builds() {
     };
 
     let stages = project("slim, full", "--target ${{ matrix.it }} -t ghcr.io/acme/app:latest .");
-    stages.run(&["init"]).exits(2).fails_with("Dockerfile#slim").fails_with("Dockerfile#full");
+    stages.run(&["init"]).exits(2).notes("Dockerfile#slim").notes("Dockerfile#full");
     stages.run(&["init", "--build", "Dockerfile#full"]).exits(0).notes("--build 'Dockerfile#slim'");
     assert!(stages.read("build-image").contains("target=full \\\n    --opt \"build-arg:A=1\""));
 
     let services = project("web, api", "-t ghcr.io/acme/${{ matrix.it }} ${{ matrix.it }}");
-    services
-        .run(&["init"])
-        .exits(2)
-        .fails_with("--build web/Dockerfile")
-        .fails_with("--build api/Dockerfile");
-    services.run(&["init", "--build", "api/Dockerfile"]).exits(2).fails_with("`--image` is missing");
+    services.run(&["init"]).exits(2).notes("--build web/Dockerfile").notes("--build api/Dockerfile");
+    services.run(&["init", "--build", "api/Dockerfile"]).exits(2).notes("error: `--image` is missing");
     services.run(&["init", "--build", "api/Dockerfile", "--image", "ghcr.io/acme/api"]).exits(0);
 }
 
@@ -124,10 +122,7 @@ fn the_only_build_of_the_old_release_is_no_question() {
         .exits(0)
         .notes("image       ghcr.io/acme/docs");
 
-    let run = checkout
-        .run(&["init"])
-        .exits(0)
-        .notes("Dockerfile, with sh ./build-image (from .github/workflows/old.yml:6)");
+    let run = checkout.run(&["init"]).exits(0).notes("Dockerfile, with sh ./build-image (from old.yml:6)");
     run_printed_line(&checkout, &run, "--image ghcr.io/acme/docs").exits(0);
     assert!(checkout.read("build-image-of-docs").contains("\ndockerfile=docs/Dockerfile\n"));
 }
@@ -305,6 +300,22 @@ fn a_release_bot_gets_its_line() {
     assert!(!init("github.com", "- run: make").stderr.contains(start));
     init("gitlab.com", "- run: npx semantic-release").notes("/trigger/pipeline");
     assert!(!init("gitlab.com", "- run: make").stderr.contains("semantic-release"));
+}
+
+#[test]
+fn a_line_that_only_mentions_a_release_bot_is_not_cited() {
+    let filter = workflow_with(
+        "- run: git log -1 | grep -q release-please\n- run: git diff release-please--branches--main",
+    );
+    let bot = workflow_with("- run: make\n- uses: googleapis/release-please-action@v4");
+    let files =
+        [("Dockerfile", EMPTY), (".github/workflows/a.yml", &filter), (".github/workflows/b.yml", &bot)];
+
+    let run = project_with(&files).run(&["init"]).exits(0);
+    run.notes("if release-please (.github/workflows/b.yml:7) creates git tags with the job's own token")
+        .notes("Only then");
+    let run = project_with(&files[..2]).run(&["init"]).exits(0);
+    assert!(!run.stderr.contains("gh workflow run"), "{}", run.stderr);
 }
 
 #[test]

@@ -149,7 +149,7 @@ fn the_rules_of_the_metadata_action_are_listed() {
     tags: ${{ steps.meta.outputs.tags }}";
     let checkout = Checkout::with_steps(steps);
     let versions = [(12, PushingLineKind::ReleaseTag), (13, PushingLineKind::ReleaseTag)];
-    assert_eq!(checkout.list_lines(), [&[(7, PushingLineKind::ImplicitLatest)], &versions[..]].concat());
+    assert_eq!(checkout.list_lines(), [&[(7, PushingLineKind::ReleaseTag)], &versions[..]].concat());
     assert_eq!((checkout.derive_image(), checkout.derive_tag_prefix()), (IMAGE.to_owned(), "v".to_owned()));
     let without_latest = steps.replace("value=edge", "value=edge\n    flavor: latest=false");
     assert_eq!(Checkout::with_steps(&without_latest).list_lines(), versions);
@@ -311,7 +311,7 @@ fn the_build_is_the_build_of_the_old_jobs() {
         script.derive_build("a-image = 1; b-image = 2;").unwrap_err(),
         ["a-image", "b-image", "Dockerfile"]
     );
-    assert_eq!(script.list_lines(), [(6, PushingLineKind::Script)]);
+    assert_eq!(script.list_lines(), [(6, PushingLineKind::UnknownTag)]);
 }
 
 #[test]

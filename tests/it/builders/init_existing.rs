@@ -66,7 +66,7 @@ fn list_build_options(checkout: &Checkout, git_ref: &str) -> String {
 fn the_image_keeps_its_version_and_its_labels() {
     let dockerfile = "ARG GO_VERSION\nFROM scratch\nARG APP_VERSION=dev BUILD_DATE\nARG VERSION=3.19\n";
     let checkout = project_with(&[("Dockerfile", dockerfile), (".github/workflows/old.yml", OLD_WORKFLOW)]);
-    checkout.run(&["init"]).exits(0).notes("labels: description, licenses");
+    checkout.run(&["init"]).exits(0).notes("labels: version, description, licenses");
     let commit = run_git(&checkout.root(), &["rev-parse", "HEAD"]);
 
     let options = list_build_options(&checkout, "refs/tags/v1.4.2");
@@ -89,7 +89,7 @@ fn the_image_keeps_its_version_and_its_labels() {
 }
 
 #[test]
-fn the_output_names_each_obstacle_and_ends_with_the_release() {
+fn the_output_names_each_obstacle_and_ends_with_the_second_builder() {
     let checkout = project_with(&[
         ("Dockerfile", "FROM scratch\n"),
         (".github/workflows/old.yml", OLD_WORKFLOW),
@@ -104,7 +104,12 @@ fn the_output_names_each_obstacle_and_ends_with_the_release() {
         .notes("export-ignore");
 
     assert!(run.stdout.lines().count() + run.stderr.lines().count() <= 48, "{}", run.stderr);
-    assert!(run.stderr.ends_with("git push origin v1.0.0\n"), "{}", run.stderr);
+    let (_, last_step) = run.stderr.split_once("git push origin v1.0.0\n").expect(&run.stderr);
+    assert!(last_step.contains("add a second builder, and set `quorum = 2`"), "{last_step}");
+    assert_eq!(last_step.lines().count(), 1, "{last_step}");
+    for page in run.stderr.split_whitespace().filter(|word| word.starts_with("docs/")) {
+        assert!(fs::exists(page).unwrap(), "{page}");
+    }
 
     let add = run.stderr.lines().find(|line| line.contains("git add -f")).unwrap();
     run_git(&checkout.root(), &add.split_whitespace().skip(1).collect::<Vec<_>>());
@@ -205,7 +210,11 @@ fn each_platform_needs_an_image_of_its_own() {
         project_with(&[("flake.nix", flake)]).run(&[&["init", "--dry-run", "--package"], options].concat())
     };
 
-    init("", &["images.app"]).exits(2).fails_with("`.#images.app` cannot be the image of both");
+    let refused = init("", &["images.app"]).exits(2).fails_with("`.#images.app` cannot be the image of both");
+    refused.fails_with("`.#legacyPackages.SYSTEM.app.image`");
+    init("", &[".#legacyPackages.SYSTEM.app.image"])
+        .exits(0)
+        .notes(".#legacyPackages.aarch64-linux.app.image");
     init("", &["images.app", "--platform", "arm64"])
         .exits(0)
         .notes("--check --package '.#images.app' --platform arm64");

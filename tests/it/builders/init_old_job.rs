@@ -112,7 +112,7 @@ fn the_tags_that_the_old_job_lacks_are_named() {
         ("-t ghcr.io/acme/app:v2 -t ghcr.io/acme/app:v2.1 -t ghcr.io/acme/app:latest", "old.yml:6)"),
     ] {
         let (_, run) = init_dockerfile(&old_workflow(FOR_TAGS, &format!("{PUSH} {more_tags}")), &["v2.1.0"]);
-        run.notes(&format!("v1.4.2, v1.4, v1, latest (from .github/workflows/{source}"));
+        run.notes(&format!("v1.4.2, v1.4, v1, latest (from {source}"));
     }
 }
 
@@ -221,13 +221,52 @@ fn the_jobs_that_the_old_build_waited_for_are_named() {
 }
 
 #[test]
+fn one_instruction_retires_the_old_push() {
+    let metadata = "make
+      - id: names
+        uses: docker/metadata-action@v5
+        with:
+          images: ghcr.io/acme/app
+          tags: |
+            type=semver,pattern=v{{version}}
+            type=semver,pattern=v{{major}}.{{minor}}
+            type=semver,pattern=v{{major}}
+      - { uses: docker/build-push-action@v6, with: { push: true, tags: '${{ steps.names.outputs.tags }}' } }";
+    let with_unread_tag = format!("{PUSH}\n      - run: docker push ghcr.io/acme/app:$(cat NAME)");
+    for (steps, places) in [
+        (PUSH, "The job is at .github/workflows/old.yml:6"),
+        (metadata, "The job is at .github/workflows/old.yml:8, old.yml:12, old.yml:13, old.yml:14"),
+        (&with_unread_tag, "The job is at .github/workflows/old.yml:6, and perhaps at old.yml:7"),
+        ("make push-image", "The job may be at .github/workflows/old.yml:6"),
+        ("docker login", "No such job was found"),
+    ] {
+        let (_, run) = init_dockerfile(&old_workflow(FOR_TAGS, steps), &[]);
+        let run = run
+            .notes(&format!("delete the job that pushes `latest` or a version, or its push; removing only its tags is not enough. {places}, but "));
+        assert!(!run.stderr.contains("flavor") && !run.stderr.contains("type=semver"), "{}", run.stderr);
+        run.notes(&format!("such as a deployment, must now follow the job `release` in {NEW_WORKFLOW}\n"));
+    }
+
+    let files = [
+        ("Dockerfile", "FROM scratch\n"),
+        (".gitlab-ci.yml", "image:\n  script: docker push $CI_REGISTRY_IMAGE\n"),
+    ];
+    let (_, run) = init_with(
+        &files,
+        &[],
+        &["--source-uri", "https://gitlab.com/acme/app", "--job-image", "a.example/b:1"],
+    );
+    run.notes("The job is at .gitlab-ci.yml:2, but ").notes("follow the job `quorate:promote`");
+}
+
+#[test]
 fn the_steps_are_for_what_the_project_has() {
     let (_, run) = init_with(
         &[("Dockerfile", "FROM scratch\n"), (OLD_WORKFLOW, &old_workflow("push", "make"))],
         &[],
         &[],
     );
-    for unseen in ["workflow run", "adopt", "old job", "  6. "] {
+    for unseen in ["workflow run", "adopt", "old job", "  7. "] {
         assert!(!run.stderr.contains(unseen), "{unseen}: {}", run.stderr);
     }
     for path in run.stdout.lines() {

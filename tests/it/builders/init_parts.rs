@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::init::GITHUB_WORKFLOW;
+use super::init_choices::workflow_with;
 use super::init_existing::project_with;
 
 const DOCKERFILE: (&str, &str) = ("Dockerfile", "FROM scratch\n");
@@ -27,6 +28,29 @@ fn the_script_is_for_the_image_of_the_policy() {
     fs::remove_file(checkout.root().join("build-image")).unwrap();
     assert_eq!(checkout.run(&ONLY_SCRIPT).exits(0).stdout, "build-image\n");
     assert_eq!(checkout.read_all(), complete);
+}
+
+#[test]
+fn the_build_job_keeps_its_attestations_and_gets_the_settings_of_the_script() {
+    let old = workflow_with(
+        "\
+- { id: meta, uses: docker/metadata-action@v6, with: { images: ghcr.io/acme/app } }
+- uses: docker/build-push-action@v7
+  with:
+    labels: ${{ steps.meta.outputs.labels }}
+    annotations: ${{ steps.meta.outputs.annotations }}
+    sbom: true
+    provenance: mode=max
+    cache-from: type=gha
+    build-contexts: theme=../theme
+    outputs: type=image,name=ghcr.io/acme/app,push-by-digest=true,push=true,rewrite-timestamp=true",
+    );
+    let run = project_with(&[DOCKERFILE, (".github/workflows/old.yml", &old)]).run(&ONLY_SCRIPT).exits(0);
+    let run = run.notes("guesses these arguments and labels: version, ");
+    let run = run.notes("old.yml:\n      line 14: the option `build-contexts`\nNext steps:");
+    run.notes("See docs/merge-job.md")
+        .notes(" sh ./build-image --settings\n")
+        .notes("second builder: see docs/rebuilder.md");
 }
 
 #[test]

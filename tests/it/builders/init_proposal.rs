@@ -136,7 +136,8 @@ fn a_value_that_was_read_is_no_guess_and_no_question() {
     let run =
         run_on_terminal(&checkout, "quorate init --source-uri https://codeberg.org/acme/app", &[]).exits(0);
     assert!(!run.stderr.contains("Enter"), "{}", run.stderr);
-    assert_eq!(run.stderr.matches(&format!("(from {OLD_WORKFLOW}:")).count(), 5, "{}", run.stderr);
+    let sources = [format!("(from {OLD_WORKFLOW}:"), "(from old.yml:".to_owned()];
+    assert_eq!(sources.map(|source| run.stderr.matches(&source).count()), [1, 4], "{}", run.stderr);
 
     for (steps, guesses) in [
         ("- run: make", &[][..]),
@@ -212,9 +213,10 @@ fn an_image_does_not_get_the_repository_of_another_job() {
     let init = |options: &[&str]| checkout.run(&[&["init", "--dry-run"], options].concat()).exits(0);
 
     for options in [&[][..], &["--package", "app"]] {
-        assert_eq!(list_guesses(&init(options).notes(r#"repository = "ghcr.io/acme/app""#)), ["image"]);
+        let run = init(options).notes(r#"repository = "ghcr.io/acme/app""#);
+        assert_eq!(list_guesses(&run), ["image", "image tags"]);
     }
-    assert_eq!(list_guesses(&init(&["--image", "ghcr.io/acme/base"])), ["build"]);
+    assert_eq!(list_guesses(&init(&["--image", "ghcr.io/acme/base"])), ["build", "image tags"]);
     init(&["--package", "base"]).notes(r#"repository = "ghcr.io/acme/base""#);
 }
 
@@ -236,10 +238,14 @@ fn other_work_is_listed_also_in_the_step_that_builds() {
       line 9: the option `working-directory`
       line 10: the option `$MORE`
       line 10: the option `--secret`
-      line 13: the option `push`
-  - the secret PULL_SECRET";
-    for words in [&["init"][..], &["init", "--only", "build-image"]] {
-        project(&workflow_with(steps)).run(words).exits(0).notes(list);
+";
+    for (words, of_job) in
+        [(&["init"][..], "      line 13: the option `push`\n"), (&["init", "--only", "build-image"], "")]
+    {
+        project(&workflow_with(steps))
+            .run(words)
+            .exits(0)
+            .notes(&format!("{list}{of_job}  - the secret PULL_SECRET"));
     }
 
     let pipeline = "a:\n  script:\n    - cachix use acme\n    - nix build --impure .#image\n    - docker push acme/app\n";
@@ -304,17 +310,86 @@ fn only_images_are_offered_as_further_images() {
 }
 
 #[test]
-fn a_project_with_a_merge_job_learns_first_that_it_can_keep_its_builds() {
-    let merge = "      - run: docker buildx imagetools create -t ghcr.io/acme/app:latest\n";
-    for (job, is_merge_job) in [("  merge:\n    needs: image\n    steps:\n", true), ("", false)] {
-        let run = project(&format!("{}{job}{merge}", workflow_with(READABLE))).run(&["init"]).exits(0);
-        assert_eq!(
-            run.stderr.starts_with("note: you can keep your build jobs"),
-            is_merge_job,
-            "{}",
-            run.stderr
-        );
+fn a_project_with_a_docker_build_learns_first_that_it_can_keep_it() {
+    let merge = "  merge:\n    needs: image\n    steps:\n      - run: docker buildx imagetools create -t ghcr.io/acme/app\n";
+    let action = "- { uses: docker/build-push-action@v6, with: { push: true, platforms: 'amd64,arm64' } }";
+    for (workflow, kept) in [
+        (
+            workflow_with(READABLE) + merge,
+            "build jobs, and change only the merge job at .github/workflows/old.yml:10",
+        ),
+        (workflow_with(READABLE), "build at .github/workflows/old.yml:6, and add one job that releases it"),
+        (workflow_with(action), "build at .github/workflows/old.yml:6, and add one job that releases it"),
+    ] {
+        let run = project(&workflow).run(&["init"]).exits(0);
+        let note = format!("note: you can keep your {kept}: see docs/merge-job.md ");
+        assert!(run.stderr.starts_with(&note), "{}", run.stderr);
+
+        let preview = project(&workflow).run(&["init", "--dry-run"]).exits(0).stderr;
+        assert!(!preview.contains("to keep the build"), "{preview}");
     }
+
+    // Next to a script, the Dockerfile may be that of a helper.
+    for steps in [UNREADABLE.to_owned(), format!("{UNREADABLE}\n{READABLE}")] {
+        let run = project(&workflow_with(&steps)).run(&["init"]).exits(0);
+        assert!(!run.stderr.contains("merge-job"), "{}", run.stderr);
+    }
+}
+
+#[test]
+fn an_unread_tag_makes_the_read_tags_a_guess() {
+    let metadata = "- { uses: docker/metadata-action@v5, with: { images: ghcr.io/acme/app, tags: 'type=semver,pattern={{version}}' } }";
+    for (push, is_guess) in [
+        ("docker push ghcr.io/acme/app:$(sh name.sh)", true),
+        ("docker buildx imagetools create -t ghcr.io/acme/app:$NAME $(ls)", true),
+        ("make push-image", true),
+        ("docker push ghcr.io/acme/app:$GITHUB_SHA", false),
+        ("docker push ghcr.io/acme/app && docker push ghcr.io/acme/docs:$NAME", false),
+        ("docker buildx imagetools create $(jq -r .tags <meta.json) $(ls)", false),
+    ] {
+        let run = project(&workflow_with(&format!("{metadata}\n- run: {push}"))).run(&["init"]).exits(0);
+        assert_eq!(list_guesses(&run).contains(&"image tags"), is_guess, "{push}: {}", run.stderr);
+    }
+}
+
+#[test]
+fn a_terminal_shows_the_settings_and_the_files_once() {
+    let init = |line: &str| {
+        run_on_terminal(&project(&workflow_with(UNREADABLE)), line, &["9", "2", "", ""]).exits(0)
+    };
+
+    let screen = init("quorate init --pieces copies >&2").stderr;
+    assert_eq!(screen.matches("linux/amd64, linux/arm64").count(), 1, "{screen}");
+    assert_eq!(
+        screen.lines().filter(|line| line.contains("quorate.toml") && !line.contains("rm -r")).count(),
+        1,
+        "{screen}"
+    );
+
+    // Scripts still get the paths, and `--quiet` prints nothing else.
+    assert!(init("quorate init --pieces copies").stdout.starts_with("quorate.toml\n"));
+    init("quorate init --pieces copies --quiet >&2").notes("quorate.toml\n");
+
+    let screen =
+        run_on_terminal(&project(&workflow_with(UNREADABLE)), "quorate init --only build-image", &[""])
+            .stderr;
+    assert_eq!(screen.matches("Dockerfile, with sh").count(), 1, "{screen}");
+}
+
+#[test]
+fn a_ci_job_is_only_asked_for_missing_values() {
+    let [in_job, without_terminal] = [(); 2].map(|()| project(&workflow_with(UNREADABLE)));
+    let run = run_on_terminal(&in_job, "export CI=true; quorate init", &[])
+        .exits(0)
+        .notes("check each guess above");
+    assert!(!run.stderr.contains("Enter"), "{}", run.stderr);
+    without_terminal.run(&["init"]).exits(0);
+    assert_eq!(in_job.read_all(), without_terminal.read_all());
+
+    let line = "export CI=true; quorate init --source-uri https://gitlab.com/acme/app";
+    let run = run_on_terminal(&project(&workflow_with(UNREADABLE)), line, &["a.example/b:1"]).exits(0);
+    assert!(!run.stderr.contains("Enter"), "{}", run.stderr);
+    run.notes("FROM moby/buildkit").notes("--job-image a.example/b:1");
 }
 
 #[test]
@@ -333,5 +408,5 @@ fn a_push_by_digest_shows_the_image_and_moves_no_tag() {
         .run(&["init"])
         .exits(0)
         .notes("quay.io/acme/app (from")
-        .notes("none was found");
+        .notes("No such job was found");
 }

@@ -40,6 +40,11 @@ impl UnclearBuild {
     pub fn because(finding: impl Into<String>) -> Self {
         Self { finding: Some(finding.into()), choices: Vec::new() }
     }
+
+    pub fn offers_only_flakes(&self) -> bool {
+        !self.choices.is_empty()
+            && self.choices.iter().all(|choice| choice.build.value.flake_outputs().is_some())
+    }
 }
 
 impl BuildChoice {

@@ -19,7 +19,8 @@ pub use self::setting::{DerivedSetting, SettingOption, SettingSource};
 use crate::existing::{CiImageJob, DockerfileBuild, ImagePush, PushedTagKind};
 use crate::workflow::DEFAULT_SYSTEMS;
 use crate::{
-    ExistingCiJobs, FileLine, FlakeOutputs, Forge, ForgeRepository, ImageVariant, OldStep, PushingLineKind,
+    ExistingBuild, ExistingCiJobs, FileLine, FlakeOutputs, Forge, ForgeRepository, ImageVariant, OldStep,
+    PushingLineKind,
 };
 
 /// The most sources or alternatives that a sentence names.
@@ -195,6 +196,22 @@ impl<'a> ExistingReleaseJobs<'a> {
         jobs.find_map(|job| job.index_creation.as_ref())
     }
 
+    /// The line of a Dockerfile build in a workflow, whose job pushes the image itself. GitLab has no workflows.
+    pub fn find_pushed_docker_build(&self) -> Option<&FileLine> {
+        let is_dockerfile =
+            |(_, build): &(FileLine, ExistingBuild)| matches!(build, ExistingBuild::Dockerfile(_));
+        // Next to a script or another build, the Dockerfile may be that of a helper.
+        let has_only_dockerfiles = |job: &CiImageJob| {
+            job.runs_builds && job.probable_push.is_none() && job.builds.iter().all(is_dockerfile)
+        };
+
+        let job = self
+            .describing_jobs
+            .iter()
+            .find(|job| job.workflow.contains("/workflows/") && has_only_dockerfiles(job))?;
+        job.builds.first().map(|(line, _)| line)
+    }
+
     /// The first other repository to which the old jobs push this image.
     pub fn find_copy(&self) -> Option<&Repository> {
         let image = self.image?;
@@ -206,12 +223,10 @@ impl<'a> ExistingReleaseJobs<'a> {
 
     /// A line that pushes an image whose name cannot be read, in addition to this image.
     pub fn find_unread_push(&self) -> Option<&FileLine> {
-        let mut pushes = self.describing_jobs.iter().flat_map(|job| {
-            // The usual merge job computes its tags from the output of docker/metadata-action, which was read.
-            job.pushes
-                .iter()
-                .filter(|push| push.tag != PushedTagKind::Unknown || job.index_creation.is_none())
-        });
+        let mut pushes = self
+            .describing_jobs
+            .iter()
+            .flat_map(|job| job.pushes.iter().filter(|push| !job.has_computed_names(push)));
         pushes.find(|push| self.image.is_some() && push.repository.is_none()).map(|push| &push.line)
     }
 
@@ -305,10 +320,27 @@ impl<'a> ExistingReleaseJobs<'a> {
         let others = join_first_distinct(prefixes.keys().map(|(_, prefix)| format!("`{prefix}{{version}}`")));
         let doubt = others
             .map(|others| format!("the old jobs also push {others}, which needs a tag rule of its own"));
+        let unread = self.find_unread_tag().map(|line| {
+            format!(
+                "`init` cannot read the tag that {line} pushes; if it begins with `v`, use `v{{version}}`"
+            )
+        });
         let new_tags = self.list_new_tags(prefix).map(|tags| format!("; the old jobs do not push {tags}"));
         DerivedSetting::read(prefix.clone(), format!("{line}{}", new_tags.unwrap_or_default()))
             .with_doubts([doubt])
-            .guessed_if([(!has_own).then(|| "these are the tags of another image".to_owned())])
+            .guessed_if([(!has_own).then(|| "these are the tags of another image".to_owned()), unread])
+    }
+
+    /// A line that may push the image with a tag that only a run would show.
+    fn find_unread_tag(&self) -> Option<&FileLine> {
+        self.describing_jobs.iter().find_map(|job| {
+            let unread = job.pushes.iter().find(|push| {
+                push.tag == PushedTagKind::Unknown
+                    && self.is_same_image(push.repository.as_ref())
+                    && !job.has_computed_names(push)
+            });
+            unread.map(|push| &push.line).or_else(|| job.find_pushing_script())
+        })
     }
 
     /// Examples of the tags that only the new jobs write. `None` if there is none, or if the old tags are not all known.
@@ -371,18 +403,17 @@ impl<'a> ExistingReleaseJobs<'a> {
                     }
                     PushedTagKind::Unknown => PushingLineKind::UnknownTag,
                     _ if self.variant.is_some() => continue,
-                    PushedTagKind::Latest | PushedTagKind::Version { .. } => PushingLineKind::ReleaseTag,
-                    PushedTagKind::ImplicitLatest => PushingLineKind::ImplicitLatest,
+                    PushedTagKind::Latest | PushedTagKind::ImplicitLatest | PushedTagKind::Version { .. } => {
+                        PushingLineKind::ReleaseTag
+                    }
                     PushedTagKind::Named(_) | PushedTagKind::Other | PushedTagKind::Absent => continue,
                 };
                 let listed = lines.entry(push.line.clone()).or_insert(kind);
                 *listed = kind.min(*listed);
             }
 
-            if let Some(line) = &job.probable_push
-                && job.pushes.is_empty()
-            {
-                lines.insert(line.clone(), PushingLineKind::Script);
+            if let Some(line) = job.find_pushing_script() {
+                lines.insert(line.clone(), PushingLineKind::UnknownTag);
             }
         }
 

@@ -157,7 +157,8 @@ impl CiJobReader<'_> {
         }
     }
 
-    /// The labels of docker/metadata-action. It reads the description and the licence from the forge.
+    /// The labels of docker/metadata-action. It reads the description and the licence from the forge. The version is its
+    /// first tag, which may be `1.4.2`, `v1.4.2` or the name of a branch.
     fn list_metadata_labels(&self, inputs: &YamlNode) -> Vec<String> {
         let own: Vec<String> =
             collect_input_lines(inputs, &["labels"]).into_iter().map(|word| word.text).collect();
@@ -166,7 +167,7 @@ impl CiJobReader<'_> {
             ("title", "$CI_PROJECT_NAME"),
             ("url", &url),
             ("source", &url),
-            ("version", SAMPLE_VERSION),
+            ("version", UNKNOWN_TEXT),
             ("revision", "$GITHUB_SHA"),
             ("created", "$(date -Iseconds)"),
             ("description", UNKNOWN_TEXT),

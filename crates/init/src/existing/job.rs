@@ -51,6 +51,16 @@ impl CiImageJob {
     pub(crate) fn runs_for_git_tags(&self) -> bool {
         self.trigger.git_tags.is_some()
     }
+
+    /// The script that probably pushes, if no readable line does. It may ignore the tags of docker/metadata-action.
+    pub(crate) fn find_pushing_script(&self) -> Option<&FileLine> {
+        self.probable_push.as_ref().filter(|_| self.pushes.iter().all(|push| push.precedes_build))
+    }
+
+    /// Whether a push is that of the usual merge job, which computes its names from the output of docker/metadata-action.
+    pub(crate) fn has_computed_names(&self, push: &ImagePush) -> bool {
+        self.index_creation.is_some() && push.repository.is_none() && push.tag == PushedTagKind::Unknown
+    }
 }
 
 /// A line that names an image to push.

@@ -32,9 +32,6 @@ use self::workflows::WorkflowReader;
 use self::yaml::YamlNode;
 use crate::{ForgeRepository, GitTagFormat};
 
-/// How much of an input a message repeats.
-const MAX_QUOTED_CHARS: usize = 200;
-
 /// The image that `latest` names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum LatestTagState {
@@ -47,17 +44,13 @@ pub enum LatestTagState {
     Unknown,
 }
 
-/// Why a line of an old job must be removed or checked. The most certain reason comes first.
+/// Whether an old job pushes `latest` or a version at a line. The more certain kind comes first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum PushingLineKind {
-    /// The line pushes `latest` or a version.
+    /// The line has such a tag, or docker/metadata-action, which adds `latest` to the tags of a version.
     ReleaseTag,
-    /// The line has docker/metadata-action, which adds `latest` to the tags of a version.
-    ImplicitLatest,
-    /// The line pushes a tag that only a run of the job would show.
+    /// Only a run would show the tag, or the line runs a script or a tool that probably pushes images.
     UnknownTag,
-    /// The line runs a script or a tool that probably pushes images.
-    Script,
 }
 
 /// The CI jobs of a project that push images.
@@ -151,19 +144,30 @@ impl ExistingCiJobs {
         self.find_line(&ACTIONS)
     }
 
-    /// The first line that contains one of these texts, except for comments.
-    pub fn find_line(&self, parts: &[&str]) -> Option<FileLine> {
-        let has_part =
-            |line: &str| !line.trim_start().starts_with('#') && parts.iter().any(|part| line.contains(part));
-        self.texts.iter().find_map(|(path, text)| {
-            let index = text.lines().position(has_part)?;
-            Some(FileLine { path: path.clone(), number: index + 1 })
-        })
+    /// The first line that runs a tool, as an action or as a command.
+    pub fn find_tool(&self, name: &str) -> Option<FileLine> {
+        // Other workflows often have the name of a bot in a filter for its branches or commits.
+        const MENTIONS: [&str; 6] = ["grep ", "echo ", "if:", "- name:", "branches", "contains("];
+        let is_action =
+            |line: &str| line.split_once("uses:").is_some_and(|(_, action)| action.contains(name));
+        let is_command = |line: &str| {
+            line.split_once(name).is_some_and(|(before, after)| {
+                !after.starts_with("--") && !MENTIONS.iter().any(|mention| before.contains(mention))
+            })
+        };
+        self.find_matching_line(is_action).or_else(|| self.find_matching_line(is_command))
     }
 
-    /// The text of a line, without its indentation.
-    pub fn line_text(&self, line: &FileLine) -> String {
-        let text = self.texts.get(&line.path).and_then(|text| text.lines().nth(line.number.checked_sub(1)?));
-        text.unwrap_or_default().trim().chars().take(MAX_QUOTED_CHARS).collect()
+    /// The first line that contains one of these texts, except for comments.
+    pub fn find_line(&self, parts: &[&str]) -> Option<FileLine> {
+        self.find_matching_line(|line| parts.iter().any(|part| line.contains(part)))
+    }
+
+    fn find_matching_line(&self, is_match: impl Fn(&str) -> bool) -> Option<FileLine> {
+        self.texts.iter().find_map(|(path, text)| {
+            let index =
+                text.lines().position(|line| !line.trim_start().starts_with('#') && is_match(line))?;
+            Some(FileLine { path: path.clone(), number: index + 1 })
+        })
     }
 }

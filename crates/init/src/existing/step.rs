@@ -15,8 +15,16 @@ const REPLACED_OPTIONS: &str = "t tag tags f file dockerfile containerfiles cont
     custom-platform customPlatform system build-arg build-args label labels d destination image bare load pull no-cache \
     progress L print-build-logs out-link no-link print-out-paths creds dest-creds insecure-policy";
 /// The fields of a BuildKit output that the new build replaces.
-const REPLACED_OUTPUT_FIELDS: [&str; 7] =
-    ["type", "name", "dest", "push", "push-by-digest", "name-canonical", "oci-mediatypes"];
+const REPLACED_OUTPUT_FIELDS: [&str; 8] = [
+    "type",
+    "name",
+    "dest",
+    "push",
+    "push-by-digest",
+    "name-canonical",
+    "oci-mediatypes",
+    "rewrite-timestamp",
+];
 
 #[derive(Debug, Clone, Default)]
 pub struct OldStep {

@@ -4,15 +4,13 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use quorate_init::{
-    BUILDKIT_VERSION, BuildChoice, BuildMethod, CiSecret, ExistingCiJobs, ExistingReleaseJobs, Forge,
-    GeneratedFile, LatestTagState, ProjectSettings, SIGNING_RUNNER_LABEL, SubmodulesAndLfsFiles,
-    list_required_secrets,
+    BUILDKIT_VERSION, BuildChoice, CiSecret, ExistingCiJobs, Forge, GeneratedFile, LatestTagState,
+    ProjectSettings, SIGNING_RUNNER_LABEL, SubmodulesAndLfsFiles, list_required_secrets,
 };
 use quorate_verify::policy::forge_patterns::ProtectedRefs;
 
-use super::old_steps::list_other_steps;
-use super::paragraph::{AdviceParagraph, write_sections};
-use super::{DerivedSettingRow, InitCommand, InitRun, shorten_copy_path};
+use super::paragraph::{AdviceParagraph, cite_page, render_next_steps, write_sections};
+use super::{DerivedSettingRow, InitRun, shorten_copy_path};
 
 /// The settings that `init` made on the forge.
 #[derive(Debug, Default)]
@@ -45,36 +43,12 @@ pub struct InitAdvice<'a> {
     pub ignored_files: &'a [String],
 }
 
-/// The advice of `init --only build-image`.
-pub fn render_script_advice(
-    settings: &[DerivedSettingRow],
-    command: &InitCommand,
-    jobs: &ExistingReleaseJobs<'_>,
-    build: &BuildMethod,
-    columns: usize,
-) -> String {
-    let mut text = "settings of the script:\n".to_owned();
-    for row in settings {
-        row.write(&mut text, "  ", false, columns);
-    }
-    if let Some(repetition) = command.describe_repetition(settings) {
-        repetition.write(&mut text, "  ", columns);
-    }
-
-    write_sections(&mut text, &[("Not taken over", list_other_steps(jobs, build))], columns);
-    text + "Next, commit the script, and build twice:\n  quorate rebuild --check --network"
-}
-
 impl InitAdvice<'_> {
     /// The advice, for a terminal with this width. Only a preview has the later steps, so that the others fit on a screen.
     pub fn render(&self, is_preview: bool, columns: usize) -> String {
-        let mut text = "settings (`--dry-run` also shows their options, and later steps):\n".to_owned();
-        for row in self.settings {
-            row.write(&mut text, "  ", is_preview, columns);
-        }
-        if let Some(repetition) = self.run.and_then(|run| run.command.describe_repetition(self.settings)) {
-            repetition.write(&mut text, "  ", columns);
-        }
+        const HEADING: &str = "settings (`--dry-run` also shows their options, and later steps)";
+        let settings = self.run.map(|run| run.render_settings(HEADING, self.settings, is_preview, columns));
+        let mut text = settings.unwrap_or_default();
 
         if self.project.uses_public_log_by_default() {
             let published = if self.project.has_key() {
@@ -101,7 +75,7 @@ impl InitAdvice<'_> {
         text + self.render_steps(columns).trim_end()
     }
 
-    /// The steps to the first release, numbered. A step that the project does not need is left out.
+    /// The steps to the first release and to the second builder. A step that the project does not need is left out.
     pub fn render_steps(&self, columns: usize) -> String {
         let mut steps = self.list_settings_to_check();
         steps.extend(self.list_ci_steps());
@@ -113,12 +87,8 @@ impl InitAdvice<'_> {
         steps.push(self.describe_commit());
         steps.extend(self.describe_check());
         steps.push(self.describe_release());
-
-        let mut text = "Next steps:\n".to_owned();
-        for (number, step) in (1..).zip(&steps) {
-            step.write(&mut text, &format!("{number:>3}. "), columns);
-        }
-        text
+        steps.push(self.describe_way_to_second_builder());
+        render_next_steps(&steps, columns)
     }
 
     fn describe_forge_changes(&self) -> Vec<AdviceParagraph> {
@@ -177,7 +147,10 @@ impl InitAdvice<'_> {
         if self.project.has_workflow_copies() && forge == Forge::GitHub && !self.project.is_further_image() {
             let restart =
                 self.run.map(|run| run.format_restart("--pieces", "github.com/OWNER/quorate@COMMIT"));
-            let text = "use runners that have `quorate`, or push its source to a public repository on github.com and start again:";
+            let text = format!(
+                "use runners that have `quorate`, or publish your own copy on github.com (see {}) and start again:",
+                cite_page("install")
+            );
             steps.push(AdviceParagraph::new(text).with_lines(restart));
         }
 
@@ -263,9 +236,10 @@ impl InitAdvice<'_> {
 
         Some(AdviceParagraph::new(match project.forge() {
             Forge::GitHub => return None,
-            Forge::GitLab if self.has_new_script => format!(
-                "provide a runner for each of these tags, or the jobs never start: {labels}. The job image needs {programs}, \
-                 and its container must be privileged"
+            Forge::GitLab if project.build_command().is_some() => format!(
+                "provide a runner for each of these tags, or the jobs never start: {labels}. Despite their names, they need \
+                 no Nix. The job image needs {programs}{}",
+                if self.has_new_script { ", and its container must be privileged" } else { "" }
             ),
             Forge::GitLab => {
                 format!("provide a runner for each of these tags, or the jobs never start: {labels}")
@@ -355,16 +329,23 @@ impl InitAdvice<'_> {
     }
 
     fn describe_release(&self) -> AdviceParagraph {
+        let short_version = self.project.git_tags().find_short_next_version();
+        let warning = short_version.filter(|_| self.project.branch().is_none()).map(|version| {
+            let tag = self.project.image_tag(&version);
+            format!(". The image tag `{tag}` would later move to {version}.1, so prefer {version}.0")
+        });
+        let start = format!("release{}", warning.unwrap_or_default());
+
         let text = match self.latest {
             LatestTagState::PointsTo(digest) => {
-                format!("release. `{}` then moves from {digest}:", self.project.latest_tag())
+                format!("{start}. `{}` then moves from {digest}:", self.project.latest_tag())
             }
             _ if self.project.image().host() == "ghcr.io"
                 && (self.latest == LatestTagState::Absent || self.old_jobs.is_empty()) =>
             {
-                "release. A new GHCR package can be private: then change its visibility".to_owned()
+                format!("{start}. A new GHCR package can be private: then change its visibility")
             }
-            _ => "release:".to_owned(),
+            _ => format!("{start}:"),
         };
 
         let tag = self.project.git_tags().next_tag();

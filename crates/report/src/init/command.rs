@@ -3,10 +3,9 @@
 use std::fmt;
 use std::path::Path;
 
-use quorate_init::{BuildMethod, GeneratedFile};
+use quorate_init::{BuildMethod, GeneratedFile, SettingOption};
 
-use super::paragraph::AdviceParagraph;
-use super::{DerivedSettingRow, shorten_copy_path};
+use super::shorten_copy_path;
 use crate::style::quote_for_shell;
 
 /// The options that a further image cannot take from the existing files.
@@ -47,17 +46,16 @@ impl InitCommand {
         self.options.retain(|(name, _)| *name != option);
     }
 
-    /// The command with an option for each answer and each guess. `None` if the run had neither.
-    pub(super) fn describe_repetition(&self, settings: &[DerivedSettingRow]) -> Option<AdviceParagraph> {
+    /// This command with an option for each guess. `None` if the run had neither a guess nor an answer.
+    pub(super) fn with_guesses<'a>(
+        &self,
+        guesses: impl IntoIterator<Item = &'a (SettingOption, String)>,
+    ) -> Option<Self> {
         let mut command = self.clone();
-        for (option, value) in
-            settings.iter().filter(|row| row.derived.is_guess()).flat_map(|row| &row.options)
-        {
+        for (option, value) in guesses {
             command.set(option.as_str(), value);
         }
-
-        let text = "This command repeats these settings without a question:";
-        command.has_answers.then(|| AdviceParagraph::new(text).with_lines([command.to_string()]))
+        command.has_answers.then_some(command)
     }
 
     /// This command without the options that describe its image.
@@ -82,6 +80,8 @@ pub struct InitRun<'a> {
     pub build: &'a BuildMethod,
     pub checkout_root: &'a Path,
     pub written_files: &'a [GeneratedFile],
+    /// Whether a question has shown the settings.
+    pub has_reviewed_settings: bool,
 }
 
 impl InitRun<'_> {

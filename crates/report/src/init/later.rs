@@ -58,7 +58,7 @@ impl InitAdvice<'_> {
         paragraphs
     }
 
-    /// How to sign in the old workflow, instead of replacing its build.
+    /// How to sign in the old workflow, instead of replacing its build with ko or jib.
     fn describe_keeping_old_build(&self) -> Option<AdviceParagraph> {
         let project = self.project;
         if project.forge() != Forge::GitHub || project.variant().is_some() {
@@ -67,13 +67,9 @@ impl InitAdvice<'_> {
 
         let jobs = self.old_jobs.select_release_jobs(Some(project.image()));
         let (path, build_step, attest_input) = jobs.builds().find_map(|(line, build)| match build {
-            ExistingBuild::Dockerfile(_) if self.old_jobs.line_text(line).contains("build-push-action") => Some((
-                &line.path,
-                "docker/build-push-action (with `id: build` and `provenance: false`; for equal builds, also with the variable \
-                 SOURCE_DATE_EPOCH and `outputs: type=image,rewrite-timestamp=true`)",
-                "build-metadata: ${{ steps.build.outputs.metadata }}",
-            )),
-            ExistingBuild::Ko(_) => Some((&line.path, "ko (with `--oci-layout-path result`)", "result: result")),
+            ExistingBuild::Ko(_) => {
+                Some((&line.path, "ko (with `--oci-layout-path result`)", "result: result"))
+            }
             ExistingBuild::Jib => Some((
                 &line.path,
                 "jib (the code of the commit can then sign as this builder)",

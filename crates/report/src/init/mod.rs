@@ -8,6 +8,7 @@ mod old_release;
 mod old_steps;
 mod paragraph;
 mod release_bots;
+mod script;
 mod second_builder;
 mod settings;
 
@@ -17,9 +18,10 @@ use std::path::{Path, PathBuf};
 use quorate_init::GeneratedFile;
 use serde_json::Value;
 
-pub use self::advice::{ForgeChanges, InitAdvice, render_script_advice};
+pub use self::advice::{ForgeChanges, InitAdvice};
 pub use self::command::{InitCommand, InitRun};
-pub use self::old_steps::describe_merge_job;
+pub use self::old_release::render_kept_build_note;
+pub use self::script::render_script_advice;
 pub use self::second_builder::start_rebuild_command;
 pub use self::settings::{DerivedSettingRow, render_numbered_settings};
 use crate::json::{json_types, to_json_document};
@@ -79,10 +81,16 @@ pub struct InitReport {
     pub checkout_root: PathBuf,
     pub files: Vec<GeneratedFile>,
     pub is_written: bool,
+    /// Whether the user sees the paths in the advice, so that the text need not repeat them.
+    pub has_shown_paths: bool,
 }
 
 impl RenderReport for InitReport {
     fn render_text(&self, _: TextStyle) -> String {
+        if self.has_shown_paths {
+            return String::new();
+        }
+
         let mut paths: Vec<&str> = self.files.iter().map(|file| shorten_copy_path(file.path)).collect();
         paths.dedup();
         paths

@@ -1,4 +1,4 @@
-//! The steps of `init` about the old jobs: the lines to remove, and the parts that the new jobs do not have.
+//! The steps of `init` about the old jobs: the push to delete, and the parts that the new jobs do not have.
 
 use quorate_init::{
     BuildChoice, ExistingReleaseJobs, Forge, ImageVariant, LatestTagState, POLICY_PATH, PushingLineKind,
@@ -6,10 +6,8 @@ use quorate_init::{
 
 use super::advice::InitAdvice;
 use super::old_steps::list_other_steps;
-use super::paragraph::AdviceParagraph;
+use super::paragraph::{AdviceParagraph, WorkflowPathShortener, cite_page};
 
-/// More lines of old jobs are only listed by their numbers.
-const MAX_OLD_JOB_LINES: usize = 3;
 /// Words of a CI file that suggest a push in a way that `init` does not know.
 const REGISTRY_WORDS: [&str; 5] = ["docker", "ghcr", "packages: write", "registry", "REGISTRY"];
 /// Further images are only counted.
@@ -17,9 +15,25 @@ const MAX_OTHER_BUILDS: usize = 5;
 /// Further jobs that the old build waits for are not named.
 const MAX_AWAITED_JOBS: usize = 10;
 
+/// The note that precedes all other output, if the project can keep its build: in a matrix with a merge job, or in one job.
+pub fn render_kept_build_note(jobs: &ExistingReleaseJobs<'_>, columns: usize) -> Option<String> {
+    let way = match jobs.find_merge_job() {
+        Some(line) => format!("build jobs, and change only the merge job at {line}"),
+        None => format!("build at {}, and add one job that releases it", jobs.find_pushed_docker_build()?),
+    };
+    let note = format!(
+        "you can keep your {way}: see {}. `init` writes new build jobs instead",
+        cite_page("merge-job")
+    );
+
+    let mut text = String::new();
+    AdviceParagraph::new(note).write(&mut text, "note: ", columns);
+    Some(text.trim_end().to_owned())
+}
+
 impl InitAdvice<'_> {
     pub(super) fn list_old_release_steps(&self) -> Vec<AdviceParagraph> {
-        [self.describe_old_push_lines(), self.describe_clean_up()].into_iter().flatten().collect()
+        [self.describe_old_push(), self.describe_clean_up()].into_iter().flatten().collect()
     }
 
     /// What the old jobs do, and the new jobs do not. The first release does not need it, unless the project does.
@@ -30,7 +44,7 @@ impl InitAdvice<'_> {
             self.describe_other_tags(),
             self.describe_copy(),
         ];
-        let steps = self.run.map(|run| list_other_steps(&self.select_old_jobs(), run.build));
+        let steps = self.run.map(|run| list_other_steps(&self.select_old_jobs(), run.build, &[]));
         steps.into_iter().flatten().chain(parts.into_iter().flatten()).collect()
     }
 
@@ -52,50 +66,48 @@ impl InitAdvice<'_> {
     }
 
     /// The step that stops the old jobs from moving the tags of releases.
-    fn describe_old_push_lines(&self) -> Option<AdviceParagraph> {
-        const CAN_MISS: &str = "`init` can miss such lines";
-        let latest = self.project.latest_tag();
+    ///
+    /// It advises no edit of single tags: without its tags, docker/metadata-action falls back to the version.
+    fn describe_old_push(&self) -> Option<AdviceParagraph> {
+        let places = match self.describe_pushing_lines() {
+            Some(places) => places,
+            None if self.may_have_pushed() => "No such job was found".to_owned(),
+            None => return None,
+        };
+
+        let release_job = match self.project.forge() {
+            Forge::GitLab => "quorate:promote",
+            Forge::GitHub | Forge::Forgejo | Forge::Gitea => "release",
+        };
+        Some(AdviceParagraph::new(format!(
+            "delete the job that pushes `{}` or a version, or its push; removing only its tags is not enough. {places}, but \
+             `init` can miss one. Jobs that need the old push, such as a deployment, must now follow the job \
+             `{release_job}` in {}",
+            self.project.latest_tag(),
+            self.project.workflow_path()
+        )))
+    }
+
+    /// The places that show which old jobs push, as the start of a sentence. `None` if there is no place.
+    fn describe_pushing_lines(&self) -> Option<String> {
         let found = self.select_old_jobs().list_pushing_lines();
-        if found.is_empty() {
-            let may_have_pushed = !self.old_jobs.is_empty()
-                || matches!(self.latest, LatestTagState::PointsTo(_))
-                || self.old_jobs.find_line(&REGISTRY_WORDS).is_some();
-            if !may_have_pushed {
-                return None;
-            }
+        let join = |wanted: PushingLineKind| {
+            let lines = found.iter().filter(|(_, kind)| **kind == wanted).map(|(line, _)| line.to_string());
+            lines.reduce(|joined, line| joined + ", " + &line)
+        };
 
-            let text = format!(
-                "check that no old job pushes `{latest}` or a version: none was found, but {CAN_MISS}"
-            );
-            return Some(AdviceParagraph::new(text));
-        }
+        let sentence = match (join(PushingLineKind::ReleaseTag), join(PushingLineKind::UnknownTag)) {
+            (Some(certain), Some(possible)) => format!("The job is at {certain}, and perhaps at {possible}"),
+            (Some(certain), None) => format!("The job is at {certain}"),
+            (None, possible) => format!("The job may be at {}", possible?),
+        };
+        Some(WorkflowPathShortener::default().shorten(&sentence))
+    }
 
-        let text = format!("remove what pushes `{latest}` or a version ({CAN_MISS})");
-        if found.len() > MAX_OLD_JOB_LINES {
-            let mut last_path = "";
-            let places = found.keys().map(|line| {
-                let is_same_file = last_path == line.path;
-                last_path = &line.path;
-                if is_same_file { line.number.to_string() } else { line.to_string() }
-            });
-            let mut text = format!("{text}: {}", places.collect::<Vec<_>>().join(", "));
-            if found.values().any(|kind| *kind == PushingLineKind::ImplicitLatest) {
-                text.push_str(". docker/metadata-action needs `flavor: latest=false`");
-            }
-            return Some(AdviceParagraph::new(text));
-        }
-
-        let lines = found.iter().map(|(line, kind)| match kind {
-            PushingLineKind::ReleaseTag => format!("{line}: {}", self.old_jobs.line_text(line)),
-            PushingLineKind::ImplicitLatest => format!("{line}: adds `latest`; set `flavor: latest=false`"),
-            PushingLineKind::UnknownTag => {
-                format!("{line} (if it is such a tag): {}", self.old_jobs.line_text(line))
-            }
-            PushingLineKind::Script => {
-                format!("{line} (if it pushes images): {}", self.old_jobs.line_text(line))
-            }
-        });
-        Some(AdviceParagraph::new(text).with_lines(lines))
+    fn may_have_pushed(&self) -> bool {
+        !self.old_jobs.is_empty()
+            || matches!(self.latest, LatestTagState::PointsTo(_))
+            || self.old_jobs.find_line(&REGISTRY_WORDS).is_some()
     }
 
     /// The commands that add the other images of the checkout.

@@ -2,24 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use quorate_init::{BuildMethod, ExistingReleaseJobs, FileLine, OldStep};
-use quorate_types::text::to_printable_line;
+use quorate_init::{BuildMethod, ExistingReleaseJobs, OldStep};
 
 use super::paragraph::AdviceParagraph;
 
-/// The note that precedes all other output, if a job only joins the images of other jobs.
-pub fn describe_merge_job(line: &FileLine) -> String {
-    to_printable_line(&format!(
-        "you can keep your build jobs, and change only the merge job at {line}. The page \"merge-job\" of the manual \
-         shows how. `init` writes new build jobs instead"
-    ))
-}
-
-/// One list for each file. It has `line 6`, because `FILE:6` is the form of the lines that the user must remove.
-pub(super) fn list_other_steps(jobs: &ExistingReleaseJobs<'_>, build: &BuildMethod) -> Vec<AdviceParagraph> {
+/// One list for each file, without the options in `kept_options`.
+pub(super) fn list_other_steps(
+    jobs: &ExistingReleaseJobs<'_>,
+    build: &BuildMethod,
+    kept_options: &[&str],
+) -> Vec<AdviceParagraph> {
     let steps = jobs.list_steps();
     let files = steps.chunk_by(|one, other| one.line.path == other.line.path);
-    let mut paragraphs: Vec<_> = files.filter_map(|steps| describe_file(steps, build)).collect();
+    let mut paragraphs: Vec<_> =
+        files.filter_map(|steps| describe_file(steps, build, kept_options)).collect();
 
     let mut options = steps.iter().flat_map(|step| step.list_other_options(build));
     let hint = match build {
@@ -37,11 +33,13 @@ pub(super) fn list_other_steps(jobs: &ExistingReleaseJobs<'_>, build: &BuildMeth
     paragraphs
 }
 
-fn describe_file(steps: &[&OldStep], build: &BuildMethod) -> Option<AdviceParagraph> {
+fn describe_file(steps: &[&OldStep], build: &BuildMethod, kept_options: &[&str]) -> Option<AdviceParagraph> {
     let others = steps.iter().filter(|step| !step.is_replaced_by(build));
     let mut lines: Vec<String> =
         others.map(|step| format!("line {}: {}", step.line.number, step.title)).collect();
-    let options: BTreeSet<_> = steps.iter().flat_map(|step| step.list_other_options(build)).collect();
+    let options = steps.iter().flat_map(|step| step.list_other_options(build));
+    let options: BTreeSet<_> =
+        options.filter(|(_, name)| !kept_options.contains(&name.trim_start_matches('-'))).collect();
 
     let subject = match (lines.is_empty(), options.is_empty()) {
         (true, true) => return None,

@@ -31,6 +31,39 @@ impl AdviceParagraph {
     }
 }
 
+/// Leaves out the folder of a workflow, if the previous workflow in the text had the same folder.
+#[derive(Default)]
+pub(super) struct WorkflowPathShortener {
+    last_folder: String,
+}
+
+impl WorkflowPathShortener {
+    pub(super) fn shorten(&mut self, sentence: &str) -> String {
+        let shorten_word = |word| match str::split_once(word, "/workflows/") {
+            Some((folder, file)) if folder == self.last_folder => file,
+            Some((folder, _)) => {
+                folder.clone_into(&mut self.last_folder);
+                word
+            }
+            None => word,
+        };
+        sentence.split(' ').map(shorten_word).collect::<Vec<_>>().join(" ")
+    }
+}
+
+/// A page of the manual. An installed program has no copy of it.
+pub(super) fn cite_page(name: &str) -> String {
+    format!("docs/{name}.md in the source of quorate")
+}
+
+pub(super) fn render_next_steps(steps: &[AdviceParagraph], columns: usize) -> String {
+    let mut text = "Next steps:\n".to_owned();
+    for (number, step) in (1..).zip(steps) {
+        step.write(&mut text, &format!("{number:>3}. "), columns);
+    }
+    text
+}
+
 /// Writes lists with their headings. An empty list is left out.
 pub(super) fn write_sections(text: &mut String, sections: &[(&str, Vec<AdviceParagraph>)], columns: usize) {
     for (heading, paragraphs) in sections.iter().filter(|(_, paragraphs)| !paragraphs.is_empty()) {

@@ -12,7 +12,7 @@ impl InitAdvice<'_> {
     /// The step for a project with a known bot, or with another line that creates git tags.
     pub(super) fn describe_release_bot(&self) -> Option<AdviceParagraph> {
         let forge = self.project.forge();
-        let find = |bot| Some((Some(bot), self.old_jobs.find_line(&[bot])?));
+        let find = |bot| Some((Some(bot), self.old_jobs.find_tool(bot)?));
         let (bot, line) = [RELEASE_PLEASE, SEMANTIC_RELEASE]
             .into_iter()
             .find_map(find)
@@ -39,26 +39,18 @@ impl InitAdvice<'_> {
             ),
         };
 
-        let (text, command) = match bot {
-            Some(RELEASE_PLEASE) => (
-                format!(
-                    "a git tag of {RELEASE_PLEASE} ({line}) may start no release. Give its job {needs}, and this last step, with its output `tag_name` as TAG:"
-                ),
-                format!("[ -z \"$TAG\" ] || {start}"),
-            ),
-            Some(bot) => (
-                format!(
-                    "a git tag of {bot} ({line}) may start no release. Give its job {needs}, and this last step:"
-                ),
-                format!("for TAG in $(git tag --points-at HEAD); do {start}; done"),
-            ),
-            None => (
-                format!(
-                    "a git tag that {line} creates with the token of its job may start no release. Give that job {needs}, and:"
-                ),
-                start,
-            ),
+        let (detail, command) = match bot {
+            Some(RELEASE_PLEASE) => {
+                (", with its output `tag_name` as TAG", format!("[ -z \"$TAG\" ] || {start}"))
+            }
+            Some(_) => ("", format!("for TAG in $(git tag --points-at HEAD); do {start}; done")),
+            None => (", with the git tag as TAG", start),
         };
+        let creator = bot.map_or_else(|| line.to_string(), |bot| format!("{bot} ({line})"));
+        let text = format!(
+            "if {creator} creates git tags with the job's own token or with `[skip ci]`, they start no release. Only then, give \
+             its job {needs}, and this last step{detail}:"
+        );
         Some(AdviceParagraph::new(text).with_lines([command]))
     }
 }

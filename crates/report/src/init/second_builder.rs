@@ -8,7 +8,7 @@ use quorate_types::oci::NixSystem;
 use quorate_verify::policy::TransparencyLevel;
 
 use super::advice::InitAdvice;
-use super::paragraph::AdviceParagraph;
+use super::paragraph::{AdviceParagraph, cite_page};
 use crate::printed_command::PrintedCommand;
 
 /// The placeholder for a repository that belongs to the second builder.
@@ -34,6 +34,15 @@ impl InitAdvice<'_> {
 
         let text = format!("build twice, on Linux with {}:", self.list_programs());
         Some(AdviceParagraph::new(text).with_lines([command.to_string()]))
+    }
+
+    /// The last step. The first image of a project may have a second builder already.
+    pub(super) fn describe_way_to_second_builder(&self) -> AdviceParagraph {
+        let condition = if self.project.is_further_image() { "if the quorum is still 1, " } else { "" };
+        AdviceParagraph::new(format!(
+            "{condition}add a second builder, and set `quorum = 2`: see {}",
+            cite_page("rebuilder")
+        ))
     }
 
     /// The steps that add a second builder, with and without write access to the repository of the image.

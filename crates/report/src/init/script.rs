@@ -1,0 +1,48 @@
+//! The text of `init --only build-image`, for a project that keeps its build job.
+
+use quorate_init::{BUILD_SCRIPT_COMMAND, ExistingReleaseJobs};
+
+use super::old_steps::list_other_steps;
+use super::paragraph::{AdviceParagraph, cite_page, render_next_steps, write_sections};
+use super::{DerivedSettingRow, InitRun};
+
+/// The inputs and options that stay in the build job, and do not change the image that the builders compare.
+const JOB_OPTIONS: [&str; 10] = [
+    "sbom",
+    "provenance",
+    "attest",
+    "attests",
+    "annotation",
+    "annotations",
+    "cache-from",
+    "cache-to",
+    "push",
+    "if",
+];
+
+pub fn render_script_advice(
+    run: &InitRun<'_>,
+    settings: &[DerivedSettingRow],
+    jobs: &ExistingReleaseJobs<'_>,
+    columns: usize,
+) -> String {
+    let mut text = run.render_settings("settings of the script", settings, false, columns);
+
+    let lacking = list_other_steps(jobs, run.build, &JOB_OPTIONS);
+    write_sections(&mut text, &[("Not in the script, so they must not change the image", lacking)], columns);
+
+    let steps = [
+        AdviceParagraph::new("commit the script, and build twice:")
+            .with_lines(["quorate rebuild --check --network".to_owned()]),
+        AdviceParagraph::new(format!(
+            "keep docker/build-push-action in your build job, and give it the output of this command. See {}:",
+            cite_page("merge-job")
+        ))
+.with_lines([format!("{BUILD_SCRIPT_COMMAND} --settings")]),
+        AdviceParagraph::new(format!(
+            "make a release, and add the second builder: see {}",
+            cite_page("rebuilder")
+        )),
+    ];
+    text + render_next_steps(&steps, columns).trim_end()
+}
