@@ -73,7 +73,7 @@ fn a_version_needs_counted_votes_on_each_platform() {
     let votes = || SampleImage::new("app", &["1 v1.0.0 v1.0.0", "2 v9.0.0"]);
     let with_provenances = withdraw_index(&votes().with_provenances_of("github"), WITH_PROVENANCES);
     assert_eq!(list_versions(&with_provenances, &[], &[]), "1.0.0");
-    assert_eq!(list_versions(&withdraw_index(&votes(), "min_sequence = 2"), &[], &[]), "9.0.0");
+    assert_eq!(list_versions(&withdraw_index(&votes(), "refs = ['refs/tags/v9*']"), &[], &[]), "9.0.0");
 
     let on_one_platform = SampleImage::for_two_platforms(&["3 v1.1.0"]).with_statements_of(votes());
     assert_eq!(list_versions(&withdraw_index(&on_one_platform, ""), &[], &[]), "1.1.0");
