@@ -1,17 +1,18 @@
 //! `quorate resolve`.
 
 use clap::Args;
-use quorate_clients::registry::Access;
+use quorate_clients::registry::{Access, Registry};
 use quorate_report::resolve::ResolveReport;
+use quorate_storage::images::missing_image_error;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Reference};
+use quorate_types::reason::ErrorCode;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::parse_image_name;
-use crate::judge::image_parts::fetch_required_manifest;
 
 /// Print the digest of an image
 ///
@@ -35,8 +36,20 @@ impl CliCommand for ResolveArgs {
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
         registry.announce_access(&self.image.repository, Access::Pull)?;
 
-        let found = fetch_required_manifest(&registry, &self.image).await?;
+        let Some(found) = registry.fetch_manifest(&self.image).await? else {
+            return Err(explain_absence(&registry, &self.image).await);
+        };
         let manifest = Descriptor::from_content(&found.media_type, &found.bytes);
         Ok(CommandOutput::success(ResolveReport { repository: self.image.repository.clone(), manifest }))
+    }
+}
+
+/// The error for a 404. Scripts act on its code, so the 404 of a proxy must not get it.
+async fn explain_absence(registry: &Registry, image: &Reference) -> Error {
+    let error = missing_image_error(image);
+    match registry.confirm_missing_image(image).await {
+        Ok(true) => error.with_code(ErrorCode::ImageAbsent),
+        Ok(false) => error,
+        Err(cause) => error.caused_by(Error::from(cause)),
     }
 }

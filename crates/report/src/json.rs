@@ -10,6 +10,7 @@ pub(crate) mod schemas;
 use quorate_image::release::AssemblyRefusal;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest};
+use quorate_types::reason::ErrorCode;
 use quorate_verify::policy::WeakSpot;
 use serde::Serialize;
 use serde_json::Value;
@@ -90,7 +91,14 @@ json_types! {
     }
 
     /// What failed, its causes from the outermost, and the next step.
-    pub(crate) struct ErrorJson { message: String, causes: Vec<String>, hint: Option<String> }
+    pub(crate) struct ErrorJson {
+        message: String,
+        causes: Vec<String>,
+        hint: Option<String>,
+        /// Only in `resolve`: `image-absent` if the registry has confirmed that the image does not exist.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        code: Option<&'static str> as Reason,
+    }
     /// Images that `push` or `assemble` refuses.
     pub(crate) struct RefusedJson {
         outcome: &'static str as Word("refused"),
@@ -149,6 +157,7 @@ impl From<&Error> for ErrorJson {
             message: error.to_string(),
             causes: error.causes(),
             hint: to_optional_string(error.hint_text()),
+            code: error.code().map(ErrorCode::code),
         }
     }
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::printed_command::{PrintedCommand, UserOptions};
+use crate::reason::ErrorCode;
 
 /// An error with its causes and a hint. A refusal is an error too, next to its report.
 #[derive(Debug, Clone)]
@@ -17,6 +18,7 @@ pub struct Error {
     /// The command in the hint, until it has the options of the user.
     command: Option<Box<PrintedCommand>>,
     condition: Option<ErrorCondition>,
+    code: Option<ErrorCode>,
     is_awaitable: bool,
 }
 
@@ -50,6 +52,7 @@ impl Error {
             hint: None,
             command: None,
             condition: None,
+            code: None,
             is_awaitable: false,
         }
     }
@@ -118,6 +121,19 @@ impl Error {
             self.hint = Some(format!("{before}{}{after}", options.format(*command)));
         }
         self
+    }
+
+    /// Adds the code by which scripts recognise this error.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_code(self, code: ErrorCode) -> Self {
+        Self { code: Some(code), ..self }
+    }
+
+    /// The code by which scripts recognise this error.
+    #[doc(hidden)]
+    pub fn code(&self) -> Option<ErrorCode> {
+        self.code
     }
 
     /// Marks an error that can pass by itself although no service is down, such as a tag that is not visible yet.

@@ -135,7 +135,7 @@ impl VoteCache {
     /// The error for a 404. If the cluster may know the image, it matters whether the 404 is from a proxy.
     async fn explain_absence(&self, registry: &Registry, image: &Reference) -> Error {
         let may_be_kept = self.is_importing() || self.folder.last_read(image).is_some();
-        if may_be_kept && let Err(error) = Box::pin(registry.require_routed_repository(image)).await {
+        if may_be_kept && let Err(error) = Box::pin(registry.confirm_missing_image(image)).await {
             return error.into();
         }
         missing_image_error(image)

@@ -151,6 +151,31 @@ fn a_list_for_a_clean_up_is_incomplete_if_listed_tags_cannot_be_read() {
 }
 
 #[test]
+fn only_a_proven_absence_has_a_code_in_resolve() {
+    let env = TestEnv::start();
+    env.push("1.0.0", AMD64.0, "one");
+    let resolve = |image: &str, exit_code| {
+        env.quorate(&["resolve", image, "-o", "json"]).exits(exit_code).json()["error"]["code"].take()
+    };
+
+    assert_eq!(resolve(&env.reference("2.0.0"), 2), "image-absent");
+    assert_eq!(resolve(&format!("{}/acme/other:1.0.0", env.host()), 2), "image-absent");
+
+    for (fault, exit_code) in [
+        (Fault::status(403), 3),
+        (Fault::proxy_not_found(), 3),
+        // `/v2/` works, but the proxy has no route for the repository.
+        (Fault::proxy_not_found().path("/acme/app/"), 2),
+        // The image is back at the second request.
+        (Fault::manifest_unknown().path("/manifests/").times(1), 2),
+    ] {
+        env.bed.registry.clear_faults();
+        env.bed.registry.add_fault(fault.clone());
+        assert!(resolve(&env.reference("1.0.0"), exit_code).is_null(), "{fault:?}");
+    }
+}
+
+#[test]
 fn a_repository_of_votes_that_does_not_exist_gets_a_note() {
     let env = TestEnv::start();
     let release = env.approved_release("git-1", "1");

@@ -60,8 +60,9 @@ pub(super) fn needs_confirmation(request: &RegistryRequest, response: &RegistryR
 }
 
 impl Registry {
-    /// Fails if the 404 for an image may be from a proxy that has lost the route to this repository, although `/v2/` works.
-    pub async fn require_routed_repository(&self, image: &Reference) -> Result<(), RegistryError> {
+    /// Whether a second request for a missing image proves its absence. Fails if the 404 may be from a proxy that has lost
+    /// the route to this repository, although `/v2/` works.
+    pub async fn confirm_missing_image(&self, image: &Reference) -> Result<bool, RegistryError> {
         let repository = &*self.locate_reads(&image.repository);
         let host = self.host_for(repository)?;
         let endpoint = format!("manifests/{}", image.target);
@@ -78,7 +79,7 @@ impl Registry {
         if is_unproven && !matches!(self.list_tags(&image.repository).await, Ok(Some(_))) {
             return Err(self.error_for_response(&host, repository.path(), request_line, &response).await);
         }
-        Ok(())
+        Ok(matches!(response.presence, Presence::Absent(_)))
     }
 
     /// The registry's own response to a request that got a 404 without proof. `None` if no registry answers.

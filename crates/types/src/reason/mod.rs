@@ -7,9 +7,9 @@ mod table;
 
 pub use explanation::{CodeExplanation, CodeTopic};
 pub use table::{
-    AttachmentCode, BuildMismatchCode, DifferenceCauseCode, FindingCode, ImageFaultCode, NodeCode, PackCode,
-    PushCode, Reason, RebuildCode, RegistryCode, ServiceCode, VerdictNoteCode, VerdictWord, WeakSpotCode,
-    list_topics,
+    AttachmentCode, BuildMismatchCode, DifferenceCauseCode, ErrorCode, FindingCode, ImageFaultCode, NodeCode,
+    PackCode, PushCode, Reason, RebuildCode, RegistryCode, ServiceCode, VerdictNoteCode, VerdictWord,
+    WeakSpotCode, list_topics,
 };
 
 impl Reason {

@@ -588,6 +588,19 @@ codes! {
         }
     }
 
+    /// An error that a script can handle without reading its message.
+    enum ErrorCode {
+        topic "resolve",
+            about: "With `-o json`, the field `error.code` has this code (exit code 2)."
+        {
+            ImageAbsent = "image-absent",
+                meaning: "The registry itself has confirmed that the image does not exist. A failed read never has this code.",
+                cause: "the tag was not pushed yet, or the name is misspelt",
+                fix: "check the reference",
+                see: "registries.md#missing-objects";
+        }
+    }
+
     /// Why a request to a signing service or a TUF repository failed.
     enum ServiceCode {
         topic "Signing services and TUF repositories",
@@ -799,9 +812,9 @@ codes! {
                 meaning: "The build of this machine is not the published image. A second build had the same result, unless \
                     the report states that Nix cannot repeat it.",
                 fix: "run the printed `quorate compare`. If an input has changed since the first build, and the version is \
-                    not released yet, the project runs all its CI jobs again. If the version is given up, \
-                    `quorate policy withdraw` ends this failure. If the published image is wrong, `--record-dissent` \
-                    blocks the release",
+                    not released yet, the project runs all its CI jobs again. Or it makes a new release, and gives up \
+                    this one with `quorate policy withdraw`, which ends this failure. If the published image is wrong, \
+                    `--record-dissent` blocks the release",
                 see: "dissent.md#if-rebuild-reports-a-difference";
             Unstable = "unstable",
                 meaning: "Two builds of one commit on this machine gave different images, or a derivation had two \
@@ -905,8 +918,9 @@ codes! {
             Missing = "missing",
                 meaning: "The builder has no vote for this platform.",
                 cause: "the builder is late or down, its votes are in another repository, or a clean-up deleted them",
-                fix: "have the builder attest, or name its repository with `--votes-from`. If it is down, let a spare \
-                    builder vote",
+                fix: "have the builder attest, or name its repository with `--votes-from`. If it is down, keep the quorum, \
+                    and let a spare builder vote: run `quorate key generate` on another trusted machine, add the key with \
+                    `quorate policy add-builder`, roll out the policy, and run `quorate rebuild` there",
                 see: "operations.md#if-a-builder-is-down";
             Rejected = "rejected",
                 meaning: "The builder has a vote for this platform, but it does not count.",
