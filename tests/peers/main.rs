@@ -47,6 +47,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             logs::monitor::trials,
             logs::release_log::trials,
             registries::promote_to::trials,
+            registries::publisher::trials,
             registries::registry_login::trials,
             registries::assemblers::trials,
             builds::nix_caches::trials,
@@ -80,6 +81,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             jobs::merge_job::trials,
             jobs::late_votes::trials,
             jobs::page_upload::trials,
+            registries::publisher::workflow::trials,
         ],
     ),
     (

@@ -1,0 +1,25 @@
+# .github/workflows/publish.yml of a private repository with the files `publish`, `quorate` and `quorate.toml`, and the
+# public keys of the builders. The project's CI must have no access to this repository.
+name: publisher
+on:
+  schedule:
+    - cron: 23 * * * *
+  workflow_dispatch:
+concurrency: publish
+permissions: {}
+env:
+  SOURCE: https://github.com/acme/app
+  BUILD: ghcr.io/acme/app-build
+  PUBLIC: ghcr.io/acme/app
+  QUORATE_POLICY: quorate.toml
+jobs:
+  publish:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 50
+    permissions: { contents: read, packages: write }
+    steps:
+      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
+        with: { persist-credentials: false }
+      - run: PATH="$PWD:$PATH" ./publish
+        env:
+          GITHUB_TOKEN: ${{ github.token }}

@@ -1,0 +1,382 @@
+//! The script of `examples/publisher`, between two real registries. CI has no login for the public one.
+
+mod project;
+pub(crate) mod workflow;
+
+use std::fs;
+use std::path::Path;
+
+use libtest_mimic::Trial;
+use quorate_bed::Fault;
+use quorate_support::peers::{Peer, Peers};
+
+use self::project::{Candidate, EXAMPLE, PublishedProject, VERSION_RULES};
+
+const MAIN: &str = "refs/heads/main";
+const BRANCH_RULES: &str = r#"tag = [
+  { name = "{version}", rule = "immutable" },
+  { name = "latest", rule = "newest", refs = ["main"] },
+]"#;
+const RULES_WITH_V: &str = r#"tag = [
+  { name = "v{version}", rule = "immutable" },
+  { name = "latest", rule = "newest" },
+]"#;
+
+/// A name, the tag rules of the project, and the test.
+type Scenario = (&'static str, &'static str, fn(&mut PublishedProject));
+
+const SCENARIOS: [Scenario; 13] = [
+    ("only_approved_releases_reach_the_public_tags", VERSION_RULES, play_eleven_steps),
+    ("an_idle_run_grows_linearly", VERSION_RULES, count_idle_requests),
+    ("a_project_moves_with_its_releases", VERSION_RULES, move_project),
+    ("only_the_commit_of_the_git_tag_is_published", VERSION_RULES, replace_commit),
+    ("a_withdrawn_version_is_skipped", VERSION_RULES, withdraw_before_publication),
+    ("a_failed_read_is_no_absent_tag", VERSION_RULES, fail_reads),
+    ("each_run_shows_what_it_found", VERSION_RULES, count_versions),
+    ("an_interrupted_run_is_completed_or_reported", VERSION_RULES, interrupt_runs),
+    ("a_backport_undoes_no_rollback", VERSION_RULES, release_backport_after_rollback),
+    ("image_tags_with_a_v", RULES_WITH_V, publish_tags_with_v),
+    ("votes_in_the_repository_of_a_builder", VERSION_RULES, read_votes_from_builder),
+    ("latest_follows_a_branch", BRANCH_RULES, follow_branch),
+    ("the_service_has_all_settings", VERSION_RULES, run_with_settings_of_service),
+];
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    let to_trial = |(name, rules, test): Scenario| {
+        peers.trial(&format!("publisher::{name}"), [Peer::DockerRegistry, Peer::Skopeo], move |programs| {
+            test(&mut PublishedProject::start(programs, rules));
+        })
+    };
+    SCENARIOS.map(to_trial).into()
+}
+
+#[track_caller]
+fn assert_public(project: &PublishedProject, tags: &[(&str, Option<&Candidate>)]) {
+    for (tag, expected) in tags {
+        assert_eq!(project.pull(tag).as_ref(), expected.map(|candidate| &candidate.digest), "{tag}");
+    }
+}
+
+fn play_eleven_steps(project: &mut PublishedProject) {
+    // 1. The public `latest` is from before `quorate`.
+    let public_latest = format!("{}:latest", project.public);
+    let old = project.build_commit(MAIN);
+    project.copy_with_skopeo("user", &old, &public_latest).exits(0);
+    let first = project.release("1.0.0");
+    project.publish_nothing(1, &old).notes("tag-unverified");
+
+    // 2. The operator lets one run replace it.
+    project.set("QUORATE_ADOPT", &old.digest);
+    project.publish(0, &first);
+    project.settings.remove("QUORATE_ADOPT");
+
+    // 3. Several releases arrive between two runs.
+    let [minor, newest, backport, preview] =
+        ["1.1.0", "1.2.0", "1.1.1", "1.3.0-rc.1"].map(|it| project.release(it));
+    project.publish(0, &newest);
+    assert_public(
+        project,
+        &[("1.1.0", Some(&minor)), ("1.2.0", Some(&newest)), ("1.3.0-rc.1", Some(&preview))],
+    );
+    assert_public(project, &[("1.1.1", Some(&backport)), ("1.1", Some(&backport))]);
+
+    // 4. A version has one vote.
+    let late = project.build_commit("refs/tags/v1.3.0");
+    project.vote(&late, "github", &[]);
+    project.publish_nothing(0, &newest);
+
+    // 5. CI tags it, and cannot do so in the public repository.
+    project.force_build_tags(&late, &["1.3.0", "latest"]);
+    project.copy_with_skopeo("", &late, &public_latest).exits(1).notes("invalid username/password");
+    project.publish_nothing(1, &newest).notes("1 vote is missing");
+
+    // 6. CI puts an old release under these tags.
+    project.force_build_tags(&first, &["1.3.0", "latest"]);
+    project.publish_nothing(1, &newest).notes("1.3.0 is not published").notes("commit-unexpected");
+
+    // 7. The second vote arrives.
+    project.force_build_tags(&late, &["1.3.0"]);
+    project.vote(&late, "garnix", &[]);
+    project.promote_in_ci(&late);
+    project.publish(0, &late);
+
+    // 8. A builder dissents after CI has promoted.
+    project.dissent(&project.release("1.4.0"));
+    let fixed = project.release("1.4.1");
+    project.publish(1, &fixed).notes("a builder dissents");
+    assert_public(project, &[("1.4.0", None)]);
+
+    // 9. The project gives up that version, and the operator rolls back.
+    project.git(&["tag", "--delete", "v1.4.0"]);
+    project.roll_back("1.3.0");
+    project.publish_nothing(1, &late).notes("quorate policy withdraw");
+
+    // 10. The operator withdraws the release.
+    project.withdraw(&format!("{}:1.4.1", project.public));
+    project.publish_nothing(0, &late);
+
+    // 11. A mistyped git tag has reached its quorum, and is corrected.
+    let mistyped = project.build_commit("refs/tags/v1.50.0");
+    project.vote(&mistyped, "github", &[]);
+    project.vote(&mistyped, "garnix", &[]);
+    project.git(&["tag", "--delete", "v1.50.0"]);
+    project.git(&["tag", "v1.5.0"]);
+    let corrected = mistyped.with_ref("refs/tags/v1.5.0");
+    project.approve(&corrected);
+    project.publish(0, &corrected);
+    assert_public(project, &[("1.5.0", Some(&corrected)), ("1.50.0", None), ("1.50", None)]);
+
+    project.roll_back("1.3.0");
+    project.publish_nothing(1, &late).notes("withdraw 1.5.0");
+}
+
+/// `examples/publisher/README.md` states these numbers. The releases are in lines of three.
+fn count_idle_requests(project: &mut PublishedProject) {
+    let mut released = 0;
+    let [few, many] = [3, 30].map(|count| {
+        let versions = (released..count).map(|number| format!("1.{}.{}", number / 3, number % 3));
+        let releases: Vec<_> = versions.map(|version| project.release(&version)).collect();
+        released = count;
+        project.publish(0, releases.last().unwrap());
+
+        project.run_script().exits(0);
+        let (build, public) =
+            (project.build_registry.front.requests(), project.public_registry.front.requests());
+        let is_manifest = |path: &str| path.contains("/manifests/");
+        let pulls =
+            public.iter().filter(|it| it.method == "GET" && it.status == Some(200) && is_manifest(&it.path));
+        let total = build.len() + public.len() + project.tokens.request_count();
+        eprintln!("{count} releases: {total} requests, {} manifests from the public registry", pulls.count());
+        total
+    });
+    assert!(many <= 10 * few, "{few} requests for 3 releases, and {many} for 30");
+}
+
+/// The order of the guide: CI has released into the public repository, and then loses its login.
+fn move_project(project: &mut PublishedProject) {
+    let build = std::mem::replace(&mut project.build, project.public.clone());
+    project.write_ci_policy(&project.public);
+    fs::write(project.ci.auth_file(), project.public_login()).unwrap();
+    let [_, before] = ["1.4.2", "1.5.0"].map(|version| project.release(version));
+
+    project.build = build;
+    project.write_ci_policy(&project.build);
+    fs::remove_file(project.ci.auth_file()).unwrap();
+    assert!(project.publish_nothing(0, &before).stdout.contains("has no release yet"));
+
+    let backport = project.release("1.4.3");
+    project.publish(0, &before);
+    assert_public(project, &[("1.4", Some(&backport))]);
+
+    project.publish(0, &project.release("1.6.0"));
+    for tag in ["1.4.2", "1.5.0", "1.6.0"] {
+        project.run_as_operator(&["verify", &format!("{}:{tag}", project.public)]);
+    }
+}
+
+fn replace_commit(project: &mut PublishedProject) {
+    let first = project.release("1.0.0");
+    project.publish(0, &first);
+
+    let replaced = project.release("1.1.0");
+    let corrected = project.build_commit("refs/tags/v1.1.0");
+    project.git(&["tag", "--force", "--annotate", "--message", "Corrected", "v1.1.0"]);
+    project.vote(&corrected, "github", &[]);
+    project.vote(&corrected, "garnix", &[]);
+    // Git tags that are often not protected.
+    for name in ["1.1.0", "x/refs/tags/v1.1.0", "v1.1.0@x"] {
+        project.git(&["tag", name, &replaced.commit]);
+    }
+    project.publish_nothing(1, &first).notes("commit-unexpected");
+
+    project.force_build_tags(&corrected, &["1.1.0"]);
+    project.publish(0, &corrected);
+
+    // CI's `latest` stays on a version whose git tag is deleted.
+    project.release("1.20.0");
+    project.git(&["tag", "--delete", "v1.20.0"]);
+    project.publish_nothing(0, &corrected);
+}
+
+fn withdraw_before_publication(project: &mut PublishedProject) {
+    let [good, broken] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    project.withdraw(&format!("{}:1.1.0", project.build));
+    let output = project.publish(0, &good);
+    assert!(output.stdout.contains("note: 1.1.0 is skipped: it is withdrawn"), "{}", output.stdout);
+    assert_public(project, &[("1.1.0", None)]);
+
+    project.write_publisher_policy("");
+    project.publish(0, &broken);
+
+    // Users get a published release until the operator moves the tag.
+    project.withdraw(&format!("{}:1.1.0", project.public));
+    project.publish_nothing(1, &broken).notes("latest is not approved");
+    project.run_as_operator(&["promote", &format!("{}:1.0.0", project.public)]);
+    project.publish_nothing(0, &good);
+}
+
+fn fail_reads(project: &mut PublishedProject) {
+    let [_, newest] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    project.publish(0, &newest);
+
+    let (build, public) = (&project.build_registry.front, &project.public_registry.front);
+    for (front, fault) in [
+        (build, Fault::status(403)),
+        (build, Fault::status(403).path("/manifests/1.0.0")),
+        (build, Fault::proxy_not_found().path("/acme/")),
+        (public, Fault::status(403).path("/manifests/1.1.0").times(1)),
+    ] {
+        front.add_fault(fault.clone());
+        let output = project.publish_nothing(1, &newest);
+        assert!(!output.stdout.contains("no release yet") && output.stderr.contains("error: "), "{fault:?}");
+        front.clear_faults();
+    }
+    project.publish_nothing(0, &newest);
+}
+
+fn count_versions(project: &mut PublishedProject) {
+    let run = |project: &PublishedProject, text: &str| {
+        let output = project.run_script().exits(0);
+        assert!(output.stdout.contains(text), "{text:?} is not in: {}", output.stdout);
+    };
+    run(project, "versions: 0 in git, 0 of them in");
+
+    let candidate = project.build_commit("refs/tags/v1.0.0-rc.1");
+    run(project, "has no release yet");
+    assert_public(project, &[("latest", None)]);
+
+    project.approve(&candidate);
+    run(project, "versions: 1 in git, 1 of them in");
+    assert_public(project, &[("1.0.0-rc.1", Some(&candidate)), ("latest", None)]);
+
+    project.set("BUILD", &format!("{}-misspelt", project.build));
+    run(project, "versions: 1 in git, 0 of them in");
+
+    project.set("SOURCE", &project.ci.path("misspelt").display().to_string());
+    project.run_script().exits(1).notes("misspelt");
+}
+
+fn interrupt_runs(project: &mut PublishedProject) {
+    let [_, newest] = ["1.1.0", "1.2.0"].map(|version| project.release(version));
+    project.publish(0, &newest);
+    let complete = |error: &str| {
+        let command = error.lines().find_map(|line| line.strip_prefix("  quorate promote ")).unwrap();
+        let arguments: Vec<_> = ["promote"].into_iter().chain(command.split(' ')).collect();
+        project.run_as_operator(&arguments);
+    };
+
+    // A missing tag cannot be a rollback.
+    let older_line = project.release("1.0.0");
+    project.kill_script_before("1.0", 1);
+    assert_public(project, &[("1.0.0", Some(&older_line)), ("1.0", None)]);
+    project.publish(0, &newest);
+    assert_public(project, &[("1.0", Some(&older_line))]);
+
+    let backport = project.release("1.1.1");
+    project.kill_script_before("1.1", 1);
+    complete(&project.publish_nothing(1, &newest).notes("`1.1`").stderr);
+    project.publish_nothing(0, &newest);
+    assert_public(project, &[("1.1", Some(&backport))]);
+
+    let next = project.release("1.2.1");
+    project.kill_script_before("1.2.1", 0);
+    project.publish(0, &next);
+
+    let last = project.release("1.3.0");
+    project.kill_script_before("latest", 0);
+    complete(&project.publish(1, &next).notes("`latest`").stderr);
+    project.publish_nothing(0, &last);
+}
+
+fn release_backport_after_rollback(project: &mut PublishedProject) {
+    let [good, broken] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    project.publish(0, &broken);
+    project.roll_back("1.0.0");
+
+    let backport = project.release("1.0.1");
+    project.publish(1, &good).notes("withdraw 1.1.0");
+    assert_public(project, &[("1.0.1", Some(&backport)), ("1.0", Some(&backport))]);
+
+    project.publish(0, &project.release("1.1.1"));
+}
+
+fn publish_tags_with_v(project: &mut PublishedProject) {
+    let [good, broken] = ["1.0.0", "1.1.0+build.7"].map(|version| project.release(version));
+    project.publish(0, &broken);
+    assert_public(project, &[("v1.0.0", Some(&good)), ("v1.1.0", Some(&broken)), ("1.1.0", None)]);
+
+    project.roll_back("v1.0.0");
+    project.publish_nothing(1, &good);
+
+    let without_v = project.release_ref("refs/tags/1.2.0");
+    project.set("GIT_TAG_PREFIX", "");
+    project.publish(0, &without_v);
+}
+
+fn read_votes_from_builder(project: &mut PublishedProject) {
+    let first = project.release("1.0.0");
+    project.publish(0, &first);
+
+    let votes = format!("{}/home/votes", project.build_registry.front.host());
+    let second = project.build_commit("refs/tags/v1.1.0");
+    project.vote(&second, "github", &[]);
+    project.vote(&second, "garnix", &["--votes-to", &votes]);
+    project.ci.environment.push(("QUORATE_VOTES_FROM", votes.clone().into()));
+    project.promote_in_ci(&second);
+    project.publish_nothing(1, &first).notes("1 vote is missing");
+
+    project.set("QUORATE_VOTES_FROM", &votes);
+    project.publish(0, &second);
+    project.publish_nothing(0, &second);
+}
+
+fn follow_branch(project: &mut PublishedProject) {
+    let good = project.release_ref(MAIN);
+    project.publish(0, &good);
+    project.publish_nothing(0, &good);
+
+    let version = project.release("1.0.0");
+    project.publish(0, &good);
+    assert_public(project, &[("1.0.0", Some(&version))]);
+
+    // The head of the branch also has the votes of a deleted git tag.
+    let head = project.release_ref(MAIN);
+    project.approve(&head.with_ref("refs/tags/v1.10.0"));
+    project.publish(0, &head);
+    assert_public(project, &[("1.10.0", None)]);
+
+    let unapproved = project.build_commit(MAIN);
+    project.vote(&unapproved, "github", &[]);
+    for forced in [&unapproved, &good] {
+        project.force_build_tags(forced, &["latest"]);
+        project.publish_nothing(1, &head);
+    }
+
+    // The rollback of the guide.
+    let broken = project.release_ref(MAIN);
+    project.publish(0, &broken);
+    project.withdraw(&format!("{}:latest", project.public));
+    project.run_as_operator(&["promote", &format!("{}@{}", project.public, head.digest), "--tag", "latest"]);
+    project.publish_nothing(0, &head);
+
+    project.publish(0, &project.release_ref(MAIN));
+}
+
+/// Replaces the addresses and folders in the unit, as systemd does not run here.
+fn run_with_settings_of_service(project: &mut PublishedProject) {
+    let folder = project.ci.path("publisher").display().to_string();
+    let unit = fs::read_to_string(Path::new(EXAMPLE).join("quorate-publish.service")).unwrap();
+    let unit = (unit.replace("https://github.com/acme/app", &project.settings["SOURCE"]))
+        .replace("ghcr.io/acme/app-build", &project.build)
+        .replace("ghcr.io/acme/app", &project.public)
+        .replace("/etc/quorate-publish", &folder)
+        .replace("%d", &folder)
+        .replace("%C", &folder);
+
+    project.settings.retain(|name, _| name == "QUORATE_TRUSTED_ROOT");
+    for setting in unit.lines().filter_map(|line| line.strip_prefix("Environment=")) {
+        let (name, value) = setting.split_once('=').unwrap();
+        project.set(name, value);
+    }
+    project.publish(0, &project.release("1.0.0"));
+}
