@@ -53,7 +53,7 @@ webhooks:
       - apiGroups: [""]
         apiVersions: [v1]
         operations: [CREATE, UPDATE]
-        resources: [pods, pods/ephemeralcontainers]
+        resources: [pods, pods/dynamic, pods/ephemeralcontainers]
         scope: Namespaced
       {{- if eq $path "validate" }}
       - apiGroups: [""]

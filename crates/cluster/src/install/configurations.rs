@@ -23,7 +23,8 @@ impl WebhookInstallation {
             })
         };
 
-        let pods = rule("", &["pods", "pods/ephemeralcontainers"]);
+        // Since Kubernetes 1.38, `pods/dynamic` can add containers (KEP-5972). Older servers accept the unknown name.
+        let pods = rule("", &["pods", "pods/dynamic", "pods/ephemeralcontainers"]);
         let mut mutating = self.webhook_entry("mutate", std::slice::from_ref(&pods));
         mutating["reinvocationPolicy"] = "IfNeeded".into();
 
