@@ -268,18 +268,15 @@ impl AuditArgs {
             return skip_file();
         }
 
-        let objects = if named {
-            parsed.and_then(require_no_skipped_documents)
-        } else {
-            parsed.map(|(objects, skipped)| {
-                for number in skipped {
-                    session.print_note(&format!("skipping document {number} of `{name}`: it has no `kind`"));
-                }
-                objects
-            })
-        };
+        let unreadable = |error| unreadable_objects_error(error, &name, &text);
+        let (objects, skipped) = parsed.map_err(unreadable)?;
+        if named {
+            require_no_skipped_documents(&text, &objects, &skipped).map_err(unreadable)?;
+        }
+        for number in skipped {
+            session.print_note(&format!("skipping document {number} of `{name}`: it has no `kind`"));
+        }
 
-        let objects = objects.map_err(|error| unreadable_objects_error(error, &name, &text))?;
         Ok(Some(ParsedManifestFile { path, text, objects }))
     }
 
@@ -345,21 +342,33 @@ impl AuditArgs {
 
 fn unreadable_objects_error(cause: KubernetesObjectError, file: &str, text: &str) -> Error {
     let has_no_kind = matches!(cause, KubernetesObjectError::NoKind(_));
+    let is_too_large = cause == KubernetesObjectError::TooMany;
+    // The output of Helm can contain braces too, such as the templates of Prometheus.
+    let is_from_helm = text.lines().any(|line| line.starts_with("# Source: "));
     let error = Error::invalid_request(format!("cannot read the objects of `{file}`")).caused_by(cause);
     let audit = PrintedCommand::new("audit", "-");
 
-    if has_no_kind && text.lines().any(|line| line.trim_end() == "services:") {
+    if is_too_large {
+        error.hint("check the objects in parts, such as one namespace at a time")
+    } else if has_no_kind && is_from_helm {
+        error.hint("correct the chart or its values: `kubectl` refuses this document too")
+    } else if has_no_kind && text.lines().any(|line| line.trim_end() == "services:") {
         let verify = PrintedCommand::new("verify", "IMAGE");
         error.hint_with_command("this is a Compose file: check its images one by one:\n", verify)
-    } else if text.contains("{{") {
+    } else if text.contains("{{") && !is_from_helm {
         error.hint_with_command("this is a Helm template:\nhelm template CHART | ", audit)
     } else if has_no_kind {
         error.hint(
             "use the manifests that you apply, such as the output of `helm template` or `kustomize build`",
         )
     } else {
-        let read = format!("kubectl create --dry-run=client -o yaml -f {}", quote_for_shell(file));
-        error.hint_with_command(&format!("or let `kubectl` read the file:\n{read} | "), audit)
+        // An empty patch prints the objects, and needs no cluster.
+        let read =
+            format!("kubectl patch --local --type merge -p '{{}}' -o json -f {}", quote_for_shell(file));
+        error.hint_with_command(
+            &format!("correct the YAML, or let `kubectl` read the file:\n{read} | "),
+            audit,
+        )
     }
 }
 

@@ -11,8 +11,8 @@ use crate::json_with_comments::{JsonAndComments, split_json_and_comments};
 use crate::name::{ImageNameError, expand_image_name};
 use crate::yaml_reader;
 
-/// The maximum number of objects and image references in one text, including repetitions.
-const MAX_OBJECTS_AND_IMAGES: usize = 300_000;
+/// The most objects in one text, and the most image references, including repetitions.
+const MAX_OBJECTS_OR_IMAGES: usize = 300_000;
 
 /// The API groups of the built-in workloads.
 const WORKLOAD_GROUPS: [&str; 4] = ["", "apps", "batch", "extensions"];
@@ -131,8 +131,8 @@ pub enum KubernetesObjectError {
     /// The document with this number has an object without a `kind`.
     #[error("document {0} contains an object that has no `kind`")]
     NoKind(usize),
-    /// The text has too many objects and images.
-    #[error("it names more than {MAX_OBJECTS_AND_IMAGES} images")]
+    /// The text has too many objects or images.
+    #[error("it has more than {MAX_OBJECTS_OR_IMAGES} objects or images")]
     TooMany,
 }
 
@@ -166,14 +166,32 @@ impl ImageRole {
 /// # Errors
 /// When the text cannot be read, or a document has no `kind`.
 pub fn parse_objects(text: &str) -> Result<KubernetesObjects, KubernetesObjectError> {
-    require_no_skipped_documents(parse_objects_and_list_skipped(text, false)?)
+    let (objects, skipped) = parse_objects_and_list_skipped(text, false)?;
+    require_no_skipped_documents(text, &objects, &skipped).map(|()| objects)
 }
 
-/// An error if a document was skipped.
+/// An error if a document of `text` was skipped, except for Helm's report of a download before the objects.
 pub fn require_no_skipped_documents(
-    (objects, skipped): (KubernetesObjects, Vec<usize>),
-) -> Result<KubernetesObjects, KubernetesObjectError> {
-    skipped.first().map_or(Ok(objects), |number| Err(KubernetesObjectError::NoKind(*number)))
+    text: &str,
+    objects: &KubernetesObjects,
+    skipped: &[usize],
+) -> Result<(), KubernetesObjectError> {
+    let is_helm_report = |number: usize| number == 1 && objects.count > 0 && begins_with_helm_report(text);
+    let unexpected = skipped.iter().find(|number| !is_helm_report(**number));
+    unexpected.map_or(Ok(()), |number| Err(KubernetesObjectError::NoKind(*number)))
+}
+
+/// Whether the first document only has the keys `Pulled` and `Digest`. For a chart in a registry, `helm template` of
+/// Helm 4.2.1 prints them before the objects (<https://github.com/helm/helm/issues/32215>).
+fn begins_with_helm_report(text: &str) -> bool {
+    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim_end);
+    let mut lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#')).peekable();
+    lines.next_if_eq(&"---");
+
+    let first_document = lines.take_while(|line| !line.starts_with("---")).take(3);
+    let mut keys: Vec<_> = first_document.map(|line| line.split_once(": ").map(|(key, _)| key)).collect();
+    keys.sort_unstable();
+    keys == [Some("Digest"), Some("Pulled")]
 }
 
 /// The objects in a text, and the numbers of the documents without a `kind`, of which `kubectl` applies nothing.
@@ -253,7 +271,9 @@ fn object_kind(object: &DocumentNode) -> Option<&str> {
 #[derive(Default)]
 struct WorkloadCollector {
     document_number: usize,
-    item_count: usize,
+    /// Includes lists, because aliases can expand a short text to many nested lists.
+    object_count: usize,
+    image_count: usize,
     objects: KubernetesObjects,
 }
 
@@ -264,8 +284,7 @@ impl WorkloadCollector {
         object: &DocumentNode,
         inherited_kind: Option<&str>,
     ) -> Result<(), KubernetesObjectError> {
-        // Objects count too: aliases can expand a short text to many nested lists.
-        self.item_count += 1;
+        self.object_count += 1;
         let kind = object_kind(object)
             .or(inherited_kind)
             .ok_or(KubernetesObjectError::NoKind(self.document_number))?;
@@ -283,7 +302,7 @@ impl WorkloadCollector {
         let workload = parse_workload(kind, object);
         let is_unchecked = workload.is_none() || has_images_outside_containers(object);
         if let Some(workload) = workload {
-            self.item_count += workload.uses.len();
+            self.image_count += workload.uses.len();
             self.objects.workloads.push(workload);
         }
 
@@ -293,7 +312,8 @@ impl WorkloadCollector {
             *self.objects.unchecked.entry(kind.to_owned()).or_default() += 1;
         }
 
-        if self.item_count > MAX_OBJECTS_AND_IMAGES { Err(KubernetesObjectError::TooMany) } else { Ok(()) }
+        let is_too_large = self.object_count.max(self.image_count) > MAX_OBJECTS_OR_IMAGES;
+        if is_too_large { Err(KubernetesObjectError::TooMany) } else { Ok(()) }
     }
 }
 

@@ -160,5 +160,6 @@ impl AdmissionResponse {
 /// # Errors
 /// If the text is malformed, or a document was skipped.
 pub fn parse_objects_with_spans(text: &str) -> Result<KubernetesObjects, KubernetesObjectError> {
-    require_no_skipped_documents(parse_objects_and_list_skipped(text, true)?)
+    let (objects, skipped) = parse_objects_and_list_skipped(text, true)?;
+    require_no_skipped_documents(text, &objects, &skipped).map(|()| objects)
 }

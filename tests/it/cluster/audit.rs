@@ -367,6 +367,9 @@ fn incomplete_objects_are_never_approved() {
         ("kind: Pod\n{{- if .Values.pod }}\nspec: {}\n{{- end }}\n", 2, "helm template"),
         ("kind: Pod\nkind: Pod\n", 2, "appears twice"),
         ("kind: [", 2, "cannot read the objects of `-`"),
+        // The output of Helm is no template, although it has braces.
+        ("# Source: web/a.yaml\nkind: A\nkind: '{{ a }}'", 2, "kubectl patch --local"),
+        ("# Source: web/a.yaml\nimage: '{{ a }}'", 2, "correct the chart"),
         // `kubectl` begins a new line at this invisible character.
         ("kind: Pod # a\u{2028}spec: {}", 2, "line 1: `kubectl` begins a new line"),
         // A patch does not contain its image.
@@ -389,6 +392,61 @@ fn incomplete_objects_are_never_approved() {
     env.quorate(&["audit", "chart"]).exits(2).fails_with("helm template chart | quorate audit -");
     let run = audit_stdin(&env, "kind: Service\nmetadata: {name: web}", &[]).exits(0);
     assert!(run.stderr.contains("no object uses an image"), "{}", run.stderr);
+}
+
+#[test]
+fn only_helms_report_of_a_download_is_skipped() {
+    let env = TestEnv::start();
+    let report = "Pulled: registry.example/charts/web:1.4.2\nDigest: sha256:0123\n";
+    let pod = "kind: Pod\nspec: {containers: [{name: app, image: nginx}]}\n";
+
+    for input in [
+        format!("{report}---\n{pod}"),
+        format!("---\n{report}\n---\n{pod}"),
+        format!("\u{feff}{report}---\n{pod}").replace('\n', "\r\n"),
+    ] {
+        audit_stdin(&env, &input, &[])
+            .exits(1)
+            .notes("skipping document 1")
+            .notes("1 of 1 images would not run");
+        env.write("web.yaml", &input);
+        env.quorate(&["audit", "web.yaml"]).exits(1).notes("1 of 1 images would not run");
+    }
+
+    for (input, number) in [
+        (report.to_owned(), 1),
+        (format!("{report}---\n# empty\n"), 1),
+        (format!("{report}image: nginx\n---\n{pod}"), 1),
+        (format!("Pulled: a\n---\n{pod}"), 1),
+        (format!("Pulled: a\nDigest:\n  image: nginx\n---\n{pod}"), 1),
+        (format!("{pod}---\n{report}"), 2),
+        (format!("{report}---\n{report}---\n{pod}"), 2),
+        (format!("{report}---\n{pod}---\nimage: nginx"), 3),
+    ] {
+        audit_stdin(&env, &input, &[]).exits(2).fails_with(&format!("document {number} contains an object"));
+    }
+}
+
+#[test]
+fn objects_and_images_each_have_the_whole_limit() {
+    let env = TestEnv::start();
+    let repeat = |alias: &str, count: usize| vec![alias; count].join(",");
+    // Each list has 1,000 Pods with four images.
+    let input = |lists: usize| {
+        format!(
+            "kind: List\npod: &pod {{kind: Pod, spec: {{containers: [{}]}}}}\n\
+             list: &list {{kind: List, items: [{}]}}\nitems: [{}]",
+            repeat("{image: a}", 4),
+            repeat("*pod", 1000),
+            repeat("*list", lists)
+        )
+    };
+
+    audit_stdin(&env, &input(75), &["--exempt"]).exits(0);
+    audit_stdin(&env, &input(76), &["--exempt"])
+        .exits(2)
+        .fails_with("more than 300000")
+        .fails_with("in parts");
 }
 
 #[test]
