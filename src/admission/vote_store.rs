@@ -157,9 +157,8 @@ impl VoteFolder {
     /// When the folder cannot be created, read or written.
     pub fn open(path: &Path) -> Result<Self, Error> {
         let storage_error = |error: std::io::Error| {
-            Error::invalid_request(format!("cannot store votes in `{}`", path.display()))
-                .caused_by(error)
-                .hint("name a writable folder with `--keep`")
+            let unusable = Error::invalid_request(format!("cannot store votes in `{}`", path.display()));
+            files::blame_folder(unusable, error, path, "`--keep`")
         };
         fs::create_dir_all(path).map_err(storage_error)?;
 
@@ -314,10 +313,10 @@ impl VoteFolder {
         // Another process may use the same folder, if the file system supports locks.
         let _folder_lock = File::create(self.path.join(".lock")).and_then(|file| file.lock().map(|()| file));
 
-        let storage_error = |why: Box<dyn std::error::Error + Send + Sync>| {
-            Error::undecided(format!("the votes on `{image}` cannot be stored")).caused_by(why)
+        let not_stored = || {
+            Error::undecided(format!("the votes on `{image}` cannot be stored in `{}`", self.path.display()))
         };
-        let before = self.read_vote_file(key).map_err(|error| storage_error(error.into()))?;
+        let before = self.read_vote_file(key).map_err(|error| not_stored().caused_by(error))?;
         let mut merged = before.clone().unwrap_or_else(|| new.clone());
         merged.merge(new);
         merged.parts.bundles.retain(|digest, _| !bundles_to_remove.contains(digest));
@@ -335,7 +334,7 @@ impl VoteFolder {
             return Ok(VoteFileRevision { number: known.revision, bundles });
         }
 
-        let bytes = merged.to_bytes().map_err(|error| storage_error(error.into()))?;
+        let bytes = merged.to_bytes().map_err(|error| not_stored().caused_by(error))?;
         let path = self.path.join(vote_file_name(key, VOTES_SUFFIX));
         let written = if before.is_none() && origin == VoteOrigin::Replica {
             // A new replica copies thousands of files, and cannot wait for the disk each time.
@@ -343,7 +342,7 @@ impl VoteFolder {
         } else {
             files::replace_atomically(&path, |file| file.write_all(&bytes))
         };
-        written.map_err(|error| storage_error(error.into()))?;
+        written.map_err(|error| files::blame_folder(not_stored(), error, &self.path, "`--keep`"))?;
 
         if has_new_dissent {
             // Without this file, the image only loses its priority after a restart.

@@ -164,7 +164,7 @@ impl MonitorArgs {
         let state_saved = if state.trees.is_empty() {
             Ok(())
         } else {
-            super::option_files::write_option_file(&self.state, &state.to_bytes())
+            super::option_files::write_option_file("--state", &self.state, &state.to_bytes())
         };
         let metrics_written = self.service.write_metrics(&metrics);
 

@@ -13,7 +13,7 @@ use quorate_cluster::containerd::ContainerdConfig;
 use quorate_cluster::{AdmissionDecision, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage};
 use quorate_report::node::{NodeCheckReport, NodeVerifyReport, is_pull_allowed};
 use quorate_system::{clock, files};
-use quorate_types::error::Error;
+use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::Repository;
 use quorate_types::printed_command::PrintedCommand;
 use quorate_verify::policy::Policy;
@@ -227,15 +227,20 @@ impl NodeVerifyArgs {
     async fn run(&self, session: &CommandSession) -> CommandOutput {
         let cluster = self.settings.find_cluster_file();
         let mode = cluster.as_deref().map_or(Ok(EnforcementMode::default()), files::read_node_mode);
-        let image_answer = match &mode {
+        let judged = match &mode {
             Ok(_) => self.judge_image(cluster.as_deref(), session).await,
-            Err(error) => ImageDecision::from_error(error),
+            Err(error) => Err(error.clone()),
         };
 
-        let ImageDecision { decision: answer, reason, uses_kept_votes } = image_answer;
+        // The usual next step for an invalid request blames the image, but a setting or folder of the node can cause it.
+        let invalid = judged.as_ref().err().filter(|error| error.kind() == ErrorKind::Request);
+        let next_step = invalid.and_then(Error::hint_text).map(str::to_owned);
+        let ImageDecision { decision: answer, reason, uses_kept_votes } =
+            judged.unwrap_or_else(|error| ImageDecision::from_error(&error));
         // If the cluster file cannot be read, it may require refusals.
         let mode = mode.unwrap_or(EnforcementMode::Enforce);
-        let report = NodeVerifyReport::new(&self.image, answer, &reason, uses_kept_votes, mode);
+        let report =
+            NodeVerifyReport::with_next_step(&self.image, answer, &reason, uses_kept_votes, mode, next_step);
         let line = &report.line;
 
         if is_pull_allowed(answer, mode) {
@@ -252,13 +257,14 @@ impl NodeVerifyArgs {
         CommandOutput::new(report, Some(error))
     }
 
-    async fn judge_image(&self, cluster: Option<&Path>, session: &CommandSession) -> ImageDecision {
+    async fn judge_image(
+        &self,
+        cluster: Option<&Path>,
+        session: &CommandSession,
+    ) -> Result<ImageDecision, Error> {
         let start = Instant::now();
         let timeout = session.timeout_or(timeouts::NODE_SECONDS);
-        let (guard, pulled) = match self.prepare_check(cluster, session).await {
-            Ok(prepared) => prepared,
-            Err(error) => return ImageDecision::from_error(&error),
-        };
+        let (guard, pulled) = self.prepare_check(cluster, session).await?;
 
         let time_left = timeout.saturating_sub(start.elapsed() + DEADLINE_MARGIN);
         // The digest that the node has resolved follows the name in the Pod, which may have its own.
@@ -268,7 +274,7 @@ impl NodeVerifyArgs {
         if let Some(trouble) = guard.take_storage_error() {
             session.printer.print_error(&trouble);
         }
-        answer
+        Ok(answer)
     }
 
     async fn prepare_check(

@@ -13,10 +13,12 @@ pub(super) fn read_option_file(path: &Path) -> Result<Vec<u8>, Error> {
     })
 }
 
-/// Writes a file that an option names.
-pub(super) fn write_option_file(path: &Path, bytes: &[u8]) -> Result<(), Error> {
-    files::write_file(path, bytes)
-        .map_err(|error| Error::undecided(format!("cannot write `{}`", format_path(path))).caused_by(error))
+/// Writes the file that `option` names.
+pub(super) fn write_option_file(option: &str, path: &Path, bytes: &[u8]) -> Result<(), Error> {
+    files::write_file(path, bytes).map_err(|cause| {
+        let error = Error::undecided(format!("cannot write `{}`", format_path(path)));
+        files::blame_folder(error, cause, files::parent_folder(path), &format!("`{option}`"))
+    })
 }
 
 /// The public key in a file that an option names.

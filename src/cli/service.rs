@@ -125,9 +125,9 @@ impl ServiceArgs {
     }
 
     pub(super) fn write_metrics(&self, metrics: &str) -> Result<(), Error> {
-        self.metrics
-            .as_ref()
-            .map_or(Ok(()), |path| super::option_files::write_option_file(path, metrics.as_bytes()))
+        self.metrics.as_ref().map_or(Ok(()), |path| {
+            super::option_files::write_option_file("--metrics", path, metrics.as_bytes())
+        })
     }
 }
 

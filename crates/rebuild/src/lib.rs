@@ -15,6 +15,7 @@
 //! output             the folder of a build, read as untrusted input
 //! build_log          the lines that explain a failed build
 //! state              results, failures and notifications of earlier runs
+//! unwritable         the errors for a full or read-only folder
 //! work_list          the jobs that the signing half passes to the building half
 //! ```
 //!
@@ -43,18 +44,7 @@ pub mod signer_keys;
 pub mod source_check;
 mod source_signature;
 pub mod state;
+mod unwritable;
 pub mod work_list;
 
-use std::io;
-use std::path::Path;
-
-use quorate_types::error::Error;
-
-/// Makes the error for a file or folder that cannot be written.
-pub fn unwritable_path_error(path: &Path) -> impl Fn(io::Error) -> Error {
-    move |error| {
-        Error::undecided(format!("cannot write `{}`", path.display()))
-            .caused_by(error)
-            .hint("check the free disk space and the permissions, then run the command again")
-    }
-}
+pub use unwritable::unwritable_path_error;

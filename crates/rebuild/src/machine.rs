@@ -24,7 +24,7 @@ use crate::output::{BuildFolder, force_remove_folder, to_result_variable};
 use crate::programs::{command_with_umask, run_for_text, run_logged};
 use crate::requirements::{describe_noexec_fix, require_program};
 use crate::sandbox::{BuildConditions, Sandbox};
-use crate::unwritable_path_error;
+use crate::unwritable::{FOLDER_OPTIONS, unwritable_path_error};
 
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MB: u64 = 1_000_000;
@@ -175,7 +175,7 @@ impl BuildMachine {
                     free / MB,
                     folder.display()
                 ))
-                .hint(format!("free some disk space; `--min-free` is {} GB", self.min_free_gb)));
+                .hint(format!("free some disk space, or choose another place with {FOLDER_OPTIONS}; `--min-free` is {} GB", self.min_free_gb)));
             }
         }
         Ok(())

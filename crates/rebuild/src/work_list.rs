@@ -11,7 +11,6 @@ use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 
 use crate::job::RebuildJob;
-use crate::unwritable_path_error;
 
 /// The jobs that still need a build.
 #[derive(Serialize, Deserialize)]
@@ -25,7 +24,10 @@ impl RebuildWorkList {
     /// Writes the list. A build may have replaced the file, or anything in the folder `builds`, with a link to a file of
     /// the signing half. Such links are not followed.
     pub fn write(&self, path: &Path, builds: &Path) -> Result<(), Error> {
-        self.write_without_following_links(path, builds).map_err(unwritable_path_error(path))
+        self.write_without_following_links(path, builds).map_err(|cause| {
+            let error = Error::undecided(format!("cannot write `{}`", path.display()));
+            files::blame_folder(error, cause, files::parent_folder(path), "`--work`")
+        })
     }
 
     fn write_without_following_links(&self, path: &Path, builds: &Path) -> io::Result<()> {

@@ -56,6 +56,18 @@ impl NodeVerifyReport {
         is_from_cache: bool,
         mode: EnforcementMode,
     ) -> Self {
+        Self::with_next_step(image, answer, why, is_from_cache, mode, None)
+    }
+
+    /// Like [`Self::new`]. `next_step` replaces the usual next step for the answer.
+    pub fn with_next_step(
+        image: &str,
+        answer: AdmissionDecision,
+        why: &str,
+        is_from_cache: bool,
+        mode: EnforcementMode,
+        next_step: Option<String>,
+    ) -> Self {
         let mut line = match answer {
             AdmissionDecision::Met(_) if why.is_empty() => "approved".to_owned(),
             AdmissionDecision::Met(_) => format!("approved; {why}"),
@@ -71,7 +83,7 @@ impl NodeVerifyReport {
                 let mode = if mode == EnforcementMode::Audit { "audit" } else { "warn" };
                 line = format!("allowed (mode `{mode}`): {line}");
             }
-            if let Some(next) = answer.hint_text(image) {
+            if let Some(next) = next_step.or_else(|| answer.hint_text(image)) {
                 line = format!("{line}; next: {next}");
             }
         }

@@ -22,7 +22,7 @@ const TOO_LARGE_MESSAGE: &str = "the archive has more than 64 GiB";
 /// Why the files of a build cannot be read as an image.
 pub(crate) type ImageReadError = Box<dyn std::error::Error + Send + Sync>;
 
-/// Reads an archive completely, and copies the uncompressed content to `scratch`.
+/// Reads an archive completely, and copies the uncompressed content to `copy`.
 ///
 /// # Errors
 /// When the archive is malformed, or does not contain the wanted image.
@@ -30,9 +30,9 @@ pub(crate) fn read_image_archive(
     mut input: impl Read,
     packing: CompressionFormat,
     wanted: &ArchiveSelection,
-    scratch: Option<&File>,
+    copy: &mut dyn Write,
 ) -> Result<ArchivedImage, ImageReadError> {
-    let sink = ArchiveSink { reader: ArchiveReader::default(), length: 0, scratch };
+    let sink = ArchiveSink { reader: ArchiveReader::default(), length: 0, copy };
     let mut unpacker = Decompressor::new(packing, sink);
 
     let mut buffer = vec![0; READ_SIZE];
@@ -100,7 +100,7 @@ fn select_archived_image(
 struct ArchiveSink<'a> {
     reader: ArchiveReader,
     length: u64,
-    scratch: Option<&'a File>,
+    copy: &'a mut dyn Write,
 }
 
 impl Write for ArchiveSink<'_> {
@@ -111,10 +111,7 @@ impl Write for ArchiveSink<'_> {
         }
 
         self.reader.feed(bytes).map_err(io::Error::other)?;
-        if let Some(mut scratch) = self.scratch {
-            scratch.write_all(bytes)?;
-        }
-
+        self.copy.write_all(bytes)?;
         Ok(bytes.len())
     }
 

@@ -2,6 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, BufReader, Read as _};
+use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 
@@ -76,6 +77,8 @@ pub(crate) enum BuildOutputFormat {
     Layout,
     /// A script, such as one that prints an image.
     Script,
+    /// A pipe. It is not read, because a command reads its image several times.
+    Pipe,
     Other,
 }
 
@@ -157,11 +160,13 @@ impl BuildOutput {
                 .map_err(malformed)?,
             BuildOutputFormat::Archive(packing) => {
                 let archived = open_buffered(self.path())
-                    .and_then(|file| archive::read_image_archive(file, packing, &selector, None));
+                    .and_then(|file| archive::read_image_archive(file, packing, &selector, &mut io::sink()));
                 archived.map_err(malformed)?.config
             }
             BuildOutputFormat::Layout => read_image_in_layout(registry, self.path(), &selector).await?.1,
-            BuildOutputFormat::Script | BuildOutputFormat::Other => return Ok(None),
+            BuildOutputFormat::Script | BuildOutputFormat::Pipe | BuildOutputFormat::Other => {
+                return Ok(None);
+            }
         }))
     }
 
@@ -177,6 +182,10 @@ impl BuildOutput {
 
     /// The error for a path in which [`BuildOutput::config_digest`] found no image.
     pub fn unknown_format_error(&self) -> Error {
+        if matches!(self.detect_format(), Ok(BuildOutputFormat::Pipe)) {
+            return self.pipe_error();
+        }
+
         let error = Error::invalid_request(format!("`{self}` contains no image with a known format"));
         if let Some(hint) = skopeo_dir_hint(self.path()) {
             return error.hint(hint);
@@ -190,6 +199,11 @@ impl BuildOutput {
             "`--built-image` accepts {SUPPORTED_FORMATS}; `--config-digest` accepts a digest that you computed yourself"
         ))
     }
+
+    pub(crate) fn pipe_error(&self) -> Error {
+        Error::invalid_request(format!("cannot read an image from `{self}`: it is a pipe"))
+            .hint("write the archive to a file, and name that file")
+    }
 }
 
 fn detect_path_format(path: &Path) -> io::Result<BuildOutputFormat> {
@@ -200,6 +214,9 @@ fn detect_path_format(path: &Path) -> io::Result<BuildOutputFormat> {
         } else {
             BuildOutputFormat::Other
         });
+    }
+    if metadata.file_type().is_fifo() || metadata.file_type().is_socket() {
+        return Ok(BuildOutputFormat::Pipe);
     }
     if !metadata.is_file() {
         return Ok(BuildOutputFormat::Other);

@@ -12,10 +12,11 @@ use quorate_image::hashing::HashingWriter;
 use quorate_image::{ImageLocation, ImageStore};
 use quorate_system::progress;
 use quorate_system::sync::lock;
-use quorate_types::error::Error;
+use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Descriptor, Digest, Manifest};
 
 use crate::layout::ImageLayout;
+use crate::scratch_file::scratch_folder_error;
 
 /// Bytes read from a file at a time.
 const READ_SIZE: usize = 64 * 1024;
@@ -279,11 +280,6 @@ async fn fetch_to_temporary_file(
     from: &ImageStore,
     blob: &Descriptor,
 ) -> Result<File, Error> {
-    let failed = |error: io::Error| {
-        Error::undecided(format!("cannot store the blob {} in a temporary file", blob.digest))
-            .caused_by(error)
-    };
-
     let Some(file) = stream_blob_into(registry, from, blob, tempfile::tempfile).await? else {
         return Err(Error::invalid_request(format!("`{from}` does not have the blob {}", blob.digest))
             .hint("push the image there again"));
@@ -298,7 +294,7 @@ async fn fetch_to_temporary_file(
         )));
     }
 
-    file.writer.map_err(failed)
+    file.writer.map_err(|cause| scratch_folder_error(ErrorKind::Undecided, cause))
 }
 
 /// Runs blocking file operations on a thread of their own.

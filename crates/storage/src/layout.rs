@@ -74,8 +74,9 @@ impl ImageLayout {
                     root.display()
                 )));
             }
-            fs::create_dir_all(root.join("blobs/sha256")).map_err(unwritable)?;
+            // In this order, a full disk leaves no folder that is neither a layout nor empty.
             layout.write_file("oci-layout", OCI_LAYOUT_FILE_CONTENT.as_bytes()).map_err(unwritable)?;
+            fs::create_dir_all(root.join("blobs/sha256")).map_err(unwritable)?;
         }
 
         Self::open(root)

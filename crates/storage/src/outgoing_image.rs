@@ -20,6 +20,7 @@ use crate::archive::ImageReadError;
 use crate::blob_source::{BlobSource, OutgoingBlob, StoredBlobs};
 use crate::build_output::{self, BuildOutput, BuildOutputFormat};
 use crate::layout::{ImageLayout, skopeo_dir_hint};
+use crate::scratch_file::fill_scratch_file;
 use crate::{archive, store_layer};
 
 /// The only variables that are passed to a program that prints an image, in addition to `PATH`.
@@ -98,10 +99,11 @@ impl OutgoingImage {
         let from = source.clone();
         let read_task = tokio::task::spawn_blocking(move || {
             let outgoing = match program_output {
-                Some(printed) => from_unpacked_archive(printed, CompressionFormat::Uncompressed, &selector),
-                None => from_file(&path, &output_format, &selector, &settings.store_root),
-            };
-            let outgoing = outgoing.map_err(|error| unusable_image_error(&from, error))?;
+                Some(printed) => {
+                    from_unpacked_archive(&from, printed, CompressionFormat::Uncompressed, &selector)
+                }
+                None => from_file(&from, &output_format, &selector, &settings.store_root),
+            }?;
             if settings.gzip && !outgoing.made { Err(not_compressible_error(&from)) } else { Ok(outgoing) }
         });
         let outgoing = read_task.await.map_err(|_| Error::undecided("interrupted"))??;
@@ -166,23 +168,27 @@ impl OutgoingImage {
 }
 
 fn from_file(
-    path: &Path,
+    source: &BuildOutput,
     format: &BuildOutputFormat,
     selector: &ArchiveSelection,
     store_root: &Path,
-) -> Result<OutgoingImage, ImageReadError> {
+) -> Result<OutgoingImage, Error> {
+    let path = source.path();
+    let unusable = |why| unusable_image_error(source, why);
+
     match format {
-        BuildOutputFormat::ImageJson => from_nix2container(path, store_root),
+        BuildOutputFormat::ImageJson => from_nix2container(path, store_root).map_err(unusable),
         BuildOutputFormat::Archive(CompressionFormat::Uncompressed) => {
-            let archived = archive::scan_uncompressed_archive(path, selector)?;
-            from_archive(archived, path, None)
+            let archived = archive::scan_uncompressed_archive(path, selector).map_err(unusable)?;
+            from_archive(archived, path, None).map_err(unusable)
         }
         BuildOutputFormat::Archive(packing) => {
-            let file = build_output::open_buffered(path)?;
-            from_unpacked_archive(file, *packing, selector)
+            let file = build_output::open_buffered(path).map_err(unusable)?;
+            from_unpacked_archive(source, file, *packing, selector)
         }
+        BuildOutputFormat::Pipe => Err(source.pipe_error()),
         BuildOutputFormat::Script | BuildOutputFormat::Layout | BuildOutputFormat::Other => {
-            Err("it is not a known image format".into())
+            Err(unusable("it is not a known image format".into()))
         }
     }
 }
@@ -259,14 +265,18 @@ impl<W: Write> Write for LimitedWriter<'_, W> {
 
 /// Unpacks an archive to a scratch file. This is for archives that are compressed or cannot be read twice.
 fn from_unpacked_archive(
-    from: impl Read,
+    source: &BuildOutput,
+    input: impl Read,
     packing: CompressionFormat,
     selector: &ArchiveSelection,
-) -> Result<OutgoingImage, ImageReadError> {
-    let scratch = NamedTempFile::new()?;
-    let found = archive::read_image_archive(from, packing, selector, Some(scratch.as_file()))?;
+) -> Result<OutgoingImage, Error> {
+    let unusable = |why| unusable_image_error(source, why);
+    let (scratch, found) = fill_scratch_file(NamedTempFile::new(), |file| {
+        archive::read_image_archive(input, packing, selector, file).map_err(unusable)
+    })?;
+
     let archive_path = scratch.path().to_owned();
-    from_archive(found, &archive_path, Some(scratch.into_temp_path()))
+    from_archive(found, &archive_path, Some(scratch.into_temp_path())).map_err(unusable)
 }
 
 /// Prepares an image from an uncompressed archive at `archive_path`.

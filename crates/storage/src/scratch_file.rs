@@ -1,27 +1,70 @@
-//! Runs the compression of a layer on a thread of its own, into a scratch file.
+//! Scratch files in `TMPDIR`, and the compression of a layer into one of them, on a thread of its own.
 
-use std::fs::File;
 use std::io::{self, Write};
 use std::sync::{Arc, Weak};
 
 use quorate_image::hashing::HashingWriter;
-use quorate_system::progress;
-use quorate_types::error::Error;
-use quorate_types::oci::{Descriptor, Digest};
+use quorate_system::{files, progress};
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::Descriptor;
 use tempfile::NamedTempFile;
 use tokio::sync::Semaphore;
 
-use crate::blob_source::{BlobSource, OutgoingBlob, unreadable_blob_error};
+use crate::blob_source::{BlobSource, OutgoingBlob};
 use crate::compressor::Compressor;
 
 /// Limits the layers that are compressed at a time. Each uses all cores, while one thread reads and hashes.
 static COMPRESSIONS: Semaphore = Semaphore::const_new(2);
 
+/// The error for a scratch file that cannot be created or written. `kind` keeps the released exit code of a command.
+pub(crate) fn scratch_folder_error(kind: ErrorKind, cause: io::Error) -> Error {
+    let folder = std::env::temp_dir();
+    let error = Error::new(kind, format!("cannot write a scratch file in `{}`", folder.display()));
+    files::blame_folder(error, cause, &folder, "TMPDIR")
+}
+
+/// Lets `fill` write into a scratch file that was just `created`.
+///
+/// `fill` reads an image, and would blame that image for a failed write. The error of the folder replaces its error.
+pub(crate) fn fill_scratch_file<F: Write, T>(
+    created: io::Result<F>,
+    fill: impl FnOnce(&mut dyn Write) -> Result<T, Error>,
+) -> Result<(F, T), Error> {
+    let folder_error = |cause| scratch_folder_error(ErrorKind::Request, cause);
+    let mut writer = ScratchWriter { file: created.map_err(folder_error)?, failure: None };
+
+    let filled = fill(&mut writer);
+    match writer.failure {
+        Some(cause) => Err(folder_error(cause)),
+        None => Ok((writer.file, filled?)),
+    }
+}
+
+/// Remembers the first failed write.
+struct ScratchWriter<F> {
+    file: F,
+    failure: Option<io::Error>,
+}
+
+impl<F: Write> Write for ScratchWriter<F> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        self.file.write_all(bytes).map(|()| bytes.len()).map_err(|error| {
+            let kind = error.kind();
+            self.failure.get_or_insert(error);
+            kind.into()
+        })
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
 impl Compressor {
     /// Compresses a layer into a scratch file.
     pub(crate) async fn compress_layer(self, layer: OutgoingBlob) -> Result<OutgoingBlob, Error> {
         let _work = progress::COMPRESSING.add_work(layer.descriptor.size);
-        compress_into_scratch_file(layer.descriptor.digest, move |file| {
+        compress_into_scratch_file(move |file| {
             let mut written = HashingWriter::new(file);
             layer.write_compressed(self, &mut written)?;
             Ok(self.blob_descriptor(written.digest(), written.length()))
@@ -30,11 +73,10 @@ impl Compressor {
     }
 }
 
-/// Lets `compress` write a blob, and return its descriptor. Errors name the blob by `digest`.
+/// Lets `compress` write a blob, and return its descriptor.
 ///
 /// Compressions begin in the order of the calls. If this future is dropped, the compression ends at its next write.
 pub(crate) async fn compress_into_scratch_file(
-    digest: Digest,
     compress: impl FnOnce(&mut dyn Write) -> Result<Descriptor, Error> + Send + 'static,
 ) -> Result<OutgoingBlob, Error> {
     let turn = COMPRESSIONS.acquire().await;
@@ -43,8 +85,8 @@ pub(crate) async fn compress_into_scratch_file(
 
     let compression = tokio::task::spawn_blocking(move || {
         let _turn = turn;
-        let file = NamedTempFile::new().map_err(|error| unreadable_blob_error(digest, error))?;
-        let descriptor = compress(&mut AwaitedFile { file: file.as_file(), waiter })?;
+        let (file, descriptor) =
+            fill_scratch_file(NamedTempFile::new(), |file| compress(&mut AwaitedFile { file, waiter }))?;
         Ok(OutgoingBlob { descriptor, source: BlobSource::ScratchFile(Arc::new(file.into_temp_path())) })
     });
 
@@ -53,7 +95,7 @@ pub(crate) async fn compress_into_scratch_file(
 
 /// A file that can only be written while a future waits for it.
 struct AwaitedFile<'a> {
-    file: &'a File,
+    file: &'a mut dyn Write,
     waiter: Weak<()>,
 }
 
@@ -79,7 +121,7 @@ mod tests {
     #[tokio::test]
     async fn a_compression_ends_when_its_future_is_dropped() {
         let ((began, has_begun), (ended, has_ended)) = (oneshot::channel(), oneshot::channel());
-        let endless = compress_into_scratch_file(Digest::of(b""), |file| {
+        let endless = compress_into_scratch_file(|file| {
             began.send(file.write(b"first").is_ok()).unwrap();
             while file.write(b"").is_ok() {}
             ended.send(()).unwrap();

@@ -15,7 +15,7 @@ use tokio::sync::SetOnce;
 
 use crate::blob_source::{BlobSource, OutgoingBlob, StoredBlobs, unreadable_blob_error};
 use crate::outgoing_image::OutgoingImage;
-use crate::scratch_file::compress_into_scratch_file;
+use crate::scratch_file::{compress_into_scratch_file, fill_scratch_file};
 
 /// The upload of blobs while further layers are compressed.
 #[derive(Clone, Copy)]
@@ -103,10 +103,8 @@ async fn upload_blob(registry: &Registry, to: &Repository, mut blob: OutgoingBlo
     let _work = progress::UPLOADING.add_work(blob.descriptor.size);
 
     if matches!(blob.source, BlobSource::Reused(..)) {
-        blob = compress_into_scratch_file(digest, move |file| {
-            blob.write_verified(file).map(|()| blob.descriptor)
-        })
-        .await?;
+        blob = compress_into_scratch_file(move |file| blob.write_verified(file).map(|()| blob.descriptor))
+            .await?;
     }
 
     let _turn = registry.wait_for_transfer_turn(blob.descriptor.size).await;
@@ -125,8 +123,7 @@ fn open_verified_blob(blob: &OutgoingBlob) -> Result<(File, Range<u64>), Error> 
             (File::open(path).map_err(failed)?, *offset)
         }
         _ => {
-            let file = tempfile::tempfile().map_err(failed)?;
-            blob.write_verified(&mut &file)?;
+            let (file, ()) = fill_scratch_file(tempfile::tempfile(), |file| blob.write_verified(file))?;
             (file, 0)
         }
     };

@@ -52,7 +52,10 @@ impl RebuildRun<'_> {
         let mut causes: Option<Vec<CauseGroup>> =
             cached.and_then(|bytes| serde_json::from_slice(&bytes).ok());
 
-        if causes.is_none() && self.download_published_image(job, &published).await.is_ok() {
+        let report_fault = |error: &Error| self.report_folder_fault(error);
+        if causes.is_none()
+            && self.download_published_image(job, &published).await.inspect_err(report_fault).is_ok()
+        {
             (self.progress)("comparing the build with the published image");
             let found = self.compare_images(built, &published).await;
             // Without the file, the next run compares again.
@@ -80,14 +83,22 @@ impl RebuildRun<'_> {
         ImageLayout::open(layout)?.add_to_index(&manifest.descriptor(), None)
     }
 
+    /// Other errors of a comparison are not shown: an image JSON can name any file of this machine as a layer.
+    fn report_folder_fault(&self, error: &Error) {
+        if files::is_folder_fault(error) {
+            let hint = error.hint_text().unwrap_or_default();
+            (self.progress)(&format!("{}; {hint}", error.to_string_with_causes()));
+        }
+    }
+
     async fn compare_images(&self, built: &BuildFolder, other: &Path) -> ImageDifference {
         let without_causes =
             |location: &str| ImageDifference { location: location.to_owned(), causes: Vec::new() };
 
         let [one, other] =
             [built.image_path(), other.to_owned()].map(|path| CompareSource::Built(BuildOutput::Path(path)));
-        // The error is not shown: an image JSON can name any file of this machine as a layer.
-        let Ok(compared) = compare_images(&self.step_registry(), &one, &other).await else {
+        let compared = compare_images(&self.step_registry(), &one, &other).await;
+        let Ok(compared) = compared.inspect_err(|error| self.report_folder_fault(error)) else {
             return without_causes("the configuration; the layers cannot be read here");
         };
         let Some(split) = compared.into_iter().find(|split| split.ours != split.theirs) else {

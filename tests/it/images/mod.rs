@@ -9,3 +9,4 @@ pub(crate) mod layers;
 pub(crate) mod many_layers;
 pub(crate) mod nar;
 pub(crate) mod push;
+mod scratch_folder;

@@ -13,5 +13,6 @@ pub(crate) mod man_pages;
 mod printed_commands;
 pub(crate) mod schemas;
 pub(crate) mod snapshots;
+mod state_folders;
 pub(crate) mod upgrading;
 mod vocabulary;

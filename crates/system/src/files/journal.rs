@@ -14,6 +14,7 @@ use quorate_types::reason::Reason;
 use quorate_types::text::truncate_explanation;
 use serde_json::{Value, json};
 
+use super::{blame_folder, parent_folder};
 use crate::clock;
 
 /// The `mediaType` of the first line of each run.
@@ -59,7 +60,8 @@ impl Journal {
     pub fn open(path: &Path, subject: JournalSubject<'_>) -> Result<(Self, TagsBeforeInterruption), Error> {
         let shown_path = path.display();
         let failed = |error: std::io::Error| {
-            Error::invalid_request(format!("cannot use the journal `{shown_path}`")).caused_by(error)
+            let unusable = Error::invalid_request(format!("cannot use the journal `{shown_path}`"));
+            blame_folder(unusable, error, parent_folder(path), "`--journal`")
         };
 
         let file = OpenOptions::new().read(true).append(true).create(true).open(path).map_err(failed)?;
@@ -118,7 +120,8 @@ impl Journal {
         }
 
         file.write_all(format!("{line}\n").as_bytes()).and_then(|()| file.sync_data()).map_err(|error| {
-            Error::undecided(format!("cannot write the journal `{}`", path.display())).caused_by(error)
+            let unwritable = Error::undecided(format!("cannot write the journal `{}`", path.display()));
+            blame_folder(unwritable, error, parent_folder(path), "`--journal`")
         })
     }
 

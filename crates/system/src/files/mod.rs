@@ -4,6 +4,7 @@ pub mod build_outputs;
 pub mod journal;
 pub mod manifests;
 pub mod new_files;
+mod unwritable;
 
 use std::fs::File;
 use std::io::ErrorKind::{NotFound, PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
@@ -22,6 +23,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::{BundleRejection, bundle};
 use quorate_verify::policy::{Policy, PolicyError};
 use tempfile::NamedTempFile;
+pub use unwritable::{blame_folder, is_folder_fault, parent_folder};
 
 /// Larger files are refused: 4 MiB.
 const MAX_FILE_BYTES: u64 = 4 << 20;
@@ -276,8 +278,10 @@ pub fn write_new_file(path: &Path, bytes: &[u8], is_secret: bool) -> std::io::Re
     let _ = is_secret;
 
     let mut file = options.open(path)?;
-    file.write_all(bytes)?;
-    file.sync_all()
+    file.write_all(bytes).and_then(|()| file.sync_all()).inspect_err(|_| {
+        // A full disk leaves an incomplete file, which would stop the next run.
+        let _ = std::fs::remove_file(path);
+    })
 }
 
 /// Writes a file, or replaces it atomically. A replaced file keeps its owner, its mode, and links to it.
@@ -316,8 +320,7 @@ pub fn replace_atomically(
     path: &Path,
     write_content: impl FnOnce(&mut File) -> std::io::Result<()>,
 ) -> std::io::Result<()> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty());
-    let mut temporary = create_temporary_file_in(folder.unwrap_or(Path::new(".")))?;
+    let mut temporary = create_temporary_file_in(parent_folder(path))?;
     if let Ok(existing) = std::fs::metadata(path) {
         #[cfg(unix)]
         std::os::unix::fs::fchown(temporary.as_file(), Some(existing.uid()), Some(existing.gid()))?;
