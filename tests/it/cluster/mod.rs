@@ -1,5 +1,6 @@
 //! `audit`, the webhook and nodes.
 
+mod api_gateway;
 pub(crate) mod audit;
 pub(crate) mod image_ids;
 mod mirrors;

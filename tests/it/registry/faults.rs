@@ -1,7 +1,7 @@
 //! Errors of a registry during a promotion: nothing is decided, and nothing is written.
 
 use quorate_bed::{CannedResponse, Fault, FaultAction, RegistryOptions};
-use quorate_support::TestEnv;
+use quorate_support::{TestEnv, build_image};
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const NO_ENTRIES: &str =
@@ -111,4 +111,36 @@ fn errors_of_a_registry_without_the_referrers_api() {
         ]);
     }
     assert_undecided(&env, &release.reference, &cases);
+}
+
+#[test]
+fn an_upload_that_a_proxy_ends_counts_its_attempts_and_names_the_time_limit() {
+    let env = TestEnv::start();
+    env.write("app.tar", build_image("amd64", "hello").docker_archive());
+    let push = |fault: Fault| {
+        env.bed.registry.clear_faults();
+        env.bed.registry.add_fault(fault.path("/blobs/uploads/"));
+        env.quorate(&["push", "app.tar", &env.reference("git-1")]).exits(3)
+    };
+
+    for fault in [Fault::status(504), Fault::new(FaultAction::Reset)] {
+        push(fault.method("PUT")).notes("4 attempt(s)").notes("readTimeout");
+    }
+    push(Fault::status(499).method("PUT")).notes("registry-refused").notes("readTimeout");
+    // The first request of an upload has no content.
+    push(Fault::status(504).method("POST")).notes("4 attempt(s)").notes("hint: try again later");
+}
+
+#[test]
+fn a_missing_permission_of_ecr_is_not_blamed_on_the_login() {
+    let env = TestEnv::start();
+    let message = "User: ci is not authorized to perform: ecr:ListImages on resource: acme/app";
+    let body = format!(r#"{{"errors":[{{"code":"DENIED","message":"{message}"}}]}}"#);
+    let denial = CannedResponse::status(403).body("application/json", body);
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(denial)).path("/tags/list"));
+
+    env.quorate(&["status", &env.repository()])
+        .exits(3)
+        .fails_with("registry-denied")
+        .fails_with("IAM policy");
 }

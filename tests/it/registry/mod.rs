@@ -6,6 +6,7 @@ pub(crate) mod faults;
 pub(crate) mod memory;
 pub(crate) mod other_client;
 pub(crate) mod patience;
+mod proxies;
 pub(crate) mod quirks;
 pub(crate) mod redirects;
 pub(crate) mod round_trips;

@@ -11,19 +11,30 @@ use std::time::{Duration, SystemTime};
 use std::{fs, thread};
 
 use quorate_bed::image::Image;
-use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, Registry, RegistryOptions, TlsAuthority};
+use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, Registry, RegistryOptions, TlsAuthority, Tuf};
 use quorate_support::{AMD64, COMMIT, NAR_HASH, ProgramOutput, TestEnv};
 
 /// A proxy that records the first line of each connection.
-struct Proxy {
-    url: String,
+pub(crate) struct Proxy {
+    pub(crate) url: String,
     asked: Arc<Mutex<Vec<String>>>,
 }
 
 impl Proxy {
     /// An HTTP proxy. `CONNECT` leads to `tunnel`, and every other request leads to `plain`.
-    fn start(tunnel: SocketAddr, plain: SocketAddr) -> Self {
+    pub(crate) fn start(tunnel: SocketAddr, plain: SocketAddr) -> Self {
         Self::listen("http", move |client, lines| forward(client, tunnel, plain, lines))
+    }
+
+    /// An HTTP proxy that returns 403 for each request. Its URL has a login.
+    pub(crate) fn start_refusing() -> Self {
+        let proxy = Self::listen("http", |mut client, lines| {
+            read_request_head(&mut client, lines);
+            client
+                .write_all(b"HTTP/1.1 403 Forbidden\r\nConnection: close\r\nContent-Length: 0\r\n\r\n")
+                .ok();
+        });
+        Self { url: proxy.url.replace("://", "://proxy-user:hunter2@"), ..proxy }
     }
 
     /// A SOCKS proxy that connects every name to `tunnel` (RFC 1928).
@@ -59,21 +70,27 @@ impl Proxy {
     }
 
     /// The requests since the last call. A client may open a connection that it does not use.
-    fn take_requests(&self) -> Vec<String> {
+    pub(crate) fn take_requests(&self) -> Vec<String> {
         let asked = std::mem::take(&mut *self.asked.lock().unwrap());
         asked.into_iter().filter(|line| !line.is_empty()).collect()
     }
 }
 
-fn forward(mut client: TcpStream, tunnel: SocketAddr, plain: SocketAddr, lines: &Mutex<Vec<String>>) {
+/// Reads a request up to its body, and records its first line.
+fn read_request_head(client: &mut TcpStream, lines: &Mutex<Vec<String>>) -> Vec<u8> {
     let mut head = Vec::new();
     let mut byte = [0];
     while !head.ends_with(b"\r\n\r\n") && client.read(&mut byte).is_ok_and(|n| n == 1) {
         head.push(byte[0]);
     }
     let line = String::from_utf8_lossy(&head).lines().next().unwrap_or_default().to_owned();
-    let connect = line.starts_with("CONNECT ");
     lines.lock().unwrap().push(line);
+    head
+}
+
+fn forward(mut client: TcpStream, tunnel: SocketAddr, plain: SocketAddr, lines: &Mutex<Vec<String>>) {
+    let head = read_request_head(&mut client, lines);
+    let connect = head.starts_with(b"CONNECT ");
     let mut server = TcpStream::connect(if connect { tunnel } else { plain }).unwrap();
     if connect {
         client.write_all(b"HTTP/1.1 200 OK\r\n\r\n").unwrap();
@@ -399,6 +416,18 @@ fn an_untrusted_certificate_of_a_log_is_not_an_outage() {
     let down = attest(&["--rekor-url", "http://127.0.0.1:1"]).exits(3).fails_with("(service-unreachable)");
     assert!(!down.stderr.contains("--ca-file"), "{}", down.stderr);
     attest(&[]).exits(0);
+}
+
+#[test]
+fn an_untrusted_certificate_of_a_tuf_repository_leads_to_the_ca_file() {
+    let env = start_env();
+    let (tls, _) = env.bed.registry.listen_tls("localhost", true);
+    env.write("tuf-root.json", Tuf::start(&env.bed.trusted_root()).first_root());
+    let trust = ["--tuf-url", &format!("https://localhost:{}", tls.port()), "--tuf-root", "tuf-root.json"];
+    let mut verify = env.command(&[&["verify", &env.reference("amd64")], &trust[..]].concat());
+
+    let run = ProgramOutput::from_command(verify.env_remove("QUORATE_TRUSTED_ROOT"));
+    run.exits(3).fails_with("(service-unreachable)").fails_with("--ca-file").fails_with("`--offline`");
 }
 
 #[test]

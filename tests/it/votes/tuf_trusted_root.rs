@@ -177,6 +177,15 @@ fn offline_sends_no_requests() {
 }
 
 #[test]
+fn a_cache_that_cannot_be_written_only_stops_offline_runs() {
+    let tuf_env = TufEnv::new();
+    tuf_env.env.write(".cache", "a file");
+
+    tuf_env.verify().exits(0);
+    tuf_env.verify_offline().exits(3).fails_with("/.cache/quorate/tuf").fails_with("with XDG_CACHE_HOME");
+}
+
+#[test]
 fn offline_uses_the_built_in_root_and_prints_a_note() {
     let tuf_env = TufEnv::new();
     // A proxy that counts all connections to other hosts.
@@ -411,7 +420,7 @@ fn errors_of_the_repository_are_reported() {
         tuf_env.tuf.add_fault(fault);
         // Cached data is not used without `--offline`.
         let run = tuf_env.verify().exits(3).fails_with(says);
-        assert!(run.stderr.contains("hint: `--offline` uses the cache"), "{}", run.stderr);
+        assert!(run.stderr.contains("`--offline` uses the cache"), "{}", run.stderr);
         tuf_env.tuf.clear_faults();
         tuf_env.verify().exits(0);
     }

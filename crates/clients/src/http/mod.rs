@@ -3,7 +3,8 @@
 //! ```text
 //! service                              requests to servers other than registries, and their errors
 //! client ─ deadline, plain_http        the connections and the time limit of a run
-//!   └─ pool ─ certificates, address    TLS roots, proxies, name resolution
+//!   └─ pool ─ certificates, address    TLS roots, name resolution
+//! proxy                                which requests go through a proxy
 //! retry                                which failures are repeated, and when
 //! body, traffic, tls                   bodies of limited size; transferred bytes; TLS errors
 //! ```
@@ -15,6 +16,7 @@ mod client;
 pub(crate) mod deadline;
 pub mod plain_http;
 mod pool;
+pub(crate) mod proxy;
 pub(crate) mod retry;
 pub mod service;
 pub mod tls;

@@ -19,6 +19,7 @@ use url::Url;
 
 use super::address::NetworkScope;
 use super::certificates::{TlsCertificates, config_without_roots};
+use super::proxy::{is_excluded_from_proxy, list_proxy_hosts};
 
 /// The hint for a [`ClientSetupError`].
 pub(crate) const TLS_SETUP_HINT: &str = "check the certificates: `--ca-file`, SSL_CERT_FILE, `certs.d`";
@@ -52,9 +53,9 @@ pub fn client_builder(tls: ClientConfig, connect_timeout: Duration) -> ClientBui
 pub(crate) enum ConnectionRoute {
     /// A host on this machine. No proxy is used.
     Loopback,
-    /// A host that the user named. The proxy of the environment is used.
+    /// A host that the user named. The proxy variables apply.
     NamedByUser,
-    /// A host that a registry named. It may only have public addresses. The proxy of the environment is used.
+    /// A host that a registry named. It may only have public addresses. The proxy variables apply.
     NamedByRegistry,
 }
 
@@ -65,16 +66,17 @@ impl ConnectionRoute {
     }
 }
 
-/// The HTTP clients of a run. There is one for each route, and one for each host that has its own
-/// certificates in `certs.d`.
+/// The HTTP clients of a run. There is one for each route with and without a proxy, and one for each host that has its
+/// own certificates in `certs.d`.
 pub(super) struct ClientPool {
     certificates: TlsCertificates,
     connect_timeout: Duration,
     /// For http on this machine. It does not read the root certificates of the system.
     plain_loopback: OnceCell<Client>,
-    loopback: OnceCell<Client>,
-    named_by_user: OnceCell<Client>,
-    named_by_registry: OnceCell<Client>,
+    direct: OnceCell<Client>,
+    proxied: OnceCell<Client>,
+    public_direct: OnceCell<Client>,
+    public_proxied: OnceCell<Client>,
     clients_by_host: Mutex<HashMap<(ConnectionRoute, String), Option<Client>>>,
 }
 
@@ -91,9 +93,10 @@ impl ClientPool {
             certificates,
             connect_timeout,
             plain_loopback: OnceCell::new(),
-            loopback: OnceCell::new(),
-            named_by_user: OnceCell::new(),
-            named_by_registry: OnceCell::new(),
+            direct: OnceCell::new(),
+            proxied: OnceCell::new(),
+            public_direct: OnceCell::new(),
+            public_proxied: OnceCell::new(),
             clients_by_host: Mutex::default(),
         })
     }
@@ -104,24 +107,26 @@ impl ClientPool {
         route: ConnectionRoute,
         url: &Url,
     ) -> Result<Client, ClientSetupError> {
+        let is_direct = route == ConnectionRoute::Loopback || is_excluded_from_proxy(url);
+        let build = |tls| self.build_client(route, is_direct, tls);
+
         if url.scheme() == "https"
-            && let Some(client) = self.find_host_client(route, url)?
+            && let Some(client) = self.find_host_client(route, url, build)?
         {
             return Ok(client);
         }
 
-        let cell = match route {
-            ConnectionRoute::Loopback if url.scheme() == "http" => {
-                let build = || async { self.build_client(route, config_without_roots()) };
-                return self.plain_loopback.get_or_try_init(build).await.cloned();
+        let cell = match (route, is_direct) {
+            (ConnectionRoute::Loopback, _) if url.scheme() == "http" => {
+                let build_plain = || async { build(config_without_roots()) };
+                return self.plain_loopback.get_or_try_init(build_plain).await.cloned();
             }
-            ConnectionRoute::Loopback => &self.loopback,
-            ConnectionRoute::NamedByUser => &self.named_by_user,
-            ConnectionRoute::NamedByRegistry => &self.named_by_registry,
+            (ConnectionRoute::NamedByRegistry, true) => &self.public_direct,
+            (ConnectionRoute::NamedByRegistry, false) => &self.public_proxied,
+            (_, true) => &self.direct,
+            (_, false) => &self.proxied,
         };
-        cell.get_or_try_init(|| async { self.build_client(route, self.certificates.to_client_config()) })
-            .await
-            .cloned()
+        cell.get_or_try_init(|| async { build(self.certificates.to_client_config()) }).await.cloned()
     }
 
     /// The client for a host with its own certificates; `None` if the host has none.
@@ -129,6 +134,7 @@ impl ClientPool {
         &self,
         route: ConnectionRoute,
         url: &Url,
+        build: impl FnOnce(Result<ClientConfig, String>) -> Result<Client, ClientSetupError>,
     ) -> Result<Option<Client>, ClientSetupError> {
         let host = url.host_str().unwrap_or_default();
         let name = url.port().map_or_else(|| host.to_owned(), |port| format!("{host}:{port}"));
@@ -143,7 +149,7 @@ impl ClientPool {
             Some(folder) => {
                 let certificates =
                     self.certificates.clone().with_certs_folder(&folder).map_err(ClientSetupError)?;
-                Some(self.build_client(route, certificates.to_client_config())?)
+                Some(build(certificates.to_client_config())?)
             }
             None => None,
         };
@@ -155,14 +161,17 @@ impl ClientPool {
     fn build_client(
         &self,
         route: ConnectionRoute,
+        is_direct: bool,
         tls: Result<ClientConfig, String>,
     ) -> Result<Client, ClientSetupError> {
-        let builder = client_builder(tls.map_err(ClientSetupError)?, self.connect_timeout);
-        let builder = match route {
-            ConnectionRoute::Loopback => builder.no_proxy(),
-            ConnectionRoute::NamedByUser => builder,
-            ConnectionRoute::NamedByRegistry => builder.dns_resolver(PublicResolver::from_environment()),
-        };
+        let mut builder = client_builder(tls.map_err(ClientSetupError)?, self.connect_timeout);
+        if is_direct {
+            builder = builder.no_proxy();
+        }
+        if route == ConnectionRoute::NamedByRegistry {
+            let proxies = if is_direct { Vec::new() } else { list_proxy_hosts() };
+            builder = builder.dns_resolver(PublicResolver { proxies });
+        }
         builder.build().map_err(|error| ClientSetupError(describe_with_causes(&error)))
     }
 }
@@ -207,27 +216,6 @@ fn describe_with_causes(error: &dyn std::error::Error) -> String {
 struct PublicResolver {
     /// The hosts of the proxies in the environment. They may have internal addresses.
     proxies: Vec<String>,
-}
-
-impl PublicResolver {
-    fn from_environment() -> Self {
-        let proxies = ["http_proxy", "https_proxy", "all_proxy"]
-            .iter()
-            .flat_map(|name| [(*name).to_owned(), name.to_uppercase()])
-            .filter_map(|name| std::env::var(name).ok())
-            .filter_map(|value| parse_proxy_host(&value))
-            .collect();
-        Self { proxies }
-    }
-}
-
-/// The host in the value of a proxy variable, which may lack a scheme.
-fn parse_proxy_host(value: &str) -> Option<String> {
-    let url = Url::parse(value)
-        .ok()
-        .filter(Url::has_host)
-        .or_else(|| Url::parse(&format!("http://{value}")).ok())?;
-    url.host_str().map(str::to_owned)
 }
 
 impl Resolve for PublicResolver {

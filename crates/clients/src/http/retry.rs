@@ -127,6 +127,11 @@ impl Backoff {
         Self { policy, deadline, delays: policy.endless_delays(), start: Instant::now(), failed_attempts: 0 }
     }
 
+    /// The number of the current attempt, beginning with 1.
+    pub(crate) fn attempt_number(&self) -> u32 {
+        self.failed_attempts + 1
+    }
+
     /// Waits after a failed attempt. Returns `false` at once if the policy or the deadline allows no retry.
     pub(crate) async fn wait_for_retry(&mut self, retry: RetryAdvice) -> bool {
         self.failed_attempts += 1;
@@ -153,7 +158,7 @@ pub(crate) async fn send_with_retries<T, E, F: Future<Output = Result<T, FailedA
     let mut last_error = None;
     loop {
         let FailedAttempt { error, retry } =
-            match deadline.run_within(attempt(backoff.failed_attempts + 1)).await {
+            match deadline.run_within(attempt(backoff.attempt_number())).await {
                 Some(Ok(response)) => return Ok(response),
                 Some(Err(failed)) => failed,
                 None => return Err(last_error.unwrap_or_else(timeout_error)),

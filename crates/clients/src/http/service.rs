@@ -17,6 +17,7 @@ use super::body::{BodyError, read_body};
 use super::client::HttpClient;
 use super::deadline::Deadline;
 use super::pool::ConnectionRoute;
+use super::proxy::{UsedProxy, to_connection_cause};
 use super::retry::{self, FailedAttempt, RetryAdvice, RetryPolicy};
 use super::tls::{self, PRIVATE_CA_HINT, TlsProblem};
 use crate::credentials::Secret;
@@ -86,7 +87,8 @@ impl ServiceClient {
     pub async fn post_to_secret_url(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, Error> {
         let host = url.host_str().unwrap_or_default();
         self.require_https(url)?;
-        let no_answer = |failure: ServiceFailure| failure.kind.to_error(format!("no answer from `{host}`"));
+        let no_answer =
+            |failure: ServiceFailure| failure.kind.to_error_at(url, format!("no answer from `{host}`"));
         self.send_post(url, body).await.map_err(no_answer)
     }
 
@@ -160,7 +162,9 @@ impl ServiceClient {
         self.send_with_retries(url, MAX_RESPONSE_BYTES, request).await.map_err(|failure| match bearer {
             None => failure.error,
             // The response could repeat the bearer token.
-            Some(_) => failure.kind.to_error(format!("no answer from {} that can be used", redact_url(url))),
+            Some(_) => {
+                failure.kind.to_error_at(url, format!("no answer from {} that can be used", redact_url(url)))
+            }
         })
     }
 
@@ -190,8 +194,9 @@ impl ServiceClient {
         };
 
         // The response could repeat the login.
-        let no_answer =
-            |failure: ServiceFailure| failure.kind.to_error(format!("no answer from {}", redact_url(url)));
+        let no_answer = |failure: ServiceFailure| {
+            failure.kind.to_error_at(url, format!("no answer from {}", redact_url(url)))
+        };
         self.send_with_retries(url, MAX_RESPONSE_BYTES, request).await.map_err(no_answer)
     }
 
@@ -222,7 +227,7 @@ impl ServiceClient {
             let message = format!("no answer from {}: the time of the run is over", redact_url(url));
             ServiceFailure {
                 kind: ServiceFailureKind::Timeout,
-                error: ServiceFailureKind::Timeout.to_error(message),
+                error: ServiceFailureKind::Timeout.to_error_at(url, message),
             }
         };
 
@@ -253,7 +258,7 @@ async fn send_once(
     let redacted_url = redact_url(url);
     let sent = request.timeout(SERVICE_REQUEST_TIMEOUT).send().await;
     let mut response =
-        sent.map_err(|error| connection_failure(format!("no answer from {redacted_url}"), error))?;
+        sent.map_err(|error| connection_failure(url, format!("no answer from {redacted_url}"), error))?;
 
     let status = response.status();
     let header = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok());
@@ -271,7 +276,7 @@ async fn send_once(
     let mut bytes = read_body(&mut response, limit).await.map_err(|error| match error {
         BodyError::TooLarge => too_large(),
         BodyError::Broken(error) => {
-            connection_failure(format!("the answer from {redacted_url} broke off"), error)
+            connection_failure(url, format!("the answer from {redacted_url} broke off"), error)
         }
     })?;
 
@@ -302,17 +307,19 @@ async fn send_once(
     Ok(ServiceResponse { status: status.as_u16(), location, log_index, bytes })
 }
 
-fn connection_failure(message: String, cause: reqwest::Error) -> FailedAttempt<ServiceFailure> {
+fn connection_failure(url: &Url, message: String, cause: reqwest::Error) -> FailedAttempt<ServiceFailure> {
     let kind = if cause.is_timeout() { ServiceFailureKind::Timeout } else { ServiceFailureKind::Unreachable };
-    let error = match tls::find_tls_problem(&cause) {
-        Some(TlsProblem::UnknownIssuer) => kind.to_error(message).hint(PRIVATE_CA_HINT),
+    let proxy = UsedProxy::for_url(url);
+    let error = match (tls::find_tls_problem(&cause), &proxy) {
+        (Some(TlsProblem::UnknownIssuer), _) => kind.to_error(message).hint(PRIVATE_CA_HINT),
+        (_, Some(proxy)) => kind.to_error(message).hint(proxy.hint()),
         // `--timeout` does not change the limit of a request.
         _ if cause.is_timeout() => {
             kind.to_error(message).hint("check the network and the service; then run the same command again")
         }
         _ => kind.to_error(message),
     };
-    failed_attempt(kind, RetryAdvice::Soon, error.caused_by(cause.without_url()))
+    failed_attempt(kind, RetryAdvice::Soon, error.caused_by(to_connection_cause(cause, proxy)))
 }
 
 /// `pause` is the value of `Retry-After`.
@@ -351,7 +358,7 @@ pub fn unexpected_response_error(url: &Url, status: u16, body: &[u8]) -> Error {
         words => format!(": {words}"),
     };
     ServiceFailureKind::from_status(status)
-        .to_error(format!("{} answered {status}{excerpt}", redact_url(url)))
+        .to_error_at(url, format!("{} answered {status}{excerpt}", redact_url(url)))
 }
 
 /// The kind of failure of a service. Each kind has a stable code, which appears in the message.
@@ -401,6 +408,16 @@ impl ServiceFailureKind {
         let is_outage = matches!(self, Self::Unreachable | Self::Timeout | Self::Server);
         let new_error = if is_outage { Error::outage } else { Error::undecided };
         new_error(format!("{message} ({code})")).hint(hint)
+    }
+
+    /// Like [`Self::to_error`]. It names the proxy for `url`, if that proxy can be the cause.
+    fn to_error_at(self, url: &Url, message: impl std::fmt::Display) -> Error {
+        // Without TLS, a proxy answers instead of the service.
+        let may_be_from_proxy = matches!(self, Self::Unreachable | Self::Timeout) || url.scheme() == "http";
+        match UsedProxy::for_url(url).filter(|_| may_be_from_proxy) {
+            Some(proxy) => proxy.blame(self.to_error(message)),
+            None => self.to_error(message),
+        }
     }
 }
 

@@ -8,8 +8,7 @@ use quorate_cluster::kubeconfig::{
 };
 use quorate_system::files;
 use quorate_types::error::Error;
-use quorate_types::oci::reference::is_loopback_host;
-use quorate_types::printed_command::PrintedCommand;
+use quorate_types::printed_command::{PrintedCommand, quote_for_shell};
 use quorate_types::text::decode_byte_order_mark;
 use url::Url;
 
@@ -33,7 +32,10 @@ impl KubernetesLogin {
             return Self::from_service_account();
         }
 
-        read_context_login(&paths, context).await
+        let file =
+            kubeconfig.map(|path| format!(" --kubeconfig {}", quote_for_shell(&path.to_string_lossy())));
+        let name = context.map(|name| format!(" --context {}", quote_for_shell(name)));
+        read_context_login(&paths, context, file.into_iter().chain(name).collect()).await
     }
 }
 
@@ -48,9 +50,14 @@ fn list_kubeconfig_paths() -> Vec<PathBuf> {
 }
 
 /// The login of the context with this name, or of the current context.
-async fn read_context_login(paths: &[PathBuf], context: Option<&str>) -> Result<KubernetesLogin, Error> {
+async fn read_context_login(
+    paths: &[PathBuf],
+    context: Option<&str>,
+    kubectl_options: String,
+) -> Result<KubernetesLogin, Error> {
     let files = paths.iter().map(|path| read_kubeconfig(path)).collect::<Result<Vec<_>, _>>()?;
-    let KubeContext { cluster, user } = select_context(&files, context).map_err(explain_kubeconfig_error)?;
+    let KubeContext { cluster, user } =
+        select_context(&files, context).map_err(|error| explain_kubeconfig_error(error, &kubectl_options))?;
     let server = parse_kubeconfig_url("server", &cluster.server)?;
     let certificate_authorities = cluster.certificate_authorities.as_ref().map(read_pem).transpose()?;
 
@@ -63,7 +70,6 @@ async fn read_context_login(paths: &[PathBuf], context: Option<&str>) -> Result<
 
     let proxy = match &cluster.proxy {
         Some(proxy) => KubernetesProxy::Url(parse_kubeconfig_url("proxy-url", proxy)?),
-        None if server.host_str().is_some_and(is_loopback_host) => KubernetesProxy::None,
         None => KubernetesProxy::FromEnvironment,
     };
 
@@ -85,6 +91,7 @@ async fn read_context_login(paths: &[PathBuf], context: Option<&str>) -> Result<
         certificate_and_key,
         token,
         proxy,
+        kubectl_options,
     })
 }
 
@@ -107,14 +114,14 @@ fn parse_kubeconfig_url(field: &str, text: &str) -> Result<Url, Error> {
     })
 }
 
-fn explain_kubeconfig_error(error: KubeconfigError) -> Error {
+fn explain_kubeconfig_error(error: KubeconfigError, kubectl_options: &str) -> Error {
     let lacks_context = matches!(error, KubeconfigError::NoCurrentContext | KubeconfigError::NoEntry { .. });
     let error = Error::invalid_request("cannot log in to Kubernetes").caused_by(error);
     if lacks_context {
         return error.hint("`kubectl config get-contexts` lists the contexts: select one with `--context`");
     }
     error.hint_with_command(
-        "let `kubectl` log in instead:\nkubectl get pods -A -o json | ",
+        &format!("let `kubectl` log in instead:\nkubectl get pods -A -o json{kubectl_options} | "),
         PrintedCommand::new("audit", "-"),
     )
 }

@@ -24,7 +24,7 @@ pub struct KubernetesLogin {
     pub server: Url,
     /// The certificate authorities of the server, in PEM. If `None`, those of the system apply.
     pub(crate) certificate_authorities: Option<Vec<u8>>,
-    /// The name in the certificate of the server, if it is not the host of `server`.
+    /// The name for the TLS handshake and the certificate of the server, if it is not the host of `server`.
     pub(crate) server_name: Option<String>,
     /// Whether any certificate of the server is accepted.
     pub(crate) skips_tls_verification: bool,
@@ -32,6 +32,8 @@ pub struct KubernetesLogin {
     pub(crate) certificate_and_key: Option<(Vec<u8>, Vec<u8>)>,
     pub(crate) token: KubernetesToken,
     pub(crate) proxy: KubernetesProxy,
+    /// The options that select this login in `kubectl`, each after a space.
+    pub(crate) kubectl_options: String,
 }
 
 /// The proxy between a client and its API server.
@@ -91,6 +93,7 @@ impl KubernetesLogin {
             certificate_and_key: None,
             token: KubernetesToken::File(folder.join("token")),
             proxy: KubernetesProxy::None,
+            kubectl_options: String::new(),
         })
     }
 

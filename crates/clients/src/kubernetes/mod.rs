@@ -1,5 +1,6 @@
 //! A small client for the Kubernetes API. Objects are JSON, and callers choose their types.
 
+mod endpoint;
 mod exec_plugin;
 mod kubeconfig;
 mod login;
@@ -10,10 +11,9 @@ pub mod workloads;
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
+use endpoint::ApiEndpoint;
 use jiff::Timestamp;
 pub use login::KubernetesLogin;
-use login::KubernetesProxy;
-pub(crate) use login::KubernetesToken;
 use quorate_cluster::event::WarningEvent;
 use quorate_types::error::Error;
 use reqwest::{Method, RequestBuilder, Response};
@@ -26,17 +26,15 @@ pub use watch::{WatchEvent, WatchStream};
 use crate::http;
 use crate::http::BodyError;
 use crate::http::deadline::Deadline;
+use crate::http::proxy::to_connection_cause;
 use crate::http::retry::{
     Backoff, FailedAttempt, RetryAdvice, RetryPolicy, is_transient_status, parse_retry_after,
 };
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time limit of each request except a watch. The API server has the same limit.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// The API server ends a watch after this.
 const WATCH_DURATION: Duration = Duration::from_secs(300);
-/// How often a silent connection is tested, and how long the test may take. A watch of a dead server ends this way.
-const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// The size limit of a response, such as one page of a list.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
@@ -46,13 +44,19 @@ pub enum KubernetesError {
     #[error("the API server returned status {status}: {message}")]
     Refused { status: u16, message: String },
     #[error("the API server does not answer")]
-    Unreachable(#[from] reqwest::Error),
+    Unreachable(#[source] Box<dyn std::error::Error + Send + Sync>),
     #[error("the response of the API server is malformed")]
     Malformed(#[from] serde_json::Error),
     #[error("the response of the API server is larger than {} MiB", .0 >> 20)]
     TooLarge(usize),
     #[error(transparent)]
     Login(Error),
+}
+
+impl From<reqwest::Error> for KubernetesError {
+    fn from(error: reqwest::Error) -> Self {
+        Self::Unreachable(to_connection_cause(error, None))
+    }
 }
 
 impl KubernetesError {
@@ -127,31 +131,18 @@ pub struct ListPage<T> {
 
 /// A client of one API server.
 pub struct KubernetesClient {
-    http: reqwest::Client,
-    server: Url,
-    token: KubernetesToken,
+    endpoint: ApiEndpoint,
+    login: KubernetesLogin,
 }
 
 impl KubernetesClient {
     pub fn new(login: KubernetesLogin) -> Result<Self, Error> {
-        let builder = http::client_builder(login.tls_config()?, CONNECT_TIMEOUT)
-            .http2_keep_alive_interval(PING_INTERVAL)
-            .http2_keep_alive_timeout(PING_INTERVAL);
-        let builder = match &login.proxy {
-            KubernetesProxy::None => Ok(builder.no_proxy()),
-            KubernetesProxy::FromEnvironment => Ok(builder),
-            KubernetesProxy::Url(url) => reqwest::Proxy::all(url.as_str()).map(|proxy| builder.proxy(proxy)),
-        };
-
-        let http = builder.and_then(reqwest::ClientBuilder::build).map_err(|error| {
-            Error::invalid_request("cannot create a client for Kubernetes").caused_by(error)
-        })?;
-        Ok(Self { http, server: login.server, token: login.token })
+        Ok(Self { endpoint: ApiEndpoint::new(&login)?, login })
     }
 
     /// The scheme, host and port of the API server.
     pub(crate) fn origin(&self) -> String {
-        self.server.origin().ascii_serialization()
+        self.login.server.origin().ascii_serialization()
     }
 
     /// Lists at most `limit` objects. `continue_token` is the token from the previous page.
@@ -182,7 +173,8 @@ impl KubernetesClient {
             .extend_pairs(collection.label_selector.iter().map(|selector| ("labelSelector", selector)))
             .extend_pairs(continue_token.map(|token| ("continue", token)));
 
-        let RawResourceList { metadata, items } = fetch_json(self.build_request(Method::GET, url)?).await?;
+        let RawResourceList { metadata, items } =
+            self.fetch_json(self.build_request(Method::GET, url)?).await?;
         Ok(ListPage {
             items: items.unwrap_or_default(),
             resource_version: metadata.resource_version,
@@ -224,7 +216,7 @@ impl KubernetesClient {
         ]);
 
         let request = self.build_request(Method::GET, url)?.timeout(WATCH_DURATION + REQUEST_TIMEOUT);
-        Ok(WatchStream::new(send_request(request).await?))
+        Ok(WatchStream::new(self.send_request(request).await?))
     }
 
     /// Reads an object; `None` if it does not exist.
@@ -233,7 +225,10 @@ impl KubernetesClient {
         collection: &ResourceCollection,
         name: &str,
     ) -> Result<Option<T>, KubernetesError> {
-        match fetch_json(self.build_request(Method::GET, self.resource_url(collection, Some(name)))?).await {
+        match self
+            .fetch_json(self.build_request(Method::GET, self.resource_url(collection, Some(name)))?)
+            .await
+        {
             Err(error) if error.status() == Some(404) => Ok(None),
             result => result.map(Some),
         }
@@ -245,7 +240,8 @@ impl KubernetesClient {
         collection: &ResourceCollection,
         object: &T,
     ) -> Result<T, KubernetesError> {
-        fetch_json(self.build_request(Method::POST, self.resource_url(collection, None))?.json(object)).await
+        self.fetch_json(self.build_request(Method::POST, self.resource_url(collection, None))?.json(object))
+            .await
     }
 
     /// Replaces an object. Status 409 means that it has changed since the resource version in `object`.
@@ -255,8 +251,10 @@ impl KubernetesClient {
         name: &str,
         object: &T,
     ) -> Result<T, KubernetesError> {
-        fetch_json(self.build_request(Method::PUT, self.resource_url(collection, Some(name)))?.json(object))
-            .await
+        self.fetch_json(
+            self.build_request(Method::PUT, self.resource_url(collection, Some(name)))?.json(object),
+        )
+        .await
     }
 
     /// Creates an object, or sets these fields of the existing object (server-side apply).
@@ -271,7 +269,7 @@ impl KubernetesClient {
 
         let request =
             self.build_request(Method::PATCH, url)?.header("Content-Type", "application/apply-patch+yaml");
-        send_request(request.body(object.to_string())).await.map(drop)
+        self.send_request(request.body(object.to_string())).await.map(drop)
     }
 
     /// Creates or renews an Event. `component` is its source.
@@ -291,12 +289,12 @@ impl KubernetesClient {
     ) -> Result<(), KubernetesError> {
         let options = json!({ "preconditions": { "resourceVersion": resource_version } });
         let request = self.build_request(Method::DELETE, self.resource_url(collection, Some(name)))?;
-        send_request(request.json(&options)).await.map(drop)
+        self.send_request(request.json(&options)).await.map(drop)
     }
 
     /// The URL of a collection, or of one of its objects. The URL of the server may have a path.
     fn resource_url(&self, collection: &ResourceCollection, name: Option<&str>) -> Url {
-        let mut url = self.server.clone();
+        let mut url = self.endpoint.url.clone();
         if let Ok(mut path) = url.path_segments_mut() {
             path.pop_if_empty().extend(&collection.path).extend(name);
         }
@@ -304,12 +302,67 @@ impl KubernetesClient {
     }
 
     fn build_request(&self, method: Method, url: Url) -> Result<RequestBuilder, KubernetesError> {
-        let request =
-            self.http.request(method, url).header("Accept", "application/json").timeout(REQUEST_TIMEOUT);
-        Ok(match self.token.read().map_err(KubernetesError::Login)? {
+        let request = self
+            .endpoint
+            .http
+            .request(method, url)
+            .header("Accept", "application/json")
+            .timeout(REQUEST_TIMEOUT);
+        Ok(match self.login.token.read().map_err(KubernetesError::Login)? {
             Some(token) => request.bearer_auth(token),
             None => request,
         })
+    }
+
+    /// Sends a request, with retries. A status other than 2xx is an error.
+    ///
+    /// Writes are safe to repeat: each names its object, and a change names the version that it replaces.
+    async fn send_request(&self, request: RequestBuilder) -> Result<Response, KubernetesError> {
+        let mut backoff = Backoff::new(RetryPolicy::SERVICE, Deadline::after(REQUEST_TIMEOUT));
+        while let Some(copy) = request.try_clone() {
+            let FailedAttempt { error, retry } = match self.send_attempt(copy).await {
+                Ok(response) => return Ok(response),
+                Err(failed) => failed,
+            };
+            if !backoff.wait_for_retry(retry).await {
+                return Err(error);
+            }
+        }
+
+        // An invalid request cannot be copied.
+        self.send_attempt(request).await.map_err(|failed| failed.error)
+    }
+
+    async fn send_attempt(
+        &self,
+        request: RequestBuilder,
+    ) -> Result<Response, FailedAttempt<KubernetesError>> {
+        let response = request.send().await.map_err(|error| {
+            let cause = to_connection_cause(error, self.endpoint.proxy.clone());
+            FailedAttempt { error: KubernetesError::Unreachable(cause), retry: RetryAdvice::Soon }
+        })?;
+        let status = response.status();
+        if status.is_success() {
+            return Ok(response);
+        }
+
+        let retry = if is_transient_status(status) {
+            parse_retry_after(response.headers(), SystemTime::now())
+                .map_or(RetryAdvice::Soon, RetryAdvice::After)
+        } else {
+            RetryAdvice::Never
+        };
+
+        let body = read_body(response).await.unwrap_or_default();
+        let message = match serde_json::from_slice::<KubernetesStatus>(&body) {
+            Ok(body) => body.message,
+            Err(_) => status.canonical_reason().unwrap_or_default().to_owned(),
+        };
+        Err(FailedAttempt { error: KubernetesError::Refused { status: status.as_u16(), message }, retry })
+    }
+
+    async fn fetch_json<T: DeserializeOwned>(&self, request: RequestBuilder) -> Result<T, KubernetesError> {
+        Ok(serde_json::from_slice(&read_body(self.send_request(request).await?).await?)?)
     }
 }
 
@@ -321,53 +374,6 @@ pub fn check_namespace_name(name: &str) -> Result<(), Error> {
             .hint("write each name in full, with lower-case letters, digits and `-`"));
     }
     Ok(())
-}
-
-/// Sends a request, with retries. A status other than 2xx is an error.
-///
-/// Writes are safe to repeat: each names its object, and a change names the version that it replaces.
-async fn send_request(request: RequestBuilder) -> Result<Response, KubernetesError> {
-    let mut backoff = Backoff::new(RetryPolicy::SERVICE, Deadline::after(REQUEST_TIMEOUT));
-    while let Some(copy) = request.try_clone() {
-        let FailedAttempt { error, retry } = match send_attempt(copy).await {
-            Ok(response) => return Ok(response),
-            Err(failed) => failed,
-        };
-        if !backoff.wait_for_retry(retry).await {
-            return Err(error);
-        }
-    }
-
-    // An invalid request cannot be copied.
-    send_attempt(request).await.map_err(|failed| failed.error)
-}
-
-async fn send_attempt(request: RequestBuilder) -> Result<Response, FailedAttempt<KubernetesError>> {
-    let response = request
-        .send()
-        .await
-        .map_err(|error| FailedAttempt { error: error.into(), retry: RetryAdvice::Soon })?;
-    let status = response.status();
-    if status.is_success() {
-        return Ok(response);
-    }
-
-    let retry = if is_transient_status(status) {
-        parse_retry_after(response.headers(), SystemTime::now()).map_or(RetryAdvice::Soon, RetryAdvice::After)
-    } else {
-        RetryAdvice::Never
-    };
-
-    let body = read_body(response).await.unwrap_or_default();
-    let message = match serde_json::from_slice::<KubernetesStatus>(&body) {
-        Ok(body) => body.message,
-        Err(_) => status.canonical_reason().unwrap_or_default().to_owned(),
-    };
-    Err(FailedAttempt { error: KubernetesError::Refused { status: status.as_u16(), message }, retry })
-}
-
-async fn fetch_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, KubernetesError> {
-    Ok(serde_json::from_slice(&read_body(send_request(request).await?).await?)?)
 }
 
 async fn read_body(mut response: Response) -> Result<Vec<u8>, KubernetesError> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_types::error::Error;
+use quorate_types::printed_command::PrintedCommand;
 use serde::de::DeserializeOwned;
 
 use super::{KubernetesClient, KubernetesError, ResourceCollection};
@@ -31,7 +32,7 @@ pub async fn visit_unfinished_pods<T: DeserializeOwned>(
         let mut continue_token = None;
         loop {
             let page = client.list_page(&collection, PODS_PER_PAGE, continue_token.as_deref()).await;
-            let page = page.map_err(|error| explain_failed_list(client, error))?;
+            let page = page.map_err(|error| explain_failed_list(client, filter, error))?;
 
             count += page.items.len();
             if count > MAX_PODS {
@@ -52,8 +53,8 @@ pub async fn visit_unfinished_pods<T: DeserializeOwned>(
 impl NamespaceFilter {
     fn to_collections(&self) -> Vec<ResourceCollection> {
         let unfinished = ["status.phase!=Succeeded", "status.phase!=Failed"].map(str::to_owned);
-        let left_out = self.left_out.iter().map(|name| format!("metadata.namespace!={name}"));
-        let selector = unfinished.into_iter().chain(left_out).collect::<Vec<_>>().join(",");
+        let selector =
+            unfinished.into_iter().chain(self.list_left_out_selectors()).collect::<Vec<_>>().join(",");
 
         let pods_in =
             |namespace| ResourceCollection::new("api/v1", namespace, "pods").with_field_selector(&selector);
@@ -62,15 +63,39 @@ impl NamespaceFilter {
         }
         self.selected.iter().map(|name| pods_in(Some(name))).collect()
     }
+
+    /// The shell command that prints the Pods of these namespaces.
+    fn to_kubectl_command(&self, login_options: &str) -> String {
+        let left_out = self.list_left_out_selectors().collect::<Vec<_>>().join(",");
+        let selector = if left_out.is_empty() { left_out } else { format!(" --field-selector '{left_out}'") };
+        let get_pods = |scope: &str| format!("kubectl get pods {scope} -o json{selector}{login_options}");
+
+        let commands: Vec<String> =
+            self.selected.iter().map(|name| get_pods(&format!("-n {name}"))).collect();
+        match commands.as_slice() {
+            [] => get_pods("-A"),
+            [command] => command.clone(),
+            _ => format!("({})", commands.join(" && ")),
+        }
+    }
+
+    fn list_left_out_selectors(&self) -> impl Iterator<Item = String> {
+        self.left_out.iter().map(|name| format!("metadata.namespace!={name}"))
+    }
 }
 
-fn explain_failed_list(client: &KubernetesClient, error: KubernetesError) -> Error {
-    let hint = match error.status() {
-        Some(401) => "log in to the cluster again, or select another login with `--context`",
-        Some(403) => {
-            "get the right to list Pods, or name the namespaces that you can read with `--namespace`"
+fn explain_failed_list(client: &KubernetesClient, filter: &NamespaceFilter, cause: KubernetesError) -> Error {
+    let status = cause.status();
+    let error = Error::undecided(format!("cannot list the Pods of {}", client.origin())).caused_by(cause);
+
+    match status {
+        Some(401) => error.hint("log in to the cluster again, or select another login with `--context`"),
+        Some(403) => error
+            .hint("get the right to list Pods, or name the namespaces that you can read with `--namespace`"),
+        _ => {
+            let kubectl = filter.to_kubectl_command(&client.login.kubectl_options);
+            let start = format!("try again, or let `kubectl` read the Pods:\n{kubectl} | ");
+            error.hint_with_command(&start, PrintedCommand::new("audit", "-"))
         }
-        _ => "check that `kubectl get pods -A` works, and try again",
-    };
-    Error::undecided(format!("cannot list the Pods of {}", client.origin())).caused_by(error).hint(hint)
+    }
 }

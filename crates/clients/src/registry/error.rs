@@ -12,11 +12,19 @@ use quorate_types::text::is_hidden_char;
 use reqwest::StatusCode;
 
 use super::error_document::find_error_codes;
+use crate::http::proxy::UsedProxy;
 use crate::http::retry::{self, RetryAdvice};
-use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem};
+use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem, find_tls_error};
 use crate::http::{ClientSetupError, TLS_SETUP_HINT};
 
 pub(super) const LEADS_TO_ANOTHER_HOST: &str = "it leads to another host";
+pub(super) const UPLOAD_HOST_IS_UNREACHABLE: &str =
+    "the registry sends uploads there, and the server cannot be reached";
+
+/// Traefik ends a request after 60 seconds by default. It then closes the connection, or returns 499 or 504
+/// (<https://github.com/traefik/traefik/issues/11377>).
+const SLOW_UPLOAD_HINT: &str = "if only large layers fail, raise the time limit of the proxy in front of the registry \
+    (Traefik: `respondingTimeouts.readTimeout`); otherwise try again later";
 
 /// Longer messages of a server are cut off.
 const MAX_MESSAGE_CHARS: usize = 300;
@@ -30,6 +38,13 @@ pub struct RequestLine {
     pub url: Box<str>,
     /// The registry's host as it is written in references.
     pub host: Box<str>,
+}
+
+impl RequestLine {
+    /// Whether the request sends the content of a blob.
+    fn is_upload(&self) -> bool {
+        matches!(&*self.method, "PUT" | "PATCH") && self.url.contains("/blobs/uploads/")
+    }
 }
 
 impl fmt::Display for RequestLine {
@@ -285,14 +300,12 @@ impl RegistryError {
         )
     }
 
-    /// The same error for another caller. The cause of a failed connection only keeps its text.
+    /// The same error for another caller.
     pub(super) fn duplicate(&self) -> Self {
         match self {
             Self::Setup(why) => Self::Setup(why.clone()),
             Self::Unreachable { asked, attempts, tls, source } => {
-                let first: &(dyn StdError + 'static) = &**source;
-                let causes = std::iter::successors(Some(first), |&cause| cause.source());
-                let source = causes.map(ToString::to_string).collect::<Vec<_>>().join(": ").into();
+                let source = duplicate_connection_cause(&**source);
                 Self::Unreachable { asked: asked.clone(), attempts: *attempts, tls: *tls, source }
             }
             Self::NoRegistry { asked, server, reply } => {
@@ -342,6 +355,17 @@ impl RegistryError {
         }
     }
 
+    /// The error of a write that was sent `count` times, each time without retries of its own.
+    pub(super) fn after_attempts(mut self, count: u32) -> Self {
+        if let Self::Unreachable { attempts, .. }
+        | Self::Throttled { attempts, .. }
+        | Self::Server { attempts, .. } = &mut self
+        {
+            *attempts = count.max(*attempts);
+        }
+        self
+    }
+
     /// When a write may be repeated, if its caller knows that the error allows a retry.
     pub(super) fn retry_advice_for_write(&self) -> RetryAdvice {
         match self {
@@ -357,7 +381,48 @@ impl RegistryError {
 
     /// What to do next.
     pub fn hint(&self) -> String {
+        match (self.find_suspect_proxy(), self) {
+            (None, _) => self.hint_for_registry(),
+            // After a TLS error or during an upload, the proxy has reached a server.
+            (Some(proxy), Self::Unreachable { asked, source, .. })
+                if find_tls_error(&**source).is_none() && !asked.is_upload() =>
+            {
+                proxy.hint()
+            }
+            (Some(proxy), _) => format!("{}\n{}", self.hint_for_registry(), proxy.hint()),
+        }
+    }
+
+    /// The proxy of the environment, if it can have caused this error.
+    fn find_suspect_proxy(&self) -> Option<UsedProxy> {
+        let url: &str = match self {
+            // After a redirect, the failed connection is not the one in `asked`.
+            Self::Unreachable { source, .. } => return source.downcast_ref().cloned(),
+            Self::Timeout { asked, .. } => &asked.url,
+            Self::Redirect { to, why: UPLOAD_HOST_IS_UNREACHABLE, .. } => to,
+            // Without TLS, a proxy answers instead of the registry.
+            Self::Denied { asked, reply, .. }
+            | Self::Refused { asked, reply }
+            | Self::Server { asked, reply, .. }
+            | Self::NoRegistry { asked, reply, .. }
+                if asked.url.starts_with("http://") && reply.codes().next().is_none() =>
+            {
+                &asked.url
+            }
+            _ => return None,
+        };
+        UsedProxy::for_url(&url.parse().ok()?)
+    }
+
+    fn hint_for_registry(&self) -> String {
         match self {
+            Self::Unreachable { asked, tls: None, .. }
+            | Self::Refused { asked, reply: ErrorResponse { status: 499, .. } }
+            | Self::Server { asked, reply: ErrorResponse { status: 408 | 502 | 504, .. }, .. }
+                if asked.is_upload() =>
+            {
+                SLOW_UPLOAD_HINT.to_owned()
+            }
             Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.is_immutable_tag() => {
                 "the registry does not allow tags to be overwritten: use a new tag; for tags that move, such as `latest`, add an exception to the registry's rule".to_owned()
             }
@@ -373,6 +438,9 @@ impl RegistryError {
             // GHCR names the missing permission (<https://github.com/danger/danger-js/issues/1414>).
             Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.text.contains("write_package") => {
                 "the token cannot write this package. For the token of a CI job, open the settings of the package on GitHub, and add the repository below \"Manage Actions access\" with the role Write".to_owned()
+            }
+            Self::Denied { reply, .. } if reply.text.contains("not authorized to perform: ecr:") => {
+                "allow the action in the message in the IAM policy of this login".to_owned()
             }
             Self::Denied { asked, .. } if asked.host.contains(".dkr.ecr.") => {
                 format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", asked.host)
@@ -427,6 +495,16 @@ impl RegistryError {
             Self::Refused { .. } | Self::Redirect { .. } => "contact the operator of the registry".to_owned(),
         }
     }
+}
+
+/// A copy of the cause of a failed connection. Except for a proxy, it only keeps the text.
+fn duplicate_connection_cause(first: &(dyn StdError + 'static)) -> Box<dyn StdError + Send + Sync> {
+    if let Some(proxy) = first.downcast_ref::<UsedProxy>() {
+        return Box::new(proxy.clone());
+    }
+
+    let causes = std::iter::successors(Some(first), |&cause| cause.source());
+    causes.map(ToString::to_string).collect::<Vec<_>>().join(": ").into()
 }
 
 /// Prepares text from a server for display: one short line without control or direction characters.

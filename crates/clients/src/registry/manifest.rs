@@ -324,6 +324,7 @@ impl Registry {
                 Err(error) => return Err(error.or_earlier_failure(last_failure)),
             };
 
+            let error = error.after_attempts(backoff.attempt_number());
             if !backoff.wait_for_retry(self.advise_on_manifest_write(repository, bytes, &error)).await {
                 return Err(error);
             }

@@ -7,6 +7,7 @@ use url::Url;
 
 use super::error::RegistryError;
 use super::error_document::parse_error_codes;
+use crate::http::proxy::UsedProxy;
 
 /// What a response shows about the requested object.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -80,7 +81,7 @@ pub(super) enum AttemptError {
     /// A retry does not help.
     Final(RegistryError),
     /// The connection broke.
-    ConnectionBroken { source: reqwest::Error },
+    ConnectionBroken { source: reqwest::Error, proxy: Option<UsedProxy> },
     /// Another server than a registry has returned this 404.
     NoRegistry(Box<RegistryResponse>),
 }

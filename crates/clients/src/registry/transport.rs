@@ -25,6 +25,7 @@ use super::request::{
 };
 use super::response::{AttemptError, Presence, RegistryResponse};
 use crate::http::address::NetworkScope;
+use crate::http::proxy::{UsedProxy, to_connection_cause};
 use crate::http::retry::{self, FailedAttempt, RetryAdvice, RetryPolicy};
 use crate::http::{ConnectionRoute, tls};
 
@@ -105,10 +106,10 @@ impl Registry {
                 let asked = request.request_line(host);
                 (RetryAdvice::Soon, RegistryError::NoRegistry { asked, server, reply })
             }
-            Err(AttemptError::ConnectionBroken { source }) => {
+            Err(AttemptError::ConnectionBroken { source, proxy }) => {
                 let retry = if is_permanent_error(&source) { RetryAdvice::Never } else { RetryAdvice::Soon };
                 let tls = tls::find_tls_problem(&source);
-                let source = Box::new(source.without_url());
+                let source = to_connection_cause(source, proxy);
                 (
                     retry,
                     RegistryError::Unreachable { asked: request.request_line(host), attempts, tls, source },
@@ -339,7 +340,12 @@ impl Registry {
         let whole_run = request.receiver.is_some()
             || matches!(request.body, Some((_, RequestPayload::File(..) | RequestPayload::Relay(..))));
         let time_limit = if whole_run { self.time_left() } else { self.http.request_timeout() };
-        match tokio::time::timeout(time_limit, self.receive_response(builder, request, request_line)).await {
+        let broken = |source| {
+            let proxy = UsedProxy::for_url(url).filter(|_| route != ConnectionRoute::Loopback);
+            AttemptError::ConnectionBroken { source, proxy }
+        };
+        let response = self.receive_response(builder, request, request_line, broken);
+        match tokio::time::timeout(time_limit, response).await {
             Ok(result) => result,
             Err(_) => Err(RegistryError::Timeout { asked: request_line.clone(), whole_run }.into()),
         }
@@ -351,8 +357,8 @@ impl Registry {
         builder: RequestBuilder,
         request: &RegistryRequest,
         request_line: &RequestLine,
+        broken: impl Fn(reqwest::Error) -> AttemptError + Copy,
     ) -> Result<RegistryResponse, AttemptError> {
-        let broken = |source| AttemptError::ConnectionBroken { source };
         let mut incoming = builder.send().await.map_err(broken)?;
         let status = incoming.status();
         let url = incoming.url().clone();

@@ -13,7 +13,7 @@ use reqwest::{Method, StatusCode};
 use url::Url;
 
 use super::Registry;
-use super::error::{ErrorResponse, RegistryError, RequestLine};
+use super::error::{ErrorResponse, RegistryError, RequestLine, UPLOAD_HOST_IS_UNREACHABLE};
 use super::host::{Access, RegistryHost};
 use super::manifest::parse_digest_header;
 use super::payload::RequestPayload;
@@ -137,6 +137,7 @@ impl Registry {
                 Err(error) => return Err(explain(error.or_earlier_failure(last_failure))),
             };
 
+            let error = error.after_attempts(backoff.attempt_number());
             if !backoff.wait_for_retry(error.retry_advice_for_write()).await {
                 return Err(explain(error));
             }
@@ -310,7 +311,7 @@ fn blame_upload_redirect(
                 Some(to) => RegistryError::Redirect {
                     asked: first_request_line.clone(),
                     to,
-                    why: "the registry sends uploads there, and the server cannot be reached",
+                    why: UPLOAD_HOST_IS_UNREACHABLE,
                 },
                 None => error,
             }

@@ -275,8 +275,12 @@ impl TrustedRootLoader {
                 (instance.embedded_trusted_root().as_bytes().to_vec(), None)
             }
             (None, _) => {
-                return Err(Error::undecided(format!("the TUF repository {url} is not cached"))
-                    .hint("run the command once without `--offline`, or give `--trusted-root`"));
+                return Err(Error::undecided(format!("the TUF repository {url} is not cached")).hint(
+                    format!(
+                        "run the command once without `--offline`, or give `--trusted-root`\n{}",
+                        describe_cache_requirement(self.cache.as_deref())
+                    ),
+                ));
             }
         };
 
@@ -316,9 +320,6 @@ impl TrustedRootLoader {
         cache: Option<&TufCache>,
         config_target: Option<&str>,
     ) -> Result<TufTargets, Error> {
-        let failed = || Error::undecided(format!("cannot get the trusted root from {url}"));
-        let hint = "`--offline` uses the cache until it expires; `--trusted-root` uses a file";
-
         let remote = RemoteTufRepository { service, base: with_trailing_slash(url)? };
         let work = async {
             let updater = new_tuf_updater(remote, root)?;
@@ -330,7 +331,7 @@ impl TrustedRootLoader {
         };
 
         // The deadline of the run limits each request.
-        let targets = work.await.map_err(|error| failed().caused_by(error).hint(hint))?;
+        let targets = work.await.map_err(|error| failed_fetch_error(url, error))?;
         if let Some(cache) = cache {
             cache.record_fetch();
         }
@@ -371,6 +372,25 @@ impl TrustFiles {
     }
 }
 
+/// The error for a TUF repository. It keeps the hint of a failed request, such as the option for an unknown issuer.
+fn failed_fetch_error(url: &Url, cause: sigstore_tuf::Error) -> Error {
+    let error = Error::undecided(format!("cannot get the trusted root from {url}")).caused_by(cause);
+
+    let request_hint = error.find_cause().and_then(Error::hint_text);
+    let other_sources = "`--offline` uses the cache until it expires; `--trusted-root` uses a file";
+    let hint = request_hint.into_iter().chain([other_sources]).collect::<Vec<_>>().join("\n");
+    error.hint(hint)
+}
+
+/// A run does not fail if it cannot write the cache, so the errors of `--offline` name the folder.
+fn describe_cache_requirement(folder: Option<&Path>) -> String {
+    let Some(folder) = folder else { return "this user has no cache folder: set XDG_CACHE_HOME".to_owned() };
+
+    let is_users_cache = files::cache_folder("tuf").is_some_and(|cache| folder.starts_with(cache));
+    let setting = if is_users_cache { "XDG_CACHE_HOME" } else { "`--keep`" };
+    format!("if `{}` is full or read-only, choose another place with {setting}", folder.display())
+}
+
 /// Reads the targets from the cache. Verifies all metadata again, because other programs can write there.
 async fn read_cached_targets(
     cache: &TufCache,
@@ -385,7 +405,10 @@ async fn read_cached_targets(
     work.await.map_err(|error| {
         Error::undecided(format!("the cached TUF repository is invalid: `{}`", cache.folder.display()))
             .caused_by(error)
-            .hint("run the command once without `--offline`; if the cache has not expired, find out what changed it")
+            .hint(format!(
+                "run the command once without `--offline`; if the cache has not expired, find out what changed it\n{}",
+                describe_cache_requirement(Some(&cache.folder))
+            ))
     })
 }
 
@@ -429,12 +452,13 @@ impl RemoteTufRepository {
         })?;
 
         let limit = usize::try_from(max_bytes.min(MAX_TUF_FILE_BYTES)).unwrap_or(usize::MAX);
-        let response = self.service.fetch(&url, limit).await.map_err(|error| {
+        let failed = |error: Error| {
             sigstore_tuf::Error::transport_with_source(
                 format!("cannot fetch {path} from the repository"),
                 error,
             )
-        })?;
+        };
+        let response = self.service.fetch(&url, limit).await.map_err(failed)?;
 
         match response.status {
             200 => Ok(Some(response.bytes)),
@@ -442,9 +466,7 @@ impl RemoteTufRepository {
             // Object stores return 403 for missing files, such as the next root. The 403 of a proxy is an
             // error.
             403 if path.ends_with(".root.json") && is_object_store_denial(&response.bytes) => Ok(None),
-            status => Err(sigstore_tuf::Error::transport(
-                unexpected_response_error(&url, status, &response.bytes).to_string(),
-            )),
+            status => Err(failed(unexpected_response_error(&url, status, &response.bytes))),
         }
     }
 }
