@@ -70,6 +70,8 @@ actions! {
     BeginCommandWith = "begin-command-with", "keep the other arguments, and begin the command with";
     AddAfterCommand = "add-after-command", "add after the command";
     UseLockFile = "use-lock-file", "move the packages to the lock file, and install them with";
+    AddBuildkitOption = "add-buildkit-option", "with BuildKit, add the option";
+    StartBuildkitWith = "start-buildkit-with", "with BuildKit, start each daemon with the variable";
 }
 
 /// Whether text from an image may appear in a line that a user pastes into a shell or a Dockerfile.

@@ -9,7 +9,7 @@ use crate::difference::{BuildDifference, cut_long_value};
 use crate::fix::{FixAction, SuggestedFix};
 use crate::history::{BuildTool, copies_files};
 use crate::layer_origin::{LayerNumber, LayerOrigin};
-use crate::table::{CauseEvidence, DifferenceCause, FixLine};
+use crate::table::{BUILDAH_STORAGE, CauseEvidence, DifferenceCause, FixLine};
 
 /// A group lists this many entries even if the report is full.
 const ALWAYS_LISTED: usize = 3;
@@ -193,16 +193,30 @@ fn join_removals(paths: &BTreeSet<String>) -> Option<SuggestedFix> {
 
 /// The form of a fix for a step and a tool. `None` if the fix is for another tool.
 fn adapt_fix(fix: SuggestedFix, step: Option<&str>, tool: Option<BuildTool>) -> Option<SuggestedFix> {
+    if tool.is_some_and(|tool| is_for_other_tool(&fix, tool)) {
+        return None;
+    }
+
     let is_copy = step.is_some_and(copies_files);
-    match (fix.action, tool) {
-        (FixAction::AddBuildOption, Some(BuildTool::Buildah))
-        | (FixAction::AddBuildahOption, Some(BuildTool::BuildKit)) => None,
-        (FixAction::AddBeforeStep, _) if is_copy => {
-            Some(SuggestedFix::new(FixAction::AddToBuildStage, fix.line))
-        }
-        (FixAction::AppendToStep, _) if is_copy => {
+    match fix.action {
+        FixAction::AddBeforeStep if is_copy => Some(SuggestedFix::new(FixAction::AddToBuildStage, fix.line)),
+        FixAction::AppendToStep if is_copy => {
             Some(SuggestedFix::new(FixAction::RemoveBeforeCopy, fix.line.trim_start_matches("&& ")))
         }
         _ => Some(fix),
+    }
+}
+
+/// Whether a fix is for BuildKit although buildah made the images, or the reverse.
+fn is_for_other_tool(fix: &SuggestedFix, tool: BuildTool) -> bool {
+    match tool {
+        BuildTool::Buildah => matches!(
+            fix.action,
+            FixAction::AddBuildOption | FixAction::AddBuildkitOption | FixAction::StartBuildkitWith
+        ),
+        BuildTool::BuildKit => {
+            fix.action == FixAction::AddBuildahOption || (fix.action, fix.line.as_str()) == BUILDAH_STORAGE
+        }
+        BuildTool::Kaniko | BuildTool::Ko | BuildTool::Jib => false,
     }
 }

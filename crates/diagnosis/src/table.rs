@@ -4,8 +4,8 @@ use quorate_types::reason::{CodeExplanation, CodeTopic};
 use serde::{Deserialize, Serialize};
 
 use crate::fix::FixAction::{
-    AddBeforeStep, AddBuildOption, AddBuildahOption, AddToGradle, AddToPom, AppendToStep, BeginCommandWith,
-    BuildWith, CheckOutWith, RunBeforeBuild,
+    AddBeforeStep, AddBuildOption, AddBuildahOption, AddBuildkitOption, AddToGradle, AddToPom, AppendToStep,
+    BeginCommandWith, BuildWith, CheckOutWith, RunBeforeBuild, StartBuildkitWith,
 };
 use crate::fix::{FixAction, is_safe_word};
 
@@ -16,6 +16,7 @@ pub(super) const EPOCH_ARGUMENT: FixLine = (AddBeforeStep, "ARG SOURCE_DATE_EPOC
 pub(super) const COMMIT_DATE: FixLine = (BeginCommandWith, "date -u -d \"@$SOURCE_DATE_EPOCH\"");
 pub(super) const NO_UV_METADATA: FixLine = (AddBeforeStep, "ENV UV_NO_INSTALLER_METADATA=1");
 const BUILDAH_TIMESTAMP: FixLine = (AddBuildahOption, "--timestamp \"$SOURCE_DATE_EPOCH\"");
+pub(super) const BUILDAH_STORAGE: FixLine = (RunBeforeBuild, "export STORAGE_DRIVER=vfs");
 const ONE_BUILD_TOOL: FixLine = (BuildWith, "sh ./build-image");
 const RPM_FIXES: &[FixLine] = &[
     EPOCH_ARGUMENT,
@@ -267,8 +268,8 @@ causes! {
         fix: "remove the day in the step that adds the user";
     StorageDriver = "storage-driver", Bytes,
         meaning: "One layer repeats unchanged files of a lower layer.",
-        fix: "use one storage driver on both machines",
-        lines: [(RunBeforeBuild, "export STORAGE_DRIVER=vfs")];
+        fix: "use one storage driver on both machines; start BuildKit with `BUILDKIT_DEBUG_FORCE_OVERLAY_DIFF=false`",
+        lines: [BUILDAH_STORAGE, (StartBuildkitWith, "BUILDKIT_DEBUG_FORCE_OVERLAY_DIFF=false")];
     UmaskModes = "umask-modes", Bytes,
         meaning: "Only the permissions of the group and of other users differ.",
         fix: "reset the permissions of the checkout, or use `COPY --chmod`",
@@ -279,8 +280,8 @@ causes! {
         lines: [(BeginCommandWith, "tar --owner=0 --group=0 --numeric-owner")];
     FileTimes = "file-times", Bytes,
         meaning: "Only the modification times of files differ.",
-        fix: "set `SOURCE_DATE_EPOCH`, and add `rewrite-timestamp=true` to the output of BuildKit",
-        lines: [(AddBuildOption, "rewrite-timestamp=true"), BUILDAH_TIMESTAMP];
+        fix: "set `SOURCE_DATE_EPOCH`, add `rewrite-timestamp=true` to the output of BuildKit, and build with `--no-cache`, because cached layers keep their old times",
+        lines: [(AddBuildOption, "rewrite-timestamp=true"), (AddBuildkitOption, "--no-cache"), BUILDAH_TIMESTAMP];
     ImageTimes = "image-times", Bytes,
         meaning: "The configuration contains the time of the build.",
         fix: "set `SOURCE_DATE_EPOCH` to the commit time, and use it for labels; in a flake, remove `created = \"now\"`",

@@ -322,6 +322,36 @@ fn a_deleted_file_that_returns_is_no_copy_of_the_lower_layer() {
 }
 
 #[test]
+fn each_build_tool_gets_only_its_own_fixes() {
+    let list_fixes = |step: &Value, ours: Vec<u8>, theirs: Vec<u8>| -> Vec<String> {
+        let config = json!({ "history": [step, step] });
+        let [ours, theirs] = [ours, theirs].map(|layer| [file_entry("base", ""), layer]);
+        let groups = diagnose_with([(&config, &ours), (&config, &theirs)], 1 << 20, 4096);
+        groups.into_iter().flat_map(|group| group.fixes).map(|fix| fix.line).collect()
+    };
+    let file = |mtime| write_entry("file", b'0', 0o644, mtime, b"");
+
+    for (step, for_times, for_repeated_file) in [
+        (
+            json!({ "comment": "buildkit.dockerfile.v0" }),
+            &["rewrite-timestamp=true", "--no-cache"][..],
+            "BUILDKIT_DEBUG_FORCE_OVERLAY_DIFF=false",
+        ),
+        (
+            json!({ "created_by": "/bin/sh -c make" }),
+            &["--timestamp \"$SOURCE_DATE_EPOCH\""],
+            "export STORAGE_DRIVER=vfs",
+        ),
+    ] {
+        assert_eq!(list_fixes(&step, file(1), file(2)), for_times);
+        assert_eq!(
+            list_fixes(&step, [file_entry("base", ""), file(1)].concat(), file(1)),
+            [for_repeated_file]
+        );
+    }
+}
+
+#[test]
 fn the_programs_of_a_missing_submodule_stay_unexplained() {
     let theme = [file_entry("www/theme/a.css", ""), file_entry("www/theme/a.js", "")].concat();
     let causes = |sign: Vec<u8>| summarize_groups(&diagnose_layers(&[[&sign[..], &theme].concat()], &[sign]));
