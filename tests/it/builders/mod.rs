@@ -1,6 +1,7 @@
 //! `init`, CI jobs and the second builder.
 
 mod bad_days;
+mod build_settings;
 pub(crate) mod ci;
 pub(crate) mod init;
 pub(crate) mod init_choices;
