@@ -1,6 +1,8 @@
-//! The guide "Replace `imagetools create`", from an existing `latest` to a quorum of two. act runs its jobs as printed.
+//! The guide "Release your existing Docker build", from an existing `latest` to a quorum of two. act runs its jobs as printed.
 //!
 //! Only placeholders, addresses and times are replaced. The actions of GitHub and Docker are stand-ins.
+
+mod kept_build;
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -28,7 +30,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         Act, Buildkit, Buildx, Bwrap, Cosign, DockerRegistry, ForgeModules, GiteaRunner, Nix, Nix2container,
         Node, RekorServer, TimestampServer,
     };
-    vec![
+    let mut trials = vec![
         peers.trial(
             "merge_job::a_dockerfile_gets_its_second_vote_from_a_server",
             [Act, DockerRegistry, Buildx, Buildkit, RekorServer, TimestampServer, Cosign, Bwrap],
@@ -56,7 +58,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             [Act, DockerRegistry, Buildx, Buildkit],
             release_other_forms_of_tags,
         ),
-    ]
+    ];
+    trials.extend(kept_build::trials(peers));
+    trials
 }
 
 fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]: [&Path; 8]) {
@@ -64,21 +68,18 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
     let mut project = MergeProject::new(programs);
     project.checkout.environment =
         services.environment().map(|(name, value)| (name, value.into_string().unwrap())).into();
-    let _daemon = project.add_dockerfile(buildkit);
+    project.add_dockerfile(buildkit);
     let workflow = release_twice_with_one_vote(&mut project, &read_block("imagetools create"));
 
     add_to_image_rule(&project, BUILDER_PAGE, "sources = ");
-    project.run_script(&read_block("quorate init")).exits(0);
-    // The runners of both platforms are this machine.
-    let steps = replace_printed(&read_block("SOURCE_REF="), "RESULT=", "SYSTEM=${{ matrix.arch }} RESULT=");
-    let workflow = replace_build_steps(&workflow, &steps);
+    let workflow = take_settings_from_script(&project, &workflow);
     project.release(&workflow, "v1.5.0").exits(0);
 
     add_second_builder(&mut project, &workflow);
     let since = project.run_script(&read_printed_block(BUILDER_PAGE, "git log")).exits(0).stdout;
     let rebuild =
         replace_printed(&read_printed_block(BUILDER_PAGE, "--since"), "2026-12-30T09:41:07Z", since.trim());
-    let rebuild = format!("cd ../second\nPATH='{}':$PATH\nexec {rebuild}", buildkit.display());
+    let rebuild = format!("cd ../second\nexec {rebuild}");
     let (server, first_round) = ServerProcess::start(
         &mut project.shell(&replace_printed(&rebuild, "10m", "5s")),
         &project.checkout.path("second/log"),
@@ -153,7 +154,7 @@ fn follow_guide_with_flake(
 /// The project has image tags with a `v`, git tags with a slash, and an older line. Later, `latest` follows its branch.
 fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
     let mut project = MergeProject::new(programs);
-    let _daemon = project.add_dockerfile(buildkit);
+    project.add_dockerfile(buildkit);
     let before = read_block("imagetools create");
     for line in ["v1.3", "v1.4"] {
         project
@@ -177,8 +178,9 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
         assert_eq!(project.tag_digest(tag), newest, "{tag}");
     }
 
-    let rule = read_block("refs/heads/main");
-    project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), &rule);
+    let branch_settings = read_printed_block("versions.md", "refs/heads/main");
+    let rule = &branch_settings[branch_settings.find("[[image.tag]]").unwrap()..];
+    project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), rule);
     add_to_image_rule(&project, BUILDER_PAGE, "sources = ");
     project.edit_policy(r#"["refs/tags/*"]"#, r#"["refs/tags/*", "refs/heads/main"]"#);
     add_second_builder(&mut project, &workflow);
@@ -197,8 +199,7 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
 
 /// Releases 1.4.1 with the former workflow, and 1.4.2 and 1.4.3 with the new merge job. Returns the new workflow.
 fn release_twice_with_one_vote(project: &mut MergeProject<'_>, before: &str) -> String {
-    let log = project.release(before, "v1.4.1").exits(0).log;
-    assert_shown(project, "pushing sha256:", &log);
+    project.release(before, "v1.4.1").exits(0);
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.1"));
 
     let workflow = add_policy_and_merge_job(project, before);
@@ -228,9 +229,33 @@ fn add_policy_and_merge_job(project: &mut MergeProject<'_>, before: &str) -> Str
     assert_eq!(unvoted, project.tag_digest("latest"));
     project.checkout.secrets = vec![("BUILDER_KEY", project.read("github.key"))];
 
-    let (build_jobs, _) = before.split_once("  merge:\n").unwrap();
+    let build_jobs = before.split_once("  merge:\n").map_or(before, |(build_jobs, _)| build_jobs);
     build_jobs.to_owned()
         + &replace_printed(&read_block("quorate attest"), "sha256:DIGEST_OF_LATEST", unvoted)
+}
+
+/// Generates `build-image`. Returns the workflow whose build job takes its settings from that script.
+fn take_settings_from_script(project: &MergeProject<'_>, workflow: &str) -> String {
+    project.run_script(&read_block("quorate init")).exits(0);
+
+    let login = "      - uses: docker/login-action";
+    let setup = "      - uses: docker/setup-buildx-action@v4\n";
+    let workflow = workflow.replacen(login, &format!("{}{login}", read_block("--settings")), 1);
+    let workflow = replace_printed(&workflow, setup, &format!("{setup}{}", read_block("driver-opts")));
+    set_build_inputs(&workflow, &read_block("no-cache"))
+}
+
+/// Adds each line of `inputs` to docker/build-push-action, or replaces the input with its name.
+fn set_build_inputs(workflow: &str, inputs: &str) -> String {
+    let context = "          context: .\n";
+    inputs.split_inclusive('\n').fold(workflow.to_owned(), |workflow, line| {
+        let name = &line[..=line.find(':').unwrap()];
+        if workflow.contains(name) {
+            replace_line(&workflow, name, line)
+        } else {
+            replace_printed(&workflow, context, &format!("{context}{line}"))
+        }
+    })
 }
 
 /// The builder creates its key in the folder `second`, and the project commits the new policy.

@@ -7,17 +7,18 @@ use std::process::Command;
 
 use quorate_bed::{RegistryOptions, client};
 use quorate_support::ProgramOutput;
-use quorate_support::peers::process::ServerProcess;
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
+use serde_json::json;
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
 use super::manual::replace_printed;
 use crate::builds::nix::nix_variables;
 
-const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
-const DOCKER_ACTIONS: [(&str, &str); 3] = [
+pub(super) const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
+const DOCKER_ACTIONS: [(&str, &str); 4] = [
     ("docker/login-action@v4", "nothing"),
-    ("docker/setup-buildx-action@v4", "nothing"),
+    ("docker/setup-buildx-action@v4", "setup-buildx-action"),
+    ("docker/metadata-action@v6", "metadata-action"),
     ("docker/build-push-action@v7", "build-push-action"),
 ];
 const WORKFLOW: &str = "repository/.github/workflows/docker.yml";
@@ -26,6 +27,8 @@ const SECONDS_PER_HOUR: i64 = 3600;
 /// A project whose `ghcr.io` is a real registry on this machine.
 pub(super) struct MergeProject<'a> {
     pub(super) checkout: Checkout<'a>,
+    /// The description of the repository on the forge.
+    pub(super) description: &'static str,
     registry: RealRegistry,
     /// Commits are an hour apart, so that their order does not depend on the speed of the test.
     commit_time: i64,
@@ -58,30 +61,19 @@ impl<'a> MergeProject<'a> {
 
         let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Open);
         let commit_time = jiff::Timestamp::now().as_second() - 24 * SECONDS_PER_HOUR;
-        let project = Self { checkout, registry, commit_time };
+        let project = Self { checkout, description: "An app", registry, commit_time };
         let forge =
             r#"mkdir -p "$HOME" && git config --global "url.$PWD.insteadOf" https://github.com/acme/app"#;
         project.run_script(forge).exits(0);
         project
     }
 
-    /// Adds a Dockerfile, and starts BuildKit for the jobs.
-    pub(super) fn add_dockerfile(&mut self, buildkit: &Path) -> ServerProcess {
+    /// Adds a Dockerfile, and gives all builders the real BuildKit.
+    pub(super) fn add_dockerfile(&self, buildkit: &Path) {
         self.checkout.env.write("repository/Dockerfile", "FROM scratch\nCOPY version /version\n");
-        symlink(buildkit.join("buildctl"), self.checkout.path("programs/buildctl")).unwrap();
-
-        let folder = self.checkout.path("buildkit");
-        fs::create_dir(&folder).unwrap();
-        let address = format!("unix://{}/socket", folder.display());
-        let mut daemon = Command::new("unshare");
-        daemon.args(["--map-root-user", "--mount"]).arg(buildkit.join("buildkitd"));
-        daemon.args(["--addr", &address, "--containerd-worker=false", "--oci-worker-snapshotter=native"]);
-        daemon.arg("--root").arg(folder.join("state")).arg("--otel-socket-path").arg(folder.join("traces"));
-        let is_ready = |log: &str| log.contains("running server").then_some(());
-        let (daemon, ()) = ServerProcess::start(&mut daemon, &folder.join("log"), is_ready);
-
-        self.checkout.environment.push(("BUILDKIT_HOST", address));
-        daemon
+        for program in ["buildctl", "buildkitd"] {
+            symlink(buildkit.join(program), self.checkout.path("programs").join(program)).unwrap();
+        }
     }
 
     /// Adds a flake whose package `image` is the result of nix2container, and gives the jobs the real Nix.
@@ -149,7 +141,12 @@ impl<'a> MergeProject<'a> {
 
         let stubs =
             DOCKER_ACTIONS.map(|(action, stub)| format!("--local-repository={action}={STUBS}/{stub}"));
-        let event: Vec<&str> = ["push"].into_iter().chain(stubs.iter().map(String::as_str)).collect();
+        checkout
+            .env
+            .write("event.json", json!({ "repository": { "description": self.description } }).to_string());
+        let payload = format!("--eventpath={}", checkout.path("event.json").display());
+        let event: Vec<&str> =
+            ["push", &payload].into_iter().chain(stubs.iter().map(String::as_str)).collect();
         checkout.run_for(&event, checkout.path(WORKFLOW).to_str().unwrap())
     }
 

@@ -1,5 +1,5 @@
-name: Stand-in for the actions that prepare docker
-description: The registry of the test needs no login, and its BuildKit runs already
+name: Stand-in for docker/login-action
+description: The registry of the test needs no login
 inputs:
   registry: { description: Not used, default: "" }
   username: { description: Not used, default: "" }
