@@ -1,7 +1,7 @@
 //! Keeps the votes and tags of used images fresh, so that `stale` counts from the start of an outage, and reports the
 //! refused images that Pods and workloads need.
 //!
-//! Each registry has one task, which reads one image at a time. Replicas share their results, and skip an image that
+//! Each [`ReadQueue`] has one task, which reads one image at a time. Replicas share their results, and skip an image that
 //! another replica has refreshed. Each replica judges all needed images, by the kept votes. If they refuse an image, the
 //! replica reads it at once, and then in each period, whatever other replicas do.
 
@@ -38,6 +38,14 @@ const MAX_ROUND_INTERVAL: Duration = Duration::from_secs(10);
 const MAX_READ_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause between two probes of a registry that is down.
 const PROBE_INTERVAL: Duration = Duration::from_secs(3);
+
+/// The images of one registry that are read in turn.
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct ReadQueue {
+    registry: String,
+    /// The refresh of all other images can take minutes, so refused images have a queue of their own.
+    is_for_refused: bool,
+}
 
 /// Refreshes and judges the used images.
 pub(super) struct ImageRefresher {
@@ -128,36 +136,36 @@ impl ImageRefresher {
     }
 
     async fn read_forever(self: &Arc<Self>) {
-        let mut tasks: HashMap<String, JoinHandle<()>> = HashMap::new();
+        let mut tasks: HashMap<ReadQueue, JoinHandle<()>> = HashMap::new();
         loop {
             tasks.retain(|_, task| !task.is_finished());
-            for (registry, names) in self.list_due_names() {
+            for (queue, names) in self.list_due_names() {
                 let count = u32::try_from(names.len()).unwrap_or(u32::MAX).max(1);
                 let pause = MAX_READ_INTERVAL.min(self.period() / 20 / count);
-                tasks
-                    .entry(registry)
-                    .or_insert_with(|| tokio::spawn(self.clone().read_in_turn(names, pause)));
+                tasks.entry(queue).or_insert_with(|| tokio::spawn(self.clone().read_in_turn(names, pause)));
             }
             let _ = timeout(self.round_interval(), self.read_request.notified()).await;
         }
     }
 
-    /// The names that are due, by registry. The refresh of a tag includes its digest, so tags come first.
-    pub(super) fn list_due_names(&self) -> HashMap<String, Vec<Arc<ImageName>>> {
+    /// The names that are due, by their queue. The refresh of a tag includes its digest, so tags come first.
+    pub(super) fn list_due_names(&self) -> HashMap<ReadQueue, Vec<Arc<ImageName>>> {
         let rules = self.guard.rules();
         let mut used = self.guard.used_images.lock();
         used.retain(|name, image| {
             clock::age_of(image.seen_at) < ASSUME_USED_FOR && rules.needs_votes_on(&name.reference)
         });
 
-        let mut by_registry: HashMap<String, Vec<Arc<ImageName>>> = HashMap::new();
-        for (name, _) in used.iter().filter(|(name, image)| self.is_due(&rules, name, image)) {
-            by_registry.entry(name.reference.repository.host().to_owned()).or_default().push(name.clone());
+        let mut queues: HashMap<ReadQueue, Vec<Arc<ImageName>>> = HashMap::new();
+        for (name, image) in used.iter().filter(|(name, image)| self.is_due(&rules, name, image)) {
+            let registry = name.reference.repository.host().to_owned();
+            let queue = ReadQueue { registry, is_for_refused: image.find_refusal().is_some() };
+            queues.entry(queue).or_default().push(name.clone());
         }
-        for names in by_registry.values_mut() {
+        for names in queues.values_mut() {
             names.sort_by_key(|name| name.resolved_tag().is_none());
         }
-        by_registry
+        queues
     }
 
     /// Whether the votes are older than 75 to 90 percent of the period. A read without access is repeated sooner.
@@ -180,7 +188,7 @@ impl ImageRefresher {
             || image.find_refusal().is_some()
     }
 
-    /// Reads the names of one registry, and logs the first failure to get access.
+    /// Reads the names of one queue, and logs the first failure to get access.
     pub(super) async fn read_in_turn(self: Arc<Self>, names: Vec<Arc<ImageName>>, pause: Duration) {
         let mut has_logged_failure = false;
         for name in names {

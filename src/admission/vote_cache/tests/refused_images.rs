@@ -28,12 +28,7 @@ impl RunningImage {
             VoteFolder::open(release.folder.path()).unwrap(),
         );
 
-        let rules = guard.rules();
-        let mut list = ImageList::new(&guard, &rules, CheckedNamespaces::new("quorate", None));
-        let containers = json!([{ "image": release.image.to_string() }]);
-        let pod = json!({ "metadata": { "namespace": "shop" }, "spec": { "containers": containers } });
-        list.add_pod(&serde_json::from_value(pod).unwrap());
-        guard.used_images.replace_with_listed(list.names, clock::monotonic_now(), true);
+        list_pod(&guard, &[&release.image]);
 
         let refresher = ImageRefresher::new(guard.clone(), Printer::new(ColorChoice::Never, true, false));
         let running = Self { release, guard, refresher };
@@ -56,6 +51,29 @@ impl RunningImage {
     fn is_reported(&self) -> bool {
         self.guard.used_images.count_refused(NamespaceMode::Warn) == 1
     }
+}
+
+/// Lets the cluster have one Pod, with these images.
+fn list_pod(guard: &Arc<AdmissionGuard>, images: &[&Reference]) {
+    let rules = guard.rules();
+    let mut list = ImageList::new(guard, &rules, CheckedNamespaces::new("quorate", None));
+    let containers: Vec<_> = images.iter().map(|image| json!({ "image": image.to_string() })).collect();
+    let pod = json!({ "metadata": { "namespace": "shop" }, "spec": { "containers": containers } });
+    list.add_pod(&serde_json::from_value(pod).unwrap());
+    guard.used_images.replace_with_listed(list.names, clock::monotonic_now(), true);
+}
+
+#[tokio::test]
+async fn a_refused_image_does_not_wait_for_the_refresh_of_other_images() {
+    let running = RunningImage::start(&[0, 1]).await;
+    let other = running.release.add_release("acme/app", "second").await;
+    list_pod(&running.guard, &[&running.release.image, &other.image]);
+
+    running.change_builders(&[0, 2]);
+    running.refresher.judge_needed_images().await;
+
+    let queues: Vec<_> = running.refresher.list_due_names().into_values().collect();
+    assert_eq!(queues.iter().map(Vec::len).collect::<Vec<_>>(), [1, 1]);
 }
 
 #[tokio::test]
