@@ -225,12 +225,12 @@ impl SettingsReview<'_> {
                 set_build(request, BuildMethod::Flake(outputs));
             }
             SettingOption::Build => {
-                request.build = Some(parse_one_line_command(value).map_err(invalid_answer_error)?)
+                request.build = Some(parse_one_line_command(value).map_err(invalid_answer_error)?);
             }
             SettingOption::Branch => request.branch = Some(value.parse().map_err(invalid_answer_error)?),
             SettingOption::GitTags => request.git_tags = Some(value.parse().map_err(invalid_answer_error)?),
             SettingOption::ImageTags => {
-                request.image_tag_prefix = Some(value.parse().map_err(invalid_answer_error)?)
+                request.image_tag_prefix = Some(value.parse().map_err(invalid_answer_error)?);
             }
         }
 
