@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use quorate::attestation::Statement;
 use quorate::oci::handover::AssemblyPlan;
@@ -12,8 +11,10 @@ use quorate::policy::{Glob, Policy};
 use quorate_bed::image::{self, Image};
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Bed, Fulcio, Issuer, RegistryOptions, Witness, keyless_root};
-use quorate_support::run_git;
+use quorate_support::{clean_command, run_git};
 use serde_json::Value;
+
+use crate::votes::attest::nix2container_image;
 
 const README: &str = "README.md";
 /// The page whose command lines run first. Those of the other pages continue from there.
@@ -140,8 +141,9 @@ fn sections(text: &str) -> Vec<String> {
 #[test]
 fn every_section_that_creates_a_key_links_to_the_warning() {
     let creates_key = |section: &String| section.contains("quorate key generate");
-    // The command reference repeats the help, which has no links.
-    for page in list_pages().iter().filter(|page| !page.starts_with("docs/cli/")) {
+    // These pages repeat the help and `explain`, whose texts have no links.
+    let is_generated = |page: &str| page.starts_with("docs/cli/") || page == "docs/reasons.md";
+    for page in list_pages().iter().filter(|page| !is_generated(page)) {
         for section in sections(&read(page)).iter().filter(|section| creates_key(section)) {
             let heading = section.lines().next().unwrap_or_default();
             assert!(section.contains("threat-model.md#keys-that-vote)"), "{page}: {heading}");
@@ -280,7 +282,11 @@ fn the_figures_in_the_readme_are_measured() {
     // Each figure with its table, and a part of the names of its rows.
     for (what, table, work) in [
         ("push an image of Nix, 120 MB in 100 layers", nix_image, ", first push |"),
-        ("push its next release", nix_image, ", one layer changed |"),
+        (
+            "push its next release, with the [layer cache](docs/images.md#the-layer-cache)",
+            nix_image,
+            ", one layer changed |",
+        ),
         ("assemble 2 platforms", "assemble, 2 platforms", ""),
         ("assemble 8 platforms", "assemble, 8 platforms", ""),
         ("verify 2 platforms with 2 votes each", "verify, 2 platforms × 2 votes, by digest", ""),
@@ -504,9 +510,8 @@ impl Walk {
                     self.environment.insert(name.to_owned(), value.to_owned());
                 }
                 Some("quorate") => {
-                    let output = Command::new(env!("CARGO_BIN_EXE_quorate"))
+                    let output = clean_command(env!("CARGO_BIN_EXE_quorate"))
                         .args(words)
-                        .env_clear()
                         .env("HOME", self.folder.path())
                         .envs(&self.environment)
                         .envs(TRIAL_VARIABLES.into_iter().filter(|_| page == FIRST_RELEASE))
@@ -578,17 +583,21 @@ fn run_release_commands_of_readme(is_github_job: bool) {
     run_git(&folder, &["init", "--quiet"]);
     run_git(&folder, &["add", "quorate.toml"]);
     run_git(&folder, &["commit", "--quiet", "--message", "Add the policy"]);
+    run_git(&folder, &["tag", "v1.4.2"]);
+    run_git(&folder, &["checkout", "--quiet", "v1.4.2"]);
     let commit = run_git(&folder, &["rev-parse", "HEAD"]);
     if is_github_job {
         walk.enter_github_job(&commit, "refs/tags/v1.4.2");
     }
     let candidate = format!("git-{}", &commit[..7]);
-    for (architecture, system) in [("amd64", "x86_64-linux"), ("arm64", "aarch64-linux")] {
-        let image = walk.build("result", architecture, system, b"hello");
-        fs::write(folder.join(format!("{architecture}.tar")), image.docker_archive()).unwrap();
+    for architecture in ["amd64", "arm64"] {
+        let (result, image) = nix2container_image(architecture);
+        fs::write(folder.join(format!("result-{architecture}")), result).unwrap();
         image.push(&walk.bed.registry.host(), "acme/new", &format!("{candidate}-{architecture}")).unwrap();
     }
-    assert_eq!(walk.run(README, &blocks(&section, "console")[0].replace(CANDIDATE, &candidate)), 6);
+
+    let commands = blocks(&section, "console").join("\n").replace(&COMMIT[..7], &commit[..7]);
+    assert_eq!(walk.run(README, &commands), 6);
 }
 
 #[test]
@@ -672,7 +681,7 @@ fn the_chapter_about_release_logs_is_correct() {
             continue;
         }
         let name = format!("{}/acme/app", walk.bed.registry.host());
-        let line = Command::new(env!("CARGO_BIN_EXE_quorate"))
+        let line = clean_command(env!("CARGO_BIN_EXE_quorate"))
             .args(["anchor", "key", &name, "releases.key"])
             .current_dir(&folder)
             .output()
@@ -699,7 +708,7 @@ fn the_certificate_is_that_of_the_webhook() {
     let file = read("examples/kubernetes/certificate.yaml");
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
     let policy = path("policies/strict.toml");
-    let output = Command::new(env!("CARGO_BIN_EXE_quorate"))
+    let output = clean_command(env!("CARGO_BIN_EXE_quorate"))
         .args(["webhook", "manifests", "--image", &image, "--policy", policy.to_str().unwrap()])
         .output()
         .unwrap();
@@ -751,9 +760,8 @@ fn the_deployment_script_starts_only_the_judged_image() {
     let deploy = |walk: &Walk| {
         let started = folder.join("started");
         let _ = fs::remove_file(&started);
-        let output = Command::new("/bin/sh")
+        let output = clean_command("/bin/sh")
             .arg("deploy")
-            .env_clear()
             .envs(&walk.environment)
             .env("PATH", folder.join("bin"))
             .env("STARTED", &started)

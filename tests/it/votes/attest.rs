@@ -4,7 +4,6 @@
 use std::fs;
 use std::io::Write as _;
 use std::path::Path;
-use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,7 +11,7 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use quorate_bed::image::Image;
 use quorate_bed::{CannedResponse, Fault, FaultAction, RegistryOptions, RekorV1, RekorV2, Tsa, trusted_root};
-use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, OTHER_COMMIT, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, OTHER_COMMIT, ProgramOutput, TestEnv, run_git};
 use serde_json::{Value, json};
 
 const BUILD: [&str; 8] =
@@ -45,7 +44,7 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 
 /// The output of nix2container for an image, and the image that it pushes, with
 /// the escapes and the order of Go.
-fn nix2container_image(architecture: &str) -> (String, Image) {
+pub(crate) fn nix2container_image(architecture: &str) -> (String, Image) {
     let image = quorate_support::build_image(architecture, "hello");
     let diff_id = &image.diff_id;
     let result = json!({
@@ -392,23 +391,9 @@ fn an_encrypted_key_votes() {
     assert_eq!(quorate_support::describe_cell(&verified, "linux/amd64", "github"), "counted");
 }
 
-/// Runs git in the test environment's folder, and returns its output.
-fn git(env: &TestEnv, arguments: &[&str]) -> String {
-    let output = Command::new("git")
-        .args(["-c", "user.name=a", "-c", "user.email=a@r.example", "-c", "commit.gpgsign=false"])
-        .args(arguments)
-        .current_dir(env.folder())
-        .env("HOME", env.folder())
-        .env("GIT_COMMITTER_DATE", "1763700000 +0100")
-        .output()
-        .expect("run git");
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).unwrap().trim().to_owned()
-}
-
 /// Creates a checkout with one commit in the test environment's folder, and returns the commit.
 fn create_checkout(env: &TestEnv) -> String {
-    let git = |arguments: &[&str]| git(env, arguments);
+    let git = |arguments: &[&str]| run_git(env.folder(), arguments);
     env.write("flake.nix", "{ }");
     git(&["init", "--quiet", "--initial-branch", "main"]);
     git(&["add", "flake.nix"]);
@@ -466,18 +451,18 @@ fn commit_sequence_source_and_ref_come_from_the_checkout() {
 fn an_annotated_tag_and_a_remote_without_a_source_give_warnings() {
     let env = TestEnv::start();
     let commit = create_checkout(&env);
-    git(&env, &["tag", "--annotate", "--message", "release", "v1.0.0"]);
+    run_git(env.folder(), &["tag", "--annotate", "--message", "release", "v1.0.0"]);
     let warnings =
         |more: &[&str]| run_inferring_predicate(&env, &[&["-q"], more].concat(), &[]).exits(0).stderr;
     assert_eq!(warnings(&["--commit", &commit, "--ref", "v1.0.0"]), "");
 
-    let warned = warnings(&["--commit", &git(&env, &["rev-parse", "v1.0.0"])]);
+    let warned = warnings(&["--commit", &run_git(env.folder(), &["rev-parse", "v1.0.0"])]);
     assert!(
         warned.contains("annotated git tag") && warned.contains(&format!("`--commit {commit}`")),
         "{warned}"
     );
 
-    git(&env, &["remote", "set-url", "origin", "ssh://git:hunter2@forge.example:2222/acme/app"]);
+    run_git(env.folder(), &["remote", "set-url", "origin", "ssh://git:hunter2@forge.example:2222/acme/app"]);
     let warned = warnings(&["--ref", "v1.0.0"]);
     assert!(warned.contains("has no source") && !warned.contains("hunter2"), "{warned}");
     assert_eq!(warnings(&["--ref", "v1.0.0", "--source-uri", "git+https://forge.example/acme/app"]), "");
@@ -559,8 +544,8 @@ fn changes_in_submodules_are_found() {
     let env = TestEnv::start();
     create_checkout(&env);
     let own = env.folder().display().to_string();
-    git(&env, &["-c", "protocol.file.allow=always", "submodule", "--quiet", "add", &own, "part"]);
-    git(&env, &["commit", "--quiet", "--message", "two"]);
+    run_git(env.folder(), &["-c", "protocol.file.allow=always", "submodule", "--quiet", "add", &own, "part"]);
+    run_git(env.folder(), &["commit", "--quiet", "--message", "two"]);
     run_inferring_predicate(&env, &[], &[]).exits(0);
     env.write("part/notes.txt", "mine");
     run_inferring_predicate(&env, &[], &[]).exits(0);
