@@ -27,7 +27,7 @@ declare -rA GROUP_TOOLS=(
         coredns helm prometheus containerd containerd-shim-runc-v2 runc cni-plugins ip iptables mount crictl gatekeeper
         docker-credential-ecr-login'
     [page]='clang llvm-ar npm chromium mdbook'
-    [packages]='crane npm zip musl-gcc'
+    [packages]='act crane npm zip musl-gcc'
     [contract]='npm'
     [static]='musl-gcc arm64-gcc arm64-libc qemu'
 )
@@ -82,9 +82,10 @@ run_group_default() {
     check_readme_commands "${commands[@]}"
 
     start_installing
+    stage fetch as_a_newcomer 'cargo fetch --locked'
     # The quickstart shares no build with the tests, so it compiles while they wait.
     beside quickstart-build with_low_priority as_a_newcomer 'cargo build --profile quickstart --example quickstart'
-    stage tests as_a_newcomer "${commands[3]}"
+    stage tests as_a_contributor "${commands[2]}"
     joined quickstart-build
     stage quickstart as_a_newcomer "${commands[1]}"
     stage picture check_picture

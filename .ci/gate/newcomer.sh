@@ -51,16 +51,16 @@ make_kept_crates() {
     share_dependencies "$made"
 }
 
-# The commands below "Install, try, test" in the README, one a line, without their comments.
+# The commands below "Try, test, install" in the README, one a line, without their comments.
 readme_commands() {
-    awk '/^## / { here = $0 == "## Install, try, test" } /^```/ { code = here && $0 == "```sh"; next } code' \
+    awk '/^## / { here = $0 == "## Try, test, install" } /^```/ { code = here && $0 == "```sh"; next } code' \
         README.md | sed 's/ *#.*//'
 }
 
 # check_readme_commands COMMAND…
 check_readme_commands() {
-    if (($# != 4)) || [[ $1 != "git clone "* || $3 != "cargo install --locked --path ." ]]; then
-        echo "the README must have four commands under \"Install, try, test\", and has: $*"
+    if (($# != 4)) || [[ $1 != "git clone "* || $4 != "cargo install --locked --path ." ]]; then
+        echo "the README must have four commands under \"Try, test, install\", and has: $*"
         exit 1
     fi
 }
@@ -80,8 +80,30 @@ as_a_newcomer() {
     done
     sha256sum Cargo.lock >"$scratch/$current_stage.lock"
     echo "\$ $1"
-    env -u HISTORY_SEEDS -u QUORATE_VECTORS -u QUORATE_BED -u QUORATE_BED_REQUIRE \
+    env -u CI -u HISTORY_SEEDS -u QUORATE_VECTORS -u QUORATE_BED -u QUORATE_BED_REQUIRE \
         CARGO_HOME="${CARGO_HOME:-$HOME/.cargo}" HOME="$scratch/home" PATH="$programs" sh -c "$1"
     # It is committed and complete.
     sha256sum --check --quiet "$scratch/$current_stage.lock"
+}
+
+# Runs a command of the README with settings that a contributor may have: the `GIT_DIR` of a hook, signed commits, and a
+# company's proxy. No test may depend on them, or write to that repository: as_a_contributor COMMAND
+as_a_contributor() {
+    local repository=$scratch/contributor.git before name
+    git init --quiet --bare "$repository"
+    before="$(hash_folder "$repository")"
+    mkdir -p "$scratch/home/.config/git"
+    printf '[commit]\ngpgsign = true\n[tag]\ngpgsign = true\n' >"$scratch/home/.config/git/config"
+    (
+        export GIT_DIR=$repository XDG_CONFIG_HOME=$scratch/home/.config
+        unset no_proxy NO_PROXY
+        # Nothing listens on this port.
+        for name in http_proxy https_proxy HTTP_PROXY HTTPS_PROXY; do export "$name=http://127.0.0.1:1"; done
+        as_a_newcomer "$1"
+    )
+    diff <(echo "$before") <(hash_folder "$repository")
+}
+
+hash_folder() {
+    find "$1" -type f -exec sha256sum {} + | sort
 }

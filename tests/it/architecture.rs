@@ -174,3 +174,14 @@ fn the_functions_that_the_invariants_and_threats_name_exist() {
         assert!(named >= 20, "{page}: only {named}");
     }
 }
+
+#[test]
+fn tests_start_no_program_with_the_variables_of_the_developer() {
+    let inheriting = ["Command", "::new("].concat();
+    for file in files_below(&root().join("tests/it")) {
+        let code = fs::read_to_string(&file).unwrap();
+        let mut uses = code.match_indices(&inheriting);
+        let is_part_of_name = |(at, _): (usize, _)| code[..at].ends_with(char::is_alphanumeric);
+        assert!(uses.all(is_part_of_name), "{}: use `clean_command`", file.display());
+    }
+}

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use quorate_bed::{CannedResponse, Fault, FaultAction};
-use quorate_support::{ProgramOutput, TestEnv};
+use quorate_support::{ProgramOutput, TestEnv, clean_command};
 use serde_json::Value;
 
 /// Runs a command as a step of a job. Returns the step outputs and the summary.
@@ -295,7 +295,7 @@ fn if_the_result_cannot_be_printed_moved_tags_are_reported() {
 fn a_pipe_without_data_does_not_outlast_the_timeout() {
     let env = TestEnv::start();
     let pipe = env.path("pipe");
-    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    assert!(clean_command("mkfifo").arg(&pipe).status().unwrap().success());
     let image = env.reference("git-1");
     let run = env.quorate(&["verify", &image, "--policy", pipe.to_str().unwrap(), "--timeout", "1"]);
     run.exits(3).fails_with("the time is over").fails_with("a pipe that no process writes to");

@@ -8,7 +8,9 @@ use std::process::Command;
 
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, keyless_root};
-use quorate_support::{AMD64, ARM64, COMMIT, GITHUB_ISSUER, NAR_HASH, ProgramOutput, TestEnv, run_git};
+use quorate_support::{
+    AMD64, ARM64, COMMIT, GITHUB_ISSUER, NAR_HASH, ProgramOutput, TestEnv, clean_command, run_git,
+};
 
 pub(crate) const PIECES: &str = "github.com/OWNER/quorate@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
 pub(crate) const GITHUB_WORKFLOW: &str = ".github/workflows/release-images.yml";
@@ -36,9 +38,9 @@ impl Checkout {
     }
 
     pub(crate) fn command(&self, program: &str) -> Command {
-        let mut command = Command::new(program);
-        command.current_dir(self.root()).env_clear();
-        command.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", self.0.path());
+        let mut command = clean_command(program);
+        command.current_dir(self.root());
+        command.env("HOME", self.0.path());
         // Images on public registries are only names here.
         command.env("QUORATE_INIT_OFFLINE", "true");
         command.env("GIT_CONFIG_NOSYSTEM", "1");
@@ -321,7 +323,7 @@ fn files_are_written_to_the_top_of_the_checkout() {
     assert_eq!(checkout.files(), [GITHUB_WORKFLOW, "quorate.toml"].map(str::to_owned).into());
 
     let outside = tempfile::tempdir().unwrap();
-    let mut init = Command::new(env!("CARGO_BIN_EXE_quorate"));
+    let mut init = clean_command(env!("CARGO_BIN_EXE_quorate"));
     init.args(INIT)
         .current_dir(outside.path())
         .env("GIT_CEILING_DIRECTORIES", outside.path().parent().unwrap());
@@ -642,9 +644,9 @@ fn the_first_release_replaces_the_current_latest() {
     let env = TestEnv::start();
     let checkout = Checkout::with_origin("https://github.com/acme/app");
     let init = |words: &[&str]| {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let mut command = clean_command(env!("CARGO_BIN_EXE_quorate"));
         command.args(INIT).args(["--image", &env.repository(), "--dry-run"]).args(words);
-        command.current_dir(checkout.root()).env_clear().env("PATH", std::env::var_os("PATH").unwrap());
+        command.current_dir(checkout.root());
         ProgramOutput::from_command(command.env("HOME", checkout.0.path())).exits(0).stderr
     };
     let output = init(&[]);
@@ -670,9 +672,9 @@ fn jobs_use_the_repository_that_quorate_was_installed_from() {
         let list = serde_json::json!({"installs": {format!("quorate 0.1.0 ({source})"): {}}});
         fs::write(folder.path().join(".crates2.json"), list.to_string()).unwrap();
         let checkout = Checkout::with_origin("https://github.com/acme/app");
-        let mut init = Command::new(&program);
-        init.args(["init", "--package", "app-image", "--offline"]).current_dir(checkout.root()).env_clear();
-        init.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", checkout.0.path());
+        let mut init = clean_command(&program);
+        init.args(["init", "--package", "app-image", "--offline"]).current_dir(checkout.root());
+        init.env("HOME", checkout.0.path());
         ProgramOutput::from_command(&mut init).exits(0);
         (checkout.read(GITHUB_WORKFLOW), checkout.files().len())
     };
@@ -726,10 +728,10 @@ fn jobs_use_the_private_sigstore_of_the_variables() {
         checkout.run(&["key", "generate", "../ci.key"]).exits(0);
         fs::write(checkout.0.path().join("root.json"), "{}").unwrap();
         let init = |variables: &[(&str, &str)], words: &[&str]| {
-            let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+            let mut command = clean_command(env!("CARGO_BIN_EXE_quorate"));
             command.args(["init", "--package", "app-image", "--job-image", "a.example/b:1", "--offline"]);
-            command.args(words).current_dir(checkout.root()).env_clear().env("HOME", checkout.0.path());
-            command.env("PATH", std::env::var_os("PATH").unwrap()).envs(variables.iter().copied());
+            command.args(words).current_dir(checkout.root()).env("HOME", checkout.0.path());
+            command.envs(variables.iter().copied());
             ProgramOutput::from_command(&mut command)
         };
         let services =
@@ -971,7 +973,7 @@ fn copies_download_the_program_that_wrote_them() {
         .unwrap();
         let checkout = Checkout::with_origin("https://gitlab.com/acme/app");
         let env = TestEnv::start();
-        let mut init = Command::new(&program);
+        let mut init = clean_command(&program);
         init.args([
             "init",
             "--package",
@@ -981,8 +983,8 @@ fn copies_download_the_program_that_wrote_them() {
             "--image",
             &env.repository(),
         ]);
-        init.current_dir(checkout.root()).env_clear().env("HOME", folder.path());
-        ProgramOutput::from_command(init.env("PATH", std::env::var_os("PATH").unwrap())).exits(0);
+        init.current_dir(checkout.root()).env("HOME", folder.path());
+        ProgramOutput::from_command(&mut init).exits(0);
         let copy = checkout.read(".gitlab/quorate.yml");
         assert!(copy.contains(if is_copied { &line } else { "released_archives=''\n" }), "{archives}");
         let jobs = checkout.read(".gitlab/release-images.yml");
@@ -1059,9 +1061,9 @@ fn the_platforms_of_the_current_latest_stay() {
     env.quorate(&["promote", &release.reference, "--tag", "latest"]).exits(0);
     let checkout = Checkout::with_origin("https://github.com/acme/app");
     checkout.write(".github/workflows/docker.yml", DOCKER_WORKFLOW);
-    let mut init = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    init.args(INIT).args(["--image", &env.repository(), "--dry-run"]).env_clear();
-    init.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", checkout.0.path());
+    let mut init = clean_command(env!("CARGO_BIN_EXE_quorate"));
+    init.args(INIT).args(["--image", &env.repository(), "--dry-run"]);
+    init.env("HOME", checkout.0.path());
     let run = ProgramOutput::from_command(init.current_dir(checkout.root())).exits(0);
     run.notes("platforms = [\"linux/amd64\", \"linux/arm64\"]").notes("the current `latest`");
 }

@@ -1,8 +1,6 @@
 //! `quorate init` asks if several builds are possible, names what it leaves out, and prints commands that work.
 
-use std::process::Command;
-
-use quorate_support::ProgramOutput;
+use quorate_support::{ProgramOutput, clean_command};
 
 use super::init::{Checkout, GITHUB_WORKFLOW, PIECES};
 use super::init_existing::project_with;
@@ -24,10 +22,10 @@ fn run_printed_line(checkout: &Checkout, run: &ProgramOutput, text: &str) -> Pro
     let line = run.stderr.lines().find(|line| line.contains("quorate init") && line.contains(text));
     let line = line.expect(&run.stderr).replace("github.com/OWNER/quorate@COMMIT", PIECES);
 
-    let mut shell = Command::new("sh");
+    let mut shell = clean_command("sh");
     shell.arg("-c").arg(format!("quorate() {{ \"$0\" \"$@\"; }}; {line}")).arg(env!("CARGO_BIN_EXE_quorate"));
-    shell.current_dir(checkout.root()).env_clear().env("QUORATE_INIT_OFFLINE", "true");
-    shell.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", checkout.root().join(".."));
+    shell.current_dir(checkout.root()).env("QUORATE_INIT_OFFLINE", "true");
+    shell.env("HOME", checkout.root().join(".."));
     ProgramOutput::from_command(&mut shell)
 }
 

@@ -2,10 +2,9 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
-use std::process::Command;
 
 use quorate_init::BUILDKIT_VERSION;
-use quorate_support::{ProgramOutput, TestEnv, run_git};
+use quorate_support::{ProgramOutput, TestEnv, clean_command, run_git};
 
 use super::init::{Checkout, GITHUB_WORKFLOW, PIECES};
 
@@ -54,7 +53,7 @@ fn list_build_options(checkout: &Checkout, git_ref: &str) -> String {
     );
     fs::set_permissions(programs.join("buildctl"), fs::Permissions::from_mode(0o755)).unwrap();
 
-    let mut script = Command::new("sh");
+    let mut script = clean_command("sh");
     script.arg("build-image").current_dir(checkout.root());
     script.env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()));
     script.envs([("BUILDKIT_HOST", "unused"), ("RESULT", "../options"), ("SOURCE_REF", git_ref)]);

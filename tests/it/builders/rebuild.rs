@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -14,7 +14,8 @@ use quorate_bed::{Fault, Fulcio, Issuer, client, keyless_root};
 use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
 use quorate_support::waiting::poll_until;
 use quorate_support::{
-    COMMIT, GITHUB_ISSUER, MAIN_REF, NAR_HASH, ProgramOutput, SOURCE, TestEnv, build_image, describe_cell,
+    COMMIT, GITHUB_ISSUER, MAIN_REF, NAR_HASH, ProgramOutput, SOURCE, TestEnv, build_image, clean_command,
+    describe_cell,
 };
 use serde_json::{Value, json};
 
@@ -77,7 +78,7 @@ fn build_and_sign(project: &UpstreamProject, script: &str, more: &[&str]) -> Pro
 }
 
 fn send_signal(child: &Child, name: &str) {
-    ProgramOutput::from_command(Command::new("sh").args(["-c", &format!("kill -{name} {}", child.id())]))
+    ProgramOutput::from_command(clean_command("sh").args(["-c", &format!("kill -{name} {}", child.id())]))
         .exits(0);
 }
 
@@ -530,7 +531,7 @@ fn a_failed_build_shows_whole_lines_of_its_log_only_where_it_ran() {
 #[test]
 fn a_run_that_is_killed_at_any_step_is_completed_by_the_next() {
     let project = new_project();
-    let git = ProgramOutput::from_command(Command::new("sh").args(["-c", "command -v git"])).stdout;
+    let git = ProgramOutput::from_command(clean_command("sh").args(["-c", "command -v git"])).stdout;
     let killer = "case \"$*\" in *\"$(cat STEP)\"*) kill -KILL $PPID; exit ;; esac";
     let killer = killer.replace("STEP", project.env.path("step").to_str().unwrap());
     project.install_script("git", &format!("{killer}\nexec {} \"$@\"", git.trim()));

@@ -89,11 +89,7 @@ fn start_env(cluster: &str) -> (TestEnv, ListServer) {
 fn start_replica(env: &TestEnv, options: &[&str]) -> WebhookReplica {
     let mut command = WebhookReplica::command(env, "only", "hook");
     command.arg("--vote-store=quorate").args(options);
-    WebhookReplica::start(
-        env,
-        "hook",
-        command.env("KUBECONFIG", "kubeconfig").env_remove("KUBERNETES_SERVICE_HOST"),
-    )
+    WebhookReplica::start(env, "hook", command.env("KUBECONFIG", "kubeconfig"))
 }
 
 /// Waits for the numbers of refused images in the modes `enforce`, `warn` and `unchecked`.

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use quorate_bed::Tsa;
 use quorate_bed::image::Image;
-use quorate_support::{ProgramOutput, run_git};
+use quorate_support::{ProgramOutput, clean_command, run_git};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, Signature};
 use rustls::pki_types::PrivatePkcs8KeyDer;
@@ -136,8 +136,8 @@ impl Fixtures {
 
     /// A command of the program, with this folder as its home and without the settings of the developer.
     pub fn command(&self, folder: &Path) -> Command {
-        let mut command = Command::new(&self.program);
-        command.env_clear().env("HOME", folder).envs(self.variables.iter().copied()).current_dir(folder);
+        let mut command = clean_command(&self.program);
+        command.env("HOME", folder).envs(self.variables.iter().copied()).current_dir(folder);
         command
     }
 }

@@ -3,11 +3,10 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::PathBuf;
-use std::process::Command;
 
 use quorate_bed::image::{self, Image, MANIFEST, layered_archive, numbers_layer};
 use quorate_bed::{Fault, FaultAction, client};
-use quorate_support::{AMD64, LAYER_ZSTD, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, LAYER_ZSTD, ProgramOutput, TestEnv, clean_command};
 use serde_json::Value;
 
 const GZIP: &str = "application/vnd.oci.image.layer.v1.tar+gzip";
@@ -252,7 +251,7 @@ fn damaged_and_shared_entries_of_the_cache_are_ignored_and_replaced() {
         }),
         ("a named pipe", &|file| {
             fs::remove_file(file).unwrap();
-            assert!(Command::new("mkfifo").args(["-m", "600"]).arg(file).status().unwrap().success());
+            assert!(clean_command("mkfifo").args(["-m", "600"]).arg(file).status().unwrap().success());
         }),
     ];
     for (what, change) in changes {

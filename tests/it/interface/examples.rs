@@ -161,7 +161,7 @@ impl Project {
                 ("CI_COMMIT_BRANCH", "main"),
                 ("CI_PROJECT_URL", &format!("https://gitlab.com/{repository}")),
             ]),
-            Runner::OwnMachine => command.env_remove("CI"),
+            Runner::OwnMachine => &mut command,
         };
         command.env("QUORATE_FULCIO_URL", self.fulcio.url()).envs(variables.iter().copied());
         ProgramOutput::from_command(&mut command)

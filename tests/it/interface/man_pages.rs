@@ -2,10 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::process::{Command, Output};
+use std::process::Output;
+
+use quorate_support::clean_command;
 
 fn quorate(words: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_quorate")).args(words).env_clear().output().unwrap()
+    clean_command(env!("CARGO_BIN_EXE_quorate")).args(words).output().unwrap()
 }
 
 fn stdout_of(words: &[&str]) -> String {

@@ -50,7 +50,7 @@ impl NewUser {
 
         let mut shell = self.env.script_command(Path::new("sh"), &["-e", "../lines.sh"]);
         shell.current_dir(self.env.path("app")).env("QUORATE_TRUSTED_ROOT", self.env.path("root.json"));
-        shell.env_remove("QUORATE_POLICY").env_remove("CI");
+        shell.env_remove("QUORATE_POLICY");
         if !self.has_signing_services {
             shell.env_remove("QUORATE_REKOR_URL").env_remove("QUORATE_TSA_URL");
         }

@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::fs::PermissionsExt as _;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 use std::{fs, thread};
 
@@ -16,7 +16,7 @@ use quorate_bed::{
     CannedResponse, Fault, FaultAction, RegistryOptions, RekorV1, RekorV2, client, image, keyless_root,
 };
 use quorate_support::waiting::poll_until;
-use quorate_support::{AMD64, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, ProgramOutput, TestEnv, clean_command};
 use quorate_types::oci::media_type;
 use serde_json::{Value, json};
 
@@ -452,7 +452,7 @@ fn it_runs_until_it_is_terminated() {
     assert_eq!(["/healthz", "/", "/other"].map(|path| get(path).status), [200, 200, 404]);
     let metrics = String::from_utf8(get("/metrics").body).unwrap();
     assert!(metrics.contains("quorate_monitor_findings{what=\"unknown\"} 0\n"), "{metrics}");
-    assert!(Command::new("kill").arg(running.id().to_string()).status().unwrap().success());
+    assert!(clean_command("kill").arg(running.id().to_string()).status().unwrap().success());
     lines.extend(printed);
     ProgramOutput::wait_for(running).exits(0);
     let (last, runs) = lines.split_last().unwrap();

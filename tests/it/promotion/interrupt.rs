@@ -4,11 +4,11 @@
 
 use std::fs;
 use std::io::Write as _;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use quorate_bed::{Fault, FaultAction, Gate};
 use quorate_support::waiting::{wait_for_message, wait_until};
-use quorate_support::{ProgramOutput, Release, TestEnv};
+use quorate_support::{ProgramOutput, Release, TestEnv, clean_command};
 use serde_json::Value;
 
 use super::latest_tag::{start_env, voted_build};
@@ -55,7 +55,7 @@ impl SignalSender {
     fn prepare(child: &Child, signal: &str) -> Self {
         let pid = child.id().to_string();
         let arguments = ["-c", "read line; kill -s $1 $2", "sh", signal, &pid];
-        Self(Command::new("sh").args(arguments).stdin(Stdio::piped()).spawn().unwrap())
+        Self(clean_command("sh").args(arguments).stdin(Stdio::piped()).spawn().unwrap())
     }
 
     fn send(mut self) {
@@ -286,7 +286,7 @@ fn assert_ends(child: Child, signal: &str) {
 fn an_interrupt_ends_a_command_that_waits_for_a_file() {
     let env = TestEnv::start();
     let policy = env.policy_text(2);
-    assert!(Command::new("mkfifo").arg(env.path("pipe.toml")).status().unwrap().success());
+    assert!(clean_command("mkfifo").arg(env.path("pipe.toml")).status().unwrap().success());
     for signal in ["INT", "TERM"] {
         let child = spawn_quorate(&env, &["policy", "check", "pipe.toml"]);
         // The command opens the pipe, as this line does, and waits for data.
@@ -321,7 +321,7 @@ fn an_interrupt_ends_a_busy_command() {
 fn a_program_that_prints_an_image_ends_with_the_run() {
     let env = TestEnv::start();
     env.write("image.tar", quorate_support::build_image("amd64", "hello").docker_archive());
-    assert!(Command::new("mkfifo").arg(env.path("alive")).status().unwrap().success());
+    assert!(clean_command("mkfifo").arg(env.path("alive")).status().unwrap().success());
     // The program prints nothing, or prints everything and keeps running.
     for (name, source) in [("silent", ""), ("lasting", "cat image.tar; exec >&-")] {
         let program =

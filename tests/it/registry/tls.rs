@@ -136,12 +136,9 @@ fn read_images(env: &TestEnv, host: &str, more: &[&str], environment: &[(&str, &
     run(env, &[&["assemble", "--dry-run", &target, &amd64, &arm64], more].concat(), environment)
 }
 
-/// Runs a command with `environment`, and without the proxies and TLS roots in the environment of the test.
+/// Runs a command with `environment`.
 fn run(env: &TestEnv, arguments: &[&str], environment: &[(&str, &str)]) -> ProgramOutput {
     let mut command = env.command(arguments);
-    for name in ["http_proxy", "https_proxy", "all_proxy", "no_proxy", "ssl_cert_file", "ssl_cert_dir"] {
-        command.env_remove(name).env_remove(name.to_uppercase());
-    }
     let output = command.envs(environment.iter().copied()).stdin(Stdio::null()).output().unwrap();
     ProgramOutput {
         code: output.status.code().unwrap_or(-1),

@@ -1,8 +1,6 @@
 //! Names that scripts and jobs rely on: reason codes, and environment variables that belong to no option.
 
-use std::process::Command;
-
-use quorate_support::{ProgramOutput, quorate_program};
+use quorate_support::{ProgramOutput, clean_command, quorate_program};
 
 use super::facts::Facts;
 use crate::architecture::find_names_in_capitals;
@@ -13,9 +11,8 @@ const IGNORED_PREFIXES: [&str; 10] =
 
 /// The codes that `quorate explain` knows, and the variables that the program names.
 pub(crate) fn current_facts() -> Facts {
-    let mut explain = Command::new(quorate_program());
-    let listed =
-        ProgramOutput::from_command(explain.args(["explain", "-o", "json"]).env_clear()).exits(0).json();
+    let mut explain = clean_command(quorate_program());
+    let listed = ProgramOutput::from_command(explain.args(["explain", "-o", "json"])).exits(0).json();
     let codes =
         listed["codes"].as_array().unwrap().iter().map(|one| one["code"].as_str().unwrap().to_owned());
     let mut variables = find_names_in_capitals();

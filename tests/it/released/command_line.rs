@@ -1,7 +1,8 @@
 //! The interface of the command line, read from `--help`.
 
 use std::collections::BTreeSet;
-use std::process::Command;
+
+use quorate_support::clean_command;
 
 use super::facts::{Facts, add_facts};
 use crate::interface::former_names::RENAMED;
@@ -13,7 +14,7 @@ const COMMAND: &str = "is a command";
 const HEADINGS: [&str; 5] = ["Commands", "Release", "Check", "Cluster", "More"];
 
 pub(crate) fn run(words: &[&str]) -> (String, String) {
-    let output = Command::new(env!("CARGO_BIN_EXE_quorate")).args(words).env_clear().output().unwrap();
+    let output = clean_command(env!("CARGO_BIN_EXE_quorate")).args(words).output().unwrap();
     [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap()).into()
 }
 

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::thread::sleep;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -16,7 +16,7 @@ use quorate_bed::{
 };
 use quorate_support::webhook_client::{client_trusting, pod_with_image};
 use quorate_support::webhook_process::WebhookProcess;
-use quorate_support::{COMMIT, GITHUB_ISSUER, MAIN_REF, SOURCE};
+use quorate_support::{COMMIT, GITHUB_ISSUER, MAIN_REF, SOURCE, clean_command};
 use serde_json::{Value, json};
 
 use super::workspace::{Workspace, copy_recursively};
@@ -369,7 +369,7 @@ pub(crate) fn write_image(workspace: &Workspace, architecture: &str, message: &s
 fn encrypt_key(key: &Path) {
     let plain = key.with_extension("plain");
     fs::rename(key, &plain).unwrap();
-    let mut openssl = Command::new("openssl");
+    let mut openssl = clean_command("openssl");
     openssl
         .args(["pkcs8", "-topk8", "-passout", "pass:correct horse", "-in"])
         .arg(&plain)

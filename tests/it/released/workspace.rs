@@ -11,7 +11,7 @@ use std::process::Command;
 use quorate_bed::client::{get, get_manifest, put_manifest, send};
 use quorate_bed::image::digest;
 use quorate_bed::{CannedResponse, Fault, FaultAction, Registry, RegistryOptions};
-use quorate_support::ProgramOutput;
+use quorate_support::{ProgramOutput, clean_command};
 use serde_json::{Value, json};
 
 pub(crate) const HOST: &str = "registry.example";
@@ -91,11 +91,10 @@ impl Workspace {
     }
 
     pub(crate) fn command(&self, words: &str) -> Command {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
+        let mut command = clean_command(env!("CARGO_BIN_EXE_quorate"));
         command
             .args(words.split_whitespace())
             .current_dir(self.folder.path())
-            .env_clear()
             .env("HOME", self.folder.path())
             .env("http_proxy", format!("http://{}", self.registry.host()))
             .env("QUORATE_PLAIN_HTTP", HOST)

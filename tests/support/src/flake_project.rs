@@ -8,7 +8,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::upstream::UpstreamProject;
-use crate::{AMD64, ARM64, ProgramOutput};
+use crate::{AMD64, ARM64, ProgramOutput, clean_command};
 
 /// The architecture and the Nix system of this machine.
 pub const OWN_PLATFORM: (&str, &str) = if cfg!(target_arch = "aarch64") { ARM64 } else { AMD64 };
@@ -69,7 +69,7 @@ impl FlakeProject {
         for (name, folder) in [("STORE", "store"), ("STATE", "var"), ("LOG", "log"), ("CONF", "conf")] {
             command.env(format!("NIX_{name}_DIR"), self.upstream.env.path("nix").join(folder));
         }
-        command.env("NIX_CONFIG", &self.nix_config).env_remove("XDG_CACHE_HOME");
+        command.env("NIX_CONFIG", &self.nix_config);
         command.env("QUORATE_REBUILD_CACHE", "none").env("QUORATE_SYSTEM", OWN_PLATFORM.1);
         command
     }
@@ -130,6 +130,6 @@ impl FlakeProject {
 impl Drop for FlakeProject {
     /// Store paths are read-only.
     fn drop(&mut self) {
-        let _ = Command::new("chmod").args(["-R", "u+w"]).arg(self.upstream.env.folder()).status();
+        let _ = clean_command("chmod").args(["-R", "u+w"]).arg(self.upstream.env.folder()).status();
     }
 }

@@ -4,10 +4,9 @@ use std::fs::{self, File};
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::Path;
-use std::process::Command;
 use std::sync::LazyLock;
 
-use crate::{ProgramOutput, quorate_program};
+use crate::{ProgramOutput, clean_command, quorate_program};
 
 const BUILDERS: [&str; 3] = ["github", "garnix", "basement"];
 
@@ -26,11 +25,9 @@ static KEY_FILES: LazyLock<Vec<KeyFile>> = LazyLock::new(|| {
     };
     let generate = |builder| {
         let key = format!("{builder}.key");
-        let mut command = Command::new(quorate_program());
-        ProgramOutput::from_command(
-            command.args(["key", "generate", &key]).current_dir(folder.path()).env_clear(),
-        )
-        .exits(0);
+        let mut command = clean_command(quorate_program());
+        ProgramOutput::from_command(command.args(["key", "generate", &key]).current_dir(folder.path()))
+            .exits(0);
         [(format!("{key}.pub"), 0o644), (key, 0o600)].map(read)
     };
     BUILDERS.into_iter().flat_map(generate).collect()

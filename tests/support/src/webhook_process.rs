@@ -4,6 +4,8 @@ use std::io::{BufRead as _, BufReader, Read as _};
 use std::net::SocketAddr;
 use std::process::{Child, Command, Stdio};
 
+use crate::clean_command;
+
 use super::TestEnv;
 
 /// A process `quorate webhook serve` with the policy and `cluster.toml` of a [`TestEnv`]. It is killed when this
@@ -59,7 +61,7 @@ impl WebhookProcess {
     /// Sends SIGTERM.
     pub fn terminate(&self) {
         let pid = self.child.id().to_string();
-        assert!(Command::new("sh").args(["-c", "kill -TERM $1", "sh", &pid]).status().unwrap().success());
+        assert!(clean_command("sh").args(["-c", "kill -TERM $1", "sh", &pid]).status().unwrap().success());
     }
 
     /// The resident memory in MiB.

@@ -38,7 +38,7 @@ impl<'a> VoteStore<'a> {
     pub fn replica_command(env: &TestEnv, name: &str, certificate: &str) -> Command {
         let mut command = WebhookReplica::command(env, name, certificate);
         command.arg("--vote-store=quorate").env("KUBECONFIG", env.path("kubeconfig"));
-        command.env_remove("KUBERNETES_SERVICE_HOST");
+
         command
     }
 
