@@ -112,7 +112,7 @@ impl Cluster {
 
     pub(crate) fn script(&self, text: &str) -> Command {
         let mut command = self.env.script_command("bash".as_ref(), &["-euo", "pipefail", "-c", text]);
-        command.env("KUBECONFIG", env::var_os("KUBECONFIG").unwrap());
+        command.envs(["KUBECONFIG", "CLUSTER_FOLDER"].map(|name| (name, env::var_os(name).unwrap())));
         // Compression would only take time.
         command.envs([
             ("QUORATE_CA_FILE", &*self.authority),
