@@ -1,7 +1,10 @@
 //! A scratch folder that cannot be written, and an image in a pipe. Neither is a fault of the image.
 
 use std::fs;
+use std::io::Write as _;
 
+use flate2::Compression;
+use flate2::write::GzEncoder;
 use quorate_support::{ProgramOutput, TestEnv, build_image};
 
 /// Makes each write to a file fail, as on a full disk.
@@ -15,9 +18,13 @@ fn run_script(env: &TestEnv, script: &str) -> ProgramOutput {
 /// An image as `app.tar` and `app.tar.gz`, and a program that prints it.
 fn start_with_archives() -> TestEnv {
     let env = TestEnv::start();
-    env.write("app.tar", build_image("amd64", "hello").docker_archive());
-    run_script(&env, "gzip <app.tar >app.tar.gz; printf '#!/bin/sh\\ncat app.tar' >stream; chmod +x stream")
-        .exits(0);
+    let archive = build_image("amd64", "hello").docker_archive();
+    let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
+    gzip.write_all(&archive).unwrap();
+    env.write("app.tar.gz", gzip.finish().unwrap());
+    env.write("app.tar", archive);
+
+    run_script(&env, "printf '#!/bin/sh\\ncat app.tar' >stream; chmod +x stream").exits(0);
     fs::create_dir(env.path("scratch")).unwrap();
     env
 }
