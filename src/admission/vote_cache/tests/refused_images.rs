@@ -43,9 +43,12 @@ impl RunningImage {
     /// Judges the image, and reads it if it is due. Returns whether it was.
     async fn run_round(&self) -> bool {
         self.refresher.judge_needed_images().await;
-        let Some(names) = self.refresher.list_due_names().into_values().next() else { return false };
-        self.refresher.clone().read_in_turn(names, Duration::ZERO).await;
-        true
+        let queues = self.refresher.list_due_names();
+        let is_due = !queues.is_empty();
+        for names in queues.into_values() {
+            self.refresher.clone().read_in_turn(names, Duration::ZERO).await;
+        }
+        is_due
     }
 
     fn is_reported(&self) -> bool {
