@@ -153,7 +153,7 @@ share_dependencies() {
     mkdir -p "$1/debug"
     cp --archive "$built/debug/.fingerprint" "$1/debug"
     cp --archive --link "$built"/debug/{build,deps} "$1/debug"
-    rm -r "$1/debug"/{.fingerprint/quorate-*,build/quorate-*,deps/*quorate*}
+    rm -r "$1/debug"/{.fingerprint/quorate-*,deps/*quorate*}
 }
 
 test_with_contract_feature() {
