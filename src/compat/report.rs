@@ -176,6 +176,7 @@ pub mod pack {
 }
 
 pub mod policy {
+    use jiff::Timestamp;
     use quorate_cluster::ClusterSettings;
     use quorate_report::RenderReport as _;
     pub use quorate_report::policy::MEDIA_TYPE;
@@ -183,7 +184,6 @@ pub mod policy {
         AddBuilderReport, WithdrawReport, render_cluster_text, render_policy_check_json, to_cluster_json,
     };
     use quorate_report::style::TextStyle;
-    use quorate_system::clock;
     use quorate_types::oci::{Digest, Platform, Repository};
     use quorate_verify::policy::{ImageRule, Policy, WeakSpot};
     use serde_json::Value;
@@ -192,12 +192,12 @@ pub mod policy {
 
     /// The policy as text: the rule of each image with its weak spots, then the builders.
     pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule]) -> String {
-        quorate_report::policy::render_policy_text(policy, rules, clock::now())
+        quorate_report::policy::render_policy_text(policy, rules, Timestamp::now())
     }
 
     /// The JSON document.
     pub fn json(policy: &Policy, rules: &[&ImageRule]) -> Value {
-        render_policy_check_json(policy, rules, None, clock::now())
+        render_policy_check_json(policy, rules, None, Timestamp::now())
     }
 
     /// The exemptions of a cluster file and their weak spots, as text and as JSON.
