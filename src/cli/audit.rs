@@ -481,8 +481,8 @@ fn explain_old_replica_sets(audit: &AuditResult) -> Option<String> {
         |image_index: &usize| audit.images.get(*image_index).is_some_and(|image| !image.answer.is_allowed());
 
     used_by(true).difference(&used_by(false)).any(would_not_run).then(|| {
-        "only ReplicaSets use some of these images. A Deployment keeps its old ReplicaSets, scaled to zero. Without a \
-         file, `quorate audit` checks only the Pods"
+        "only ReplicaSets use some of these images. A Deployment keeps its old ReplicaSets, scaled to zero. \
+         Without a file, `quorate audit` checks only the Pods"
             .to_owned()
     })
 }

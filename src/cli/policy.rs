@@ -322,7 +322,10 @@ fn explain_refused_builder(error: Error, policy: &Path, session: &CommandSession
 
     Error::invalid_request(format!("this builder cannot be added to `{}`", format_path(policy)))
         .caused_by(error.causes().join(": "))
-        .hint("each builder needs its own name and key. To give a builder a new key, add it to its `keys` in the policy")
+        .hint(
+            "each builder needs its own name and key. To give a builder a new key, add it to its `keys` in \
+             the policy",
+        )
 }
 
 fn check_policy(
@@ -359,8 +362,14 @@ fn check_policy(
     let weak_spot_count = report.count_weak_spots();
     if strict && weak_spot_count > 0 {
         let plural = if weak_spot_count == 1 { "" } else { "s" };
-        let error = Error::refusal(format!("the policy `{}` has {weak_spot_count} weak spot{plural}", format_path(file)))
-            .hint("`quorate explain CODE` has the fix of each weak spot; without `--strict`, weak spots are allowed");
+        let error = Error::refusal(format!(
+            "the policy `{}` has {weak_spot_count} weak spot{plural}",
+            format_path(file)
+        ))
+        .hint(
+            "`quorate explain CODE` has the fix of each weak spot; without `--strict`, weak spots are \
+             allowed",
+        );
         return Ok(CommandOutput::new(report, Some(error)));
     }
     Ok(CommandOutput::success(report))

@@ -93,8 +93,11 @@ impl PolicySourceArgs {
     pub(super) fn read_given_or_local_policy(&self, session: &CommandSession) -> Result<Policy, Error> {
         match find_policy_path(self.policy.as_deref(), session) {
             Some(path) => self.read_pinned_policy(&path, session),
-            None => Err(Error::invalid_request("there is no policy")
-                .hint(format!("add `--policy FILE`, or run the command in the folder of `quorate.toml`. To create a policy:\n{}", format_new_policy_commands(None, session.repository.as_ref())))),
+            None => Err(Error::invalid_request("there is no policy").hint(format!(
+                "add `--policy FILE`, or run the command in the folder of `quorate.toml`. To create a \
+                 policy:\n{}",
+                format_new_policy_commands(None, session.repository.as_ref())
+            ))),
         }
     }
 
@@ -108,7 +111,10 @@ impl PolicySourceArgs {
                 "the policy `{path_text}` has the digest {}, not the pinned {pinned}",
                 policy.digest()
             ))
-            .hint("the policy or one of its key files has changed; check the change before you use the new digest"));
+            .hint(
+                "the policy or one of its key files has changed; check the change before you use the new \
+                 digest",
+            ));
         }
 
         Ok(policy)

@@ -186,14 +186,15 @@ impl StatusArgs {
         governed.find_map(|status| {
             let repository = &status.repository;
             if !status.exists {
-                let hint = "check its name and the login. If it has no releases yet, name only the other repositories";
+                let hint = "check its name and the login. If it has no releases yet, name only the other \
+                            repositories";
                 return Some(fail(format!("the registry has no repository `{repository}`")).hint(hint));
             }
 
             let tag = &find_unjudged_row(status)?.release_tags().find(|tag| !tag.is_history)?.name;
             Some(fail(format!("neither policy approves `{repository}:{tag}`")).hint(
-                "give the preview the options of `verify`, such as `--votes-from` and `--trusted-root`. If the release \
-                 has lost its votes, restore them, or withdraw it",
+                "give the preview the options of `verify`, such as `--votes-from` and `--trusted-root`. If \
+                 the release has lost its votes, restore them, or withdraw it",
             ))
         })
     }

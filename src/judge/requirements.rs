@@ -28,7 +28,8 @@ pub(crate) fn build_requirements(
         }
         if requested.get() as usize > operators {
             return Err(Error::invalid_request(format!(
-                "`--quorum {requested}` can never be met: the builders in the policy have {operators} operators"
+                "`--quorum {requested}` can never be met: the builders in the policy have {operators} \
+                 operators"
             ))
             .hint("use a lower quorum, or add builders of other operators to the policy"));
         }

@@ -87,10 +87,12 @@ pub async fn build_contract_calls(
                 let platform =
                     system.parse().map_or(system.clone(), |system: NixSystem| system.platform().to_string());
                 return Err(Error::refusal(format!(
-                    "the contract {address} needs votes of {need} of its operators for {platform}, and has {have}"
+                    "the contract {address} needs votes of {need} of its operators for {platform}, and has \
+                     {have}"
                 ))
                 .hint(
-                    "run `quorate attest --again` with this policy and a key: certificates cannot sign for contracts",
+                    "run `quorate attest --again` with this policy and a key: certificates cannot sign for \
+                     contracts",
                 ));
             }
 

@@ -378,11 +378,11 @@ impl YamlDocumentReader<'_> {
                             .iter()
                             .find(|(key, _)| contains_key(entries, key) || contains_key(merged, key));
                         let ambiguity = replaced.map(|(key, _)| {
-                        format!(
-                            "for `kubectl`, but not for other tools, `<<` replaces the `{key}` above it: write `<<` \
-                             first in its object"
-                        )
-                    });
+                            format!(
+                                "for `kubectl`, but not for other tools, `<<` replaces the `{key}` above \
+                                 it: write `<<` first in its object"
+                            )
+                        });
 
                         merged.extend(inherited);
                         ambiguity

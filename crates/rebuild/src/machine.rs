@@ -175,7 +175,11 @@ impl BuildMachine {
                     free / MB,
                     folder.display()
                 ))
-                .hint(format!("free some disk space, or choose another place with {FOLDER_OPTIONS}; `--min-free` is {} GB", self.min_free_gb)));
+                .hint(format!(
+                    "free some disk space, or choose another place with {FOLDER_OPTIONS}; `--min-free` is \
+                     {} GB",
+                    self.min_free_gb
+                )));
             }
         }
         Ok(())

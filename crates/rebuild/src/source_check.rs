@@ -87,7 +87,10 @@ impl SourceRequirements {
 
         let patterns: Vec<String> = self.branches.iter().map(ToString::to_string).collect();
         let advice = find_branch(StarReach::AcrossSlashes).map(|deeper| {
-            format!("; `*` does not match the slash in {deeper:.100}: if the forge protects such branches, write `**`")
+            format!(
+                "; `*` does not match the slash in {deeper:.100}: if the forge protects such branches, \
+                 write `**`"
+            )
         });
         Ok(SourceCheck::OffBranch(format!(
             "the commit is not on the branch {}{}",

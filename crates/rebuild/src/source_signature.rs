@@ -92,7 +92,10 @@ pub(crate) async fn check_signature(
         Some(valid) => Ok(valid),
         None => Err(Error::undecided(format!("the signature of the {noun} could not be checked"))
             .caused_by(end.to_cause())
-            .hint("check that `ssh-keygen` or `gpg` works for this user; `ssh-keygen` needs an account in `/etc/passwd`")),
+            .hint(
+                "check that `ssh-keygen` or `gpg` works for this user; `ssh-keygen` needs an account in \
+                 `/etc/passwd`",
+            )),
     }
 }
 

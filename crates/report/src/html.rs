@@ -266,7 +266,10 @@ impl HtmlWriter {
         let mut page = Self(String::new());
         // The browser runs no script and loads nothing.
         page.add_markup("<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n")
-            .add_markup("<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'sha256-")
+            .add_markup(
+                "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src \
+                 'sha256-",
+            )
             .add_text(&STANDARD.encode(Digest::of(STYLESHEET.as_bytes()).as_bytes()))
             .add_markup("'; base-uri 'none'; form-action 'none'\">\n")
             .add_markup("<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n")

@@ -41,7 +41,8 @@ impl ImageLayout {
         let not_a_layout = || {
             let error = Error::invalid_request(format!("`{}` is not an OCI image layout", root.display()));
             error.hint(skopeo_dir_hint(root).unwrap_or_else(|| {
-                "a layout is a folder with `oci-layout`, `index.json` and `blobs/`; `skopeo copy … oci:PATH` creates one"
+                "a layout is a folder with `oci-layout`, `index.json` and `blobs/`; `skopeo copy … oci:PATH` \
+                 creates one"
                     .to_owned()
             }))
         };

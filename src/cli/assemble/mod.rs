@@ -329,8 +329,8 @@ impl CliCommand for AssembleArgs {
             AssembleOutcome::Assembled(assembled) => {
                 if self.index_type.is_none() && assembled.index.media_type == media_type::DOCKER_INDEX {
                     notes.push(
-                        "the registry refused an OCI index for Docker images, so this is a Docker manifest list \
-                         (`--index-type docker`)"
+                        "the registry refused an OCI index for Docker images, so this is a Docker manifest \
+                         list (`--index-type docker`)"
                             .to_owned(),
                     );
                 }

@@ -98,9 +98,14 @@ impl AttestArgs {
         let typed = &session.typed;
         match mistake {
             DissentMistake::Rejected(Reason::TargetNotAllowed, _) | DissentMistake::OtherTarget { .. } => {
-                let unset = if std::env::var_os("QUORATE_TARGET").is_some() { "env -u QUORATE_TARGET " } else { "" };
-                let command = typed.with_replaced_option("--target", None).map(|command| format!("{unset}{command}"));
-                append_command("if you built this image, leave out `--target`: the dissent then counts for every target", command)
+                let unset =
+                    if std::env::var_os("QUORATE_TARGET").is_some() { "env -u QUORATE_TARGET " } else { "" };
+                let command =
+                    typed.with_replaced_option("--target", None).map(|command| format!("{unset}{command}"));
+                append_command(
+                    "if you built this image, leave out `--target`: the dissent then counts for every target",
+                    command,
+                )
             }
             DissentMistake::OtherSequence { voted, .. } => append_command(
                 &format!("use `--sequence {voted}`, as the other builders did"),
@@ -108,16 +113,19 @@ impl AttestArgs {
             ),
             DissentMistake::OtherCommit { voted, by_digest, .. } => append_command(
                 &format!(
-                    "check out {voted}, build it, and attest that build. If the image is also meant to be the build of your \
-                     commit, whose votes are still missing, name it by its digest"
+                    "check out {voted}, build it, and attest that build. If the image is also meant to be \
+                     the build of your commit, whose votes are still missing, name it by its digest"
                 ),
                 typed.with_image(&self.image, by_digest, &[]),
             ),
             DissentMistake::Rejected(Reason::SignerUnknown, _) => {
-                "sign as a builder that the policy lists. If this policy is out of date, name the current one with `--policy`"
+                "sign as a builder that the policy lists. If this policy is out of date, name the current \
+                 one with `--policy`"
                     .to_owned()
             }
-            DissentMistake::Rejected(reason, _) => format!("`quorate explain {reason}` has the cause and the fix"),
+            DissentMistake::Rejected(reason, _) => {
+                format!("`quorate explain {reason}` has the cause and the fix")
+            }
         }
     }
 

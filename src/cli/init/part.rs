@@ -78,11 +78,13 @@ impl InitArgs {
         }
 
         let advice = if copies.replaced.is_empty() {
-            "the project had no copies. If its jobs name a commit of quorate, change that commit instead, and delete these new files"
+            "the project had no copies. If its jobs name a commit of quorate, change that commit instead, \
+             and delete these new files"
                 .to_owned()
         } else {
             format!(
-                "the copies are for quorate {}. Give the jobs this version of the program, and commit the copies to the default branch",
+                "the copies are for quorate {}. Give the jobs this version of the program, and commit the \
+                 copies to the default branch",
                 env!("CARGO_PKG_VERSION")
             )
         };

@@ -223,7 +223,8 @@ impl RebuildArgs {
 
         if self.record_dissent && self.build_only.is_none() && !self.needs_policy() {
             return Err(Error::invalid_request(
-                "`--record-dissent` needs a policy: without verified votes, any pushed image could cause a dissent",
+                "`--record-dissent` needs a policy: without verified votes, any pushed image could cause a \
+                 dissent",
             )
             .hint("add `--policy FILE`, or leave out `--record-dissent`"));
         }

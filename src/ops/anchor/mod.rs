@@ -369,11 +369,12 @@ fn witness_conflict_error(anchor: &ReleaseLogRule, witnessed_size: Option<u64>, 
     let size_text = witnessed_size.map(|count| format!(" with {count} releases")).unwrap_or_default();
 
     Error::undecided(format!(
-        "a witness has seen another history{size_text} of the log `{key}`; the registry returned one with {size}"
+        "a witness has seen another history{size_text} of the log `{key}`; the registry returned one with \
+         {size}"
     ))
     .hint(
-        "another run is writing the log, or the registry returned an old copy: run the same command again; if \
-         the log is lost, create a key for a new one with `quorate anchor key`",
+        "another run is writing the log, or the registry returned an old copy: run the same command again; \
+         if the log is lost, create a key for a new one with `quorate anchor key`",
     )
 }
 

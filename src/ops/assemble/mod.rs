@@ -144,10 +144,11 @@ async fn build_and_write_index(
 async fn store_by_digest(registry: &Registry, images: &[&SourceImage], store: &ImageStore) -> Vec<String> {
     let ImageStore::Repository(repository) = store else { return Vec::new() };
     let pushes = images.iter().map(|SourceImage { manifest, .. }| async move {
-        let error = registry.retain_manifest(repository, &manifest.media_type, manifest.bytes()).await.err()?;
+        let error =
+            registry.retain_manifest(repository, &manifest.media_type, manifest.bytes()).await.err()?;
         Some(format!(
-            "{} could not be stored by digest, so some registries delete it with its tag: {error}; run the same command \
-             again",
+            "{} could not be stored by digest, so some registries delete it with its tag: {error}; run the \
+             same command again",
             manifest.digest()
         ))
     });

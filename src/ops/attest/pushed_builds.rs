@@ -108,12 +108,13 @@ impl<'a> PushedBuilds<'a> {
             if labelled.contradicts(build, policy_sources).await {
                 let (platform, hash, commit) = (build.system.platform(), &labelled.hash, &build.commit);
                 return Err(Error::invalid_request(format!(
-                    "nothing was signed: the image for {platform} is labelled with the commit {hash}, but the vote would \
-                     be for {commit}"
+                    "nothing was signed: the image for {platform} is labelled with the commit {hash}, but \
+                     the vote would be for {commit}"
                 ))
                 .hint(format!(
-                    "check out the commit that the build jobs have built, and give it as `--commit`. That option also \
-                     overrides a wrong label. If `{}` is left from an earlier run, empty it before the download",
+                    "check out the commit that the build jobs have built, and give it as `--commit`. That \
+                     option also overrides a wrong label. If `{}` is left from an earlier run, empty it \
+                     before the download",
                     self.folder.display()
                 )));
             }
@@ -127,7 +128,10 @@ impl<'a> PushedBuilds<'a> {
         let differs = |why: String| {
             Error::refusal(format!("nothing was signed: `{image}` is not the image of `{folder}`"))
                 .caused_by(why)
-                .hint("give `assemble` and `attest` the same folder. To vote for one platform only, add `--platform`")
+                .hint(
+                    "give `assemble` and `attest` the same folder. To vote for one platform only, add \
+                     `--platform`",
+                )
         };
 
         // The comparison with the build checks the platform of an image without an index.

@@ -29,7 +29,8 @@ impl InitSettings {
                 self.build.source
             ))
             .hint(format!(
-                "this build needs no script: give it to `quorate rebuild` as `{option}`. For a Dockerfile, use `--build FILE`"
+                "this build needs no script: give it to `quorate rebuild` as `{option}`. For a Dockerfile, \
+                 use `--build FILE`"
             )));
         };
         Ok(GeneratedFile { path: BUILD_SCRIPT, text: build.render_script(&self.git_tags) })

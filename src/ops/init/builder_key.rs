@@ -53,7 +53,10 @@ impl CiBuilderKey {
                     self.file.display()
                 ))
                 .caused_by(error)
-                .hint("choose another folder with XDG_STATE_HOME, or create a key with `quorate key generate FILE` and add `--public-key FILE.pub`")
+                .hint(
+                    "choose another folder with XDG_STATE_HOME, or create a key with \
+                     `quorate key generate FILE` and add `--public-key FILE.pub`",
+                )
             })
     }
 }

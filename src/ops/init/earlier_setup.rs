@@ -123,8 +123,13 @@ impl EarlierSetup {
             && earlier.classify_workflow() == ExistingWorkflows::Older
             && matches!(forge, Forge::GitHub | Forge::GitLab)
         {
-            return Err(Error::invalid_request(format!("a variant needs the jobs of quorate 0.4.0, and `{workflow_path}` is older"))
-                .hint("update the commit or the copies that it uses, and add the input `allow-pending: false` next to `policy`"));
+            return Err(Error::invalid_request(format!(
+                "a variant needs the jobs of quorate 0.4.0, and `{workflow_path}` is older"
+            ))
+            .hint(
+                "update the commit or the copies that it uses, and add the input `allow-pending: false` \
+                 next to `policy`",
+            ));
         }
         Ok(earlier)
     }

@@ -182,12 +182,13 @@ fn too_many_newer_tags_error(tag: &Tag, rivals: &[Tag]) -> Error {
     let more = if more == 0 { String::new() } else { format!(" and {more} more") };
 
     Error::undecided(format!(
-        "`{tag}` stays: {} tags look newer than this release, and the first {MAX_RIVAL_TAGS} name no newer valid release: {}{more}",
+        "`{tag}` stays: {} tags look newer than this release, and the first {MAX_RIVAL_TAGS} name no newer \
+         valid release: {}{more}",
         rivals.len(),
         shown.join(", ")
     ))
     .hint(format!(
-        "delete the tags that name no release, and run the same command again; if this release is the newest, \
-         `--tag {tag} --allow-rollback` moves the tag"
+        "delete the tags that name no release, and run the same command again; if this release is the \
+         newest, `--tag {tag} --allow-rollback` moves the tag"
     ))
 }

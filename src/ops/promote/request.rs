@@ -189,9 +189,10 @@ impl PromoteRequest<'_> {
             let (first_rule_index, first_tag) = first_match.get_or_insert((rule_index, tag));
             if *first_rule_index != rule_index {
                 return Err(Error::invalid_request(format!(
-                "`{first_tag}` and `{tag}` are tags of two `[[image]]` rules, but a release belongs to one rule"
-            ))
-            .hint("leave out `--tag` to use the tags that the policy gives the release"));
+                    "`{first_tag}` and `{tag}` are tags of two `[[image]]` rules, but a release belongs to \
+                     one rule"
+                ))
+                .hint("leave out `--tag` to use the tags that the policy gives the release"));
             }
 
             if !kinds.iter().any(|(known, _)| known == tag) {

@@ -192,8 +192,13 @@ impl RebuildRun<'_> {
                 || tags.any(|tag| project.repository.at_tag(tag) == *candidate)
         });
         if refs.is_empty() {
-            return Err(Error::refusal(format!("no allowed branch or tag names the commit of `{candidate}`"))
-                .hint("only tagged commits and the newest commit of each branch are rebuilt; check `--ref` and `refs`"));
+            return Err(Error::refusal(format!(
+                "no allowed branch or tag names the commit of `{candidate}`"
+            ))
+            .hint(
+                "only tagged commits and the newest commit of each branch are rebuilt; check `--ref` and \
+                 `refs`",
+            ));
         }
         Ok(refs)
     }
@@ -395,11 +400,17 @@ impl RebuildRun<'_> {
         RebuildTask::Report(match work {
             RebuildAction::Wait => row.waiting(&[]),
             RebuildAction::Voted => row.with_status(RebuildStatus::Already, "voted before"),
-            RebuildAction::Dissented => row.with_status(RebuildStatus::Dissented, "differs, and the dissent is signed"),
+            RebuildAction::Dissented => {
+                row.with_status(RebuildStatus::Dissented, "differs, and the dissent is signed")
+            }
             RebuildAction::Contradiction(detail) => row.with_status(RebuildStatus::Contradiction, detail),
             RebuildAction::UnlistedTarget(target) => row.with_error(
-                &Error::invalid_request(format!("a vote names the target {target:?}, and the policy lists no targets")).hint(format!(
-                    "if this is the released package, add `targets = [{target:?}]` to `[[image]]`, or `--target NAME`"
+                &Error::invalid_request(format!(
+                    "a vote names the target {target:?}, and the policy lists no targets"
+                ))
+                .hint(format!(
+                    "if this is the released package, add `targets = [{target:?}]` to `[[image]]`, or \
+                     `--target NAME`"
                 )),
             ),
             RebuildAction::Build(order) => {

@@ -104,7 +104,10 @@ impl Registry {
 
         let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(manifest)).await?;
         let note = self.add_to_referrers_tag(repository, subject, &[manifest]).await.err().map(|why| {
-            format!("the shared referrers tag was not updated, so other tools may not find this attestation: {why}")
+            format!(
+                "the shared referrers tag was not updated, so other tools may not find this attestation: \
+                 {why}"
+            )
         });
         Ok(describe_tagged_bundle(manifest, written, note))
     }

@@ -145,15 +145,15 @@ impl KeyPair {
 
         Err(match text {
             text if text.trim().is_empty() => refused("it is empty, and has no `PRIVATE KEY` block"),
-            text if text.contains("ENCRYPTED SIGSTORE PRIVATE KEY") => refused(
-                "it is encrypted in cosign's own format",
-            )
-            .hint(
-                "a builder needs a key of its own, which no signature policy trusts: `quorate key generate` \
-                     makes one",
-            ),
+            text if text.contains("ENCRYPTED SIGSTORE PRIVATE KEY") => {
+                refused("it is encrypted in cosign's own format").hint(
+                    "a builder needs a key of its own, which no signature policy trusts: \
+                     `quorate key generate` makes one",
+                )
+            }
             text if text.contains("BEGIN PUBLIC KEY-----") => refused("it is a public key").hint(
-                "sign with the private key: for `NAME.key.pub`, that is `NAME.key`. Only the policy has the public key",
+                "sign with the private key: for `NAME.key.pub`, that is `NAME.key`. Only the policy has the \
+                 public key",
             ),
             text if text.contains("BEGIN RSA PRIVATE KEY-----") => refused("it is an RSA key"),
             text if text.contains("BEGIN OPENSSH PRIVATE KEY-----") => refused("it is an OpenSSH key"),

@@ -406,7 +406,8 @@ async fn read_cached_targets(
         Error::undecided(format!("the cached TUF repository is invalid: `{}`", cache.folder.display()))
             .caused_by(error)
             .hint(format!(
-                "run the command once without `--offline`; if the cache has not expired, find out what changed it\n{}",
+                "run the command once without `--offline`; if the cache has not expired, find out what \
+                 changed it\n{}",
                 describe_cache_requirement(Some(&cache.folder))
             ))
     })

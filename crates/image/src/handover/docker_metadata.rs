@@ -89,13 +89,14 @@ impl DockerMetadata {
         if manifest_annotations > 0 {
             metadata.notes.push(format!(
                 "annotations of manifests, which are pushed already, are left out ({manifest_annotations}); \
-                 DOCKER_METADATA_ANNOTATIONS_LEVELS=index makes docker/metadata-action write them for the index"
+                 DOCKER_METADATA_ANNOTATIONS_LEVELS=index makes docker/metadata-action write them for the \
+                 index"
             ));
         }
         if created_annotations > 0 {
             metadata.notes.push(
-                "`org.opencontainers.image.created` of docker/metadata-action is the time of its run, and is \
-                 left out; `--commit-time` sets it"
+                "`org.opencontainers.image.created` of docker/metadata-action is the time of its run, and \
+                 is left out; `--commit-time` sets it"
                     .to_owned(),
             );
         }

@@ -306,7 +306,10 @@ fn repeat_old_build(
             let FlakeImage { package, is_in_packages, .. } =
                 built_images.iter().find(|image| image.package.as_str() == name)?;
             let doubt = (!is_in_packages).then(|| {
-                format!("`init` finds no package `{name}` in the flake, and cannot see its platforms; `rebuild --check` asks Nix")
+                format!(
+                    "`init` finds no package `{name}` in the flake, and cannot see its platforms; \
+                     `rebuild --check` asks Nix"
+                )
             });
             (BuildMethod::Flake(FlakeOutputs::of_package(package, built_images).ok()?), doubt)
         }

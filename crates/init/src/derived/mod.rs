@@ -312,7 +312,10 @@ impl<'a> ExistingReleaseJobs<'a> {
                 unread.or_else(|| self.describing_jobs.iter().find_map(|job| job.probable_push.as_ref()));
             let line = unread.or_else(|| pushes().next().map(|push| &push.line));
             let doubt = line.map(|line| {
-                format!("`init` reads no version in the tags at {line}; if they begin with `v`, use `v{{version}}`")
+                format!(
+                    "`init` reads no version in the tags at {line}; if they begin with `v`, use \
+                     `v{{version}}`"
+                )
             });
             return DerivedSetting::assumed(String::new(), "the default").guessed_if([doubt]);
         };

@@ -113,7 +113,10 @@ impl<'a> CheckedInputs<'a> {
             if !info.is_built_here {
                 return Err(unknown_origin_error()
                     .caused_by(format!("`{path}` was copied into the store during the build"))
-                    .hint("if it comes from a remote builder, allow the key of this builder with `--cache-key KEY`"));
+                    .hint(
+                        "if it comes from a remote builder, allow the key of this builder with \
+                         `--cache-key KEY`",
+                    ));
             }
             built.insert(path, info.nar_hash);
         }
@@ -172,12 +175,13 @@ impl<'a> CheckedInputs<'a> {
 /// The refusal of a check that could only build a path after deleting it.
 pub(super) fn foreign_path_error(path: &str, obstacle: &str) -> Error {
     Error::invalid_request(format!(
-        "`--check` cannot have a Nix store of its own, and would have to delete `{path}` from the store of the machine"
+        "`--check` cannot have a Nix store of its own, and would have to delete `{path}` from the store of \
+         the machine"
     ))
     .caused_by(obstacle)
     .hint(
-        "run the check before `nix build`, as on a new CI runner. For a store of its own, it needs the sandbox of Nix for \
-         this user, and a `--state DIR` that can hold programs",
+        "run the check before `nix build`, as on a new CI runner. For a store of its own, it needs the \
+         sandbox of Nix for this user, and a `--state DIR` that can hold programs",
     )
 }
 

@@ -123,8 +123,8 @@ impl InitAdvice<'_> {
     fn list_settings_to_check(&self) -> Vec<AdviceParagraph> {
         let guesses = self.settings.iter().any(|row| row.derived.is_guess()).then(|| {
             AdviceParagraph::new(
-                "check each guess above. To correct one, undo the changes of this run, and run `init` on a terminal, or with \
-                 other options",
+                "check each guess above. To correct one, undo the changes of this run, and run `init` on a \
+                 terminal, or with other options",
             )
         });
 

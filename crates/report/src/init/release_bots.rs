@@ -27,14 +27,17 @@ impl InitAdvice<'_> {
             ),
             Forge::GitLab => (
                 "the right to create the git tags",
-                "curl -fsS -F \"token=$CI_JOB_TOKEN\" -F \"ref=$TAG\" \"$CI_API_V4_URL/projects/$CI_PROJECT_ID/trigger/pipeline\""
+                "curl -fsS -F \"token=$CI_JOB_TOKEN\" -F \"ref=$TAG\" \
+                 \"$CI_API_V4_URL/projects/$CI_PROJECT_ID/trigger/pipeline\""
                     .to_owned(),
             ),
             Forge::Forgejo | Forge::Gitea => (
                 "a TOKEN that may write the repository",
                 format!(
-                    "curl -fsS -H \"Authorization: token $TOKEN\" -H 'Content-Type: application/json' -d \"{{\\\"ref\\\": \\\"refs/tags/$TAG\\\"}}\" \
-                     \"$GITHUB_SERVER_URL/api/v1/repos/$GITHUB_REPOSITORY/actions/workflows/{workflow}/dispatches\""
+                    "curl -fsS -H \"Authorization: token $TOKEN\" -H 'Content-Type: application/json' -d \
+                     \"{{\\\"ref\\\": \\\"refs/tags/$TAG\\\"}}\" \
+                     \"$GITHUB_SERVER_URL/api/v1/repos/$GITHUB_REPOSITORY/actions/workflows/{workflow}/\
+                     dispatches\""
                 ),
             ),
         };

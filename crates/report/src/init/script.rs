@@ -35,10 +35,11 @@ pub fn render_script_advice(
         AdviceParagraph::new("commit the script, and build twice:")
             .with_lines(["quorate rebuild --check --network".to_owned()]),
         AdviceParagraph::new(format!(
-            "keep docker/build-push-action in your build job, and give it the output of this command. See {}:",
+            "keep docker/build-push-action in your build job, and give it the output of this command. See \
+             {}:",
             cite_page("merge-job")
         ))
-.with_lines([format!("{BUILD_SCRIPT_COMMAND} --settings")]),
+        .with_lines([format!("{BUILD_SCRIPT_COMMAND} --settings")]),
         AdviceParagraph::new(format!(
             "make a release, and add the second builder: see {}",
             cite_page("rebuilder")

@@ -74,15 +74,22 @@ impl InitAdvice<'_> {
         let verify = self.compose_verify().with_option("--votes-from", VOTES_REPOSITORY);
 
         let add_builder = format!(
-            "quorate policy add-builder basement --operator NAME --public-key basement.key.pub >> {POLICY_PATH}"
+            "quorate policy add-builder basement --operator NAME --public-key basement.key.pub >> \
+             {POLICY_PATH}"
         );
 
         [
-            AdviceParagraph::new("add a second builder of another operator. Its owner creates the key, and you commit the policy:")
-                .with_lines(["quorate key generate basement.key".to_owned(), add_builder]),
+            AdviceParagraph::new(
+                "add a second builder of another operator. Its owner creates the key, and you commit the \
+                 policy:",
+            )
+            .with_lines(["quorate key generate basement.key".to_owned(), add_builder]),
             AdviceParagraph::new(start + ":").with_lines([rebuild.to_string()]),
-            AdviceParagraph::new("without write access to your registry, it stores the votes in a public repository of its owner:")
-                .with_lines([rebuild.with_option("--votes-to", VOTES_REPOSITORY).to_string()]),
+            AdviceParagraph::new(
+                "without write access to your registry, it stores the votes in a public repository of its \
+                 owner:",
+            )
+            .with_lines([rebuild.with_option("--votes-to", VOTES_REPOSITORY).to_string()]),
             AdviceParagraph::new(read_votes).with_lines([verify.to_string()]),
             self.describe_quorum_of_two(),
         ]
@@ -107,8 +114,9 @@ impl InitAdvice<'_> {
                 AdviceParagraph::new(format!("{step}: {edit}. It costs 240 short runs a month"))
             }
             Forge::GitLab => AdviceParagraph::new(format!(
-                "{step}: add one with `17 */3 * * *` for the default branch. It costs 240 pipelines a month, which also \
-                 run your other jobs. Keep them out with this first rule; a job without `rules` also needs the second:"
+                "{step}: add one with `17 */3 * * *` for the default branch. It costs 240 pipelines a \
+                 month, which also run your other jobs. Keep them out with this first rule; a job without \
+                 `rules` also needs the second:"
             ))
             .with_lines([
                 format!("{}/-/pipeline_schedules", project.repository().url()),

@@ -222,9 +222,14 @@ fn render_comparison_section(page: &mut HtmlWriter, verdict: &Verdict, document:
 fn render_trust_section(page: &mut HtmlWriter, data: &PageData, checked: &JudgedPageData, now: Timestamp) {
     let verified = &checked.verified;
     page.add_markup("<h2>What you have to trust</h2>\n<ul>\n")
-        .add_markup("<li><strong>This page.</strong> Its author could make it show any result, or leave out a dissent. ")
+        .add_markup(
+            "<li><strong>This page.</strong> Its author could make it show any result, or leave out a \
+             dissent. ",
+        )
         .add_markup("Repeat the check as described below.</li>\n")
-        .add_markup("<li><strong>The policy.</strong> It names the builders, their keys and their operators. ")
+        .add_markup(
+            "<li><strong>The policy.</strong> It names the builders, their keys and their operators. ",
+        )
         .add_markup("Compare it with the policy in the project's repository. <small>")
         .add_code(&verified.verdict.policy.to_string())
         .add_markup("</small></li>\n");
@@ -280,9 +285,16 @@ fn render_repeat_check_section(page: &mut HtmlWriter, checked: &JudgedPageData, 
     let has_root = checked.files.iter().any(|(name, _)| name == TRUSTED_ROOT_FILE_NAME);
     let root = if has_root { format!(" --trusted-root {TRUSTED_ROOT_FILE_NAME}") } else { String::new() };
     let image = &document.image;
-    page.add_markup("</p>\n<p>Then run this with an installed <code>quorate</code>. Without <code>--offline-bundle</code>, it reads ")
-        .add_markup("the current votes in the registry.</p>\n")
-        .add_preformatted(&format!("quorate verify {image} \\\n  --offline-bundle {BUNDLE_FILE_NAME} --policy {POLICY_FILE_NAME}{root}"))
-        .add_markup("<p>A weaker check: compare the SHA-256 of this whole HTML file with the one in the log of the ")
-        .add_markup("release job.</p>\n");
+    page.add_markup(
+        "</p>\n<p>Then run this with an installed <code>quorate</code>. Without \
+         <code>--offline-bundle</code>, it reads ",
+    )
+    .add_markup("the current votes in the registry.</p>\n")
+    .add_preformatted(&format!(
+        "quorate verify {image} \\\n  --offline-bundle {BUNDLE_FILE_NAME} --policy {POLICY_FILE_NAME}{root}"
+    ))
+    .add_markup(
+        "<p>A weaker check: compare the SHA-256 of this whole HTML file with the one in the log of the ",
+    )
+    .add_markup("release job.</p>\n");
 }

@@ -49,8 +49,9 @@ fn digest_file_error(path: &Path, why: impl Display) -> Error {
     Error::invalid_request(format!("`{}` does not name an image", path.display()))
         .caused_by(why.to_string())
         .hint(
-            "each file must be empty and named by the 64 hex digits of a digest, or contain a digest, as `quorate push \
-             --digest-file` writes it; `merge-multiple: true` makes actions/download-artifact put all files into one folder",
+            "each file must be empty and named by the 64 hex digits of a digest, or contain a digest, as \
+             `quorate push --digest-file` writes it; `merge-multiple: true` makes actions/download-artifact \
+             put all files into one folder",
         )
 }
 

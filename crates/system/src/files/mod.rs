@@ -158,12 +158,11 @@ fn read_cluster_file_with<T>(
     })?;
 
     parse(&text).map_err(|error| {
-        Error::invalid_request(format!("the cluster's file `{shown_path}` is refused"))
-            .caused_by(error)
-            .hint(
-                "the file has `version = 1`, `mode`, `node` and `stale`, then `[[namespace]]` with `name` and `mode`, \
-                 `[[exempt]]` with `repository`, `reason`, `until` and `digest`, and `[[mirror]]` with `registry` and `location`",
-            )
+        Error::invalid_request(format!("the cluster's file `{shown_path}` is refused")).caused_by(error).hint(
+            "the file has `version = 1`, `mode`, `node` and `stale`, then `[[namespace]]` with `name` and \
+             `mode`, `[[exempt]]` with `repository`, `reason`, `until` and `digest`, and `[[mirror]]` with \
+             `registry` and `location`",
+        )
     })
 }
 

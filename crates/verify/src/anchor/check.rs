@@ -288,13 +288,14 @@ impl<'a> ReleaseLogQuery<'a> {
     /// The error if the log has more newer entries than are judged, and none of the judged entries refuses the tag.
     pub fn too_many_newer_error(&self, tag: &Tag, count: usize) -> Error {
         Error::undecided(format!(
-            "the log `{}` has {count} releases that are newer than the image that `{tag}` names, and the policy \
-             approves none of the first {MAX_NEWER_RELEASES_JUDGED}",
+            "the log `{}` has {count} releases that are newer than the image that `{tag}` names, and the \
+             policy approves none of the first {MAX_NEWER_RELEASES_JUDGED}",
             self.log_rule.key()
         ))
         .hint_with_command(
             "withdraw the newer releases that are no longer valid. This command lists them:\n",
-            PrintedCommand::new("status", &self.verdict.repository).with_switch("--all"))
+            PrintedCommand::new("status", &self.verdict.repository).with_switch("--all"),
+        )
     }
 
     fn is_withdrawn(&self, release: &ReleaseRecord, rules: &[&ImageRule]) -> bool {

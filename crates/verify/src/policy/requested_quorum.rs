@@ -54,7 +54,8 @@ impl RequestedQuorum<'_> {
         let policy_quorum = rule.required_quorum(purpose).quorum;
         if *quorum < policy_quorum {
             return Err(Error::invalid_request(format!(
-                "`--environment {name}` requires {quorum} operators for `{repository}`, but the policy requires {policy_quorum}"
+                "`--environment {name}` requires {quorum} operators for `{repository}`, but the policy \
+                 requires {policy_quorum}"
             ))
             .hint(LOWER_QUORUM_HINT));
         }

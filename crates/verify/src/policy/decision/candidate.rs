@@ -334,7 +334,10 @@ impl Candidate {
             (None, Some(rule)) => rule.platform_for_config(config).or_else(|[one, other]| {
                 refuse_with(
                     Reason::ChildPlatform,
-                    format!("the configuration of {digest} matches {one} and {other}: add a variant, or put the image into an index"),
+                    format!(
+                        "the configuration of {digest} matches {one} and {other}: add a variant, or put the \
+                         image into an index"
+                    ),
                 )
             })?,
             (None, None) => config.platform.clone(),

@@ -122,8 +122,8 @@ impl RepairFinder<'_> {
             .any(|trust| trust.transparency != TransparencyRequirement::None);
         let until = if has_times { ", until = TIME" } else { "" };
         Some(PolicyRepair {
-            advice: "If the project has added a builder or a key, use its newer policy. If a builder's key was replaced, \
-                     and not stolen, keep it in `[[builder]]`, instead of `key`"
+            advice: "If the project has added a builder or a key, use its newer policy. If a builder's key \
+                     was replaced, and not stolen, keep it in `[[builder]]`, instead of `key`"
                 .to_owned(),
             lines: vec![format!(r#"keys = [{{ key = "OLD.pub"{until} }}, {{ key = "NEW.pub" }}]"#)],
         })
