@@ -14,19 +14,18 @@ use crate::http::service::{RequestBody, ServiceClient, unexpected_response_error
 /// A program that takes longer is killed.
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Sends a JSON document in a POST request.
+/// Sends a JSON document in a POST request. No error shows the path of the URL, which is the secret of many webhooks.
 ///
 /// # Errors
 /// When the server cannot be reached or returns an error.
 pub async fn post_notification(service: &ServiceClient, url: &Url, document: &Value) -> Result<(), Error> {
     let bytes = document.to_string().into_bytes();
     let body = RequestBody { content_type: "application/json", accept: "*/*", bytes };
-    let response = service.post(url, &body).await?;
+    let response = service.post_and_show_only_host(url, &body).await?;
     if (200..300).contains(&response.status) {
         return Ok(());
     }
 
-    // The path is not shown: it may contain the secret of a webhook URL.
     let mut redacted_url = url.clone();
     redacted_url.set_path("");
     Err(unexpected_response_error(&redacted_url, response.status, &response.bytes))

@@ -94,6 +94,26 @@ fn releases_are_accounted_for_and_a_theft_is_found() {
     monitor(&env, &[]).exits(0);
 }
 
+#[test]
+fn a_failed_notification_does_not_show_the_secret_in_its_url() {
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
+    let stolen = ["--no-attach", "--vote-out", "bundle.json"];
+    env.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
+
+    let server = &env.bed.registry;
+    let url = format!("http://{}/hooks/s3cret", server.host());
+    let notify = |url: &str| monitor(&env, &["--notify-url", url]).exits(1);
+
+    // Nothing listens on port 1.
+    let unreachable = notify("http://127.0.0.1:1/hooks/s3cret").fails_with("service-unreachable");
+    server.add_fault(Fault::status(403).method("POST").path("/hooks/s3cret"));
+    let refused = notify(&url).fails_with("answered 403");
+    for run in [unreachable, refused] {
+        assert!(!run.stderr.contains("s3cret") && !run.stdout.contains("s3cret"), "{}", run.stderr);
+    }
+}
+
 /// Regular releases must not cause findings, or operators stop reading them.
 #[test]
 #[ignore = "slow: `cargo test --test it -- --ignored slow_`"]

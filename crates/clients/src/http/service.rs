@@ -85,8 +85,17 @@ impl ServiceClient {
     /// # Errors
     /// See [`post`](Self::post). Plain http is an error, except for loopback and hosts that the user allowed.
     pub async fn post_to_secret_url(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, Error> {
-        let host = url.host_str().unwrap_or_default();
         self.require_https(url)?;
+        self.post_and_show_only_host(url, body).await
+    }
+
+    /// Like [`post`](Self::post), but an error shows only the host of the URL.
+    pub(crate) async fn post_and_show_only_host(
+        &self,
+        url: &Url,
+        body: &RequestBody,
+    ) -> Result<ServiceResponse, Error> {
+        let host = url.host_str().unwrap_or_default();
         let no_answer =
             |failure: ServiceFailure| failure.kind.to_error_at(url, format!("no answer from `{host}`"));
         self.send_post(url, body).await.map_err(no_answer)
