@@ -8,7 +8,6 @@
 #![allow(clippy::print_stdout, reason = "the table is its result")]
 
 use std::fs;
-use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -16,7 +15,7 @@ use quorate::attestation::PublicKey;
 use quorate::oci::Digest;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::timed::{self, Measurement};
-use quorate_support::{GITHUB_ISSUER, SOURCE, TestEnv};
+use quorate_support::{GITHUB_ISSUER, SOURCE, TestEnv, clean_command};
 use serde_json::Value;
 
 const ENTRIES: u64 = 1 << 20;
@@ -65,7 +64,7 @@ fn main() {
     assert_eq!(found["totals"]["found"], BUILDER_ENTRIES, "{found}");
     print_row("quorate monitor", &ours, &ours);
 
-    let Some(reader) = Peers::discover().path_of(Peer::LogEntries).map(Command::new) else {
+    let Some(reader) = Peers::discover().path_of(Peer::LogEntries).map(clean_command) else {
         println!("\nAbsent: log-entries.");
         return;
     };

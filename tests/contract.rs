@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitCode, Stdio};
+use std::process::{Child, ExitCode, Stdio};
 use std::{env, fs, thread};
 
 use alloy_primitives::{B256, keccak256};
@@ -17,7 +17,7 @@ use quorate::oci::Digest;
 use quorate_bed::client;
 use quorate_support::peers::process::free_address;
 use quorate_support::waiting::{poll_until, wait_for_message, wait_until};
-use quorate_support::{AMD64, Release, TestEnv};
+use quorate_support::{AMD64, Release, TestEnv, clean_command};
 use quorate_verify::anchor::contract;
 use quorate_verify::anchor::contract::ProvenContractState;
 use serde_json::{Value, json};
@@ -55,7 +55,7 @@ impl Chain {
     fn start(tools: &Path, more: &[&str]) -> Self {
         let port = free_address().port();
         let program = format!("@foundry-rs/anvil-linux-{}/bin/anvil", architecture());
-        let mut command = Command::new(tools.join(program));
+        let mut command = clean_command(tools.join(program));
         command.args(["--host", "127.0.0.1", "--port", &port.to_string(), "--silent"]).args(more);
         let process = command.stdin(Stdio::null()).spawn().unwrap();
         let chain = Self { process, host: format!("127.0.0.1:{port}") };
@@ -510,7 +510,7 @@ fn without_p256(tools: &Path) {
 fn check_compiled_contract(tools: &Path) {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let script = root.join("examples/contract/compile.cjs");
-    let output = Command::new("node").arg(script).env("NODE_PATH", tools).output().unwrap();
+    let output = clean_command("node").arg(script).env("NODE_PATH", tools).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     let committed = fs::read(root.join("crates/verify/src/anchor/Releases.json")).unwrap();
     assert!(output.stdout == committed, "compile.cjs gives something else than Releases.json");

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 use quorate::oci::NixSystem;
 use quorate_bed::{Registry, RegistryOptions, client};
 use quorate_support::upstream::UpstreamProject;
-use quorate_support::{AMD64, ProgramOutput, SOURCE};
+use quorate_support::{AMD64, ProgramOutput, SOURCE, clean_command};
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
@@ -78,7 +78,7 @@ fn create_git_tags(project: &UpstreamProject) -> Vec<GitTag> {
         writeln!(history, "reset refs/tags/v1.0.{day}\nfrom :{day}\n").unwrap();
     }
     project.env.write("history", history);
-    let mut import = Command::new("git");
+    let mut import = clean_command("git");
     import.args(["fast-import", "--quiet"]).current_dir(project.env.path("origin"));
     ProgramOutput::from(import.stdin(File::open(project.env.path("history")).unwrap()).output().unwrap())
         .exits(0);

@@ -2,9 +2,9 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use quorate_bed::image;
+use quorate_support::clean_command;
 use quorate_support::peers::project::run_successfully;
 use serde_json::json;
 
@@ -114,7 +114,7 @@ fn write_image_json(nix2container: &Path, folder: &Path, release: usize, paths: 
             [..],
         &["image", &image, "config.json", "layers.json", "--arch", "amd64"],
     ] {
-        run_successfully(Command::new(nix2container).args(arguments).current_dir(folder));
+        run_successfully(clean_command(nix2container).args(arguments).current_dir(folder));
     }
     folder.join(image)
 }

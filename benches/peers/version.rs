@@ -1,9 +1,9 @@
 //! Which version of a peer is measured.
 
 use std::path::Path;
-use std::process::Command;
 use std::{fs, str};
 
+use quorate_support::clean_command;
 use quorate_support::peers::project::combined_output;
 
 /// The version, in the words of the program or of the Go toolchain that built it.
@@ -11,7 +11,7 @@ pub(crate) fn detect_version(program: &Path) -> String {
     let binary = fs::read(program).unwrap();
     find_go_module_version(&binary).unwrap_or_else(|| {
         let ask = |argument| {
-            let output = combined_output(&Command::new(program).arg(argument).output().unwrap());
+            let output = combined_output(&clean_command(program).arg(argument).output().unwrap());
             let mut words = output.lines().next()?.split([' ', ',']);
             words.find(|word| word.starts_with(|c: char| c.is_ascii_digit())).map(str::to_owned)
         };

@@ -16,6 +16,7 @@ use quorate_support::peers::project::{
 };
 use quorate_support::peers::services::cosign_command;
 use quorate_support::peers::{Peer, proxy};
+use quorate_support::{clean_command, variables_of};
 use serde_json::Value;
 
 use crate::BUILDERS;
@@ -335,17 +336,12 @@ impl Workload {
         // bash counts milliseconds, GNU time hundredths of a second, but only the latter knows memory.
         const SCRIPT: &str = r#"TIMEFORMAT='%R %U %S'; time /usr/bin/time -f %M -o "$0" "$@""#;
         let memory = self.project.path("memory");
-        let mut measured = Command::new("bash");
+        let mut measured = clean_command("bash");
         measured.args(["-c", SCRIPT]).arg(&memory).arg(command.get_program()).args(command.get_args());
         measured.envs(self.project.environment.iter().map(|(name, value)| (name, value)));
         // As root, skopeo would use the cache of the machine instead of one in its home folder.
-        measured.env("_CONTAINERS_ROOTLESS_UID", "1").env_remove("XDG_DATA_HOME");
-        for (name, value) in command.get_envs() {
-            match value {
-                Some(value) => measured.env(name, value),
-                None => measured.env_remove(name),
-            };
-        }
+        measured.env("_CONTAINERS_ROOTLESS_UID", "1");
+        measured.envs(variables_of(command));
         if let Some(folder) = command.get_current_dir() {
             measured.current_dir(folder);
         }

@@ -177,8 +177,11 @@ fn the_functions_that_the_invariants_and_threats_name_exist() {
 
 #[test]
 fn tests_start_no_program_with_the_variables_of_the_developer() {
-    let inheriting = ["Command", "::new("].concat();
-    for file in files_below(&root().join("tests/it")) {
+    let inheriting = ["Command", "::new"].concat();
+    let places = ["benches", "tests/contract.rs", "tests/it", "tests/peers", "tests/support/src"];
+    let files = places.iter().flat_map(|place| files_below(&root().join(place)));
+    // `clean_command` itself is in `run.rs`.
+    for file in files.filter(|file| is_rust(file) && !file.ends_with("support/src/run.rs")) {
         let code = fs::read_to_string(&file).unwrap();
         let mut uses = code.match_indices(&inheriting);
         let is_part_of_name = |(at, _): (usize, _)| code[..at].ends_with(char::is_alphanumeric);

@@ -77,11 +77,6 @@ pub(crate) fn log_in_to_ecr(helper: &Path) {
     let aws_url = format!("http://{}", aws.host());
     let path = path_with_programs(&env.path("bin"), &[helper]);
     let as_pod = |mut command: Command| {
-        for (name, _) in
-            std::env::vars().filter(|(name, _)| name.starts_with("AWS_") || name.ends_with("_proxy"))
-        {
-            command.env_remove(name);
-        }
         command
             .env("PATH", &path)
             .env("DOCKER_AUTH_CONFIG", json!({ "credHelpers": { ECR_HOST: "ecr-login" } }).to_string());

@@ -14,7 +14,7 @@ use quorate_support::peers::process::path_with_programs;
 use quorate_support::peers::project::{combined_output, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::waiting::poll_until;
-use quorate_support::{NAR_HASH, ProgramOutput, TestEnv, quorate_program};
+use quorate_support::{NAR_HASH, ProgramOutput, TestEnv, clean_command, quorate_program};
 use serde_json::{Value, json};
 
 use crate::builds::reproducible::architecture;
@@ -53,7 +53,7 @@ pub(crate) fn cluster_trial(peers: &Peers, name: &'static str, scenario: fn(&Clu
 /// Starts a control plane, and runs the test with this name inside its namespaces.
 fn run_in_new_cluster(name: &str, programs: &[&Path]) {
     let folder = tempfile::tempdir().unwrap();
-    let mut command = Command::new(format!("{ROOT}/tests/peers/cluster/cluster"));
+    let mut command = clean_command(format!("{ROOT}/tests/peers/cluster/cluster"));
     command.arg("run").arg(folder.path()).arg(env::current_exe().unwrap()).args(["--exact", name]);
     // The cluster must not get the proxies and logins of this machine.
     command.env_clear().env("PATH", path_with_programs(&folder.path().join("bin"), programs));
@@ -393,7 +393,7 @@ pub(crate) fn build_image(
     version: &str,
     more_files: &[(&str, &Path)],
 ) -> Image {
-    let libraries = String::from_utf8(run_successfully(Command::new("ldd").arg(program))).unwrap();
+    let libraries = String::from_utf8(run_successfully(clean_command("ldd").arg(program))).unwrap();
     let libraries = libraries.split_whitespace().filter_map(|word| word.strip_prefix('/'));
     let place = format!("bin/{}", program.file_name().unwrap().display());
     let mut contents = vec![(&*place, fs::read(program).unwrap())];

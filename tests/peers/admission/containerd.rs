@@ -3,17 +3,17 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Auth, RegistryOptions};
-use quorate_support::TestEnv;
 use quorate_support::peers::process::ServerProcess;
 use quorate_support::peers::project::combined_output;
 use quorate_support::peers::{Peer, Peers};
+use quorate_support::{TestEnv, clean_command};
 use serde_json::json;
 
 const PEERS: [Peer; 2] = [Peer::Containerd, Peer::Crictl];
@@ -84,7 +84,7 @@ impl<'a> Node<'a> {
     /// Pulls as the kubelet does for a Pod.
     fn pull(&self, image: &str) -> Output {
         let socket = format!("unix://{}", self.env.path("node/socket").display());
-        let mut command = Command::new(self.crictl);
+        let mut command = clean_command(self.crictl);
         command.args(["--runtime-endpoint", &socket, "--image-endpoint", &socket, "pull", image]);
         command.env("HOME", self.env.folder()).stdin(Stdio::null()).output().unwrap()
     }
@@ -108,7 +108,7 @@ impl<'a> Node<'a> {
 
     /// The problems that `quorate node check` finds in the output of `containerd config dump`.
     fn check(&self) -> Vec<String> {
-        let mut dump = Command::new(self.program);
+        let mut dump = clean_command(self.program);
         dump.args(["--config", "node/config.toml", "config", "dump"]).current_dir(self.env.folder());
         self.env.write("dump.toml", dump.output().unwrap().stdout);
         let run = self.env.quorate_with(
@@ -157,7 +157,7 @@ fn use_login_without_home() {
         let home = env.path("home");
         // The mount may hide the program, so the script opens it first.
         let script = "exec 3<\"$1\"; mount --bind \"$2\" /root; exec env -i /proc/self/fd/3 resolve \"$3\"";
-        let mut command = Command::new("unshare");
+        let mut command = clean_command("unshare");
         command.args(["--user", "--map-root-user", "--mount", "sh", "-euc", script, "sh"]);
         command.arg(env!("CARGO_BIN_EXE_quorate")).arg(home).arg(env.reference("1"));
         command.stdin(Stdio::null()).output().unwrap()

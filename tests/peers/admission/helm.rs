@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::{Fault, client};
@@ -13,7 +12,7 @@ use quorate_support::peers::{Peer, Peers};
 use quorate_support::waiting::poll_until;
 use quorate_support::webhook_client::pod_with_image;
 use quorate_support::webhook_process::WebhookProcess;
-use quorate_support::{ProgramOutput, TestEnv};
+use quorate_support::{ProgramOutput, TestEnv, clean_command};
 use serde_json::{Value, json};
 
 use super::cloud_login::log_in_to_ecr;
@@ -367,7 +366,7 @@ fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
     });
     env.write("prometheus.json", config.to_string());
     let address = free_address().to_string();
-    let mut command = Command::new(prometheus);
+    let mut command = clean_command(prometheus);
     command.current_dir(env.folder()).args([
         "--config.file=prometheus.json",
         "--web.listen-address",

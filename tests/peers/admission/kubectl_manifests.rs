@@ -2,10 +2,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate::cluster::object::parse_objects;
+use quorate_support::clean_command;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
@@ -90,7 +90,7 @@ fn manifest_number(image: &str) -> Option<usize> {
 
 /// The images of the Pods that `kubectl` reads in a folder, without a server.
 fn images_read_by_kubectl(kubectl: &Path, folder: &Path) -> Vec<String> {
-    let mut command = Command::new(kubectl);
+    let mut command = clean_command(kubectl);
     command.args(["annotate", "--local", "--output=json", "a=b", "--filename"]).arg(folder);
     let output = command.env("KUBECONFIG", "/dev/null").output().unwrap();
     let mut images = Vec::new();

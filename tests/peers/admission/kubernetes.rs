@@ -8,18 +8,18 @@ use std::fs;
 use std::io::Write as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Fault, TlsAuthority};
-use quorate_support::TestEnv;
 use quorate_support::peers::api_server::{API_SERVER_PEERS, ApiServer, CLUSTER_TOML, DENIED_MESSAGE};
 use quorate_support::peers::project::combined_output;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::webhook_process::WebhookProcess;
+use quorate_support::{TestEnv, clean_command};
 use serde_json::{Value, json};
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -242,7 +242,7 @@ fn renew_ecr_login(cluster: &ApiServer) {
     fs::set_permissions(folder.join("aws"), fs::Permissions::from_mode(0o755)).unwrap();
     let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
     let run = |registry: &str| {
-        let mut run = Command::new(&command[0]);
+        let mut run = clean_command(&command[0]);
         run.args(&command[1..]).env("PATH", &path).env("REGISTRY", registry).env("ACCOUNT", folder);
         run.env("KUBERNETES_SERVICE_HOST", "127.0.0.1");
         run.env("KUBERNETES_SERVICE_PORT", cluster.address.port().to_string());
@@ -279,7 +279,7 @@ fn check_gatekeeper_example(program: &Path) {
 
     let url = format!("https://localhost:{}/gatekeeper/validate", serving.reviews_address.port());
     let once = |manifests: &str, operation: &str, pod: &Value, old: &Value| -> Value {
-        let mut command = Command::new(program);
+        let mut command = clean_command(program);
         command.current_dir(env.path(".")).args([
             manifests,
             &url,

@@ -8,7 +8,7 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::UpstreamProject;
-use quorate_support::{ProgramOutput, quorate_program};
+use quorate_support::{ProgramOutput, clean_command, quorate_program, variables_of};
 
 /// Prepares the namespace in the project's folder, which the user then owns. The programs of the test may be in a folder
 /// that only root can enter, so they are mounted in `tools`.
@@ -79,18 +79,13 @@ impl TestAccount {
             Self::UserWithIds => ("4242", "other:100000:65536\nhome:165536:65536"),
             Self::UserWithoutIds => ("4242", "other:100000:65536"),
         };
-        let mut entered = Command::new("unshare");
+        let mut entered = clean_command("unshare");
         entered
             .args(["--mount", "sh", "-euc", ENTER, "sh", owner, ranges, change])
             .current_dir(project.env.folder());
         entered.arg(quorate_program()).args(programs).arg("--");
         entered.arg(Path::new(command.get_program()).file_name().unwrap()).args(command.get_args());
-        for (name, value) in command.get_envs() {
-            match value {
-                Some(value) => entered.env(name, value),
-                None => entered.env_remove(name),
-            };
-        }
+        entered.envs(variables_of(command));
         ProgramOutput::from_command(&mut entered)
     }
 }

@@ -6,8 +6,8 @@ use std::fs;
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
-use std::process::Command;
 
+use quorate_support::clean_command;
 use quorate_types::oci::Digest;
 use tempfile::TempDir;
 
@@ -61,7 +61,7 @@ impl AptMirror {
             fs::write(root.join("DEBIAN/control"), &control).unwrap();
             fs::write(root.join(name), version).unwrap();
             assert!(
-                Command::new("dpkg-deb")
+                clean_command("dpkg-deb")
                     .args(["--root-owner-group", "-Zgzip", "--build"])
                     .arg(&root)
                     .output()

@@ -6,13 +6,12 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::{env, fs};
 
 use libtest_mimic::Trial;
-use quorate_support::ProgramOutput;
 use quorate_support::peers::project::{quorate_command, run_successfully};
 use quorate_support::peers::{Peer, Peers};
+use quorate_support::{ProgramOutput, clean_command};
 use serde_json::Value;
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/causes/build");
@@ -90,7 +89,7 @@ impl BuildPair {
         let buildkit =
             self.programs.iter().filter(|(name, _)| *name == "BUILDKIT").map(|(_, place)| place.clone());
         let path = env::var_os("PATH").unwrap();
-        let mut script = Command::new("bash");
+        let mut script = clean_command("bash");
         script.args([SCRIPT, self.scenario]).current_dir(&folder).envs(self.programs.iter().cloned());
         script.env("PATH", env::join_paths(buildkit.chain(env::split_paths(&path))).unwrap());
         script.envs([("BUILDER", builder), ("HIDDEN", hidden), ("BUILD_IMAGE", BUILD_IMAGE)]);

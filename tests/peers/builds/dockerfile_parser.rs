@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use proptest::collection::vec;
@@ -11,6 +10,7 @@ use proptest::sample::select;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use quorate_diagnosis::dockerfile::parse_instructions;
+use quorate_support::clean_command;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
 
@@ -110,7 +110,7 @@ fn compare_random_files(parser: &Path) {
 fn compare_accepted_files(parser: &Path, files: &[String]) -> Vec<Value> {
     let input = tempfile::NamedTempFile::new().unwrap();
     fs::write(&input, json!(files).to_string()).unwrap();
-    let output = Command::new(parser).stdin(input.reopen().unwrap()).output().unwrap();
+    let output = clean_command(parser).stdin(input.reopen().unwrap()).output().unwrap();
     let results: Vec<Value> = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!(results.len(), files.len());
 

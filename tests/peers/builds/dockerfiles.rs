@@ -6,14 +6,13 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::registries::{PASSWORD, USER};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::waiting::poll_until;
-use quorate_support::{ProgramOutput, describe_cell};
+use quorate_support::{ProgramOutput, clean_command, describe_cell};
 use serde_json::{Value, json};
 
 use super::apt_mirror::AptMirror;
@@ -147,7 +146,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 fn push_base_image(gitea: &Gitea, tools: &Tools, name: &str, visibility: &str) -> String {
     gitea.call("POST", "orgs", &json!({ "username": "library", "visibility": visibility }));
     let image = format!("{}/library/{name}:1", gitea.host());
-    let mut copy = Command::new(tools.skopeo);
+    let mut copy = clean_command(tools.skopeo);
     copy.args([
         "copy",
         "--insecure-policy",

@@ -9,7 +9,7 @@ use libtest_mimic::Trial;
 use quorate_support::peers::process::path_with_programs;
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{ProgramOutput, TestEnv, build_image, quorate_program, run_git};
+use quorate_support::{ProgramOutput, TestEnv, build_image, clean_command, quorate_program, run_git};
 
 use super::tutorial::parse_yaml;
 use crate::jobs::hosted_runner::{DOCKER_HUB, HostedRunner};
@@ -61,7 +61,8 @@ impl GoProject {
         let cache = concat!(env!("CARGO_TARGET_TMPDIR"), "/go-cache");
         env.write("bin/go", GO_SCRIPT.replace("@CACHE@", cache).replace("@GO@", go.to_str().unwrap()));
         fs::set_permissions(env.path("bin/go"), fs::Permissions::from_mode(0o755)).unwrap();
-        let version = run_successfully(Command::new(go).args(["env", "GOVERSION"]).current_dir(env.folder()));
+        let version =
+            run_successfully(clean_command(go).args(["env", "GOVERSION"]).current_dir(env.folder()));
 
         run_git(env.folder(), &["init", "--quiet", "--initial-branch=main", "app"]);
         run_git(&env.path("app"), &["remote", "add", "origin", "https://github.com/acme/app"]);
@@ -103,7 +104,7 @@ impl GoProject {
             HostedRunner::github(&home, DOCKER_HUB).with_github_job("https://github.com", "v1.4.2", &commit);
         run_git(&home, &["clone", "--quiet", "--branch=v1.4.2", "../app", "work/app"]);
 
-        let mut job = Command::new(program);
+        let mut job = clean_command(program);
         runner.prepare(&mut job).env("PATH", &self.search_path).current_dir(home.join("work/app"));
         (job, home.join("work/app"))
     }

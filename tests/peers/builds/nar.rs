@@ -5,10 +5,10 @@ use std::fs::{self, Permissions};
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::image;
+use quorate_support::clean_command;
 use quorate_support::peers::project::{ARCHITECTURES, COMMIT, SEQUENCE, quorate_command, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
@@ -133,7 +133,7 @@ fn set_mode(path: &Path, bits: u32) {
 fn hash_store_paths(golden: &Path) {
     let folder = tempfile::tempdir().unwrap();
     run_successfully(
-        Command::new("tar").arg("-xf").arg(golden.join("store.tar")).arg("-C").arg(folder.path()),
+        clean_command("tar").arg("-xf").arg(golden.join("store.tar")).arg("-C").arg(folder.path()),
     );
     let hashes = fs::read_to_string(golden.join("nar/HASHES")).unwrap();
     let mut seen = 0;
@@ -150,7 +150,7 @@ fn hash_store_paths(golden: &Path) {
     }
     assert_eq!(seen, 3);
     // Store paths are read-only, so only root could remove them otherwise.
-    run_successfully(Command::new("chmod").args(["-R", "u+w"]).arg(folder.path()));
+    run_successfully(clean_command("chmod").args(["-R", "u+w"]).arg(folder.path()));
 }
 
 /// Checks the hash of the image JSON, which is the `result` of `nix build`.
@@ -191,7 +191,7 @@ fn hash_with_quorate(path: &Path) -> String {
 
 /// The hash that Nix computes. `state` is its home folder.
 fn hash_with_nix(nix: &Path, path: &Path, state: &Path) -> String {
-    let mut command = Command::new(nix);
+    let mut command = clean_command(nix);
     command.args(["--extra-experimental-features", "nix-command", "hash", "path"]).arg(path);
     trimmed_line(run_successfully(command.env("HOME", state)))
 }

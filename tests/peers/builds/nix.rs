@@ -18,6 +18,7 @@ use quorate_support::peers::project::{
 };
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::{Peer, Peers};
+use quorate_support::{clean_command, variables_of};
 use serde_json::{Value, json};
 
 /// The repository of this project.
@@ -83,7 +84,7 @@ pub(crate) fn nix_variables(folder: &Path) -> [(&'static str, String); 5] {
 }
 
 fn nix_command(nix: &Path, folder: &Path) -> Command {
-    let mut command = Command::new(nix);
+    let mut command = clean_command(nix);
     command.env("HOME", folder).envs(nix_variables(folder)).stdin(Stdio::null());
     command
 }
@@ -236,7 +237,7 @@ fn check_outputs(program: &Path) {
     let flake = folder.path().join("flake");
     fs::create_dir(&flake).unwrap();
     let files = ["flake.nix", "nix", "Cargo.toml", "Cargo.lock"].map(|name| format!("{ROOT}/{name}"));
-    run_successfully(Command::new("cp").arg("-r").args(files).arg(&flake));
+    run_successfully(clean_command("cp").arg("-r").args(files).arg(&flake));
     let run = |arguments: &[&str]| {
         let mut command = nix_command(program, folder.path());
         command.args(arguments).arg("--no-write-lock-file");
@@ -436,7 +437,7 @@ impl<'a> RealNixBuild<'a> {
 
     fn buildah(&self) -> Command {
         let project = &self.project;
-        let mut command = Command::new(self.buildah);
+        let mut command = clean_command(self.buildah);
         command.arg("--root").arg(project.path("storage")).arg("--runroot").arg(project.path("run"));
         command.args(["--storage-driver", "vfs"]).env("HOME", project.path(""));
         command.env("REGISTRY_AUTH_FILE", project.auth_file());
@@ -456,9 +457,9 @@ impl<'a> RealNixBuild<'a> {
     /// Runs a command in a container without a network, and returns its output.
     fn run(&self, container: &str, options: &[&str], words: &[&str]) -> String {
         let buildah = self.buildah();
-        let mut alone = Command::new("unshare");
+        let mut alone = clean_command("unshare");
         alone.arg("--net").arg(buildah.get_program()).args(buildah.get_args());
-        alone.envs(buildah.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        alone.envs(variables_of(&buildah));
         alone.args(["run", "--isolation", "chroot"]).args(options).args([container, "--"]).args(words);
         String::from_utf8(run_successfully(&mut alone)).unwrap()
     }
@@ -467,7 +468,7 @@ impl<'a> RealNixBuild<'a> {
 impl Drop for RealNixBuild<'_> {
     /// Store paths are read-only.
     fn drop(&mut self) {
-        let _ = Command::new("chmod").args(["-R", "u+w"]).arg(self.project.path("")).status();
+        let _ = clean_command("chmod").args(["-R", "u+w"]).arg(self.project.path("")).status();
     }
 }
 
@@ -506,7 +507,7 @@ fn build_in_seed(peers: [&Path; 4]) {
         fs::create_dir(project.path(name)).unwrap();
     }
     let fixture = Path::new(ROOT).join("tests/peers/nix/seeded");
-    let mut maker = Command::new("musl-gcc");
+    let mut maker = clean_command("musl-gcc");
     run_successfully(
         maker.arg("-static").arg(fixture.join("maker.c")).arg("-o").arg(project.path("tools/maker")),
     );
@@ -592,7 +593,7 @@ fn run_recipe(just: &Path, folder: &Path, words: &[&str]) -> (bool, Vec<String>)
     let calls = folder.join("calls");
     let _ = fs::remove_file(&calls);
     let path = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
-    let output = Command::new(just).args(words).current_dir(folder).env("PATH", path).output().unwrap();
+    let output = clean_command(just).args(words).current_dir(folder).env("PATH", path).output().unwrap();
     let calls = fs::read_to_string(&calls).unwrap_or_default();
     let calls = calls.lines().map(|call| call.replace(&format!("{}/", folder.display()), "")).collect();
     (output.status.success(), calls)

@@ -4,9 +4,9 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use libtest_mimic::Trial;
+use quorate_support::clean_command;
 use quorate_support::peers::project::{combined_output, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 
@@ -63,12 +63,12 @@ impl Machine {
     /// Builds with an empty Nix store. Returns the content of the image, and the log.
     fn build(&self, app: &str, caches: &[(&str, &str)]) -> (String, String) {
         for folder in ["nix", "source/result"] {
-            let _ = Command::new("chmod").args(["-R", "u+w"]).arg(self.path(folder)).output().unwrap();
-            run_successfully(Command::new("rm").arg("-rf").arg(self.path(folder)));
+            let _ = clean_command("chmod").args(["-R", "u+w"]).arg(self.path(folder)).output().unwrap();
+            run_successfully(clean_command("rm").arg("-rf").arg(self.path(folder)));
         }
         let flake = FLAKE.replace("@SYSTEM@", &format!("{}-linux", std::env::consts::ARCH));
         fs::write(self.path("source/flake.nix"), flake.replace("@APP@", app)).unwrap();
-        let mut script = Command::new("bash");
+        let mut script = clean_command("bash");
         let [places @ .., (name, config)] = nix_variables(&self.path("nix"));
         let config =
             config.replace("substitute = false", "substitute = true\nsubstituters =\nsandbox = false");
@@ -103,7 +103,7 @@ impl Machine {
         let path = std::env::var_os("PATH").unwrap();
         let programs =
             std::env::join_paths(programs.into_iter().chain(std::env::split_paths(&path))).unwrap();
-        let mut bash = Command::new("bash");
+        let mut bash = clean_command("bash");
         bash.args(["-c", line]).envs(nix_variables(&self.path("nix"))).env("PATH", programs);
         bash.env("CACHE_URL", format!("file://{attic}/ci")).env("RUNNER_TEMP", self.path("source"));
         bash.output().unwrap().status.success()

@@ -9,7 +9,7 @@ use quorate_support::git_server::GitServer;
 use quorate_support::peers::process::path_with_programs;
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
-use quorate_support::{ProgramOutput, quorate_program, run_git};
+use quorate_support::{ProgramOutput, clean_command, quorate_program, run_git};
 use tempfile::TempDir;
 
 use super::nix::nix_variables;
@@ -82,9 +82,9 @@ impl NixMachines {
     /// Continues on a machine with an empty Nix store, an empty home folder, and no folder `job`.
     pub(super) fn switch_machine(&self) {
         let folders = ["nix", "home", "job"].map(|name| self.path(name));
-        run_successfully(Command::new("mkdir").arg("-p").args(&folders));
-        run_successfully(Command::new("chmod").args(["-R", "u+w"]).args(&folders));
-        run_successfully(Command::new("rm").arg("-r").args(&folders));
+        run_successfully(clean_command("mkdir").arg("-p").args(&folders));
+        run_successfully(clean_command("chmod").args(["-R", "u+w"]).args(&folders));
+        run_successfully(clean_command("rm").arg("-r").args(&folders));
         fs::create_dir(self.path("home")).unwrap();
     }
 
@@ -102,7 +102,7 @@ impl NixMachines {
     }
 
     pub(super) fn shell(&self, folder: &str, script: &str) -> Command {
-        let mut shell = Command::new("bash");
+        let mut shell = clean_command("bash");
         shell.args(["-ec", script]).current_dir(self.path(folder));
         shell.env_clear().envs(self.variables.iter().cloned());
         shell
@@ -116,6 +116,6 @@ impl NixMachines {
 impl Drop for NixMachines {
     /// Store paths are read-only.
     fn drop(&mut self) {
-        let _ = Command::new("chmod").args(["-R", "u+w"]).arg(self.path("")).status();
+        let _ = clean_command("chmod").args(["-R", "u+w"]).arg(self.path("")).status();
     }
 }

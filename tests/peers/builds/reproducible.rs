@@ -8,9 +8,9 @@ use std::time::{Duration, SystemTime};
 
 use libtest_mimic::Trial;
 use quorate_bed::image::minimal_elf;
-use quorate_support::TestEnv;
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
+use quorate_support::{TestEnv, clean_command};
 
 const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/images.md");
 
@@ -74,7 +74,7 @@ impl Checkout {
 
     /// Runs a script of the page, and returns the path of its result.
     pub(crate) fn run_script(&self, script: &str) -> String {
-        let mut run = Command::new("sh");
+        let mut run = clean_command("sh");
         run.arg(script).current_dir(self.path("")).env("SOURCE_DATE_EPOCH", "1763700000");
         run.env("RESULT", self.path("result"));
         run_successfully(self.with_own_storage(&mut run));
@@ -101,7 +101,7 @@ fn release_with_two_builders([buildah]: [&Path; 1]) {
     // One builder converts its result to a docker archive, so that the two results have different formats.
     let pack = |checkout: &Checkout| {
         let archive = format!("docker-archive:{}", checkout.path("result.tar").display());
-        run_successfully(checkout.with_own_storage(Command::new(buildah).args(["push", "app", &archive])));
+        run_successfully(checkout.with_own_storage(clean_command(buildah).args(["push", "app", &archive])));
     };
     pack(&two);
     let (candidate, single) = (env.reference("git-1"), env.reference(&format!("git-1-{architecture}")));
@@ -141,9 +141,9 @@ fn build_as_two_users([buildah]: [&Path; 1]) {
     let app = two.path("app");
     fs::set_permissions(&app, fs::Permissions::from_mode(0o775)).unwrap();
     // Only root can change the owner of a file. Other users can do it in buildah's user namespace.
-    let mut chown = Command::new("chown");
-    if !run_successfully(Command::new("id").arg("-u")).starts_with(b"0\n") {
-        chown = Command::new(buildah);
+    let mut chown = clean_command("chown");
+    if !run_successfully(clean_command("id").arg("-u")).starts_with(b"0\n") {
+        chown = clean_command(buildah);
         chown.args(["unshare", "chown"]);
     }
     run_successfully(two.with_own_storage(chown.arg("1001:1001").arg(&app)));

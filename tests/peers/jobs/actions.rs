@@ -14,7 +14,7 @@ use quorate_bed::issuer::github_job;
 use quorate_bed::{Auth, Fulcio, Issuer, RegistryOptions, keyless_root};
 use quorate_support::peers::project::{combined_output, run_successfully};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{AMD64, ARM64, TestEnv};
+use quorate_support::{AMD64, ARM64, TestEnv, clean_command};
 use serde_json::{Value, json};
 
 use super::hosted_runner::{DOCKER_HUB, HostedRunner, JOB_TOKEN};
@@ -270,7 +270,7 @@ impl<'a> Checkout<'a> {
     }
 
     pub(crate) fn git(&self, arguments: &[&str]) -> String {
-        let mut git = Command::new("git");
+        let mut git = clean_command("git");
         git.args(["-c", "user.name=a", "-c", "user.email=a@example.org"]).args(arguments);
         git.current_dir(self.path("repository")).env("HOME", self.env.folder());
         String::from_utf8(run_successfully(&mut git)).unwrap().trim().to_owned()
@@ -305,7 +305,7 @@ impl<'a> Checkout<'a> {
         let files = Path::new(ROOT).join("tests/peers/actions");
         let binary = Path::new(env!("CARGO_BIN_EXE_quorate"));
         let steps = tempfile::tempdir().unwrap();
-        let mut act = Command::new(self.act);
+        let mut act = clean_command(self.act);
         HostedRunner::github(&self.path("runner"), &self.docker_hub)
             .prepare(&mut act)
             .current_dir(self.path("repository"))
@@ -541,7 +541,7 @@ fn cache_build_once(act: &Path, nix: &Path) {
     checkout.build_with_real_nix(nix);
     checkout.variables.push(("KEPT", "yes".into()));
     checkout.run("found.yml").exits(0).logs("building '").logs("copying 1 paths");
-    run_successfully(Command::new("chmod").args(["-R", "u+w"]).arg(checkout.path("nix")));
+    run_successfully(clean_command("chmod").args(["-R", "u+w"]).arg(checkout.path("nix")));
     fs::remove_dir_all(checkout.path("nix")).unwrap();
     let ran = checkout.run("found.yml").exits(0).logs("-app' from 'file://");
     assert!(!ran.log.contains("building '"), "{}", ran.log);
@@ -600,10 +600,12 @@ fn hand_over_store_paths(bash: &Path) {
         &["init", "-q"][..],
         &["-c", "user.name=a", "-c", "user.email=a@r.example", "commit", "-q", "--allow-empty", "-m", "a"],
     ] {
-        run_successfully(Command::new("git").args(words).current_dir(env.folder()).env("HOME", env.folder()));
+        run_successfully(
+            clean_command("git").args(words).current_dir(env.folder()).env("HOME", env.folder()),
+        );
     }
     let run = |script: &str, variables: &[(&str, &str)]| {
-        let mut command = Command::new(bash);
+        let mut command = clean_command(bash);
         command.arg(Path::new(ROOT).join(".github/actions").join(script)).current_dir(env.folder());
         let output = command.envs(variables.iter().copied()).output().unwrap();
         (output.status.success(), combined_output(&output))
@@ -880,11 +882,10 @@ fn set_up_program(act: &Path) {
 
     // cargo runs in the source of the action, so the Rust settings of the caller's checkout do not apply.
     let source = checkout.path("repository");
-    let mut script = Command::new("bash");
+    let mut script = clean_command("bash");
     script
         .arg(source.join(".github/actions/setup/setup.sh"))
         .current_dir(checkout.env.folder())
-        .env_clear()
         .env("PATH", checkout.search_path())
         .env("QUORATE_BINARY", env!("CARGO_BIN_EXE_quorate"))
         .envs([("FOLDER", ""), ("BUILD_WITH", "cargo"), ("SOURCE", "repository")])
@@ -942,7 +943,7 @@ fn build_program_once(act: &Path) {
 
 /// Whether GitHub's own parser accepts the files, and its messages.
 pub(crate) fn run_workflow_parser(node: &Path, modules: &Path, files: Vec<PathBuf>) -> (bool, String) {
-    let mut command = Command::new(node);
+    let mut command = clean_command(node);
     command.arg("tests/peers/workflow-parser/check.mjs").arg(modules).args(files).current_dir(ROOT);
     let output = command.output().unwrap();
     (output.status.success(), combined_output(&output))
@@ -977,7 +978,7 @@ fn check_with_zizmor(zizmor: &Path) {
     let workflows = workflows.map(|name| format!(".github/workflows/{name}.yml"));
     let ours = [&[".github/actions", ".forgejo"][..], &workflows.each_ref().map(String::as_str)].concat();
     for (persona, places) in [("regular", &["."][..]), ("pedantic", &ours)] {
-        let mut command = Command::new(zizmor);
+        let mut command = clean_command(zizmor);
         command.args(["--offline", "--no-progress", "--color=never", "--persona", persona]).args(places);
         run_successfully(command.current_dir(ROOT));
     }
@@ -988,7 +989,7 @@ fn check_with_zizmor(zizmor: &Path) {
     assert_ne!(action, pasted);
     fs::write(folder.path().join("action.yml"), pasted).unwrap();
     let output =
-        Command::new(zizmor).args(["--offline", "--no-progress"]).arg(folder.path()).output().unwrap();
+        clean_command(zizmor).args(["--offline", "--no-progress"]).arg(folder.path()).output().unwrap();
     assert!(
         !output.status.success() && combined_output(&output).contains("template-injection"),
         "{}",
@@ -998,7 +999,7 @@ fn check_with_zizmor(zizmor: &Path) {
 
 /// A `check-jsonschema` command for one of its built-in schemas.
 fn schema_command(check: &Path, name: &str) -> Command {
-    let mut command = Command::new(check);
+    let mut command = clean_command(check);
     command.args(["--builtin-schema", &format!("vendor.{name}")]).current_dir(ROOT);
     command
 }

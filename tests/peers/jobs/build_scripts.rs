@@ -9,7 +9,7 @@ use libtest_mimic::Trial;
 use quorate_support::peers::process::path_with_programs;
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{ProgramOutput, run_git};
+use quorate_support::{ProgramOutput, clean_command, run_git};
 use tempfile::TempDir;
 
 use super::hosted_runner::{DOCKER_HUB, HostedRunner};
@@ -69,9 +69,8 @@ impl Checkout {
     }
 
     fn command(&self, program: &str) -> Command {
-        let mut command = Command::new(program);
-        command.current_dir(self.path("")).env_clear().env("HOME", self.0.path());
-        command.env("PATH", std::env::var_os("PATH").unwrap());
+        let mut command = clean_command(program);
+        command.current_dir(self.path("")).env("HOME", self.0.path());
         command
     }
 

@@ -5,7 +5,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use base64::Engine as _;
@@ -14,7 +13,7 @@ use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Auth, Issuer, RegistryOptions};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{AMD64, ARM64, GITHUB_ISSUER, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, ARM64, GITHUB_ISSUER, ProgramOutput, TestEnv, clean_command};
 use serde_json::json;
 
 use super::actions::{Checkout, files_below, run_workflow_parser};
@@ -172,9 +171,9 @@ impl<'a> Project<'a> {
     /// Runs `init` for the Sigstore of the test bed, and returns the next steps.
     fn init(&self, program: &Path, options: &[&str]) -> String {
         let Checkout { env, .. } = &self.checkout;
-        let mut init = Command::new(program);
+        let mut init = clean_command(program);
         init.args(["init", "--image", &env.repository()]).args(options);
-        init.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", env.folder());
+        init.env("HOME", env.folder());
         init.env("QUORATE_TRUSTED_ROOT", "trusted_root.json")
             .env("QUORATE_SIGNING_CONFIG", "signing_config.json");
         ProgramOutput::from_command(init.current_dir(env.path("repository"))).exits(0).stderr
@@ -437,9 +436,9 @@ fn parse_generated_workflows(node: &Path, modules: &Path) {
         let folder = env.path(&format!("project-{number}"));
         fs::create_dir(&folder).unwrap();
         quorate_support::run_git(&folder, &["init", "-q"]);
-        let mut init = Command::new(PROGRAM);
+        let mut init = clean_command(PROGRAM);
         init.args(["init", "--offline", "--source-uri", &format!("https://{host}/acme/app")]).args(options);
-        init.env_clear().env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", env.folder());
+        init.env("HOME", env.folder());
         ProgramOutput::from_command(init.current_dir(&folder)).exits(0);
         generated.extend(
             files_below(&folder).into_iter().filter(|file| file.extension().is_some_and(|end| end == "yml")),

@@ -5,7 +5,6 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::image;
@@ -13,7 +12,7 @@ use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::registries::{PASSWORD, USER};
 use quorate_support::peers::services::cosign_command;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{ProgramOutput, describe_cell};
+use quorate_support::{ProgramOutput, clean_command, describe_cell};
 use serde_json::{Value, json};
 
 use super::forge_project::VotesIn::{OwnRepository, ProjectRepository};
@@ -189,7 +188,7 @@ fn release_variant([gitea, modules, runner, node, bwrap, buildkit, _, skopeo, _]
     project.assert_tags([("latest", "1.0.0"), ("latest-cuda", "1.0.0-cuda"), ("1-cuda", "1.0.0-cuda")]);
     assert_eq!(project.read_released_file(skopeo, "latest", "message"), "1.0.0");
     assert_eq!(project.read_released_file(skopeo, "latest-cuda", "cuda"), "1.0.0");
-    let mut inspect = Command::new(skopeo);
+    let mut inspect = clean_command(skopeo);
     inspect.args([
         "inspect",
         "--raw",
@@ -376,7 +375,7 @@ impl<'a> ForgeProject<'a> {
     fn pull_releases(&self, skopeo: &Path) {
         for (version, digest) in &self.releases {
             let folder = tempfile::tempdir().unwrap();
-            let mut copy = Command::new(skopeo);
+            let mut copy = clean_command(skopeo);
             copy.args(["copy", "--all", "--insecure-policy", "--src-tls-verify=false", "--src-no-creds"]);
             copy.arg(format!("docker://{}", self.image(version)));
             run_successfully(copy.arg(format!("dir:{}", folder.path().display())));

@@ -13,7 +13,7 @@ use quorate_support::peers::process::{ServerProcess, path_with_programs};
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::registries::{PASSWORD, USER};
 use quorate_support::waiting::poll_until;
-use quorate_support::{ProgramOutput, describe_cell, run_git};
+use quorate_support::{ProgramOutput, clean_command, describe_cell, run_git};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -141,8 +141,8 @@ impl<'a> ForgeProject<'a> {
 
     /// A program in the checkout, without the variables of the test.
     pub(crate) fn command(&self, program: &str) -> Command {
-        let mut command = Command::new(program);
-        command.current_dir(self.checkout()).env_clear();
+        let mut command = clean_command(program);
+        command.current_dir(self.checkout());
         command.env("PATH", &self.programs).env("HOME", self.home.path());
         command
     }
@@ -314,7 +314,7 @@ impl<'a> ForgeProject<'a> {
     /// Pulls a release for this machine, and returns a file of its last layer.
     pub(crate) fn read_released_file(&self, skopeo: &Path, tag: &str, file: &str) -> String {
         let folder = tempfile::tempdir().unwrap();
-        let mut copy = Command::new(skopeo);
+        let mut copy = clean_command(skopeo);
         copy.args(["copy", "--insecure-policy", "--src-tls-verify=false", "--src-no-creds"]);
         run_successfully(
             copy.arg(format!("docker://{}", self.image(tag))).arg(format!("dir:{}", folder.path().display())),
@@ -323,6 +323,6 @@ impl<'a> ForgeProject<'a> {
             serde_json::from_slice(&fs::read(folder.path().join("manifest.json")).unwrap()).unwrap();
         let digest = manifest["layers"].as_array().unwrap().last().unwrap()["digest"].as_str().unwrap();
         let layer = folder.path().join(digest.trim_start_matches("sha256:"));
-        String::from_utf8(run_successfully(Command::new("tar").arg("-xOf").arg(layer).arg(file))).unwrap()
+        String::from_utf8(run_successfully(clean_command("tar").arg("-xOf").arg(layer).arg(file))).unwrap()
     }
 }

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -11,8 +10,8 @@ use quorate_bed::client;
 use quorate_support::peers::process::{ServerProcess, path_with_programs};
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::registries::{PASSWORD, RealRegistry, USER};
-use quorate_support::run_git;
 use quorate_support::waiting::poll_until;
+use quorate_support::{clean_command, run_git};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -139,7 +138,7 @@ impl Gitea {
             &home.join("bin"),
             &[env!("CARGO_BIN_EXE_quorate").as_ref(), node, &daemon, &client],
         );
-        let is_root = run_successfully(Command::new("id").arg("-u")) == b"0\n";
+        let is_root = run_successfully(clean_command("id").arg("-u")) == b"0\n";
         let labels: Vec<String> = labels.iter().map(|label| format!("{label}:host")).collect();
         let config = json!({
             "runner": {
@@ -153,7 +152,7 @@ impl Gitea {
         fs::write(home.join("config.yaml"), config.to_string()).unwrap();
         let runner = |action: &str| {
             // In a process namespace, all jobs end with the runner.
-            let mut command = Command::new("unshare");
+            let mut command = clean_command("unshare");
             // Jobs in bubblewrap cannot map the subordinate IDs themselves.
             command.args(if is_root { &[][..] } else { &["--map-auto", "--map-root-user"] }).arg(bwrap);
             command.args(["--dev-bind", "/", "/", "--proc", "/proc", "--unshare-pid", "--die-with-parent"]);

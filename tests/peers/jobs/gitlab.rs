@@ -3,12 +3,12 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use libtest_mimic::Trial;
 use quorate_bed::{Auth, RegistryOptions};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{AMD64, run_git};
+use quorate_support::{AMD64, clean_command, run_git};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -149,7 +149,7 @@ impl Pipeline<'_> {
         variables.as_object_mut().unwrap().extend(self.gitlab.variables.as_object().unwrap().clone());
         fs::write(self.path("variables.yml"), variables.to_string()).unwrap();
 
-        let mut command = Command::new(&self.gitlab.node);
+        let mut command = clean_command(&self.gitlab.node);
         command.arg(&self.gitlab.program).args(jobs).current_dir(self.path("app"));
         command.args(["--force-shell-executor", "--shell-isolation", "--artifacts-to-source=false"]);
         command.args(["--variables-file=../variables.yml", "--no-color"]);

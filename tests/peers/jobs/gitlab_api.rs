@@ -5,11 +5,11 @@
 
 use std::fs;
 use std::path::PathBuf;
-use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use quorate_bed::{CannedResponse, Exchange, ManualServer};
+use quorate_support::clean_command;
 use quorate_support::peers::project::run_successfully;
 use serde_json::json;
 
@@ -69,7 +69,7 @@ impl PipelineFiles {
             return CannedResponse::status(404);
         }
 
-        let mut zip = Command::new("zip");
+        let mut zip = clean_command("zip");
         zip.args(["--quiet", "--recurse-paths", "--symlinks", "-", ".", "--exclude", ".gitlab-ci-reports/*"]);
         CannedResponse::status(200).body("application/zip", run_successfully(zip.current_dir(folder)))
     }

@@ -9,6 +9,7 @@ use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use quorate_support::clean_command;
 use quorate_support::peers::project::run_successfully;
 use serde_json::json;
 
@@ -29,7 +30,7 @@ impl HostedRunner {
     fn with_home(home: &Path) -> Self {
         if home.exists() {
             // Store paths and Go modules are read-only.
-            run_successfully(Command::new("chmod").args(["-R", "u+w"]).arg(home));
+            run_successfully(clean_command("chmod").args(["-R", "u+w"]).arg(home));
             fs::remove_dir_all(home).unwrap();
         }
         fs::create_dir_all(home).unwrap();

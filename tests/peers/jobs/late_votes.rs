@@ -8,7 +8,7 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate_bed::{Auth, RegistryOptions};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{AMD64, ProgramOutput, TestEnv, build_image, run_git};
+use quorate_support::{AMD64, ProgramOutput, TestEnv, build_image, clean_command, run_git};
 use serde_json::Value;
 
 use super::actions::Checkout;
@@ -114,9 +114,9 @@ impl<'a> Project<'a> {
 
     /// A command in the checkout, with the Sigstore of the test bed.
     fn command(&self, program: &Path) -> Command {
-        let mut command = Command::new(program);
-        command.current_dir(self.checkout.path("repository")).env_clear();
-        command.env("PATH", std::env::var_os("PATH").unwrap()).env("HOME", self.checkout.env.folder());
+        let mut command = clean_command(program);
+        command.current_dir(self.checkout.path("repository"));
+        command.env("HOME", self.checkout.env.folder());
         command
             .env("QUORATE_TRUSTED_ROOT", "trusted_root.json")
             .env("QUORATE_SIGNING_CONFIG", "signing_config.json");
@@ -373,7 +373,7 @@ fn run_steps_of_bots() {
     for bot in ["release-please", "semantic-release"] {
         let steps = read_printed_block("release-bots.md", bot);
         let (_, script) = steps.rsplit_once("run: ").unwrap();
-        let mut step = Command::new("bash");
+        let mut step = clean_command("bash");
         step.args(["-ec", &format!("gh() {{ echo \"$@\"; }}; {script}")]).current_dir(folder.path());
         step.env("GITHUB_REPOSITORY", "acme/app").envs(steps.contains("TAG: ").then_some(("TAG", "v1.4.2")));
         let request = ProgramOutput::from_command(&mut step).exits(0).stdout;

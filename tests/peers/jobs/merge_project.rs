@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::Command;
 
 use quorate_bed::{RegistryOptions, client};
-use quorate_support::ProgramOutput;
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
+use quorate_support::{ProgramOutput, clean_command};
 use serde_json::json;
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
@@ -156,9 +156,9 @@ impl<'a> MergeProject<'a> {
     }
 
     pub(super) fn shell(&self, script: &str) -> Command {
-        let mut shell = Command::new("/bin/sh");
+        let mut shell = clean_command("/bin/sh");
         shell.args(["-ec", &self.fill_in_registry(script)]);
-        shell.current_dir(self.checkout.path("repository")).env_clear();
+        shell.current_dir(self.checkout.path("repository"));
         shell.env("HOME", self.checkout.path("home")).env("PATH", self.checkout.search_path());
         shell.envs(self.checkout.environment.iter().cloned());
         shell

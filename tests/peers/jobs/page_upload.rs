@@ -1,10 +1,10 @@
 //! The script that attaches a release page, in a repository with immutable releases.
 
 use std::path::Path;
-use std::process::Command;
 use std::{env, fs};
 
 use libtest_mimic::Trial;
+use quorate_support::clean_command;
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
 
@@ -25,7 +25,7 @@ fn attach_pages(bash: &Path) {
             root.join("tests/peers/actions/stubs/forge").display(),
             env::var("PATH").unwrap()
         );
-        let mut script = Command::new(bash);
+        let mut script = clean_command(bash);
         script.arg(root.join(".github/actions/page/attach.sh")).arg(path(name)).env("PATH", programs);
         script.env("SEEN", folder.path()).env("RELEASES", "https://api.example/repos/acme/app/releases");
         String::from_utf8(run_successfully(script.env("TAG", "v1.4.2").env("TOKEN", "release-secret")))

@@ -2,11 +2,11 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate::attestation::PublicKey;
 use quorate_bed::{Registry, RegistryOptions, client, image};
+use quorate_support::clean_command;
 use quorate_support::peers::process::{ServerProcess, free_address};
 use quorate_support::peers::project::{
     ARCHITECTURES, BUILDERS, BuiltImage, PeerProject, REPOSITORY, run_successfully,
@@ -39,7 +39,7 @@ impl MonitoredProject {
     fn start([rekor, tsa, cosign, python, _]: &[&Path; 5]) -> Self {
         let services = SigstoreServices::start(rekor, tsa, cosign);
         let address = free_address();
-        let mut files = Command::new(python);
+        let mut files = clean_command(python);
         files.args(["-m", "http.server", &address.port().to_string(), "--bind", "127.0.0.1", "--directory"]);
         files.arg(services.path("log"));
         let (files, ()) = ServerProcess::start(&mut files, &services.path("files.txt"), |_| {
@@ -81,7 +81,7 @@ impl MonitoredProject {
         if to.exists() {
             fs::remove_dir_all(&to).unwrap();
         }
-        run_successfully(Command::new("cp").arg("-a").args([from, to]));
+        run_successfully(clean_command("cp").arg("-a").args([from, to]));
         self.services.start_log();
     }
 }
@@ -101,7 +101,7 @@ fn detect_stolen_key(peers: &[&Path; 5]) {
     // Sigstore's own libraries find this key in the same entry, and in the builder's earlier vote.
     let key = fs::read_to_string(project.path(&format!("{thief}.key.pub"))).unwrap();
     let key = image::digest(&PublicKey::from_pem(&key).unwrap().to_der());
-    let mut reader = Command::new(peers[4]);
+    let mut reader = clean_command(peers[4]);
     reader.args([&watched.url, LOG_ORIGIN]).arg(watched.services.path("log.pub"));
     let seen = run_successfully(reader.arg(key.trim_start_matches("sha256:")));
     let index = &found["findings"][0]["index"];

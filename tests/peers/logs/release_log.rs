@@ -4,12 +4,12 @@
 use std::fmt::Write as _;
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Registry, RegistryOptions, client, image};
+use quorate_support::clean_command;
 use quorate_support::peers::project::{
     ARCHITECTURES, BuiltImage, PeerProject, combined_output, run_successfully,
 };
@@ -146,7 +146,7 @@ fn verify_with_aics_tlog(log_project: &ReleaseLogProject, tlog: &Path, proof: &s
     fs::write(path("note"), note).unwrap();
     let (size, root) = (note.lines().nth(1).unwrap(), note.lines().nth(2).unwrap());
     let included = |file: &str| {
-        let mut verify = Command::new(tlog);
+        let mut verify = clean_command(tlog);
         verify.args(["verify-inclusion", "--index", &index, "--size", size, "--root", root, "--leaf"]);
         verify.arg(path(file)).arg("--proof").arg(path("hashes")).output().unwrap()
     };
@@ -155,7 +155,7 @@ fn verify_with_aics_tlog(log_project: &ReleaseLogProject, tlog: &Path, proof: &s
     fs::write(path("another"), [&entry[..], b"x"].concat()).unwrap();
     assert!(!included("another").status.success());
 
-    let mut verify = Command::new(tlog);
+    let mut verify = clean_command(tlog);
     verify.args([
         "verify-checkpoint",
         "--log-key",

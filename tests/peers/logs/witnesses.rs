@@ -3,13 +3,13 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Registry, RegistryOptions, client};
+use quorate_support::clean_command;
 use quorate_support::peers::process::{ServerProcess, free_address};
 use quorate_support::peers::project::{
     ARCHITECTURES, BuiltImage, PeerProject, combined_output, run_successfully,
@@ -79,7 +79,7 @@ impl Witness {
     /// Creates a witness without a log. Its files are `file` with different extensions.
     pub(crate) fn without_log(program: &Path, file: &Path, name: &str) -> Self {
         let (config, address) = (file.with_extension("json"), free_address());
-        let mut init = Command::new(program);
+        let mut init = clean_command(program);
         init.args(["init", "--name", name, "--listen", &address.to_string()]);
         init.arg("--db").arg(file.with_extension("db")).arg("--key-file").arg(file.with_extension("key"));
         let key =
@@ -89,7 +89,7 @@ impl Witness {
 
     /// Adds a log to the configuration. Call this before the witness starts.
     pub(crate) fn add_log(&self, origin: &str, key: &str) {
-        let mut add = Command::new(&self.program);
+        let mut add = clean_command(&self.program);
         run_successfully(
             add.args(["add-log", "--origin", origin, "--vkey", key, "--config"]).arg(&self.config),
         );
@@ -97,7 +97,7 @@ impl Witness {
 
     /// Starts the witness. After a restart, it still has its earlier checkpoints.
     pub(crate) fn start(&mut self) {
-        let mut serve = Command::new(&self.program);
+        let mut serve = clean_command(&self.program);
         serve.args(["serve", "--config"]).arg(&self.config);
         let (running, ()) = ServerProcess::start(&mut serve, &self.config.with_extension("txt"), |_| {
             let answer = client::get(&self.address.to_string(), "/healthz", None).ok()?;
@@ -117,7 +117,7 @@ impl Witness {
 
     /// The reason for each checkpoint that the witness refused and recorded.
     pub(crate) fn refusal_reasons(&self) -> Vec<String> {
-        let mut evidence = Command::new(&self.program);
+        let mut evidence = clean_command(&self.program);
         let kept = run_successfully(evidence.args(["evidence", "--config"]).arg(&self.config));
         let kept: Vec<Value> = serde_json::from_slice(&kept).unwrap();
         kept.iter().map(|kept| kept["reason"].as_str().unwrap().to_owned()).collect()
@@ -244,7 +244,7 @@ fn cosigned_is_taken(fixture: &WitnessFixture, tlog: &Path) {
     let theirs = |note: &str, wanted: usize, of: &[&str]| {
         let file = fixture.project.path("checkpoint");
         fs::write(&file, note).unwrap();
-        let mut verify = Command::new(tlog);
+        let mut verify = clean_command(tlog);
         verify.args(["verify-checkpoint", "--log-key", &fixture.services.log_key(), "--origin", LOG_ORIGIN]);
         verify.args(of.iter().flat_map(|key| ["--witness-key", key]));
         verify.args(["--quorum", &wanted.to_string(), "--note"]).arg(file).output().unwrap()
@@ -351,9 +351,9 @@ fn verify_with_other_tools(fixture: &WitnessFixture, cosign: &Path, [node, modul
         save_bundle(&fixture.project, "whole.json", &bundle),
         save_bundle(&fixture.project, "unsigned.json", &unsigned),
     ];
-    let mut js = Command::new(node);
+    let mut js = clean_command(node);
     js.arg(verifier_script("verify.cjs")).arg(modules);
-    let mut py = Command::new(python);
+    let mut py = clean_command(python);
     py.args(["-I", "-W", "ignore"]).arg(verifier_script("verify.py"));
     for mut verifier in [js, py] {
         let lines = String::from_utf8(run_successfully(verifier.args([&root, &key]).args(&files))).unwrap();

@@ -2,9 +2,9 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
+use quorate_support::clean_command;
 use quorate_support::peers::project::{quorate_command, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 
@@ -20,8 +20,8 @@ fn lint_man_pages(mandoc: &Path) {
     let listed = run_successfully(quorate_command().arg("man").arg(folder.path()));
     let files: Vec<&str> = std::str::from_utf8(&listed).unwrap().lines().collect();
     assert!(files.len() > 15, "{files:?}");
-    assert_eq!(run_successfully(Command::new(mandoc).args(["-T", "lint", "-W", "error"]).args(&files)), b"");
-    let page = run_successfully(Command::new(mandoc).args(["-T", "utf8", "-O", "width=100"]).arg(files[0]));
+    assert_eq!(run_successfully(clean_command(mandoc).args(["-T", "lint", "-W", "error"]).args(&files)), b"");
+    let page = run_successfully(clean_command(mandoc).args(["-T", "utf8", "-O", "width=100"]).arg(files[0]));
     // By convention, the last line of a manual page begins with the version.
     let page = String::from_utf8(page).unwrap();
     let last = page.trim_end().lines().next_back().unwrap();
@@ -48,7 +48,7 @@ fn bash_completes(bash: &Path) {
             before[before.len() - 1],
         );
         fs::write(&file, run).unwrap();
-        let replied = run_successfully(Command::new(bash).arg("--norc").arg(file.path()));
+        let replied = run_successfully(clean_command(bash).arg("--norc").arg(file.path()));
         assert_eq!(String::from_utf8(replied).unwrap(), format!("{offered}\n"), "{words}");
     }
 }

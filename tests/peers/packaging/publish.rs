@@ -14,7 +14,7 @@ use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, keyless_root};
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{AMD64, ARM64, ProgramOutput, TestEnv, describe_cell};
+use quorate_support::{AMD64, ARM64, ProgramOutput, TestEnv, clean_command, describe_cell};
 
 use super::pinned_copy;
 
@@ -60,7 +60,7 @@ fn make_images(folder: &Path) {
 }
 
 fn dist_command() -> Command {
-    Command::new(format!("{ROOT}/.ci/dist"))
+    clean_command(format!("{ROOT}/.ci/dist"))
 }
 
 fn release_own_image(crane: &Path) {
@@ -71,7 +71,7 @@ fn release_own_image(crane: &Path) {
     env.write("root.json", root.to_string());
     make_images(env.folder());
     make_packages(env.folder());
-    let head = run_successfully(Command::new("git").args(["-C", ROOT, "rev-parse", "HEAD"]));
+    let head = run_successfully(clean_command("git").args(["-C", ROOT, "rev-parse", "HEAD"]));
     let commit = String::from_utf8(head).unwrap().trim().to_owned();
     let image = format!("{}/acme/quorate", env.host());
     let tag = format!("v{VERSION}");
@@ -84,7 +84,6 @@ fn release_own_image(crane: &Path) {
         let mut command = env.script_command(Path::new(ROOT).join(".ci/publish").as_path(), words);
         command
             .env("IMAGE", &image)
-            .env_remove("POLICY")
             .env("GITHUB_REPOSITORY", PROJECT)
             .env("GITHUB_REF_NAME", git_tag)
             .env("GITHUB_SHA", &commit)
@@ -160,7 +159,7 @@ fn make_packages(folder: &Path) -> String {
         printf '#!/bin/sh\necho %s\n' "$name" | install /dev/stdin "$name/quorate"
         tar --create --sort=name --mtime=@0 "$name" | gzip --no-name >"$name.tar.gz"
     done"#;
-    run_successfully(Command::new("bash").args(["-euc", archives, VERSION]).current_dir(folder));
+    run_successfully(clean_command("bash").args(["-euc", archives, VERSION]).current_dir(folder));
     String::from_utf8(run_successfully(dist_command().arg("packages").arg(folder))).unwrap()
 }
 
@@ -192,7 +191,6 @@ fn stage_on_npm() {
     let mut publish = env.script_command(Path::new(ROOT).join(".ci/publish").as_path(), &["npm", "."]);
     publish
         .env("PATH", format!("{}:{}", env.path("tools").display(), std::env::var("PATH").unwrap()))
-        .env_remove("POLICY")
         .env("GITHUB_REPOSITORY", PROJECT)
         .env("GITHUB_REF_NAME", format!("v{VERSION}"))
         .env("GITHUB_SHA", quorate_support::COMMIT);
@@ -210,7 +208,7 @@ fn download_program() {
     let folder = tempfile::tempdir().unwrap();
     make_packages(folder.path());
     let bash = |script: &str| {
-        let mut bash = Command::new("bash");
+        let mut bash = clean_command("bash");
         bash.args(["-ec", script]).current_dir(&folder).env("ROOT", ROOT).env("SOURCE", ROOT);
         bash.env("PATH", format!("{}/tools:/usr/bin:/bin", folder.path().display()));
         ProgramOutput::from_command(bash.env("QUORATE_JOB_SOURCE", "git.example/acme/quorate@0123"))
@@ -244,7 +242,7 @@ fn build_previous_release() {
     fs::create_dir_all(env.path("project/.ci")).unwrap();
     fs::copy(format!("{ROOT}/.ci/publish"), env.path("project/.ci/publish")).unwrap();
     let git = |words: &[&str]| {
-        let mut git = Command::new("git");
+        let mut git = clean_command("git");
         git.args(["-c", "user.name=a", "-c", "user.email=a@r.example"]).args(words);
         run_successfully(git.current_dir(env.path("project")).env("HOME", env.folder()));
     };
@@ -263,7 +261,7 @@ fn build_previous_release() {
         git(&["commit", "--quiet", "--message", version]);
         git(&["tag", version]);
         let gate = env.path(&format!("gate-{version}"));
-        let mut publish = Command::new(env.path("project/.ci/publish"));
+        let mut publish = clean_command(env.path("project/.ci/publish"));
         run_successfully(publish.arg("gate").arg(&gate).env("PATH", &path).env("HOME", env.folder()));
         assert_eq!(fs::read_to_string(gate.join("bin/quorate")).unwrap(), before, "{version}");
     }

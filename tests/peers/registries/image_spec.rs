@@ -2,10 +2,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::{Registry, RegistryOptions, client, image};
+use quorate_support::clean_command;
 use quorate_support::peers::project::{ARCHITECTURES, BuiltImage, PeerProject, REPOSITORY, combined_output};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
@@ -77,7 +77,7 @@ fn valid_by_the_image_spec(check: &Path) {
 /// Validates the documents, and returns one line for each.
 fn validate(check: &Path, folder: &Path, documents: &[(&str, &[u8])]) -> Vec<String> {
     fs::create_dir(folder).unwrap();
-    let mut command = Command::new(check);
+    let mut command = clean_command(check);
     for (position, (media_type, bytes)) in documents.iter().enumerate() {
         let file = folder.join(position.to_string());
         fs::write(&file, bytes).unwrap();

@@ -2,10 +2,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::{client, image};
+use quorate_support::clean_command;
 use quorate_support::peers::clients::Skopeo;
 use quorate_support::peers::project::{ARCHITECTURES, PeerProject, REPOSITORY, run_successfully};
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
@@ -54,7 +54,7 @@ impl<'a> GoldenStore<'a> {
     fn new(golden: &'a Path, project: &PeerProject) -> Self {
         let root = project.path("root");
         fs::create_dir_all(root.join("nix/store")).unwrap();
-        let mut tar = Command::new("tar");
+        let mut tar = clean_command("tar");
         tar.arg("-xpf").arg(golden.join("store.tar")).arg("-C").arg(root.join("nix/store"));
         run_successfully(&mut tar);
         Self { golden, root }
@@ -72,7 +72,7 @@ impl<'a> GoldenStore<'a> {
 impl Drop for GoldenStore<'_> {
     /// Store paths are read-only, so only root could remove them otherwise.
     fn drop(&mut self) {
-        let _ = Command::new("chmod").args(["-R", "u+w"]).arg(&self.root).status();
+        let _ = clean_command("chmod").args(["-R", "u+w"]).arg(&self.root).status();
     }
 }
 
@@ -102,7 +102,7 @@ fn push_golden_images(golden: &Path, registry: &RealRegistry, skopeo: &Path, bui
         let reference = format!("{}:git-1-{architecture}", project.repository());
         let client = Skopeo::new(skopeo, registry, &project);
         assert_eq!(image::digest(&client.fetch_manifest(&reference)), foretold.as_str().unwrap());
-        let mut inspect = Command::new(skopeo);
+        let mut inspect = clean_command(skopeo);
         inspect.args(["--insecure-policy", "inspect", "--tls-verify=false", "--override-os", "linux"]);
         inspect.args(["--override-arch", architecture]).arg(format!("docker://{reference}"));
         let inspected: Value = serde_json::from_slice(&run_successfully(&mut inspect)).unwrap();
@@ -110,7 +110,7 @@ fn push_golden_images(golden: &Path, registry: &RealRegistry, skopeo: &Path, bui
         assert_eq!(inspected["Architecture"], architecture);
         assert_eq!(inspected["Layers"].as_array().unwrap().len(), 2);
 
-        let mut pull = Command::new(buildah);
+        let mut pull = clean_command(buildah);
         pull.arg("--root").arg(project.path("storage")).arg("--runroot").arg(project.path("run"));
         pull.args(["--storage-driver", "vfs", "pull", "--tls-verify=false", "--policy", "always"]);
         pull.args(["--arch", architecture, &reference]).env("HOME", project.path(""));

@@ -4,10 +4,11 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output};
+use std::process::Output;
 
 use libtest_mimic::Trial;
 use quorate_bed::image;
+use quorate_support::clean_command;
 use quorate_support::peers::{Peer, Peers};
 
 /// The subcommand that makes this program act as the client.
@@ -59,7 +60,7 @@ fn run_suite(suite: &Path) {
 /// Runs the client with the arguments that the suite's protocol defines.
 fn run_client(case: &Path, artifact: &str) -> Output {
     let text = |name: &str, default: &str| fs::read_to_string(case.join(name)).unwrap_or(default.to_owned());
-    let mut command = Command::new(std::env::current_exe().unwrap());
+    let mut command = clean_command(std::env::current_exe().unwrap());
     command.arg(COMMAND).arg("--bundle").arg(case.join("bundle.sigstore.json"));
     if case.join("key.pub").exists() {
         command.arg("--key").arg(case.join("key.pub"));

@@ -9,6 +9,7 @@ use std::process::Command;
 
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Issuer, client, fulcio_authority};
+use quorate_support::clean_command;
 use quorate_support::peers::Peer;
 use quorate_support::peers::process::{ServerProcess, free_address};
 use quorate_support::peers::project::{ARCHITECTURES, BuiltImage, COMMIT, PeerProject, SEQUENCE};
@@ -63,7 +64,7 @@ impl KeylessServices {
         let [http, grpc, log] = [(); 3].map(|()| free_address());
 
         let certificates = is_logged.then(|| {
-            let mut command = Command::new(ct_log);
+            let mut command = clean_command(ct_log);
             command.arg(log.to_string()).arg(file("root.pem")).arg(file("ct.pub"));
             let (certificates, ()) = ServerProcess::start(&mut command, &file("ct.txt"), |_| {
                 let answer = client::get(&log.to_string(), "/test/ct/v1/get-sth", None).ok()?;
@@ -72,7 +73,7 @@ impl KeylessServices {
             certificates
         });
 
-        let mut command = Command::new(fulcio);
+        let mut command = clean_command(fulcio);
         command.args(["serve", "--host=127.0.0.1", "--grpc-host=127.0.0.1", "--ca=fileca"]);
         command.arg(format!("--port={}", http.port())).arg(format!("--grpc-port={}", grpc.port()));
         command.arg("--fileca-cert").arg(file("fulcio.pem")).arg("--fileca-key").arg(file("fulcio.key"));

@@ -8,6 +8,7 @@ use std::process::Command;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, Registry, RegistryOptions, RekorV1, Tsa, keyless_root};
+use quorate_support::clean_command;
 use quorate_support::peers::project::{
     ARCHITECTURES, BuiltImage, COMMIT, PeerProject, SEQUENCE, run_successfully,
 };
@@ -31,7 +32,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             [Peer::Node, Peer::NodeSigstore],
             move |[node, modules]| {
                 check_with_verifier(version, |root, san, issuer, bundles| {
-                    let mut command = Command::new(node);
+                    let mut command = clean_command(node);
                     command.arg(verifier_script("verify.cjs")).arg(modules).arg(root);
                     command.arg(format!("{san},{issuer}")).args(bundles);
                     command
@@ -43,7 +44,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             [Peer::PythonSigstore],
             move |[python]| {
                 check_with_verifier(version, |root, san, issuer, bundles| {
-                    let mut command = Command::new(python);
+                    let mut command = clean_command(python);
                     command.args(["-I", "-W", "ignore"]).arg(verifier_script("keyless.py")).arg("verify");
                     command.arg(root).args([san, issuer]).args(bundles);
                     command
@@ -227,7 +228,7 @@ fn count_python_signature(python: &Path, version: u8) {
     });
     let [config, statement] = [("config.json", config), ("statement.json", statement)]
         .map(|(name, content)| save_bundle(project, name, &content));
-    let mut sign = Command::new(python);
+    let mut sign = clean_command(python);
     sign.args(["-I", "-W", "ignore"]).arg(verifier_script("keyless.py")).arg("sign");
     let bundle = run_successfully(sign.arg(config).arg(keyless_project.write_token()).arg(statement));
     fs::write(project.path("bundle.json"), bundle).unwrap();

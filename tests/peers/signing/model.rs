@@ -3,9 +3,10 @@
 //! `model/decide.py` is based only on docs/policy.md and docs/concepts.md, and not on the Rust code.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
 use libtest_mimic::Trial;
+use quorate_support::clean_command;
 use quorate_support::peers::{Peer, Peers};
 
 /// Each seed gives one stream of `CASES` cases.
@@ -15,7 +16,7 @@ const CASES: usize = 8_000;
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("a_second_model_of_the_decision_holds_to_the_docs", [Peer::Python], |[python]| {
-            let judged = Command::new(python).arg("-B").arg(script("test_decide.py")).output().unwrap();
+            let judged = clean_command(python).arg("-B").arg(script("test_decide.py")).output().unwrap();
             assert!(judged.status.success(), "{}", output_text(&judged));
         }),
         peers.trial("decisions_equal_those_of_a_second_model", [Peer::Python, Peer::UnitTests], |peers| {
@@ -37,8 +38,8 @@ fn script(name: &str) -> PathBuf {
 fn compare(python: &Path, writer: &Path, seed: u64) {
     let folder = tempfile::tempdir().unwrap();
     let pipe = folder.path().join("cases");
-    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
-    let writing = Command::new(writer)
+    assert!(clean_command("mkfifo").arg(&pipe).status().unwrap().success());
+    let writing = clean_command(writer)
         .args(["policy::tests::second_model::random_cases_reach_every_verdict_and_are_written", "--exact"])
         .env("QUORATE_MODEL_CASES", &pipe)
         .env("QUORATE_MODEL_COUNT", CASES.to_string())
@@ -47,7 +48,7 @@ fn compare(python: &Path, writer: &Path, seed: u64) {
         .stdout(Stdio::piped())
         .spawn()
         .unwrap();
-    let judged = Command::new(python).arg("-B").arg(script("decide.py")).arg(&pipe).output().unwrap();
+    let judged = clean_command(python).arg("-B").arg(script("decide.py")).arg(&pipe).output().unwrap();
     let written = writing.wait_with_output().unwrap();
     let output = output_text(&judged);
     assert!(judged.status.success(), "seed {seed}: {output}");

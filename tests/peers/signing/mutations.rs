@@ -8,7 +8,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Range;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::{env, fs};
 
 use base64::Engine;
@@ -18,6 +18,7 @@ use quorate::attestation::verify::verify_attestation;
 use quorate::attestation::{
     AcceptedSigner, Bundle, CertificateIdentity, CertificateMatcher, PublicKey, SigstoreTrust,
 };
+use quorate_support::clean_command;
 use quorate_support::peers::project::combined_output;
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
@@ -654,7 +655,7 @@ fn compare_on_mutants(python: &Path, keyless: bool, rekor: u8, table: &str) {
     fs::write(project.path("mutants"), lines).unwrap();
     // The results go to a file, because a pipe would fill up before it is read.
     let answers = project.path("answers");
-    let mut peer = Command::new(python);
+    let mut peer = clean_command(python);
     peer.args(["-I", "-W", "ignore"]);
     if keyless {
         peer.arg(verifier_script("keyless.py"))

@@ -3,13 +3,13 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{RekorV1, Tuf, keyless_root};
+use quorate_support::clean_command;
 use quorate_support::peers::project::{
     ARCHITECTURES, BuiltImage, COMMIT, PeerProject, combined_output, run_successfully,
 };
@@ -106,11 +106,11 @@ impl<'a> Kyverno<'a> {
         }
         fs::write(self.project.path("pod.yaml"), pod.to_string()).unwrap();
         fs::write(self.project.path("policy.yaml"), &self.policy).unwrap();
-        let mut apply = Command::new(self.program);
+        let mut apply = clean_command(self.program);
         apply
             .args(["apply", "policy.yaml", "--resource", "pod.yaml", "--registry"])
             .current_dir(self.project.path(""));
-        let output = apply.env_clear().env("HOME", self.project.path("")).output().unwrap();
+        let output = apply.env("HOME", self.project.path("")).output().unwrap();
         let expected = if output.status.success() { "pass: 1, fail: 0" } else { "the image has no record" };
         assert!(combined_output(&output).contains(expected), "{}", combined_output(&output));
         output.status.success()

@@ -8,6 +8,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use libtest_mimic::Trial;
 use quorate_bed::{Fulcio, Registry, RegistryOptions, RekorV1, client, keyless_root};
+use quorate_support::clean_command;
 use quorate_support::peers::project::{ARCHITECTURES, BuiltImage, PeerProject, REPOSITORY, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 use serde_json::{Value, json};
@@ -22,7 +23,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
                 [Peer::Node, Peer::NodeSigstore],
                 move |[node, modules]| {
                     let verifier = |root: &Path, key: &Path, bundles: &[PathBuf]| {
-                        let mut command = Command::new(node);
+                        let mut command = clean_command(node);
                         command
                             .arg(verifier_script("verify.cjs"))
                             .arg(modules)
@@ -39,7 +40,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
                 [Peer::PythonSigstore],
                 move |[python]| {
                     let verifier = |root: &Path, key: &Path, bundles: &[PathBuf]| {
-                        let mut command = Command::new(python);
+                        let mut command = clean_command(python);
                         command.args(["-I", "-W", "ignore"]).arg(verifier_script("verify.py"));
                         command.args([root, key]).args(bundles);
                         command
@@ -65,7 +66,7 @@ fn takes_no_key(python: &Path) {
         // A trusted root without a certificate authority would be refused before any bundle.
         let root = keyless_root(&[&project.log], &[], &[], &[&Fulcio::start(&[])]);
         let root = save_bundle(&project, "root.json", &root);
-        let mut command = Command::new(python);
+        let mut command = clean_command(python);
         command.args(["-I", "-W", "ignore"]).arg(verifier_script("keyless.py")).arg("verify");
         command.arg(root).args([SAN, ISSUER]);
         let output = run_successfully(command.arg(save_bundle(&project, "bundle.json", &bundles[0])));

@@ -4,10 +4,11 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 
 use libtest_mimic::Trial;
 use quorate_bed::client;
+use quorate_support::clean_command;
 use quorate_support::peers::project::{
     ARCHITECTURES, BuiltImage, COMMIT, PeerProject, REPOSITORY, combined_output, run_successfully,
 };
@@ -162,7 +163,7 @@ fn verify_with_other_tools(
         verify.arg(format!("{}@{}", project.repository(), build.image.manifest_digest)).output().unwrap()
     };
     let by_python = |san: &str, issuer: &str, bundles: &[PathBuf]| {
-        let mut verify = Command::new(python);
+        let mut verify = clean_command(python);
         verify.args(["-I", "-W", "ignore"]).arg(verifier_script("keyless.py")).arg("verify");
         let output = run_successfully(verify.arg(&root).args([san, issuer]).args(bundles));
         String::from_utf8(output).unwrap().lines().map(str::to_owned).collect::<Vec<_>>()

@@ -15,6 +15,7 @@ use std::{fs, mem};
 use libtest_mimic::Trial;
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Fault, FaultAction, Gate, Registry as Front, client};
+use quorate_support::clean_command;
 use quorate_support::peers::process::{ServerProcess, free_address};
 use quorate_support::peers::project::{ARCHITECTURES, BuiltImage, PeerProject, REPOSITORY, combined_output};
 use quorate_support::peers::registries::RealRegistry;
@@ -220,7 +221,7 @@ impl KillableRegistry {
     }
 
     fn olareg(program: &Path, folder: &Path, address: SocketAddr) -> Command {
-        let mut command = Command::new(program);
+        let mut command = clean_command(program);
         command.args(["serve", "--store-type", "dir", "--dir"]).arg(folder.join("store"));
         command.args(["--addr", "127.0.0.1", "--port"]).arg(address.port().to_string());
         command
@@ -235,8 +236,8 @@ impl KillableRegistry {
         );
         let file = folder.join("config.yml");
         fs::write(&file, config).unwrap();
-        let mut command = Command::new(program);
-        command.arg("serve").arg(file).env_remove("OTEL_EXPORTER_OTLP_ENDPOINT");
+        let mut command = clean_command(program);
+        command.arg("serve").arg(file);
         command
     }
 

@@ -3,13 +3,12 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_support::peers::process::{ServerProcess, free_address, path_with_programs};
 use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, ProgramOutput, Release, TestEnv};
+use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, ProgramOutput, Release, TestEnv, clean_command};
 use serde_json::Value;
 
 use crate::jobs::manual::read_printed_block;
@@ -63,8 +62,8 @@ fn vote_through_vault([vault]: [&Path; 1]) {
     let address = free_address();
     let url = format!("http://{address}");
     let command = |arguments: &str| {
-        let mut command = Command::new(vault);
-        command.args(arguments.split(' ')).env_clear().env("HOME", env.folder());
+        let mut command = clean_command(vault);
+        command.args(arguments.split(' ')).env("HOME", env.folder());
         // Otherwise, a library of Vault starts a D-Bus daemon.
         command.envs([
             ("VAULT_ADDR", &*url),

@@ -17,5 +17,5 @@ pub mod webhook_process;
 pub mod webhook_replica;
 
 pub use quorate_bed::waiting;
-pub use run::{ProgramOutput, clean_command, quorate_program, run_git};
+pub use run::{ProgramOutput, clean_command, quorate_program, run_git, variables_of};
 pub use test_env::*;

@@ -45,6 +45,11 @@ pub fn clean_command(program: impl AsRef<OsStr>) -> Command {
     command
 }
 
+/// The variables of a command, for a program that wraps it.
+pub fn variables_of(command: &Command) -> impl Iterator<Item = (&OsStr, &OsStr)> {
+    command.get_envs().filter_map(|(name, value)| Some((name, value?)))
+}
+
 /// The result of a program run.
 pub struct ProgramOutput {
     pub code: i32,

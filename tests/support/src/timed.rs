@@ -4,7 +4,7 @@ use std::fs;
 use std::process::{Command, Output};
 use std::time::{Duration, Instant};
 
-use crate::clean_command;
+use crate::{clean_command, variables_of};
 
 pub struct Measurement {
     pub elapsed: Duration,
@@ -20,12 +20,7 @@ pub fn measure_command(command: &Command) -> Measurement {
     timed.args(["-q", "-f", "%M", "-o"]).arg(file.path());
     timed.arg(command.get_program()).args(command.get_args());
     timed.current_dir(command.get_current_dir().unwrap());
-    for (name, value) in command.get_envs() {
-        match value {
-            Some(value) => timed.env(name, value),
-            None => timed.env_remove(name),
-        };
-    }
+    timed.envs(variables_of(command));
     let begun = Instant::now();
     let output = timed.output().unwrap();
     let took = begun.elapsed();

@@ -44,7 +44,7 @@ fn the_program_of_this_machine_runs() {
     let path = directory.path().join("true");
     std::fs::write(&path, minimal_elf(std::env::consts::ARCH)).expect("written");
     std::fs::set_permissions(&path, PermissionsExt::from_mode(0o755)).expect("executable");
-    let status = std::process::Command::new(&path).status().expect("it runs");
+    let status = std::process::Command::new(&path).env_clear().status().expect("it runs");
     assert_eq!(status.code(), Some(0));
 }
 

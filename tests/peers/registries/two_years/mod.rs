@@ -9,12 +9,11 @@ mod project;
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
-use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{ProgramOutput, TestEnv};
+use quorate_support::{ProgramOutput, TestEnv, clean_command};
 
 use self::events::{EVENTS, Event};
 use self::project::Project;
@@ -85,5 +84,5 @@ fn play_pairs(program: &Path, (first_name, first): Event) {
 /// Replaces the folder `to` by a copy of `from`.
 fn copy_folder(from: &Path, to: &Path) {
     fs::remove_dir_all(to).unwrap();
-    ProgramOutput::from_command(Command::new("cp").arg("-Rp").args([from, to])).exits(0);
+    ProgramOutput::from_command(clean_command("cp").arg("-Rp").args([from, to])).exits(0);
 }

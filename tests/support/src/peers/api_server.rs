@@ -11,11 +11,11 @@ use std::time::{Duration, Instant};
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::TestEnv;
 use crate::peers::Peer;
 use crate::peers::process::{ServerProcess, free_address};
 use crate::peers::project::combined_output;
 use crate::webhook_process::WebhookProcess;
+use crate::{TestEnv, clean_command};
 
 pub const API_SERVER_PEERS: [Peer; 3] = [Peer::Etcd, Peer::KubeApiserver, Peer::Kubectl];
 pub const ADMIN_TOKEN: &str = "of-the-test";
@@ -40,7 +40,7 @@ impl ApiServer {
         let [clients, peers, address] = [(); 3].map(|()| free_address());
         let [clients, peers] = [clients, peers].map(|address| format!("http://{address}"));
 
-        let mut command = Command::new(etcd);
+        let mut command = clean_command(etcd);
         command.arg("--data-dir").arg(file("etcd"));
         command.args(["--listen-client-urls", &clients, "--advertise-client-urls", &clients]);
         command.args(["--listen-peer-urls", &peers, "--initial-advertise-peer-urls", &peers]);
@@ -56,7 +56,7 @@ impl ApiServer {
             .output();
         assert!(key.unwrap().status.success());
         fs::write(file("tokens"), format!("{ADMIN_TOKEN},admin,1,system:masters\n")).unwrap();
-        let mut command = Command::new(server);
+        let mut command = clean_command(server);
         command.args([
             "--etcd-servers",
             &clients,
@@ -179,9 +179,9 @@ impl ApiServer {
 
 /// `kubectl`, with the server that has its files in `folder`.
 fn new_kubectl_command(kubectl: &Path, server: SocketAddr, folder: &Path) -> Command {
-    let mut command = Command::new(kubectl);
+    let mut command = clean_command(kubectl);
     command.args(["--server", &format!("https://{server}"), "--token", ADMIN_TOKEN]);
     command.arg("--certificate-authority").arg(folder.join("certificates/apiserver.crt"));
-    command.env("HOME", folder).env_remove("KUBECONFIG");
+    command.env("HOME", folder);
     command
 }

@@ -5,6 +5,7 @@ use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
+use crate::clean_command;
 use crate::peers::Peer;
 use crate::peers::project::{PeerProject, run_successfully};
 use crate::peers::registries::RealRegistry;
@@ -281,14 +282,13 @@ impl RegistryTool {
 
     /// The program, and what comes before its verbs where they are about these repositories.
     pub fn command(&self, references: &[&str]) -> Command {
-        let mut command = Command::new(&self.program);
+        let mut command = clean_command(&self.program);
         command
             .stdin(Stdio::null())
             .env("HOME", &self.home)
             .env("DOCKER_CONFIG", &self.home)
             .env("BUILDX_CONFIG", &self.home)
-            .env("REGISTRY_AUTH_FILE", self.home.join("config.json"))
-            .env_remove("XDG_RUNTIME_DIR");
+            .env("REGISTRY_AUTH_FILE", self.home.join("config.json"));
         let hosts = references.iter().filter_map(|reference| reference.split('/').next());
         match self.peer {
             Peer::Regctl => {
@@ -331,7 +331,7 @@ impl Skopeo {
     }
 
     fn command(&self, verb: &str, flag_prefix: &str) -> Command {
-        let mut command = Command::new(&self.program);
+        let mut command = clean_command(&self.program);
         command.args(["--insecure-policy", verb]).env("REGISTRY_AUTH_FILE", &self.auth_file);
         command.envs(self.proxy.iter().map(|proxy| ("HTTPS_PROXY", proxy))).arg(match &self.ca_folder {
             None => format!("--{flag_prefix}tls-verify=false"),

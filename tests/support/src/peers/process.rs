@@ -9,6 +9,8 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 use std::{env, fs, io};
 
+use crate::clean_command;
+
 /// After this, a server is not going to start, even on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -53,7 +55,7 @@ impl ServerProcess {
 
     /// Sends it a signal: `STOP` freezes it, `CONT` lets it go on.
     pub fn send_signal(&self, name: &str) {
-        let sent = Command::new("kill").arg(format!("-{name}")).arg(self.child.id().to_string()).status();
+        let sent = clean_command("kill").arg(format!("-{name}")).arg(self.child.id().to_string()).status();
         assert!(sent.unwrap().success(), "kill -{name}");
     }
 }

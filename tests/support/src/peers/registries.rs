@@ -12,6 +12,7 @@ use quorate_bed::{TlsAuthority, TokenService};
 use serde_json::json;
 use tempfile::TempDir;
 
+use crate::clean_command;
 use crate::peers::process::{ServerProcess, free_address};
 use crate::peers::project::{OWNER, run_successfully};
 use crate::peers::proxy;
@@ -101,8 +102,8 @@ impl RealRegistry {
             let _ = writeln!(config, "auth: {{htpasswd: {{realm: test, path: {users}}}}}");
         }
         let config = file("config.yml", &config);
-        let mut command = Command::new(program);
-        command.args(["serve", &config]).env_remove("OTEL_EXPORTER_OTLP_ENDPOINT");
+        let mut command = clean_command(program);
+        command.args(["serve", &config]);
         let mut registry = Self::start_process(folder, &mut command, |log| {
             let address = log.split_once("listening on ")?.1.split_once('"')?.0;
             Some(address.trim_end_matches(", tls").to_owned())
@@ -123,7 +124,7 @@ impl RealRegistry {
     pub fn start_olareg(program: &Path) -> Self {
         // It does not say which port it was given.
         let address = free_address();
-        let mut command = Command::new(program);
+        let mut command = clean_command(program);
         command.args(["serve", "--store-type", "mem", "--api-delete", "--addr", "127.0.0.1", "--port"]);
         command.arg(address.port().to_string());
         Self::start_process(tempfile::tempdir().unwrap(), &mut command, |_| {
@@ -143,7 +144,7 @@ impl RealRegistry {
         let config_file = folder.path().join("config.json");
         fs::write(&config_file, config.to_string()).unwrap();
 
-        let mut command = Command::new(program);
+        let mut command = clean_command(program);
         command.arg("serve").arg(config_file);
         Self::start_process(folder, &mut command, |_| {
             TcpStream::connect(address).ok().map(|_| address.to_string())
@@ -169,7 +170,7 @@ impl RealRegistry {
         );
         fs::write(folder.path().join("app.ini"), settings).unwrap();
         let gitea = |arguments: &[&str]| {
-            let mut command = Command::new(program);
+            let mut command = clean_command(program);
             command.env("HOME", folder.path()).arg("--work-path").arg(folder.path());
             command.arg("--config").arg(folder.path().join("app.ini")).args(arguments);
             command

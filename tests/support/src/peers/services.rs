@@ -14,6 +14,7 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use serde_json::Value;
 use tempfile::TempDir;
 
+use crate::clean_command;
 use crate::peers::process::{ServerProcess, free_address};
 use crate::peers::project::{PeerProject, run_successfully};
 use crate::peers::registries::RealRegistry;
@@ -58,7 +59,7 @@ impl SigstoreServices {
         fs::write(file("log.pub"), to_pem("PUBLIC KEY", &public)).unwrap();
 
         let [http, grpc, metrics] = [(); 3].map(|()| free_address());
-        let mut command = Command::new(rekor);
+        let mut command = clean_command(rekor);
         command.args(["serve", "--hostname", LOG_ORIGIN]);
         for (flag, address) in [("http-port", http), ("grpc-port", grpc), ("http-metrics-port", metrics)] {
             command.arg(format!("--{flag}={}", address.port()));
@@ -68,7 +69,7 @@ impl SigstoreServices {
         command.args(["--checkpoint-interval=100ms", "--batch-max-age=50ms"]);
 
         let stamps = free_address();
-        let mut authority = Command::new(tsa);
+        let mut authority = clean_command(tsa);
         authority.args([
             "serve",
             "--host=127.0.0.1",
