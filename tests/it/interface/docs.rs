@@ -281,7 +281,7 @@ fn the_figures_in_the_readme_are_measured() {
     let nix_image = "push releases of 120 MB in 100 layers";
     // Each figure with its table, and a part of the names of its rows.
     for (what, table, work) in [
-        ("push an image of Nix, 120 MB in 100 layers", nix_image, ", first push |"),
+        ("push a Nix-built image, 120 MB in 100 layers", nix_image, ", first push |"),
         (
             "push its next release, with the [layer cache](docs/images.md#the-layer-cache)",
             nix_image,
