@@ -94,6 +94,7 @@ impl BuildPair {
         script.env("PATH", env::join_paths(buildkit.chain(env::split_paths(&path))).unwrap());
         script.envs([("BUILDER", builder), ("HIDDEN", hidden), ("BUILD_IMAGE", BUILD_IMAGE)]);
         script
+            .env("HOME", &self.folder)
             .env("SHARED", &self.folder)
             .env("FIXES", folder.join("fixes"))
             .env("RESULT", folder.join("result"));

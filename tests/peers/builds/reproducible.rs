@@ -76,7 +76,7 @@ impl Checkout {
     pub(crate) fn run_script(&self, script: &str) -> String {
         let mut run = clean_command("sh");
         run.arg(script).current_dir(self.path("")).env("SOURCE_DATE_EPOCH", "1763700000");
-        run.env("RESULT", self.path("result"));
+        run.env("RESULT", self.path("result")).env("HOME", &self.env_folder);
         run_successfully(self.with_own_storage(&mut run));
         format!("{}/result", self.name)
     }
