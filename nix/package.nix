@@ -13,6 +13,9 @@ rustPlatform.buildRustPackage {
   cargoLock.lockFile = ../Cargo.lock;
   env.QUORATE_VERSION_COMMIT = sourceCommit;
   cargoBuildFlags = [ "--package=quorate" ];
+  # Another version of zstd may change the digests of images, so the crate must compile its own. By default, nixpkgs 26.11
+  # makes it look for the zstd of the system. Earlier versions ignore this attribute.
+  dontCargoUseSystemLibs = true;
   # The tests are a check of the flake, so an installation does not wait for them.
   doCheck = false;
   nativeBuildInputs = [ installShellFiles ];

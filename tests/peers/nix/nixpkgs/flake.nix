@@ -46,7 +46,11 @@
         {
           callPackage = path: _: import path {
             inherit lib;
-            rustPlatform.buildRustPackage = make;
+            # With nixpkgs 26.11, the crate zstd-sys would otherwise fail to find pkg-config.
+            rustPlatform.buildRustPackage =
+              arguments:
+              assert arguments.dontCargoUseSystemLibs or false;
+              make arguments;
             stdenv = {
               buildPlatform.canExecute = host: host == system;
               hostPlatform = system;
