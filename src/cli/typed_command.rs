@@ -1,6 +1,7 @@
 //! The command line as the user typed it, for hints that print the next command.
 
 use std::ffi::OsString;
+use std::fmt::Display;
 use std::path::Path;
 use std::sync::LazyLock;
 
@@ -113,8 +114,14 @@ impl TypedCommand {
 
     /// This command with another value for an option, or without the option.
     pub(super) fn with_replaced_option(&self, name: &str, value: Option<&str>) -> Option<String> {
+        let replacement: Vec<&str> = value.into_iter().flat_map(|value| [name, value]).collect();
+        self.without_option(name).with_options(&replacement)
+    }
+
+    /// This command without an option that takes a value.
+    pub(super) fn without_option(&self, name: &str) -> Self {
         let mut kept = Vec::new();
-        let mut words = self.to_printable_words()?.iter();
+        let mut words = self.words.iter();
         while let Some(word) = words.next() {
             if word == name {
                 words.next();
@@ -122,16 +129,21 @@ impl TypedCommand {
                 kept.push(word.clone());
             }
         }
+        Self { words: kept }
+    }
 
-        let replacement: Vec<&str> = value.into_iter().flat_map(|value| [name, value]).collect();
-        Self { words: kept }.with_options(&replacement)
+    /// This command with a further argument before the typed argument `next`.
+    pub(super) fn with_argument_before(&self, next: &str, argument: &str) -> Option<Self> {
+        let mut words = self.words.clone();
+        words.insert(words.iter().position(|word| word == next)?, argument.to_owned());
+        Some(Self { words })
     }
 
     /// This command for another image, with further options.
     pub(super) fn with_image(
         &self,
         typed: &Reference,
-        other: &Reference,
+        other: &impl Display,
         options: &[&str],
     ) -> Option<String> {
         let is_image = |word: &str| parse_image_name::<Reference>(word).is_ok_and(|image| image == *typed);
@@ -139,6 +151,11 @@ impl TypedCommand {
             self.words.iter().map(|word| if is_image(word) { other.to_string() } else { word.clone() });
         Self { words: words.collect() }.with_options(options)
     }
+}
+
+/// Advice with its command, if that can be printed.
+pub(super) fn append_command(advice: &str, command: Option<String>) -> String {
+    command.map_or_else(|| advice.to_owned(), |command| format!("{advice}:\n{command}"))
 }
 
 fn format_command<'a>(words: impl Iterator<Item = &'a str>) -> String {
@@ -175,10 +192,13 @@ fn may_be_secret(option: &str, value: &str) -> bool {
             !value.strip_prefix("env:").is_some_and(is_variable) && !Path::new(path).exists()
         }
         "--creds-env" => !is_variable(value.split_once('=').map_or(value, |(_, variable)| variable)),
-        _ => {
-            value.contains("-----BEGIN") || url::Url::parse(value).is_ok_and(|url| !url.username().is_empty())
-        }
+        _ => value.contains("-----BEGIN") || url::Url::parse(value).is_ok_and(|url| has_login(&url)),
     }
+}
+
+/// Over HTTP, the user in a URL may be a token. Over SSH, it is an account such as `git`.
+fn has_login(url: &url::Url) -> bool {
+    url.password().is_some() || !url.username().is_empty() && !url.scheme().ends_with("ssh")
 }
 
 #[cfg(test)]
@@ -221,9 +241,13 @@ mod tests {
     #[test]
     fn a_command_with_a_possible_secret_is_not_printed() {
         let is_printed = |option: &str| typed(&format!("q attest {option}")).with_options(&["-q"]).is_some();
-        for option in
-            ["--key Cargo.toml", "--key=env:PATH", "--creds-env r.example=PATH", "--tsa-url https://a"]
-        {
+        for option in [
+            "--key Cargo.toml",
+            "--key=env:PATH",
+            "--creds-env r.example=PATH",
+            "--tsa-url https://a",
+            "--source ssh://git@a/b",
+        ] {
             assert!(is_printed(option), "{option}");
         }
         for option in [

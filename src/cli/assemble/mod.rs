@@ -1,6 +1,7 @@
 //! `quorate assemble`.
 
 mod hints;
+mod order;
 mod policy;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,10 +15,10 @@ use jiff::Timestamp;
 use quorate_clients::registry::{Access, Registry};
 use quorate_image::handover::ImageSource;
 use quorate_image::place::{ImageSelector, LAYOUT_SCHEME, LayoutReference};
-use quorate_image::release::{ReleaseRequirements, RequiredPlatforms};
+use quorate_image::release::{AssemblyRefusal, ImageFaultCode, ReleaseRequirements, RequiredPlatforms};
 use quorate_image::{Annotations, ImageLocation, ImageStore};
 use quorate_report::assemble::{self as report, AssembleOutcome, AssembleReport, AssembledIndex};
-use quorate_report::{describe_unapproved_version_tag, to_pretty_json};
+use quorate_report::{describe_planned_version_tag, describe_unapproved_version_tag, to_pretty_json};
 use quorate_system::files;
 use quorate_system::files::build_outputs;
 use quorate_types::error::{Error, ErrorKind};
@@ -27,6 +28,7 @@ use quorate_types::oci::{NixSystem, Platform, Reference, Repository, Tag, TagOrD
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::ImageRule;
 
+use self::order::TagArg;
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::session::{CommandSession, OutputFormat};
@@ -34,10 +36,13 @@ use super::timeouts;
 use super::value_parsers::{
     PlatformArg, SeparatedList, flatten_lists, normalize_image_name, parse_image_name,
 };
+use crate::ops::assemble::platform_tags::PlatformImageReplaced;
 use crate::ops::assemble::{AssembleRequest, IndexType, assemble_index};
 
 const METADATA_ACTION_LATEST_HINT: &str = "docker/metadata-action adds this tag by default: set its \
      `flavor: latest=false`; `quorate promote` moves `latest`";
+
+const DIGEST_NOT_ALLOWED: &str = "the images determine the digest of the index; use a repository or a tag";
 
 const AMBIGUOUS_PLATFORMS_HINT: &str = "the policy has several images in this repository, with different platforms: \
      add `--platform`, such as `--platform linux/amd64`";
@@ -98,7 +103,7 @@ pub(super) struct AssembleArgs {
     plan: Option<PathBuf>,
     /// Further tag. May be repeated
     #[arg(long = "tag", value_name = "TAG", env = "QUORATE_ASSEMBLE_TAG")]
-    tags: Vec<SeparatedList<Tag>>,
+    tags: Vec<SeparatedList<TagArg>>,
     /// Use the tags and annotations of docker/metadata-action
     ///
     /// They are in the variable `DOCKER_METADATA_OUTPUT_JSON`. Set `flavor: latest=false` in the action, because only
@@ -157,6 +162,10 @@ enum IndexTypeArg {
 struct IndexDestination {
     store: ImageStore,
     tag: Option<Tag>,
+    /// Whether the argument names an image by its digest, which is an error.
+    has_digest: bool,
+    /// The argument as it was typed.
+    typed: String,
 }
 
 impl IndexDestination {
@@ -172,11 +181,11 @@ impl IndexDestination {
     }
 }
 
-fn parse_index_destination(text: &str) -> Result<IndexDestination, String> {
-    const DIGEST_NOT_ALLOWED: &str =
-        "the images determine the digest of the index; use a repository or a tag";
+fn parse_index_destination(typed: &str) -> Result<IndexDestination, String> {
+    let destination =
+        |store, tag| IndexDestination { store, tag, has_digest: false, typed: typed.to_owned() };
 
-    let text = &*normalize_image_name(text);
+    let text = &*normalize_image_name(typed);
     if text.starts_with(LAYOUT_SCHEME) {
         let LayoutReference { path, entry } = text.parse()?;
         let tag = match entry {
@@ -187,17 +196,19 @@ fn parse_index_destination(text: &str) -> Result<IndexDestination, String> {
                 return Err(format!("`{name}` is not a valid tag"));
             }
         };
-        return Ok(IndexDestination { store: ImageStore::Layout(path), tag });
+        return Ok(destination(ImageStore::Layout(path), tag));
     }
 
     match text.parse::<Reference>() {
         Ok(Reference { repository, target: TagOrDigest::Tag(tag) }) => {
-            Ok(IndexDestination { store: ImageStore::Repository(repository), tag: Some(tag) })
+            Ok(destination(ImageStore::Repository(repository), Some(tag)))
         }
-        Ok(Reference { target: TagOrDigest::Digest(_), .. }) => Err(DIGEST_NOT_ALLOWED.to_owned()),
+        Ok(Reference { repository, target: TagOrDigest::Digest(_) }) => {
+            Ok(IndexDestination { has_digest: true, ..destination(ImageStore::Repository(repository), None) })
+        }
         Err(ReferenceError::NoTarget(_)) => {
             let repository = text.parse().map_err(|error: ReferenceError| error.to_string())?;
-            Ok(IndexDestination { store: ImageStore::Repository(repository), tag: None })
+            Ok(destination(ImageStore::Repository(repository), None))
         }
         Err(error) => Err(error.to_string()),
     }
@@ -286,6 +297,7 @@ impl CliCommand for AssembleArgs {
             _ => Vec::new(),
         };
 
+        self.check_argument_order(&rules, session)?;
         let (mut request, mut notes) = match self.build_request(&rules, session) {
             Ok(built) => built,
             Err(error) => return Err(self.add_working_command(error, &rules, session).await),
@@ -322,6 +334,9 @@ impl CliCommand for AssembleArgs {
             Err(error) if error.is_not_found() => {
                 return Err(self.offer_pushed_images(error, &rules, session).await);
             }
+            Err(error) if self.would_replace_target(&error) => {
+                return Err(error.hint(self.advise_on_order(&rules, session)));
+            }
             result => result?,
         };
 
@@ -334,17 +349,15 @@ impl CliCommand for AssembleArgs {
                             .to_owned(),
                     );
                 }
+                let describe =
+                    if self.dry_run { describe_planned_version_tag } else { describe_unapproved_version_tag };
                 for version in &assembled.new_versions {
-                    session.warn(&describe_unapproved_version_tag(version));
+                    session.warn(&describe(version));
                 }
                 notes.extend(assembled.notes());
                 if self.dry_run { None } else { self.write_output_files(assembled).err() }
             }
-            AssembleOutcome::Refused(refusal) => Some(
-                Error::refusal(format!("the images do not fit together ({})", refusal.fault.code()))
-                    .caused_by(refusal.detail.clone())
-                    .hint(refusal.fault.hint()),
-            ),
+            AssembleOutcome::Refused(refusal) => Some(self.to_refusal_error(refusal, &rules, session)),
         };
 
         let report = AssembleReport {
@@ -357,6 +370,29 @@ impl CliCommand for AssembleArgs {
 }
 
 impl AssembleArgs {
+    /// Whether the error is the refusal to replace the image under the tag of TARGET.
+    fn would_replace_target(&self, error: &Error) -> bool {
+        let replaced = error.find_cause::<PlatformImageReplaced>();
+        replaced.is_some_and(|replaced| self.target.tag.as_ref() == Some(&replaced.tag))
+    }
+
+    fn to_refusal_error(
+        &self,
+        refusal: &AssemblyRefusal,
+        rules: &[&ImageRule],
+        session: &CommandSession,
+    ) -> Error {
+        let error = Error::refusal(format!("the images do not fit together ({})", refusal.fault.code()))
+            .caused_by(refusal.detail.clone());
+
+        // The missing image may be the first argument.
+        let may_be_image = self.has_platform_tag_as_target() && !self.sources.is_empty();
+        if refusal.fault == ImageFaultCode::PlatformMissing && may_be_image {
+            return error.hint(self.advise_on_order(rules, session));
+        }
+        error.hint(refusal.fault.hint())
+    }
+
     /// The request, with notes.
     fn build_request(
         &self,

@@ -46,7 +46,8 @@ impl AssembleArgs {
 
     /// The tag of TARGET, and the tags of `--tag`.
     pub(super) fn list_named_tags(&self) -> Vec<Tag> {
-        self.target.tag.iter().cloned().chain(flatten_lists(&self.tags)).collect()
+        let further = flatten_lists(&self.tags).into_iter().map(|named| named.tag);
+        self.target.tag.iter().cloned().chain(further).collect()
     }
 
     pub(super) fn to_candidate_tag(&self, tag: Tag, rules: &[&ImageRule]) -> Result<CandidateTag, Error> {

@@ -17,7 +17,9 @@ use crate::cli::new_policy_hint::find_key_file;
 use crate::cli::option_files::format_path;
 use crate::cli::pushed_tags::MissingIndex;
 use crate::cli::session::CommandSession;
+use crate::cli::typed_command::append_command;
 use crate::ops::attest::DissentMistake;
+use crate::ops::sign::SigningMethod;
 
 /// The builder of a project without a policy. The hint for a first policy has this name too.
 const FIRST_BUILDER: &str = "ci";
@@ -56,9 +58,23 @@ impl AttestArgs {
             return error;
         }
         let Some(commands) = self.format_complete_commands(policy, session) else { return error };
+        if self.has_unusable_key(policy).await {
+            return error;
+        }
 
         let advice = error.hint_text().map(|hint| format!("{hint}\n")).unwrap_or_default();
         error.hint(format!("{advice}With the missing options, and your own file names:\n{commands}"))
+    }
+
+    /// Whether `--key` cannot sign, or belongs to no builder. A command with this key would fail again.
+    async fn has_unusable_key(&self, policy: Option<&Policy>) -> bool {
+        let loaded = self.signing.load_key(self.key.as_ref(), "QUORATE_KEY", &self.key_passphrase_env).await;
+        let Ok(method) = loaded else { return true };
+
+        let key = method.as_ref().and_then(SigningMethod::public_key);
+        let is_unlisted =
+            policy.zip(key).is_some_and(|(policy, key)| policy.find_builder(&key.clone().into()).is_none());
+        is_unlisted && self.build.builder.is_none()
     }
 
     /// The refusal of builds that differ. `None` if there are none.
@@ -205,8 +221,4 @@ impl AttestArgs {
         files.sort();
         if files.is_empty() { FIRST_RESULTS.map(str::to_owned).into() } else { files }
     }
-}
-
-fn append_command(advice: &str, command: Option<String>) -> String {
-    command.map_or_else(|| advice.to_owned(), |command| format!("{advice}:\n{command}"))
 }

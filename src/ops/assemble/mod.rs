@@ -1,5 +1,6 @@
 //! `assemble`: puts the per-architecture images of a release together into one index.
 
+pub(crate) mod platform_tags;
 pub(super) mod sources;
 
 use futures_util::future::join_all;
@@ -16,6 +17,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::annotation;
 use quorate_types::oci::{ImageIndex, Tag, media_type};
 
+use self::platform_tags::check_platform_tags;
 use self::sources::{AssembleInputs, MAX_SOURCE_IMAGES, read_sources};
 use super::attachments::attach_index_artifacts;
 use super::early_stop::{RefusalOrError, join_in_order};
@@ -90,6 +92,7 @@ async fn build_and_write_index(
     let AssembleInputs { images, artifacts, recompressed } = read_sources(registry, &request.sources).await?;
     let (mut index, sources) =
         release::assemble_release_index(&images, &request.expected, &request.annotations)?;
+    Box::pin(check_platform_tags(registry, &request, &images)).await?;
     if request.check_content {
         join_in_order(images.iter().map(|image| check_layer_content(registry, image))).await?;
     }
@@ -132,11 +135,24 @@ async fn build_and_write_index(
         warnings: Vec::new(),
     };
 
-    if !request.dry_run {
+    if request.dry_run {
+        preview_version_tags(registry, &mut assembled, &request.tags).await;
+    } else {
         assembled.warnings = store_by_digest(registry, &at_destination, &request.store).await;
         write_index_with_fallback(registry, &mut assembled, &request).await?;
     }
     Ok(assembled)
+}
+
+/// Finds the version tags that a real run would create. A dry run needs no access to the target, so an error is a warning.
+async fn preview_version_tags(registry: &Registry, assembled: &mut AssembledIndex, tags: &[CandidateTag]) {
+    let ImageStore::Repository(repository) = &assembled.store else { return };
+    match tag_writer::fetch_unused_version_tags(registry, repository, tags, assembled.index.digest()).await {
+        Ok(versions) => assembled.new_versions = versions,
+        Err(error) => {
+            assembled.warnings.push(format!("a real run may fail: {}", error.to_string_with_causes()));
+        }
+    }
 }
 
 /// Stores the images that the target already has by digest, so that they outlast their tags. Returns a warning for each

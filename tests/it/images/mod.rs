@@ -1,6 +1,7 @@
 //! `push`, `assemble` and `compare`: images, layers and indexes.
 
 pub(crate) mod assemble;
+mod assemble_order;
 pub(crate) mod assemble_sources;
 pub(crate) mod attachments;
 pub(crate) mod compare;

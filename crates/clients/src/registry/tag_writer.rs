@@ -169,7 +169,7 @@ pub async fn write_candidate_tags(
 }
 
 /// The version tags that do not exist yet. It is an error if one names another image than `digest`.
-async fn fetch_unused_version_tags(
+pub async fn fetch_unused_version_tags(
     registry: &Registry,
     repository: &Repository,
     tags: &[CandidateTag],

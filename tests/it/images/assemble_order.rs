@@ -1,0 +1,94 @@
+//! `assemble` in the form of `docker buildx imagetools create`, which names the index with `--tag`.
+
+use quorate_support::{ProgramOutput, TestEnv};
+
+/// A registry with the images `git-a-amd64` and `git-a-arm64`.
+fn start_with_images() -> TestEnv {
+    let env = TestEnv::start();
+    for architecture in ["amd64", "arm64"] {
+        env.push(&format!("git-a-{architecture}"), architecture, "hello");
+    }
+    env
+}
+
+fn assemble(env: &TestEnv, arguments: &str) -> ProgramOutput {
+    let line = format!("quorate assemble {}", arguments.replace("APP", &env.repository()));
+    ProgramOutput::from_command(&mut env.example_command(&line))
+}
+
+#[test]
+fn a_request_in_the_wrong_order_writes_nothing_and_prints_the_command_that_works() {
+    for (arguments, code, tags) in [
+        ("--tag git-a APP:git-a-amd64 APP:git-a-arm64", 1, &["git-a"][..]),
+        ("APP:git-a-arm64 APP:git-a-amd64", 1, &["git-a"]),
+        ("--tag=one,two APP:git-a-amd64 APP:git-a-arm64 --commit-time 5", 1, &["one", "two"]),
+        ("--tag git-a APP:git-a-amd64 APP:git-a-arm64 --policy quorate.toml", 1, &["git-a"]),
+        ("--tag APP:git-a APP:git-a-amd64 APP:git-a-arm64", 2, &["git-a"]),
+        (
+            "--tag APP:1.4.2 --tag APP:latest APP:git-a-amd64 APP:git-a-arm64 --policy quorate.toml",
+            2,
+            &["git-v1.4.2"],
+        ),
+        ("--tag APP:git-a APP@DIGEST APP:git-a-arm64", 2, &["git-a"]),
+        ("--tag git-a APP@DIGEST APP:git-a-arm64", 2, &["git-a"]),
+        ("APP --tag APP:git-a APP:git-a-amd64 APP:git-a-arm64", 2, &["git-a"]),
+    ] {
+        let env = start_with_images();
+        let read_images = || ["git-a-amd64", "git-a-arm64"].map(|tag| env.tag_digest(tag).unwrap());
+        let images = read_images();
+        let writes = env.bed.registry.writes().len();
+
+        let stop = assemble(&env, &arguments.replace("DIGEST", &images[0])).exits(code).stderr;
+        assert_eq!(env.bed.registry.writes().len(), writes, "{arguments}");
+
+        let printed = stop.lines().last().unwrap().strip_prefix("quorate assemble ").expect(&stop);
+        let index = assemble(&env, printed).exits(0).stdout;
+        assert!(index.contains("linux/amd64") && index.contains("linux/arm64"), "{printed}: {index}");
+        assert!(tags.iter().all(|tag| env.tag_digest(tag).is_some()), "{printed}");
+        assert_eq!(read_images(), images, "{printed}");
+    }
+}
+
+#[test]
+fn the_image_of_a_platform_is_kept_under_each_form_of_its_tag() {
+    let env = start_with_images();
+    for tag in ["amd64", "b-x86_64", "b_amd64", "b-x86_64-linux"] {
+        let image = env.push(tag, "amd64", "hello");
+        for arguments in ["APP:TAG APP:git-a-arm64", "APP:git-b APP:git-a-arm64 --tag TAG --dry-run"] {
+            assemble(&env, &arguments.replace("TAG", tag)).exits(1).notes("the image for linux/amd64");
+        }
+        assert_eq!(env.tag_digest(tag), Some(image.manifest_digest));
+    }
+
+    // BuildKit pushes the image of one platform inside an index.
+    assemble(&env, "APP:c-amd64 APP:git-a-amd64").exits(0);
+    assemble(&env, "APP:c-amd64 APP:git-a-arm64").exits(1);
+    assemble(&env, "oci:layout:d-amd64 APP:git-a-arm64").exits(0);
+    assemble(&env, "oci:layout:c-amd64 APP:git-a-amd64").exits(0);
+    assemble(&env, "oci:layout:c-amd64 APP:git-a-arm64").exits(1);
+    assemble(&env, "oci:layout:e-amd64 APP:git-a-arm64").exits(0);
+}
+
+#[test]
+fn a_tag_with_a_platform_is_written_if_no_image_of_that_platform_is_lost() {
+    let env = start_with_images();
+    for _ in 0..2 {
+        assemble(&env, "APP:without-arm64 APP:git-a-amd64").exits(0);
+    }
+    assemble(&env, "APP:git-a-amd64 APP:git-a-amd64").exits(0);
+}
+
+#[test]
+fn a_dry_run_warns_about_a_new_version_tag() {
+    let env = start_with_images();
+    let version = "APP:2.0.0 APP:git-a-amd64 APP:git-a-arm64";
+    assemble(&env, &format!("{version} --dry-run"))
+        .exits(0)
+        .notes("`2.0.0` would be public without a quorum");
+    assert_eq!(env.tag_digest("2.0.0"), None);
+
+    assemble(&env, version).exits(0).notes("`2.0.0` is now public without a quorum");
+    let repeated = assemble(&env, &format!("{version} --dry-run")).exits(0).stderr;
+    assert!(!repeated.contains("quorum"), "{repeated}");
+    assemble(&env, &format!("{version} --commit-time 5 --dry-run")).exits(0).notes("a real run may fail");
+}
