@@ -314,7 +314,7 @@ impl RebuildReport {
             }
             RebuildStatus::Contradiction => Error::refusal("a vote contradicts git or the policy"),
             RebuildStatus::Invalid => {
-                Error::invalid_request(format!("{builds} cannot start with this policy and these options"))
+                Error::invalid_request(format!("{builds} cannot start with these settings"))
             }
             RebuildStatus::Failed => Error::undecided(format!("{builds} could not be finished")),
             RebuildStatus::Rejected => {

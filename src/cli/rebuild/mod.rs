@@ -28,7 +28,7 @@ use quorate_report::{RenderReport as _, rebuild, rebuild_check};
 use quorate_system::process::hide_open_files_from_children;
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
-use quorate_types::oci::{Repository, Slot};
+use quorate_types::oci::{Reference, Repository, Slot};
 use quorate_verify::attestation::{BuildRemarks, PublicKey};
 use quorate_verify::policy::decision::vote::predict_signer_rejection;
 use quorate_verify::policy::{Builder, Policy};
@@ -48,7 +48,7 @@ use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::judge::context::{JudgingContext, VotePurpose};
 use crate::ops::attest;
 use crate::ops::rebuild::{
-    RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, uncounted_vote_error,
+    RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, WorkingRequest, uncounted_vote_error,
 };
 use crate::ops::sign::{SigningSetup, slot_for_builder};
 
@@ -63,8 +63,8 @@ use crate::ops::sign::{SigningSetup, slot_for_builder};
 #[command(after_help = "\
 Examples:
   quorate rebuild --check --network
-  quorate rebuild --policy quorate.toml --key basement.key --every 10m
-  quorate rebuild --policy quorate.toml --key basement.key --network --build 'sh ./build-image'
+  quorate rebuild --policy quorate.toml --key ../basement.key --every 10m
+  quorate rebuild --policy quorate.toml --key ../basement.key --network --build 'sh ./build-image'
   quorate rebuild --policy quorate.toml --builder basement --build-only builds
   quorate rebuild --policy quorate.toml --builder basement --sign-only builds
 
@@ -294,6 +294,7 @@ impl RebuildArgs {
             dry_run: self.dry_run,
             retry,
             progress: &|text| session.printer.print_message(&quorate_types::text::to_printable_line(text)),
+            format_request: &|image, request| format_working_request(image, request, session),
         };
 
         let (report, jobs) = rebuild.run(folder).await?;
@@ -382,7 +383,8 @@ impl RebuildArgs {
 
         found.ok_or_else(|| {
             Error::invalid_request(format!("the policy has no builder {what}")).hint(
-                "the project adds it with `quorate policy add-builder NAME --operator NAME --public-key FILE >> quorate.toml`",
+                "the project adds it with `quorate policy add-builder NAME --operator NAME --public-key FILE >> quorate.toml`. \
+                 To try `rebuild` before that, leave out the policy, and add `--source URL`",
             )
         })
     }
@@ -489,6 +491,19 @@ impl RebuildArgs {
             session.warn(text);
         })
         .await
+    }
+}
+
+/// The typed command, changed so that it finds the commit of `image`.
+fn format_working_request(
+    image: &Reference,
+    request: &WorkingRequest,
+    session: &CommandSession,
+) -> Option<String> {
+    match request {
+        WorkingRequest::Candidate(candidate) => session.typed.with_image(image, candidate, &[]),
+        WorkingRequest::GitTag(git_ref) => session.typed.with_replaced_option("--ref", Some(git_ref)),
+        WorkingRequest::Repository => session.typed.with_image(image, &image.repository, &[]),
     }
 }
 

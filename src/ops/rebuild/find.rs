@@ -13,7 +13,7 @@ use quorate_report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
 use quorate_report::style::format_count;
 use quorate_system::clock;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag};
+use quorate_types::oci::{Digest, NixSystem, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::ownership::list_version_tags_of_ref;
 use quorate_verify::policy::rebuild::{
@@ -40,7 +40,7 @@ impl RebuildRun<'_> {
         new_tags: &BTreeMap<String, Timestamp>,
     ) -> Result<Vec<RebuildTask>, Error> {
         let refs = match &project.candidate {
-            Some(candidate) => self.refs_of_candidate(project, mirror, candidate).await?,
+            Some(candidate) => self.find_refs_of_named_image(project, mirror, candidate).await?,
             None => self.recent_refs(project, mirror, new_tags).await,
         };
 
@@ -68,7 +68,11 @@ impl RebuildRun<'_> {
         Ok(stream::iter(searches).buffered(MAX_CONCURRENT_CANDIDATES).concat().await)
     }
 
-    fn allowed_refs<'m>(&self, project: &RebuildProject, mirror: &'m GitMirror) -> Vec<&'m GitRef> {
+    pub(super) fn allowed_refs<'m>(
+        &self,
+        project: &RebuildProject,
+        mirror: &'m GitMirror,
+    ) -> Vec<&'m GitRef> {
         let rules =
             self.context.as_ref().map(|context| context.policy.rules_for_repository(&project.repository));
         let is_allowed = |GitRef { name, .. }: &&GitRef| {
@@ -166,44 +170,7 @@ impl RebuildRun<'_> {
         [passed, failed].concat()
     }
 
-    /// The refs of the commits that the votes on one candidate name.
-    async fn refs_of_candidate<'m>(
-        &self,
-        project: &RebuildProject,
-        mirror: &'m GitMirror,
-        candidate: &Reference,
-    ) -> Result<Vec<&'m GitRef>, Error> {
-        let image = fetch_required_manifest(&self.step_registry(), candidate).await?;
-        let mut votes = Vec::new();
-        if let Some(context) = &self.context {
-            votes = context
-                .with_deadline(self.step_timeout)
-                .fetch_verified_votes(&project.repository, image)
-                .await?
-                .evidence
-                .attestations;
-        }
-
-        let mut refs = self.allowed_refs(project, mirror);
-        refs.retain(|git_ref| {
-            let mut tags =
-                self.candidate_tag(&git_ref.commit).into_iter().chain(self.candidate_tag_of_git_tag(git_ref));
-            votes.iter().any(|vote| vote.statement().build.commit == git_ref.commit)
-                || tags.any(|tag| project.repository.at_tag(tag) == *candidate)
-        });
-        if refs.is_empty() {
-            return Err(Error::refusal(format!(
-                "no allowed branch or tag names the commit of `{candidate}`"
-            ))
-            .hint(
-                "only tagged commits and the newest commit of each branch are rebuilt; check `--ref` and \
-                 `refs`",
-            ));
-        }
-        Ok(refs)
-    }
-
-    fn candidate_tag(&self, commit: &CommitHash) -> Result<Tag, Error> {
+    pub(super) fn candidate_tag(&self, commit: &CommitHash) -> Result<Tag, Error> {
         let tag = format!("{}{:.*}", self.scope.commit_prefix, self.scope.commit_length, commit.as_str());
         tag.parse().map_err(|_| {
             Error::invalid_request(format!("`{tag}` is not a valid tag")).hint("check `--commit-prefix`")
@@ -211,7 +178,7 @@ impl RebuildRun<'_> {
     }
 
     /// The tag that a merge job gives its candidate, such as `git-v1.4.2`.
-    fn candidate_tag_of_git_tag(&self, git_ref: &GitRef) -> Option<Tag> {
+    pub(super) fn candidate_tag_of_git_tag(&self, git_ref: &GitRef) -> Option<Tag> {
         let name = git_ref.name.strip_prefix("refs/tags/")?;
         format!("{}{}", self.scope.commit_prefix, to_tag_characters(name)).parse().ok()
     }

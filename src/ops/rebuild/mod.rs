@@ -6,6 +6,7 @@ pub(crate) mod check;
 mod difference;
 mod find;
 mod former_sources;
+mod named_image;
 mod run;
 mod since;
 mod vote;
@@ -17,6 +18,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use jiff::SignedDuration;
+pub(crate) use named_image::{FormatRequestCallback, WorkingRequest};
 use quorate_clients::registry::Registry;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::machine::BuildMachine;
@@ -139,6 +141,7 @@ pub(crate) struct RebuildRun<'a> {
     /// Whether to forget all earlier results and failures.
     pub(crate) retry: bool,
     pub(crate) progress: &'a dyn Fn(&str),
+    pub(crate) format_request: FormatRequestCallback<'a>,
 }
 
 impl RebuildRun<'_> {

@@ -12,5 +12,6 @@ mod init_parts;
 mod init_proposal;
 pub(crate) mod rebuild;
 pub(crate) mod rebuild_access;
+mod rebuild_named_image;
 mod rebuild_search;
 pub(crate) mod rebuild_submodules;

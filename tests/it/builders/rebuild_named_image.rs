@@ -1,0 +1,97 @@
+//! `rebuild` of one named image, also by a volunteer who is not in the policy yet.
+
+use std::path::Path;
+
+use quorate_bed::client::{get_manifest, put_manifest};
+use quorate_support::upstream::{UpstreamProject, list_build_statuses};
+use quorate_support::{ProgramOutput, SOURCE};
+use quorate_types::oci::media_type;
+
+use super::rebuild::{new_project, publish_and_vote};
+
+/// A project that has released `v1.4.2` as `1.4.2` and `latest`, and the commit of this release.
+fn start_with_release() -> (UpstreamProject, String) {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.4.2");
+    for tag in ["1.4.2", "latest"] {
+        copy_tag(&project, &format!("git-{commit}"), tag);
+    }
+    project.commit_and_tag("v1.5.0");
+    (project, commit)
+}
+
+fn copy_tag(project: &UpstreamProject, from: &str, to: &str) {
+    let host = project.env.host();
+    let index = get_manifest(&host, "acme/app", from).unwrap().body;
+    assert_eq!(put_manifest(&host, "acme/app", to, media_type::INDEX, &index).unwrap(), 201);
+}
+
+fn run_without_policy(project: &UpstreamProject, line: &str) -> ProgramOutput {
+    let mut shell = project.rebuilder_command(Path::new("sh"), &["-ec", line]);
+    ProgramOutput::from_command(shell.env_remove("QUORATE_POLICY"))
+}
+
+fn format_first_try(image: &str, options: &str) -> String {
+    format!("quorate rebuild {image} --source {SOURCE} --package app --dry-run {options}")
+}
+
+/// Checks that the first try blames no vote, and returns the statuses of the command that it prints.
+#[track_caller]
+fn follow_hint(project: &UpstreamProject, image: &str, options: &str) -> Vec<String> {
+    let stop = run_without_policy(project, &format_first_try(image, options)).exits(2);
+    assert_eq!(stop.json()["outcome"], "invalid");
+    list_build_statuses(&run_without_policy(project, stop.stderr.lines().last().unwrap()).exits(0))
+}
+
+#[test]
+fn a_release_leads_to_its_candidate() {
+    let (project, _) = start_with_release();
+    let by_digest = format!("{}@{}", project.env.repository(), project.env.tag_digest("latest").unwrap());
+    for image in [project.env.reference("1.4.2"), project.env.reference("latest"), by_digest] {
+        assert_eq!(follow_hint(&project, &image, ""), ["v1.4.2 unbuilt"], "{image}");
+    }
+}
+
+#[test]
+fn a_release_without_a_candidate_leads_to_its_git_tag() {
+    let (project, _) = start_with_release();
+    for tag in ["1.4.2", "latest"] {
+        let statuses =
+            follow_hint(&project, &project.env.reference(tag), "--commit-prefix absent- --ref 'v1.4*'");
+        assert_eq!(statuses, ["v1.4.2 unbuilt"], "{tag}");
+    }
+}
+
+#[test]
+fn an_image_of_no_known_commit_leads_to_the_repository() {
+    let (project, _) = start_with_release();
+    project.env.push("stranger", "amd64", "stranger");
+    let image = project.env.reference("stranger");
+    assert_eq!(follow_hint(&project, &image, ""), ["v1.4.2 unbuilt", "v1.5.0 waiting"]);
+
+    // A branch moves, so it states no commit.
+    follow_hint(&project, &image, "--ref main");
+    project.rebuild(&[&image]).exits(2).notes("name only the repository");
+}
+
+#[test]
+fn a_short_commit_names_a_candidate() {
+    let (project, commit) = start_with_release();
+    for (digits, code) in [(7, 0), (6, 2)] {
+        let tag = format!("git-{commit:.digits$}");
+        copy_tag(&project, "latest", &tag);
+        run_without_policy(&project, &format_first_try(&project.env.reference(&tag), "")).exits(code);
+    }
+}
+
+#[test]
+fn only_a_vote_that_git_does_not_confirm_is_a_contradiction() {
+    let (project, _) = start_with_release();
+    let image = project.env.reference("1.4.2");
+    let rebuild = |options: &[&str]| project.rebuild(&[&[&image, "--dry-run"], options].concat());
+    assert_eq!(list_build_statuses(&rebuild(&[]).exits(0)), ["v1.4.2 unbuilt"]);
+    rebuild(&["--ref", "v1.5.0"]).exits(2);
+
+    project.git(&["tag", "--force", "v1.4.2"]);
+    assert_eq!(rebuild(&[]).exits(1).json()["outcome"], "contradiction");
+}
