@@ -118,7 +118,7 @@ fn parse_arguments(
             return error.print().map_or(to_exit_code(ErrorKind::Undecided), |()| ExitCode::SUCCESS);
         }
 
-        let error = suggest_status(suggest_command_for_task(error));
+        let error = hide_login(suggest_status(suggest_command_for_task(error)));
         print_argument_error(&error);
         if is_from_containerd {
             // containerd only reads stdout.
@@ -155,6 +155,22 @@ fn suggest_status(mut error: clap::Error) -> clap::Error {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
     }
     error
+}
+
+/// Replaces the error about a value of `--creds`, which repeats the value. Other tools take `user:password` there.
+fn hide_login(error: clap::Error) -> clap::Error {
+    let is_about_creds =
+        error.get(ContextKind::InvalidArg).is_some_and(|name| name.to_string().starts_with("--creds <"));
+    if error.kind() != clap::error::ErrorKind::ValueValidation || !is_about_creds {
+        return error;
+    }
+
+    clap::Error::raw(
+        error.kind(),
+        "invalid value for `--creds`: it is `gcp`, `op://VAULT/ITEM`, or `op://USER,op://PASSWORD`, with an optional `HOST=` \
+         before it\n\n\
+         hint: other users can read arguments. Put `user:password` into a variable, and name it: `--creds-env VAR`\n",
+    )
 }
 
 /// Prints an error in the arguments. In a CI job, the printer escapes text that the runner would take for a command. An

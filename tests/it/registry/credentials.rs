@@ -316,11 +316,15 @@ fn malformed_sources_are_refused_before_any_request() {
         (["--creds-env", "EMPTY"], "the variable `EMPTY` contains neither"),
         (["--creds-env", "a b=LOGIN"], "`a b` is not a registry host"),
         (["--creds", "s3cret"], "it is `gcp`, `op://VAULT/ITEM`, or `op://USER,op://PASSWORD`"),
+        (["--creds", "user:s3cret"], "`--creds-env VAR`"),
+        (["--creds", "user:s3cret=="], "`--creds-env VAR`"),
+        (["--creds-env", "user:s3cret"], "the value is a login"),
+        (["--creds-env", "r.example:5000=user:s3cret=="], "the value is a login"),
     ] {
         let environment = [("BARE", "s3cret-in-bare"), ("EMPTY", "user:"), ("LOGIN", "u:p")];
         let run = assemble(&env, &arguments, &environment).exits(2);
         assert!(run.stderr.contains(says), "{says}: {}", run.stderr);
-        assert_no_secret_shown(&run, &["s3cret-in-bare"]);
+        assert_no_secret_shown(&run, &["s3cret"]);
     }
     assert!(env.bed.registry.requests().is_empty());
 }
