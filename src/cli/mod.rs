@@ -24,6 +24,7 @@ mod output;
 mod pack;
 mod policy;
 mod policy_args;
+mod policy_url;
 mod predicate;
 mod promote;
 mod push;

@@ -31,7 +31,9 @@ pub(super) struct PolicySourceArgs {
     pub(super) policy_digest: ValueOrAny<Digest>,
     #[command(flatten)]
     pub(super) trust: TrustArgs,
-    /// Also read votes from this repository, where `attest --votes-to` stored them. May be repeated
+    /// Also read votes from this repository
+    ///
+    /// A builder stores them there with `--votes-to`. May be repeated.
     #[arg(long = "votes-from", value_name = "REPOSITORY", value_parser = list_parser(NAME_SEPARATORS, parse_image_name::<Repository>), env = "QUORATE_VOTES_FROM")]
     pub(super) evidence_from: Vec<SeparatedList<Repository>>,
 }
@@ -131,17 +133,21 @@ impl PolicySourceArgs {
     }
 }
 
-/// The hint for a command that needs `--policy`.
+/// The hint for a command that needs `--policy`. Only the policy of the image's own project can approve the image.
 fn advise_on_unnamed_policy(session: &CommandSession) -> String {
-    const ADVICE: &str = "add `--policy quorate.toml`, or set QUORATE_POLICY; this command does not use a policy from the current folder";
+    const ADVICE: &str = "get the project's policy, usually the file `quorate.toml` in its git repository, and name it with \
+        `--policy FILE` or QUORATE_POLICY";
+    const NOT_LOCAL: &str = "This command does not use a policy from the current folder";
 
     if files::find_default_policy().is_none() {
         let commands = format_new_policy_commands(None, session.repository.as_ref());
-        return format!("{ADVICE}. If the project has no policy yet, create one:\n{commands}");
+        return format!(
+            "{ADVICE}.\nOnly if you maintain the project, and it has no policy yet, create one:\n{commands}"
+        );
     }
     match session.typed.with_options(&["--policy", "quorate.toml"]) {
-        Some(command) => format!("{ADVICE}. If you trust this folder, run:\n{command}"),
-        None => ADVICE.to_owned(),
+        Some(command) => format!("{ADVICE}. {NOT_LOCAL}. If you trust this folder, run:\n{command}"),
+        None => format!("{ADVICE}. {NOT_LOCAL}"),
     }
 }
 

@@ -23,6 +23,7 @@ use quorate_verify::policy::advice::list_load_warnings;
 
 use super::new_policy_hint::{find_key_file, format_new_policy_commands};
 use super::option_files::format_path;
+use super::policy_url::refuse_policy_url;
 use super::typed_command::TypedCommand;
 use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_timeout};
 use crate::terminal::{ColorChoice, Printer};
@@ -121,6 +122,8 @@ impl CommandSession {
 
     /// Reads a policy, and prints its warnings.
     pub(super) fn read_policy(&self, path: &Path) -> Result<Policy, Error> {
+        refuse_policy_url(path, &self.typed)?;
+
         // `>` empties the file: after a `policy new` that fails, or if it was typed instead of `>>`.
         if path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
             let commands = format_new_policy_commands(Some(path), self.repository.as_ref());
@@ -206,6 +209,11 @@ impl CommandSession {
     ) -> Result<Registry, Error> {
         for variable in &flatten_lists(&self.options.creds_env) {
             let source = CredentialSource::from_variable(variable).map_err(|why| {
+                let why = if is_login(variable) {
+                    "the value is a login, not the name of a variable"
+                } else {
+                    &why
+                };
                 Error::invalid_request(format!("`--creds-env`: {why}"))
                     .hint("export the variable with `user:password`, or `:TOKEN` for an identity token")
             })?;
@@ -220,4 +228,12 @@ impl CommandSession {
         let printer = self.printer;
         Ok(registry.with_notes(move |note| printer.print_message(&format!("note: {note}"))))
     }
+}
+
+/// Whether a value of `--creds-env` is `user:password`, which no error may repeat. Only the port of a host has a colon too.
+fn is_login(value: &str) -> bool {
+    let has_port = |host: &str| host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+    let variable =
+        value.split_once('=').filter(|(host, _)| has_port(host)).map_or(value, |(_, variable)| variable);
+    variable.contains(':')
 }

@@ -92,8 +92,9 @@ enum VoteSourceArg {
 }
 
 impl CliCommand for VerifyArgs {
-    const HELP: &[HelpPage] = &[HelpPage::new("verify", &["images", "policy", "expect_commit", "report"])
-        .with_policy_help(POLICY_REQUIRED_HELP)];
+    const HELP: &[HelpPage] =
+        &[HelpPage::new("verify", &["images", "policy", "evidence_from", "expect_commit", "report"])
+            .with_policy_help(POLICY_REQUIRED_HELP)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         let media_type = if self.images.len() > 1 { report::LIST_MEDIA_TYPE } else { report::MEDIA_TYPE };
@@ -130,7 +131,7 @@ impl CliCommand for VerifyArgs {
         let mut answers = verifier.check_images(requests).await;
         for verified in answers.iter_mut().flatten().filter(|verified| verified.verdict.approval().is_none())
         {
-            session.adapt_vote_commands(&mut verified.vote_commands);
+            verified.user_options = session.typed.to_user_options();
         }
         let results: Vec<report::ImageVerifyResult> =
             self.images.iter().map(|image| image.reference.clone()).zip(answers).collect();

@@ -81,23 +81,32 @@ impl<'a> VerdictDocument<'a> {
 
     pub(crate) fn with_vote_commands(verdict: &Verdict, commands: &VoteCommands) -> Self {
         Self {
+            problem: to_refusal_error_at(verdict, commands.repository)
+                .map(|error| error.with_user_options(&commands.settings.user_options)),
+            attest_commands: commands.list(verdict),
+            ..Self::without_advice(verdict)
+        }
+    }
+
+    fn without_advice(verdict: &Verdict) -> Self {
+        Self {
             headline: verdict_headline(verdict),
             image: verdict.repository.at_digest(verdict.digest),
             digest: verdict.digest,
             tag: None,
             policy: verdict.policy,
             build_lines: describe_build(verdict),
-            problem: to_refusal_error_at(verdict, commands.repository)
-                .map(|error| error.with_user_options(&commands.settings.user_options)),
+            problem: None,
             refusals: verdict.refusals.iter().map(|one| format!("{}: {}", one.reason, one.detail)).collect(),
             votes: build_vote_table(verdict),
             remarks: collect_vote_remarks(verdict),
-            attest_commands: commands.list(verdict),
+            attest_commands: Vec::new(),
             splits: &[],
             notes: Vec::new(),
         }
     }
 
+    /// The document of a check. Its reader may be unable to vote, so it has no `attest` commands.
     pub(crate) fn from_verified(verified: &'a VerifiedImage) -> Self {
         let splits = verified.split.as_deref();
         let mut notes = Vec::new();
@@ -107,15 +116,12 @@ impl<'a> VerdictDocument<'a> {
         notes.extend(verified.anchors.iter().map(describe_log_entry));
         notes.extend(verified.notes.iter().map(|note| format!("note: {}", note.text())));
 
-        let VerifiedImage { verdict, tag, vote_commands, .. } = verified;
-        let commands =
-            VoteCommands { repository: &verdict.repository, tag: tag.as_ref(), settings: vote_commands };
         Self {
-            tag: tag.as_ref(),
+            tag: verified.tag.as_ref(),
             problem: verified.to_refusal_error(),
             splits: splits.unwrap_or_default(),
             notes,
-            ..Self::with_vote_commands(verdict, &commands)
+            ..Self::without_advice(&verified.verdict)
         }
     }
 }

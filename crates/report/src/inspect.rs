@@ -219,8 +219,10 @@ fn describe_statement(bundle: &InspectedBundle, builder: &str) -> String {
             let git_tag =
                 statement.build.git_ref.as_deref().and_then(|git_ref| git_ref.strip_prefix("refs/tags/"));
             let git_tag = git_tag.map(|name| format!("{name}, ")).unwrap_or_default();
+            let source =
+                statement.build.source_uri.as_ref().map(|uri| format!(", source {uri}")).unwrap_or_default();
             format!(
-                "{kind} of {builder}, {git_tag}{}",
+                "{kind} of {builder}, {git_tag}{}{source}",
                 format_commit(&statement.build.commit, statement.build.sequence)
             )
         }

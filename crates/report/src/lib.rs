@@ -15,6 +15,7 @@ pub mod attachments;
 pub mod attest;
 pub mod audit;
 mod causes;
+mod check_advice;
 pub mod compare;
 pub mod completions;
 mod document;
@@ -97,10 +98,15 @@ pub fn render_undecided_json(media_type: &str, error: &Error) -> Value {
     }
 }
 
+const VERSION_TAG_ADVICE: &str = "This command never moves a version tag, not even a line such as `1.4`. To release with \
+    votes, write a candidate tag such as `git-<commit>`, and `quorate promote` it";
+
 /// The warning about a version tag that a command other than `promote` created.
 pub fn describe_unapproved_version_tag(tag: &Tag) -> String {
-    format!(
-        "`{tag}` is now public without a quorum. This command never moves a version tag, not even a line such as `1.4`. \
-         To release with votes, write a candidate tag such as `git-<commit>`, and `quorate promote` it"
-    )
+    format!("`{tag}` is now public without a quorum. {VERSION_TAG_ADVICE}")
+}
+
+/// Like [`describe_unapproved_version_tag`], for a dry run.
+pub fn describe_planned_version_tag(tag: &Tag) -> String {
+    format!("`{tag}` would be public without a quorum. {VERSION_TAG_ADVICE}")
 }

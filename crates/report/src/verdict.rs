@@ -14,13 +14,13 @@ use quorate_verify::policy::{
     BuilderCell, Candidate, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus,
 };
 
+use crate::check_advice::advise_image_user;
 use crate::missing_votes::{
     MissingVotesText, find_missing_votes, has_vote_to_fix, lacks_active_builders, lacks_required_platform,
 };
-use crate::printed_command::{KEY_PLACEHOLDER, PrintedCommand};
+use crate::printed_command::{KEY_PLACEHOLDER, PrintedCommand, UserOptions};
 use crate::split::{PlatformDifferences, advise_on_unread_images};
 use crate::style::{ReportHeadline, ResultTone, join_with_conjunction};
-use crate::vote_command::VoteCommandSettings;
 
 /// The media type of `verify`'s JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.verify.v1+json";
@@ -45,9 +45,9 @@ pub struct VerifiedImage {
     /// The permission to run the image, if the votes, the release logs and the contracts approve it.
     #[doc(hidden)]
     pub release: Option<CheckedRelease>,
-    /// The options of the commands that add missing votes.
+    /// The options for the commands in the hint of a refusal.
     #[doc(hidden)]
-    pub vote_commands: VoteCommandSettings,
+    pub user_options: UserOptions,
 }
 
 impl VerifiedImage {
@@ -75,22 +75,23 @@ impl VerifiedImage {
             anchors: entries,
             holds: candidate.config_digests(),
             release,
-            vote_commands: VoteCommandSettings::for_policy(policy),
+            user_options: UserOptions::default(),
         }
     }
 
-    /// The error if the image is not approved. Its commands have the options of the user.
+    /// The error if the image is not approved, with advice for a reader who cannot vote.
     #[doc(hidden)]
     pub fn to_refusal_error(&self) -> Option<Error> {
-        let options = &self.vote_commands.user_options;
-        let error = to_refusal_error(&self.verdict)?.with_user_options(options);
+        let options = &self.user_options;
+        let hint = advise_image_user(&self.verdict, &self.notes)?;
+        let error =
+            to_error_with_hint(&self.verdict, &self.verdict.repository, &hint)?.with_user_options(options);
         let (Some(splits), VerdictOutcome::Dissent | VerdictOutcome::Equivocation) =
             (&self.split, &self.verdict.outcome)
         else {
             return Some(error);
         };
 
-        let (_, hint) = refusal_reason_and_hint(&self.verdict)?;
         Some(match advise_on_unread_images(splits, &self.verdict, options) {
             Some(advice) => error.hint(format!("{hint}. {advice}")),
             None => error.hint(hint),
@@ -175,14 +176,20 @@ pub fn describe_refusal(verdict: &Verdict) -> String {
     }
 }
 
-/// The error of a release that is not approved, in one line; the report has the details.
+/// The error of a release that is not approved, in one line, with advice for its maintainers. The report has the details.
 pub fn to_refusal_error(verdict: &Verdict) -> Option<Error> {
     to_refusal_error_at(verdict, &verdict.repository)
 }
 
 /// Like [`to_refusal_error`], for an image that is still in `source`, as before the copy of `promote --to`.
 pub fn to_refusal_error_at(verdict: &Verdict, source: &Repository) -> Option<Error> {
-    let (what, hint) = refusal_reason_and_hint(verdict)?;
+    let (_, hint) = refusal_reason_and_hint(verdict)?;
+    to_error_with_hint(verdict, source, hint)
+}
+
+/// The error of a release that is not approved. The changes of the policy and the next command follow `hint`.
+fn to_error_with_hint(verdict: &Verdict, source: &Repository, hint: &str) -> Option<Error> {
+    let (what, _) = refusal_reason_and_hint(verdict)?;
     let message = match (&verdict.outcome, describe_refusal_cause(verdict)) {
         (VerdictOutcome::Short, _) => describe_missing_votes(verdict),
         (_, Some(why)) => format!("{what} ({why})"),
@@ -234,7 +241,7 @@ fn suggest_command(verdict: &Verdict, source: &Repository) -> Option<(&'static s
     }
 }
 
-fn is_only_about_nar_hashes(verdict: &Verdict) -> bool {
+pub(crate) fn is_only_about_nar_hashes(verdict: &Verdict) -> bool {
     verdict.repairs.is_empty() && verdict.platforms.iter().all(has_only_equal_images)
 }
 

@@ -47,7 +47,7 @@ fn the_page_shows_missing_and_disagreeing_builders() {
     for output in [
         "✗ refused: votes are missing",
         "1 vote is missing on each platform: garnix or basement",
-        "--builder garnix",
+        "--votes-from",
     ] {
         assert!(short.contains(output), "{output}: {short}");
     }
@@ -145,12 +145,12 @@ fn the_next_step_names_only_builders_that_can_help() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
     let whole = fs::read_to_string(env.path("quorate.toml")).unwrap();
-    let verify = |policy: &str| {
+    let promote = |policy: &str| {
         env.write("quorate.toml", policy);
-        let run = env.quorate(&["verify", &release.reference]).exits(1);
+        let run = env.quorate(&["promote", &release.reference, "--tag", "1.0.0"]).exits(1);
         run.stdout + &run.stderr
     };
-    let output = verify(&whole);
+    let output = promote(&whole);
     assert!(output.contains("2 votes are missing on each platform: github, garnix or basement"), "{output}");
     assert!(output.contains("no builder of the policy has voted for this image"), "{output}");
     env.attest_all(&release, &["github"]);
@@ -159,21 +159,21 @@ fn the_next_step_names_only_builders_that_can_help() {
         whole.replace(&name, &format!("{name}{line}\n"))
     };
     // A builder that is not for a platform, or is revoked, is not asked for a vote.
-    let output = verify(&with("garnix", "systems = [\"x86_64-linux\"]"));
+    let output = promote(&with("garnix", "systems = [\"x86_64-linux\"]"));
     assert!(output.contains("1 vote is missing on linux/amd64: garnix or basement"), "{output}");
     assert!(output.contains("1 vote is missing on linux/arm64: basement"), "{output}");
     for revoked in ["\"compromised\"", "{ from = 2020-01-01T00:00:00Z }"] {
-        let output = verify(&with("github", &format!("revoked = {revoked}")));
+        let output = promote(&with("github", &format!("revoked = {revoked}")));
         assert!(output.contains("2 votes are missing on each platform: garnix and basement"), "{output}");
         assert!(output.contains("fix the rejected votes"), "{output}");
     }
     // If no vote can help, the message asks for none.
-    let output = verify(&whole.replace("\"linux/arm64\"", "\"linux/386\""));
+    let output = promote(&whole.replace("\"linux/arm64\"", "\"linux/386\""));
     assert!(
         output.contains("assemble again with the images of all platforms") && !output.contains("missing on"),
         "{output}"
     );
-    let output = verify(&whole.replace("acme/app", "acme/other"));
+    let output = promote(&whole.replace("acme/app", "acme/other"));
     assert!(
         output.contains("no-rule") && output.contains("add an `[[image]]` for the repository"),
         "{output}"

@@ -4,6 +4,7 @@ pub(crate) mod example_policies;
 pub(crate) mod explain_split;
 mod git_refs;
 pub(crate) mod html_report;
+mod image_user;
 pub(crate) mod inspect;
 pub(crate) mod packs;
 pub(crate) mod page;

@@ -264,10 +264,7 @@ fn a_table_of_ten_builders_fits_a_terminal() {
         env.write("quorate.toml", policy);
         let output = env.quorate(&["verify", &release.reference]).exits(1).stdout;
         let from = output.find("\nplatform ").unwrap_or_else(|| panic!("{output}"));
-        output[from + 1..]
-            .split_inclusive('\n')
-            .take_while(|line| !line.starts_with("To add a vote"))
-            .collect::<String>()
+        output[from + 1..].to_owned()
     };
     let shown = table(&policy);
     assert!(

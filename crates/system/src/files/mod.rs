@@ -117,21 +117,32 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
     let own_lines = text.lines().count();
     let text = text + appendix;
     let folder = path.parent().unwrap_or(Path::new(""));
+    let mut lacks_file = false;
     let read_named_file = |name: &str| {
-        let bytes = read_file(&folder.join(name)).map_err(|error| error.to_string())?;
+        let bytes = read_file(&folder.join(name)).map_err(|error| {
+            lacks_file |= error.kind() == NotFound;
+            error.to_string()
+        })?;
         on_file(name, &bytes);
         Ok(bytes)
     };
 
-    Policy::parse(&text, read_named_file).map_err(|mut error| {
+    let parsed = Policy::parse(&text, read_named_file);
+    parsed.map_err(|mut error| {
         // The added lines are not in the user's file.
         if let PolicyError::Rule { line, .. } = &mut error {
             *line = line.filter(|line| *line <= own_lines);
         }
         let check = PrintedCommand::new("policy check", &shown_path);
+        let remedy = if lacks_file {
+            "a copy of a policy also needs the files that it lists, such as public keys. Get them from the project, and put \
+             them next to the policy. Or correct the policy"
+        } else {
+            "correct the policy"
+        };
         Error::invalid_request(format!("the policy `{shown_path}` is refused"))
             .caused_by(error)
-            .hint(format!("correct the policy, then check it with `{check}`"))
+            .hint(format!("{remedy}, then check it with `{check}`"))
     })
 }
 

@@ -1,0 +1,71 @@
+//! The next step after a refusal by `verify`. Its reader uses the image, and may be unable to vote or to release.
+
+use std::collections::BTreeSet;
+
+use quorate_types::reason::{Reason, VerdictNoteCode};
+use quorate_verify::policy::{BuilderCell, Verdict, VerdictOutcome, VoteStatus};
+
+use crate::missing_votes::lacks_required_platform;
+use crate::verdict::{is_only_about_nar_hashes, refusal_reason_and_hint};
+
+const DISSENT_ADVICE: &str = "do not use this image until the project's maintainers have found the cause. If a vote is a \
+    mistake, they add a waiver (`[[waive]]`), which you get with a new copy of the policy";
+const DO_NOT_USE: &str = "do not use this image unless the project's current policy approves it";
+const OTHER_REPOSITORY_ADVICE: &str = "If the project names a further repository for votes, or you use a mirror that lacks \
+    them, add `--votes-from REPOSITORY`";
+
+/// What the user of a refused image can do; `None` if the image is approved. `notes` are the limits of the check.
+pub(crate) fn advise_image_user(verdict: &Verdict, notes: &[VerdictNoteCode]) -> Option<String> {
+    let (_, for_maintainers) = refusal_reason_and_hint(verdict)?;
+    let reason = verdict.refusals.first().map(|refusal| refusal.reason);
+    let lacks_platform = verdict.platforms.iter().any(|row| lacks_required_platform(verdict, row));
+
+    Some(match verdict.outcome {
+        VerdictOutcome::Short if !lacks_platform => advise_on_missing_votes(verdict, notes),
+        VerdictOutcome::Dissent if !is_only_about_nar_hashes(verdict) => DISSENT_ADVICE.to_owned(),
+        VerdictOutcome::Equivocation => DISSENT_ADVICE.to_owned(),
+        _ if reason.is_some_and(is_fixed_by_another_request) => for_maintainers.to_owned(),
+        _ => format!("{DO_NOT_USE}. For its maintainers: {for_maintainers}"),
+    })
+}
+
+/// Whether the fix of this refusal is to check another image, or to use another policy.
+fn is_fixed_by_another_request(reason: Reason) -> bool {
+    matches!(reason, Reason::NotAnIndex | Reason::NoRule | Reason::Withdrawn)
+}
+
+fn advise_on_missing_votes(verdict: &Verdict, notes: &[VerdictNoteCode]) -> String {
+    // A check of files cannot read another repository.
+    let is_offline =
+        notes.iter().any(|note| matches!(note, VerdictNoteCode::PackAlone | VerdictNoteCode::FilesAlone));
+
+    let mut advice = if has_builder_without_votes(verdict) && !is_offline {
+        let has_no_votes = list_cells(verdict).all(|cell| cell.status == VoteStatus::Missing);
+        let cause = if has_no_votes {
+            "no builder of the policy has voted for this image here"
+        } else {
+            "a builder of the policy has no vote here"
+        };
+        format!("{cause}. {OTHER_REPOSITORY_ADVICE}. Otherwise, {DO_NOT_USE}")
+    } else {
+        DO_NOT_USE.to_owned()
+    };
+
+    if list_cells(verdict).any(|cell| cell.status == VoteStatus::Rejected) {
+        advice.push_str(". `quorate explain CODE` has the cause of each rejected vote");
+    }
+    advice
+}
+
+/// Whether a builder of the policy has no vote on any platform.
+fn has_builder_without_votes(verdict: &Verdict) -> bool {
+    let with_votes: BTreeSet<&str> = list_cells(verdict)
+        .filter(|cell| cell.status != VoteStatus::Missing)
+        .map(|cell| cell.builder.as_str())
+        .collect();
+    list_cells(verdict).any(|cell| !with_votes.contains(cell.builder.as_str()))
+}
+
+fn list_cells(verdict: &Verdict) -> impl Iterator<Item = &BuilderCell> {
+    verdict.platforms.iter().flat_map(|row| &row.cells)
+}
