@@ -64,6 +64,10 @@ impl CertificateFolder {
     /// If a file cannot be read or written, or is malformed.
     pub fn issue_certificate(&self, server_name: &str) -> Result<IssuedCertificate, Error> {
         std::fs::create_dir_all(&self.0).map_err(|error| file_error("make", &self.0, error))?;
+        // Users create the folder beside their manifests, which are often in git.
+        if !self.file_path(".gitignore").exists() {
+            self.write_file(".gitignore", b"/ca.key\n/tls.key\n", false)?;
+        }
         let now = clock::now();
 
         let (authority_key, existing_authority) = self.load_or_create_authority()?;

@@ -48,7 +48,9 @@ enum AnchorSubcommand {
     ///
     /// Add the line to the log file in the policy, and give it to the operators of the witnesses. If FILE exists, only the
     /// line is printed.
-    #[command(after_help = "Example:\n  quorate anchor key ghcr.io/acme/app releases.key >> releases.tlog")]
+    #[command(
+        after_help = "Example:\n  quorate anchor key ghcr.io/acme/app ../releases.key >> releases.tlog"
+    )]
     Key {
         /// Name of the log: its repository. With several logs in a repository, add `#NAME`
         log: String,
@@ -59,7 +61,7 @@ enum AnchorSubcommand {
         key_passphrase_env: String,
     },
     /// Add releases that already have their tags
-    #[command(after_help = "Example:\n  quorate anchor submit ghcr.io/acme/app:1.4.2 --key releases.key")]
+    #[command(after_help = "Example:\n  quorate anchor submit ghcr.io/acme/app:1.4.2 --key ../releases.key")]
     Submit {
         /// Images, the oldest first. A version tag selects the version to log
         #[arg(value_name = "IMAGE", value_parser = parse_image_name::<Reference>, required = true)]
@@ -70,7 +72,7 @@ enum AnchorSubcommand {
         rules: PolicySourceArgs,
     },
     /// Have witnesses sign the logs again, if there was no release for a long time
-    #[command(after_help = "Example:\n  quorate anchor renew --key releases.key")]
+    #[command(after_help = "Example:\n  quorate anchor renew --key ../releases.key")]
     Renew {
         #[command(flatten)]
         signer: LogKeyArgs,
@@ -163,7 +165,9 @@ impl CliCommand for AnchorArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
             AnchorSubcommand::Key { log, file, key_passphrase_env } => {
-                ensure_log_key(log, file, key_passphrase_env)
+                let key = ensure_log_key(log, file, key_passphrase_env)?;
+                super::key::warn_if_git_would_add(file, session).await;
+                Ok(key)
             }
             AnchorSubcommand::Submit { images, signer, rules } => {
                 submit_images(images, signer, rules, session).await

@@ -6,6 +6,7 @@ use clap::{Args, Subcommand};
 use quorate_clients::sigstore::program::SigningProgram;
 use quorate_clients::sigstore::signer::{KeyPair, KeySource};
 use quorate_report::key::KeyReport;
+use quorate_system::ci::git;
 use quorate_system::files;
 use quorate_types::error::Error;
 
@@ -55,9 +56,13 @@ impl CliCommand for KeyArgs {
         RunSettings { shows_progress: false, ..defaults }
     }
 
-    async fn run(&self, _: &CommandSession) -> Result<CommandOutput, Error> {
+    async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         match &self.action {
-            KeySubcommand::Generate { file } => generate_key_files(file),
+            KeySubcommand::Generate { file } => {
+                let generated = generate_key_files(file)?;
+                warn_if_git_would_add(file, session).await;
+                Ok(generated)
+            }
             KeySubcommand::Public { key, key_passphrase_env } => {
                 let public = match key {
                     KeySource::Program(path) => SigningProgram::new(path).await?.public().clone(),
@@ -66,6 +71,17 @@ impl CliCommand for KeyArgs {
                 Ok(CommandOutput::success(KeyReport::Public(public)))
             }
         }
+    }
+}
+
+/// Warns if the next `git add .` would stage a private key.
+pub(super) async fn warn_if_git_would_add(private_key: &Path, session: &CommandSession) {
+    if git::would_add_file(private_key).await {
+        session.warn(&format!(
+            "`git add` would put the private key `{}` into your next commit. Move it out of the checkout, or add it to \
+             `.gitignore`",
+            format_path(private_key)
+        ));
     }
 }
 

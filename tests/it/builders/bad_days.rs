@@ -158,7 +158,7 @@ fn release_a_fix_while_the_builder_is_down(project: &mut Project) {
     assert!(explanation.contains("spare"), "{explanation}");
 
     for start in ["quorate key generate", "quorate policy add-builder", "quorate rebuild"] {
-        let step = find_line(OPERATIONS_PAGE, start);
+        let step = find_line(OPERATIONS_PAGE, start).replace("../", "");
         project.run(&step.replace("1.6.1", "1.0.1").replace("amd64,arm64", "amd64")).exits(0);
     }
     project.promote("1.0.1").exits(0);

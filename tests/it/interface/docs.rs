@@ -395,7 +395,10 @@ fn examples_of_predicates_parse_and_tables_name_required_fields() {
 struct Walk {
     bed: Bed,
     fulcio: Fulcio,
-    folder: tempfile::TempDir,
+    /// The folder of the project.
+    folder: PathBuf,
+    /// The parent of `folder`, in which the pages keep private keys.
+    outside: tempfile::TempDir,
     environment: BTreeMap<String, String>,
 }
 
@@ -411,10 +414,14 @@ const TRIAL_VARIABLES: [(&str, &str); 3] = [
 impl Walk {
     fn start() -> Self {
         let issuer = Issuer::start("https://token.actions.githubusercontent.com");
+        let outside = tempfile::tempdir().unwrap();
+        let folder = outside.path().join("app");
+        fs::create_dir(&folder).unwrap();
         let mut walk = Self {
             bed: Bed::start(RegistryOptions::default()),
             fulcio: Fulcio::start(&[&issuer]),
-            folder: tempfile::tempdir().unwrap(),
+            folder,
+            outside,
             environment: BTreeMap::new(),
         };
         // These services stand in for the public Sigstore. The pages must name all other settings.
@@ -438,7 +445,7 @@ impl Walk {
         let old = walk.build("old", "amd64", "x86_64-linux", b"from before");
         old.push(&walk.bed.registry.host(), "acme/app", "latest").unwrap();
         let policy = blocks(&read(FIRST_RELEASE), "toml").remove(0);
-        fs::write(walk.folder.path().join("quorate.toml"), walk.real(&policy)).unwrap();
+        fs::write(walk.folder.join("quorate.toml"), walk.real(&policy)).unwrap();
         // The first line of each of these files is its name.
         for page in ["promote-to", "change-policy", "kubernetes", "nodes"] {
             let text = read(&format!("docs/{page}.md"));
@@ -447,13 +454,13 @@ impl Walk {
                     file.strip_prefix("# ").and_then(|named| named.split_once('\n')).unwrap();
                 let content =
                     if content.starts_with("[[") { complete_policy(&policy, content) } else { file.clone() };
-                fs::write(walk.folder.path().join(name), walk.real(&content)).unwrap();
+                fs::write(walk.folder.join(name), walk.real(&content)).unwrap();
             }
         }
         let root = keyless_root(&[&walk.bed.log], &[], &[&walk.bed.tsa], &[&walk.fulcio]);
-        fs::write(walk.folder.path().join("trusted_root.json"), root.to_string()).unwrap();
+        fs::write(walk.folder.join("trusted_root.json"), root.to_string()).unwrap();
         let job = github_job("acme/app", "build.yml", "refs/heads/main", COMMIT);
-        fs::write(walk.folder.path().join("job.token"), issuer.token(&job)).unwrap();
+        fs::write(walk.folder.join("job.token"), issuer.token(&job)).unwrap();
         walk
     }
 
@@ -466,7 +473,7 @@ impl Walk {
             None,
             &[("bin/app", &program, 0o755), ("message", message, 0o644)],
         );
-        fs::write(self.folder.path().join(format!("{name}-{system}")), image.docker_archive()).unwrap();
+        fs::write(self.folder.join(format!("{name}-{system}")), image.docker_archive()).unwrap();
         image
     }
 
@@ -512,10 +519,10 @@ impl Walk {
                 Some("quorate") => {
                     let output = clean_command(env!("CARGO_BIN_EXE_quorate"))
                         .args(words)
-                        .env("HOME", self.folder.path())
+                        .env("HOME", &self.folder)
                         .envs(&self.environment)
                         .envs(TRIAL_VARIABLES.into_iter().filter(|_| page == FIRST_RELEASE))
-                        .current_dir(self.folder.path())
+                        .current_dir(&self.folder)
                         .output()
                         .unwrap();
                     let printed =
@@ -524,6 +531,12 @@ impl Walk {
                     let pattern = shown.join("\n").replace('…', "*");
                     let fits = pattern.trim().is_empty() || Glob::new(pattern.trim()).matches(printed.trim());
                     assert!(fits, "{page}: {command}\nprints\n{printed}\nand not\n{pattern}");
+                    // The folder of the trial is no checkout, so only the trial has its keys there.
+                    if let Some(key) =
+                        command.strip_prefix("quorate key generate ").filter(|_| page == FIRST_RELEASE)
+                    {
+                        fs::copy(self.folder.join(key), self.outside.path().join(key)).unwrap();
+                    }
                     run += 1;
                 }
                 other => panic!("{page}: `{other:?}` is not a command that can be run"),
@@ -574,7 +587,7 @@ fn run_release_commands_of_readme(is_github_job: bool) {
     let mut walk = Walk::start();
     walk.run(FIRST_RELEASE, &blocks(&read(FIRST_RELEASE), "console")[0]);
     walk.environment.insert("PATH".to_owned(), std::env::var("PATH").unwrap());
-    let folder = walk.folder.path().to_owned();
+    let folder = walk.folder.clone();
     let section = chapter(README, "Release an image").0.replace("acme/app", "acme/new");
     let whole_policy = blocks(&read(FIRST_RELEASE), "toml").remove(0);
     let other_builders = &whole_policy[whole_policy.find("[[builder]]\nname = \"garnix\"").unwrap()..];
@@ -621,7 +634,7 @@ fn the_chapter_about_several_versions_is_correct() {
     let mut walk = Walk::start();
     let versions = read(VERSIONS) + &read(WITHDRAWAL);
     let policy = walk.real(&blocks(&versions, "toml").remove(0));
-    fs::write(walk.folder.path().join("quorate.toml"), &policy).unwrap();
+    fs::write(walk.folder.join("quorate.toml"), &policy).unwrap();
     walk.run(FIRST_RELEASE, &blocks(&read(FIRST_RELEASE), "console")[0]);
     let consoles = blocks(&versions, "console");
     let promotions: Vec<&str> = consoles[0].split("$ ").skip(1).collect();
@@ -657,7 +670,7 @@ fn the_chapter_about_several_versions_is_correct() {
             let (lines, _) = lines.split_once("warning:").unwrap();
             let (before, after) = policy.rsplit_once("[[image]]").unwrap();
             let withdrawn = format!("{before}[[image.withdrawn]]{lines}\n[[image]]{after}");
-            fs::write(walk.folder.path().join("withdrawn.toml"), withdrawn).unwrap();
+            fs::write(walk.folder.join("withdrawn.toml"), withdrawn).unwrap();
         }
     }
     assert_eq!(run, 7);
@@ -671,7 +684,7 @@ fn the_chapter_about_release_logs_is_correct() {
     for block in blocks(&read(FIRST_RELEASE), "console") {
         walk.run(FIRST_RELEASE, &block);
     }
-    let folder = walk.folder.path().to_owned();
+    let folder = walk.folder.clone();
     let file = |name: &str| folder.join(name);
     let witnesses = ["one", "two", "three"].map(|name| Witness::start(&format!("witness-{name}.example")));
     let mut run = 0;
@@ -682,7 +695,7 @@ fn the_chapter_about_release_logs_is_correct() {
         }
         let name = format!("{}/acme/app", walk.bed.registry.host());
         let line = clean_command(env!("CARGO_BIN_EXE_quorate"))
-            .args(["anchor", "key", &name, "releases.key"])
+            .args(["anchor", "key", &name, "../releases.key"])
             .current_dir(&folder)
             .output()
             .unwrap();
@@ -746,7 +759,7 @@ fn the_deployment_script_starts_only_the_judged_image() {
     for block in blocks(&read(FIRST_RELEASE), "console") {
         walk.run(FIRST_RELEASE, &block);
     }
-    let folder = walk.folder.path().to_owned();
+    let folder = walk.folder.clone();
     let script =
         blocks(&read("docs/verify.md"), "sh").into_iter().find(|block| block.contains("kubectl")).unwrap();
     fs::write(folder.join("deploy"), walk.real(&script)).unwrap();

@@ -11,6 +11,7 @@ pub(crate) mod help_examples;
 mod input_spellings;
 pub(crate) mod man_pages;
 mod printed_commands;
+mod private_keys;
 pub(crate) mod schemas;
 pub(crate) mod snapshots;
 mod state_folders;

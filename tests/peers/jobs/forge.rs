@@ -252,7 +252,7 @@ impl<'a> ForgeProject<'a> {
     fn record_dissent(&self, candidate: &str, version: &str) {
         let other = self.home.path().join("other.tar");
         fs::write(&other, quorate_support::build_image("amd64", "other").docker_archive()).unwrap();
-        let key = self.home.path().join(SECOND_ACCOUNT).join("app/basement.key");
+        let key = self.home.path().join(SECOND_ACCOUNT).join("basement.key");
         let attest = [
             "attest",
             &self.image(candidate),

@@ -249,9 +249,8 @@ impl<'a> ForgeProject<'a> {
         run_git(&home, &["clone", "--quiet", &self.git(&["remote", "get-url", "origin"])]);
 
         run_successfully(&mut self.as_second_builder(self.find_printed_command("key generate")));
-        fs::copy(home.join("app/basement.key.pub"), self.checkout().join("basement.key.pub")).unwrap();
+        fs::copy(home.join("basement.key.pub"), self.checkout().join("../basement.key.pub")).unwrap();
         run_successfully(&mut self.find_printed_command("policy add-builder"));
-        fs::remove_file(self.checkout().join("basement.key.pub")).unwrap();
         let setting = format!("QUORATE_VOTES_FROM: {VOTES_PLACEHOLDER}");
         assert_contains(&self.advice, &format!("`{setting}` below `release:`, `env:`"));
         let setting = setting.replace(VOTES_PLACEHOLDER, &self.votes_repository());

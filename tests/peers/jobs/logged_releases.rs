@@ -69,9 +69,8 @@ fn set_up_log(project: &ForgeProject<'_>) -> [Witness; 3] {
     let command = block.lines().next().unwrap().trim_start_matches("$ ");
     let command =
         replace_printed(command, "ghcr.io/acme/app", &format!("{}/{REPOSITORY}", project.gitea.host()));
-    let log = ProgramOutput::from_command(shell(project, &command).current_dir(project.home.path()))
-        .exits(0)
-        .stdout;
+    let log =
+        ProgramOutput::from_command(shell(project, &command).current_dir(project.checkout())).exits(0).stdout;
 
     let mut list =
         replace_printed(&read_printed_block(PAGE, "quorum most"), "log ghcr.io/acme/app+…\n", &log);

@@ -258,7 +258,7 @@ fn set_build_inputs(workflow: &str, inputs: &str) -> String {
     })
 }
 
-/// The builder creates its key in the folder `second`, and the project commits the new policy.
+/// The builder creates its key beside its folder `second`, and the project commits the new policy.
 fn add_second_builder(project: &mut MergeProject<'_>, workflow: &str) {
     let add_builder = read_printed_block(BUILDER_PAGE, "quorate policy add-builder");
     let script = format!(
@@ -300,7 +300,7 @@ fn set_up_builder_job(project: &MergeProject<'_>, gitea: &Gitea) {
     run_git(&folder, &["init", "--quiet", "--initial-branch=main"]);
     run_git(&folder, &["add", "--all"]);
     run_git(&folder, &["commit", "--quiet", "--message", "Rebuild"]);
-    publish_on_gitea(gitea, &folder, &project.read("second/basement.key"));
+    publish_on_gitea(gitea, &folder, &project.read("basement.key"));
 }
 
 /// Runs one round on Gitea. Its runners stand for other machines, so the Nix store is emptied first.

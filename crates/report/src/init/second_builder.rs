@@ -74,7 +74,7 @@ impl InitAdvice<'_> {
         let verify = self.compose_verify().with_option("--votes-from", VOTES_REPOSITORY);
 
         let add_builder = format!(
-            "quorate policy add-builder basement --operator NAME --public-key basement.key.pub >> \
+            "quorate policy add-builder basement --operator NAME --public-key ../basement.key.pub >> \
              {POLICY_PATH}"
         );
 
@@ -83,7 +83,7 @@ impl InitAdvice<'_> {
                 "add a second builder of another operator. Its owner creates the key, and you commit the \
                  policy:",
             )
-            .with_lines(["quorate key generate basement.key".to_owned(), add_builder]),
+            .with_lines(["quorate key generate ../basement.key".to_owned(), add_builder]),
             AdviceParagraph::new(start + ":").with_lines([rebuild.to_string()]),
             AdviceParagraph::new(
                 "without write access to your registry, it stores the votes in a public repository of its \
@@ -153,7 +153,7 @@ impl InitAdvice<'_> {
         let systems: Vec<&str> = project.systems().iter().map(NixSystem::tag_suffix).collect();
         let mut command = start_rebuild_command(project)
             .with_option("--policy", POLICY_PATH)
-            .with_option("--key", "basement.key")
+            .with_option("--key", "../basement.key")
             .with_option("--platform", systems.join(","))
             .with_option("--every", "10m")
             .with_options("--trusted-root", self.trusted_root_path())

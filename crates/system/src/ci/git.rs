@@ -189,6 +189,14 @@ pub async fn list_ignored_paths(top: &Path, paths: &[&str]) -> Vec<String> {
     list_git_lines(top, &[&["check-ignore", "--"], paths].concat()).await
 }
 
+/// Whether `git add` would stage this file: it is in a checkout, and git does not ignore it.
+pub async fn would_add_file(file: &Path) -> bool {
+    let Some(name) = file.file_name() else { return false };
+    let name = name.to_string_lossy();
+    let list = ["--literal-pathspecs", "ls-files", "--cached", "--others", "--exclude-standard", "--", &name];
+    !list_git_lines(crate::files::parent_folder(file), &list).await.is_empty()
+}
+
 /// Whether one of the `paths` has the attribute `export-ignore`.
 pub async fn is_left_out_of_archives(top: &Path, paths: &[&str]) -> bool {
     let lines = list_git_lines(top, &[&["check-attr", "export-ignore", "--"], paths].concat()).await;
