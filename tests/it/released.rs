@@ -28,11 +28,11 @@ use std::path::{Path, PathBuf};
 
 use facts::{Facts, lost_facts};
 
-/// The commits of the releases.
+/// The commits of the releases that have a folder of stored files.
 const RELEASES: [&str; 8] =
     ["af3bda1", "eafd272", "680d4ad", "f11bfe7", "2bfd921", "5dcaff4", "4cb4cfa3", "02426c39"];
-/// The commit of the last release.
-const LAST_RELEASE: &str = RELEASES[RELEASES.len() - 1];
+/// The commit of the last release. The lists of commands, schemas and other offers are of this commit.
+const LAST_RELEASE: &str = "a5e97e25";
 
 /// The folder of each release.
 fn release_folders() -> impl Iterator<Item = PathBuf> {
@@ -138,7 +138,15 @@ fn a_changed_cache_entry_approves_nothing() {
 #[test]
 #[ignore = "it needs bash and jq"]
 fn slow_each_released_script_finds_a_late_version() {
-    releases_since("5dcaff4").for_each(|release| late_votes::check_script(&release));
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/late-votes");
+    let files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let scripts: Vec<_> =
+        files.filter(|file| file.extension().is_some_and(|ending| ending == "sh")).collect();
+
+    assert!(!scripts.is_empty());
+    for script in scripts {
+        late_votes::check_script(&script);
+    }
 }
 
 /// Writes the lists of what this commit offers. Run it only for a commit that is a release.
@@ -169,11 +177,11 @@ fn write_what_is_offered() {
     facts::write_facts("nix.txt", &about("The flake"), &ci_and_nix::nix_facts());
 }
 
-/// Creates the stored files of this commit. Run it only for a commit that is a release.
+/// Creates the stored files of this commit. Run it only for a release that changes a stored format.
 #[test]
 #[ignore = "it replaces the data"]
 fn write_what_is_stored() {
-    generate::generate_stored_files(&workspace::stored_folder().join(LAST_RELEASE));
+    generate::generate_stored_files(&workspace::stored_folder().join(RELEASES[RELEASES.len() - 1]));
 }
 
 /// Replaces stored answers that differ from today's. Run it only if a release gave a wrong answer.

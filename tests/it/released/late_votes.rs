@@ -5,14 +5,11 @@ use std::path::Path;
 use quorate_bed::image;
 use quorate_support::ProgramOutput;
 
-use super::is_since;
 use crate::promotion::former_release::edit_policy;
 use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
 
 /// Version 1.1.0 waits, gets its last vote, is released, and is rolled back.
-pub(super) fn check_script(release: &Path) {
-    let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/late-votes");
-    let script = scripts.join(release.file_name().unwrap()).with_extension("sh");
+pub(super) fn check_script(script: &Path) {
     let env = start_env("");
     edit_policy(&env, "quorum = 1", "quorum = 2");
     let run = |arguments: &[&str]| {
@@ -43,7 +40,7 @@ pub(super) fn check_script(release: &Path) {
     assert_eq!(list().exits(0).stdout, "");
     assert_eq!(run(&["tags", by_digest, commit]).exits(0).stdout, "");
 
-    let follows_the_plan = is_since(release, "4cb4cfa3");
+    let follows_the_plan = !script.ends_with("5dcaff4.sh");
     if follows_the_plan {
         assert_eq!(run(&["repeat", by_digest, commit, tags.trim()]).exits(0).stdout, tags);
     }
