@@ -16,7 +16,7 @@ use quorate_verify::checked_release::CheckedRelease;
 use quorate_verify::policy::plan::CurrentTag;
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
 use quorate_verify::policy::plan::newest_release::RivalImage;
-use quorate_verify::policy::{Approval, Policy, ReleaseExpectations, Verdict, VerdictOutcome};
+use quorate_verify::policy::{Approval, Policy, ReleaseExpectations, Verdict, VerdictOutcome, decide};
 
 use super::context::{JudgedImage, JudgingContext};
 use super::image_parts::GatheredImage;
@@ -35,7 +35,11 @@ pub(crate) struct TagReader<'a> {
 pub(crate) struct PositionVotes(GatheredImage);
 
 /// The place of a release in the order of its tag. Its verdict is private, because it rests on [`PositionVotes`].
-pub(crate) struct ReleasePosition(Verdict);
+pub(crate) struct ReleasePosition {
+    verdict: Verdict,
+    /// Whether the tag has the place of a disputed release, while a check approves it as another release of the same image.
+    pub(crate) passes_as_other_release: bool,
+}
 
 /// The votes on an image that a tag may move to.
 pub(crate) struct RivalVotes(GatheredImage);
@@ -128,23 +132,28 @@ impl PositionVotes {
         candidate.assume_promoted(promoted);
         let (target, verdict) =
             CurrentTagTarget::judge_tagged_image(policy, candidate, evidence, clock::now(), tag);
-        (target, ReleasePosition(verdict))
+
+        let expected = &ReleaseExpectations { tag: Some(tag.clone()), ..ReleaseExpectations::default() };
+        let passes_as_other_release = matches!(target, CurrentTagTarget::Former { .. })
+            && decide(policy, candidate, evidence, clock::now(), expected).approval().is_some();
+        (target, ReleasePosition { verdict, passes_as_other_release })
     }
 }
 
 impl ReleasePosition {
     /// Whether the votes approve the release, and a release log or a contract refuses it.
     pub(crate) async fn is_refused_by_logs(&mut self, source: &RegistryLogSource<'_>) -> Result<bool, Error> {
-        if self.0.approval().is_none() {
+        if self.verdict.approval().is_none() {
             return Ok(false);
         }
 
-        self.0 = check_release_logs(source, source.context.policy, None, self.0.clone()).await?.verdict;
-        Ok(self.0.approval().is_none())
+        self.verdict =
+            check_release_logs(source, source.context.policy, None, self.verdict.clone()).await?.verdict;
+        Ok(self.verdict.approval().is_none())
     }
 
     /// Why the policy does not approve the image under a tag, for the report.
     pub(crate) fn explain_unapproved(&self, current: &CurrentTag) -> Option<UnapprovedImage> {
-        UnapprovedImage::under_tag(current, &self.0)
+        UnapprovedImage::under_tag(current, &self.verdict)
     }
 }

@@ -59,6 +59,12 @@ struct FetchedTag {
 pub(super) type EarlyTags = Option<Result<FetchedTags, Error>>;
 
 impl ImageUnderTag {
+    /// Whether the votes approve a release of the image that the tag accepts.
+    pub(super) fn is_approved(&self) -> bool {
+        matches!(self.current.target, CurrentTagTarget::Release { .. })
+            || self.position.as_ref().is_some_and(|position| position.passes_as_other_release)
+    }
+
     pub(super) fn explain_unapproved(&self) -> Option<UnapprovedImage> {
         self.position.as_ref()?.explain_unapproved(&self.current)
     }

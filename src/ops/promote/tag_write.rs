@@ -26,6 +26,7 @@ const READ_BACK_PAUSES: [Duration; 4] =
 pub(super) struct TagWrite {
     before: CurrentTag,
     old_manifest: Option<Arc<RawManifest>>,
+    is_before_approved: bool,
     unapproved_before: Option<UnapprovedImage>,
     /// The image that the tag is to name.
     target: Arc<ApprovedImage>,
@@ -81,6 +82,7 @@ impl TagWrite {
         newer: Option<&Arc<ApprovedImage>>,
     ) -> Self {
         let mut write = Self {
+            is_before_approved: tagged.is_approved(),
             unapproved_before: tagged.explain_unapproved(),
             before: tagged.current,
             old_manifest: tagged.manifest,
@@ -316,7 +318,7 @@ impl TagWrite {
                 }
                 _ => None,
             },
-            is_before_approved: matches!(self.before.target, CurrentTagTarget::Release { .. }),
+            is_before_approved: self.is_before_approved,
             after: if self.is_due() { Some(self.target_digest()) } else { self.current_digest() },
             action,
             allowed: if is_cancelled { None } else { self.planned_move.required_allowance() },

@@ -3,11 +3,13 @@
 use quorate_support::{Release, TestEnv};
 use serde_json::{Value, json};
 
+use super::history::LINES;
 use super::{
-    approve, read_text, release, run_next_command, run_printed_command, run_status, start_with_line_tags,
+    approve, dissent, read_text, release, run_next_command, run_printed_command, run_status,
+    start_with_line_tags,
 };
 use crate::promotion::former_release::edit_policy;
-use crate::promotion::latest_tag::{move_tag_by_hand, promote, voted_build};
+use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
 
 /// Releases 1.4.0 and 1.5.0, and rolls `latest` back.
 fn roll_back(env: &TestEnv) -> [Release; 2] {
@@ -117,4 +119,24 @@ fn the_advice_keeps_a_rollback_to_another_index_of_its_release() {
     run_next_command(&env).exits(0);
     assert!(env.tag_digest("1.1.0").is_some());
     assert_eq!(env.tag_digest("latest"), rolled_back);
+}
+
+#[test]
+fn a_rollback_to_an_image_with_another_disputed_release_gets_the_two_choices() {
+    let env = start_env(LINES);
+    edit_policy(&env, "quorum = 1", "quorum = 2");
+    let shared = release(&env, "1.0.1", "10");
+    move_tag_by_hand(&env, &shared.digest, "git-v1.1.0", "");
+    for builder in ["github", "garnix"] {
+        vote(&env, &shared, builder, "refs/tags/v1.1.0", "20");
+    }
+    env.quorate(&["promote", &env.reference("git-v1.1.0")]).exits(0);
+    dissent(&env, &shared, "1.1.0", "20");
+    release(&env, "2.0.0", "30");
+
+    move_tag_by_hand(&env, &shared.digest, "latest", "");
+    env.quorate(&["verify", &env.reference("latest")]).exits(0);
+    let text = read_text(&env);
+    assert!(text.contains("if you have rolled back `latest`, withdraw 2.0.0"), "{text}");
+    assert!(!run_status(&env, 0, &[])["next"].to_string().contains("promote"), "{text}");
 }
