@@ -8,14 +8,15 @@ use clap::builder::BoolishValueParser;
 use quorate_clients::registry::Access;
 use quorate_report::printed_command::{PrintedCommand, UserOptions};
 use quorate_report::status::{
-    ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, StatusReport,
+    ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, RowTag, StatusReport,
 };
 use quorate_report::style::format_count;
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
-use quorate_types::oci::Repository;
 use quorate_types::oci::pattern::RepositoryPattern;
+use quorate_types::oci::{Repository, Tag};
 use quorate_types::reason::Reason;
+use quorate_verify::policy::alarms::Excuse;
 use quorate_verify::policy::{ImageRule, Policy};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -191,7 +192,7 @@ impl StatusArgs {
                 return Some(fail(format!("the registry has no repository `{repository}`")).hint(hint));
             }
 
-            let tag = &find_unjudged_row(status)?.release_tags().find(|tag| !tag.is_history)?.name;
+            let tag = find_unjudged_tag(status)?;
             Some(fail(format!("neither policy approves `{repository}:{tag}`")).hint(
                 "give the preview the options of `verify`, such as `--votes-from` and `--trusted-root`. If \
                  the release has lost its votes, restore them, or withdraw it",
@@ -270,20 +271,23 @@ fn describe_waivers_without_row(report: &StatusReport, policy: &Policy) -> Vec<S
         .collect()
 }
 
-/// A release that both policies refuse, perhaps only because this run did not find its votes or its log entry.
-fn find_unjudged_row(status: &RepositoryStatus) -> Option<&ReleaseRow> {
+/// A tag of a release that both policies refuse, perhaps only because this run did not find its votes or its log entry.
+fn find_unjudged_tag(status: &RepositoryStatus) -> Option<&Tag> {
     let is_judged = |row: &ReleaseRow| {
         row.has_approved_tag()
             || matches!(row.change, Some(ApprovalChange::Gains(_)))
             || matches!(row.state, ReleaseState::Disputed | ReleaseState::Withdrawn)
             || row.promotion.is_some() && !row.has_alarm()
     };
-    let mut tagged =
-        status.rows.iter().filter(|row| row.release_tags().next().is_some() && !row.is_history());
+    // Without the right options, each version looks like one from before the first vote.
+    let is_open = |tag: &&RowTag| matches!(tag.excuse, None | Some(Excuse::BeforeVotes));
+    let tagged = status.rows.iter().filter(|row| row.release_tags().next().is_some() && !row.is_history());
 
     // Next to judged releases, versions from before the first vote and lasting refusals are no sign of a missing option.
     let has_judged_release = tagged.clone().any(is_judged);
-    tagged.find(|row| !is_judged(row) && (row.state == ReleaseState::Unapproved || !has_judged_release))
+    let mut unjudged = tagged
+        .filter(|row| !is_judged(row) && (row.state == ReleaseState::Unapproved || !has_judged_release));
+    unjudged.find_map(|row| Some(&row.release_tags().find(is_open)?.name))
 }
 
 /// The error if the new policy refuses a released image.

@@ -6,11 +6,12 @@ use quorate_report::status::{ApprovalChange, Promotion, RefusalSummary, RowTag};
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository, Tag};
+use quorate_verify::policy::alarms::CheckedTag;
 use quorate_verify::policy::decision::ended_disputes::{EndedDispute, list_ended_disputes};
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::model::tag_role::has_whole_version;
 use quorate_verify::policy::model::version::ReleaseVersion;
-use quorate_verify::policy::withdrawn_images::WithdrawnIndex;
+use quorate_verify::policy::withdrawn_images::is_withdrawn_by_digest;
 use quorate_verify::policy::{ImageEvidence, Policy, ReleaseExpectations, TagKind, Verdict, VoteStatus};
 
 use super::tags::{ListedTag, TaggedImage};
@@ -30,7 +31,7 @@ pub(super) struct ImageReleases {
     pub(super) has_votes: bool,
     /// Whether the manifest is no image, as that of a Helm chart.
     pub(super) is_artifact: bool,
-    pub(super) withdrawn_index: Option<WithdrawnIndex>,
+    pub(super) is_withdrawn_by_digest: bool,
 }
 
 /// One commit of an index, with its tags.
@@ -105,6 +106,7 @@ impl StatusRun<'_> {
         let mut last_verdict = None;
         for tag in release_tags.into_iter().map(Some).chain(by_digest) {
             let mut verdicts = Vec::new();
+            let mut check = None;
             for context in self.contexts() {
                 let context = context.with_memory_share(shares);
                 let judged = verify_tag(&context, repository, image.digest, tag.map(|tag| &tag.name)).await?;
@@ -112,20 +114,23 @@ impl StatusRun<'_> {
                 found.commit_time = candidate.commit_time();
                 found.has_votes |= has_statements(context.policy, evidence, &judged.verdict);
                 if verdicts.is_empty() {
-                    found.withdrawn_index = WithdrawnIndex::find(policy, candidate, evidence, clock::now());
+                    found.is_withdrawn_by_digest = is_withdrawn_by_digest(policy, candidate);
+                    check = tag.and_then(|tag| Some((&tag.name, tag.kind?))).map(|tag| {
+                        CheckedTag::new(policy, candidate, evidence, clock::now(), tag, &judged.verdict)
+                    });
                 }
                 verdicts.push(judged.verdict);
             }
 
             if let Some((tag, verdict)) = tag.zip(verdicts.first()) {
-                found.add_tag(policy, tag, verdict, &verdicts);
+                found.add_tag(policy, tag, check, verdict, &verdicts);
             }
             last_verdict = verdicts.into_iter().next();
         }
 
         if let Some(verdict) = last_verdict.filter(|_| !found.has_votes) {
             for tag in other_tags {
-                found.add_tag(policy, tag, &verdict, &[]);
+                found.add_tag(policy, tag, None, &verdict, &[]);
             }
         }
         Ok(found)
@@ -161,7 +166,7 @@ impl StatusRun<'_> {
             }
 
             let promotion = self.describe_promotion(arguments, report).await;
-            if let Some(release) = found.add_tag(self.context.policy, tag, &verdict, &verdicts) {
+            if let Some(release) = found.add_tag(self.context.policy, tag, None, &verdict, &verdicts) {
                 release.offer_promotion(promotion);
             }
         }
@@ -191,7 +196,7 @@ impl StatusRun<'_> {
 }
 
 /// The result of `verify` for an image under a release tag. Without a tag, the release logs are not checked.
-async fn verify_tag(
+pub(super) async fn verify_tag(
     context: &JudgingContext<'_>,
     repository: &Repository,
     digest: Digest,
@@ -238,6 +243,7 @@ impl ImageReleases {
         &mut self,
         policy: &Policy,
         tag: &ListedTag,
+        check: Option<CheckedTag>,
         verdict: &Verdict,
         compared: &[Verdict],
     ) -> Option<&mut FoundRelease> {
@@ -274,7 +280,7 @@ impl ImageReleases {
         }
 
         let row_tag = RowTag::new(tag.name.clone(), tag.kind, RefusalSummary::of(verdict));
-        release.tags.push(RowTag { version: find_version_of_tag(policy, tag, verdict), ..row_tag });
+        release.tags.push(RowTag { version: find_version_of_tag(policy, tag, verdict), check, ..row_tag });
         Some(release)
     }
 

@@ -10,16 +10,15 @@
 //! | `judge`, `plan` | the verdicts of `verify` and the plans of `promote` for one image |
 //! | `versions` | the plans and rows of a commit with several versions |
 //! | `state` | the row of one release |
-//! | `overview` | the order of the rows, and the images that are no releases |
-//! | `history` | the releases from before the quorum was raised |
-//! | `withdrawn` | the tags that stay on a withdrawn release |
+//! | `overview` | the excused tags, the order of the rows, and the images that are no releases |
 //! | `further_versions` | the versions that get no command, because their commit is released |
-//! | `next_step` | the next command, and the remedies for unapproved tags |
+//! | `next_step` | the next command, and the choices after a rollback |
+//! | `alarms` | how each alarm ends |
 //! | `job_selection`, `job` | the images that the scheduled job needs, and its task for each row |
 //! | `keep`, `keep_gaps` | the lists for a clean-up, and why they may be incomplete |
 
+mod alarms;
 mod further_versions;
-mod history;
 mod job;
 mod job_selection;
 mod judge;
@@ -32,7 +31,6 @@ mod selection;
 mod state;
 mod tags;
 mod versions;
-mod withdrawn;
 
 use std::collections::BTreeSet;
 
@@ -118,8 +116,7 @@ impl<'a> StatusRun<'a> {
         }
 
         let rules = self.context.policy.rules_for_repository(repository);
-        history::mark_history(&mut status.rows, &rules);
-        withdrawn::mark_withdrawn_tags(&mut status.rows, &tags.listed, &rules);
+        overview::mark_excused_tags(&mut status.rows, &tags.listed, &rules);
         overview::arrange_rows(&mut status, self.reads_all || job.is_some());
         if let Some((options, job)) = &job {
             Box::pin(self.plan_job(options, job, &mut status)).await;

@@ -1,17 +1,12 @@
-//! The command that a release engineer runs next, and the remedies that only a person can choose.
-
-use std::collections::BTreeMap;
+//! The command that a release engineer runs next, and the choices that only a person can make.
 
 use quorate_report::printed_command::PrintedCommand;
-use quorate_report::promote::TagAction;
-use quorate_report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
+use quorate_report::status::{ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
 use quorate_report::style::join_with_conjunction;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::policy::TagKind;
-use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
 
 use super::StatusRun;
-use super::overview::FirstVotedVersions;
 
 impl StatusRun<'_> {
     /// The most urgent command for these repositories. A preview has none, and the plan of the scheduled job replaces it.
@@ -72,14 +67,13 @@ fn explain_refused_tag(status: &RepositoryStatus) -> Option<PrintedCommand> {
     let mut rows =
         status.rows.iter().filter(|row| !matches!(row.state, ReleaseState::Withdrawn | ReleaseState::Other));
     rows.find_map(|row| {
-        let tag = row
-            .release_tags()
-            .find(|tag| tag.refusal.as_ref().is_some_and(|refusal| !refusal.lacks_votes))?;
+        let mut unexcused = row.release_tags().filter(|tag| tag.excuse.is_none());
+        let tag = unexcused.find(|tag| tag.refusal.as_ref().is_some_and(|refusal| !refusal.lacks_votes))?;
         Some(to_verify_command(status, row, &tag.name))
     })
 }
 
-fn to_verify_command(status: &RepositoryStatus, row: &ReleaseRow, tag: &Tag) -> PrintedCommand {
+pub(super) fn to_verify_command(status: &RepositoryStatus, row: &ReleaseRow, tag: &Tag) -> PrintedCommand {
     let command = PrintedCommand::new("verify", status.repository.at_tag(tag.clone()));
     match (row.state, &row.commit) {
         // Another commit of the image may be approved.
@@ -91,15 +85,10 @@ fn to_verify_command(status: &RepositoryStatus, row: &ReleaseRow, tag: &Tag) -> 
 }
 
 impl StatusRun<'_> {
-    /// The choices for tags that are behind a release, and the remedies for release tags that `verify` refuses and the next
-    /// command cannot restore.
+    /// The choices for tags that are behind a release, and the remedies for alarms.
     pub(super) fn list_remedies(&self, status: &RepositoryStatus) -> Vec<Remedy> {
         let mut remedies = Vec::new();
-        let mut rollbacks: BTreeMap<String, Vec<Tag>> = BTreeMap::new();
-        let mut without_their_votes = Vec::new();
-        let first_versions = FirstVotedVersions::find(&status.rows);
-
-        for row in status.rows.iter().filter(|row| row.state != ReleaseState::Other && !row.is_artifact) {
+        for row in &status.rows {
             let behind = row.list_tags_behind();
             // The plans of the rows ignore git. So with the scheduled job, only its tasks advise a promotion.
             if let Some(task) = &row.job {
@@ -109,37 +98,9 @@ impl StatusRun<'_> {
                     row.promotion.as_ref().and_then(|promotion| promotion.completing_command.clone());
                 remedies.extend(self.list_choices(&behind, &status.repository, row, command));
             }
-
-            let mut unexplained = Vec::new();
-            for tag in row.tags.iter().filter(|tag| tag.is_alarm()) {
-                let is_immutable = tag.kind == Some(TagKind::Immutable);
-                let plans: Vec<_> = list_plans_for_tag(status, &tag.name).collect();
-
-                if is_immutable
-                    && let Some(promotion) = plans.first().filter(|_| row.state != ReleaseState::Withdrawn)
-                {
-                    remedies.push(restore_immutable_tag(&tag.name, promotion));
-                } else if !plans.iter().any(|plan| plan.has_command() && plan.rollback_command.is_none()) {
-                    let rollback = plans.iter().find_map(|plan| plan.rollback_command.as_ref());
-                    if let Some(command) = rollback.filter(|_| self.job.is_none()) {
-                        rollbacks.entry(command.to_string()).or_default().push(tag.name.clone());
-                    }
-                    unexplained.push((is_immutable, &tag.name));
-                }
-            }
-
-            let was_released = |(is_immutable, tag): &(bool, &Tag)| {
-                row.has_votes
-                    || *is_immutable && (row.candidate_tag().is_some() || !first_versions.is_from_before(tag))
-            };
-            if row.state == ReleaseState::Unapproved {
-                without_their_votes
-                    .extend(unexplained.into_iter().filter(was_released).max().map(|(_, tag)| tag));
-            }
         }
 
-        remedies.extend(rollbacks.into_iter().map(|(command, tags)| move_tags_back(&tags, command)));
-        remedies.extend(self.restore_votes(status, &without_their_votes));
+        remedies.extend(self.list_ends_of_alarms(status));
         remedies
     }
 
@@ -181,23 +142,6 @@ impl StatusRun<'_> {
             command: self.user_options.format(PrintedCommand::new("policy withdraw", image)),
         })
     }
-
-    fn restore_votes(&self, status: &RepositoryStatus, tags: &[&Tag]) -> Option<Remedy> {
-        let [first, others @ ..] = tags else { return None };
-        let subject = match others.len() {
-            0 => format!("`{first}` has"),
-            count => format!("`{first}` and {count} more have"),
-        };
-
-        let attest = PrintedCommand::new("attest", status.repository.at_tag((*first).clone()));
-        Some(Remedy {
-            detail: format!(
-                "{subject} no quorum. If that is a release, have the missing builders run \
-                 `quorate rebuild --since any`, or restore its votes from an offline bundle"
-            ),
-            command: self.user_options.format(attest.with_option("--votes", "FILE")),
-        })
-    }
 }
 
 pub(super) fn describe_tags_behind(tags: &[Tag], row: &ReleaseRow) -> String {
@@ -210,35 +154,4 @@ pub(super) fn format_tag_list(tags: &[Tag]) -> String {
 
 fn name_release(row: &ReleaseRow) -> String {
     row.version.as_ref().map_or_else(|| "the newest release".to_owned(), ToString::to_string)
-}
-
-/// The plans that would give a tag to their release, if nothing blocked it. The newest release comes first.
-fn list_plans_for_tag<'s>(status: &'s RepositoryStatus, tag: &'s Tag) -> impl Iterator<Item = &'s Promotion> {
-    let is_stopped = |row: &ReleaseRow| {
-        row.job.as_ref().is_some_and(|task| matches!(task.step, JobStep::Skip(SkipCause::GitTagMissing(_))))
-    };
-    let plans = status.rows.iter().filter(move |row| !is_stopped(row)).flat_map(|row| &row.promotion);
-    plans.filter(move |promotion| {
-        let planned = promotion.tags.iter().find(|planned| planned.name == *tag);
-        planned.is_some_and(|planned| matches!(planned.action, TagAction::Moved | TagAction::Refused))
-    })
-}
-
-fn restore_immutable_tag(tag: &Tag, promotion: &Promotion) -> Remedy {
-    Remedy {
-        detail: format!(
-            "another image is approved for `{tag}`, but `promote` never moves an immutable tag. If the tag was moved by \
-             hand, move it back"
-        ),
-        command: format!("crane tag {} {tag}", promotion.image),
-    }
-}
-
-fn move_tags_back(tags: &[Tag], command: String) -> Remedy {
-    let (verb, pronoun) = if tags.len() == 1 { ("was", "it") } else { ("were", "them") };
-    let tags = format_tag_list(tags);
-    Remedy {
-        detail: format!("if {tags} {verb} moved by hand, move {pronoun} back to the newest approved release"),
-        command,
-    }
 }

@@ -1,18 +1,65 @@
-//! The rows of a repository together: their order, and the images that are neither releases nor candidates.
+//! The rows of a repository together: their excused tags, their order, and the images that are neither releases nor candidates.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use quorate_report::status::{ReleaseRow, ReleaseState, RepositoryStatus};
 use quorate_types::limits::MAX_STATUS_CANDIDATES;
-use quorate_types::oci::Tag;
-use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_types::oci::{Digest, Tag};
+use quorate_verify::policy::ImageRule;
+use quorate_verify::policy::alarms::{CheckedRepository, Excuse, find_excuses};
 
-use super::tags::{find_version_in_tag, is_candidate_tag, is_usual_version};
+use super::tags::{find_version_in_tag, is_candidate_tag};
+
+/// Marks the refused tags that need no alarm, and the images that are neither releases nor candidates. `listed` has all tags
+/// of the repository.
+pub(super) fn mark_excused_tags(rows: &mut [ReleaseRow], listed: &BTreeSet<Tag>, rules: &[&ImageRule]) {
+    let unvoted_images = list_unvoted_images(rows);
+    let (unreadable, readable): (Vec<_>, Vec<_>) =
+        rows.iter().partition(|row| row.state == ReleaseState::Unreadable);
+    let tags = readable.iter().flat_map(|row| &row.tags);
+    let read: BTreeSet<&Tag> = tags.clone().map(|tag| &tag.name).collect();
+    let approved_candidates = tags.clone().filter(|tag| tag.kind.is_none() && tag.refusal.is_none());
+
+    let mut excuses = find_excuses(&CheckedRepository {
+        rules,
+        tags: tags.filter_map(|tag| tag.check.as_ref()).collect(),
+        candidate_versions: approved_candidates.filter_map(|tag| tag.version.as_ref()).collect(),
+        unvoted_images: unvoted_images.clone(),
+        unread_tags: listed.iter().filter(|tag| !read.contains(tag)).collect(),
+        has_unreadable_release: unreadable.iter().any(|row| row.release_tags().next().is_some()),
+    });
+
+    for row in rows {
+        for tag in row.tags.iter_mut().filter(|tag| tag.is_alarm()) {
+            tag.excuse = excuses.by_tag.remove(&tag.name);
+            tag.is_from_before_votes = excuses.before_votes.contains(&tag.name);
+        }
+
+        let is_unapproved =
+            matches!(row.state, ReleaseState::Waiting | ReleaseState::Unapproved | ReleaseState::Refused);
+        let is_unvoted = row.digest.is_some_and(|digest| unvoted_images.contains(&digest));
+        if is_unapproved
+            && is_unvoted
+            && row.release_tags().all(|tag| tag.excuse == Some(Excuse::BeforeVotes))
+        {
+            row.state = ReleaseState::Other;
+        }
+    }
+}
+
+/// The images without votes that have neither a candidate tag, nor a tag that an approved release would take.
+fn list_unvoted_images(rows: &[ReleaseRow]) -> BTreeSet<Digest> {
+    let planned = rows.iter().flat_map(|row| &row.promotion).flat_map(|promotion| &promotion.tags);
+    let planned: BTreeSet<&Tag> = planned.map(|tag| &tag.name).collect();
+    let has_own_tag = |row: &ReleaseRow| {
+        row.tags.iter().any(|tag| is_candidate_tag(&tag.name) || planned.contains(&tag.name))
+    };
+    rows.iter().filter(|row| !row.has_votes && !has_own_tag(row)).filter_map(|row| row.digest).collect()
+}
 
 pub(super) fn arrange_rows(status: &mut RepositoryStatus, reads_all: bool) {
     remove_platform_images(&mut status.rows);
-    mark_other_images(&mut status.rows);
     sort_newest_first(&mut status.rows);
 
     if !reads_all {
@@ -34,56 +81,6 @@ fn remove_platform_images(rows: &mut Vec<ReleaseRow>) {
         row.release_tags().next().is_some()
             || row.digest.is_none_or(|digest| !platform_images.contains(&digest))
     });
-}
-
-/// Marks the images of other jobs, and the versions from before the first vote.
-fn mark_other_images(rows: &mut [ReleaseRow]) {
-    let first_versions = FirstVotedVersions::find(rows);
-    let planned = rows.iter().flat_map(|row| &row.promotion).flat_map(|promotion| &promotion.tags);
-    let planned: BTreeSet<Tag> = planned.map(|tag| tag.name.clone()).collect();
-
-    for row in rows {
-        let is_unapproved =
-            matches!(row.state, ReleaseState::Waiting | ReleaseState::Unapproved | ReleaseState::Refused);
-        let has_own_tag =
-            row.tags.iter().any(|tag| is_candidate_tag(&tag.name) || planned.contains(&tag.name));
-        let has_only_old_versions = row.release_tags().all(|tag| first_versions.is_from_before(&tag.name));
-
-        if is_unapproved && !row.has_votes && !has_own_tag && has_only_old_versions {
-            row.state = ReleaseState::Other;
-        }
-    }
-}
-
-/// The versions with which the votes of a repository begin.
-pub(super) struct FirstVotedVersions {
-    /// The version of the earliest release with votes.
-    earliest: Option<ReleaseVersion>,
-    /// The lower versions that were released with votes later.
-    backports: Vec<ReleaseVersion>,
-}
-
-impl FirstVotedVersions {
-    pub(super) fn find(rows: &[ReleaseRow]) -> Self {
-        let releases = rows.iter().filter(|row| row.release_tags().next().is_some());
-        let releases = releases.filter_map(|row| Some((row.sequence.unwrap_or(0), row.version.as_ref()?)));
-        let earliest = releases.clone().min().map(|(_, version)| version);
-        let backports = releases.map(|(_, version)| version).filter(|version| Some(*version) < earliest);
-        Self { earliest: earliest.cloned(), backports: backports.cloned().collect() }
-    }
-
-    /// Whether a release tag has a version from before the votes, or is another job's build number. A backport only begins
-    /// the votes of its own line.
-    pub(super) fn is_from_before(&self, tag: &Tag) -> bool {
-        let Some(version) = find_version_in_tag(tag) else { return false };
-        let Some(earliest) = &self.earliest else { return true };
-
-        let follows_backport = self
-            .backports
-            .iter()
-            .any(|backport| *backport <= version && backport.shares_minor_line_with(&version));
-        version < *earliest && !follows_backport || is_usual_version(earliest) && !is_usual_version(&version)
-    }
 }
 
 fn sort_newest_first(rows: &mut [ReleaseRow]) {

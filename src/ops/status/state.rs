@@ -7,7 +7,7 @@ use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
-use quorate_verify::policy::{Policy, TagKind, Verdict, VerdictOutcome};
+use quorate_verify::policy::{Policy, TagKind, Verdict, VerdictOutcome, VoteStatus};
 
 use super::judge::{FoundRelease, ImageReleases};
 use super::tags::ListedTag;
@@ -17,7 +17,8 @@ const WAIVER_NOTICE: SignedDuration = SignedDuration::from_hours(14 * 24);
 
 impl ImageReleases {
     pub(super) fn into_rows(self, policy: &Policy) -> impl Iterator<Item = ReleaseRow> {
-        let Self { releases, platform_images, commit_time, has_votes, is_artifact, withdrawn_index } = self;
+        let Self { releases, platform_images, commit_time, has_votes, is_artifact, is_withdrawn_by_digest } =
+            self;
         releases.into_iter().map(move |release| {
             let row = to_row(release, policy);
             let platform_images = platform_images.clone();
@@ -26,7 +27,7 @@ impl ImageReleases {
                 platform_images,
                 has_votes,
                 is_artifact,
-                withdrawn_index: withdrawn_index.clone(),
+                is_withdrawn_by_digest,
                 ..row
             }
         })
@@ -70,6 +71,7 @@ fn to_row(
         commit: verdict.group.as_ref().map(|group| group.commit.clone()),
         sequence: verdict.group.as_ref().map(|group| group.sequence),
         can_reach_quorum: verdict.can_still_reach_quorum(),
+        has_dissent: has_dissent(&verdict),
         ending_waiver: find_ending_waiver(&verdict, policy),
         version: verdict.version,
         environment: verdict.environment,
@@ -82,6 +84,14 @@ fn to_row(
         ended_disputes,
         ..ReleaseRow::default()
     }
+}
+
+/// Whether a builder disputes any commit of the image. A waived dissent counts, because its waiver ends.
+fn has_dissent(verdict: &Verdict) -> bool {
+    let mut cells = verdict.platforms.iter().flat_map(|platform| &platform.cells);
+    cells.any(|cell| matches!(cell.status, VoteStatus::Dissent | VoteStatus::Equivocation))
+        || !verdict.other_dissents.is_empty()
+        || !verdict.waived.is_empty()
 }
 
 /// Whether `promote` gives a tag to the release, although `verify` requires more votes, as for `staging`.

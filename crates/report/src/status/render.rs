@@ -1,10 +1,12 @@
 //! The report of `status` for people: as text, and as the summary of a CI job.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use jiff::{SignedDuration, Timestamp};
 use quorate_types::text::to_printable_line;
+use quorate_verify::policy::alarms::Excuse;
+use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::scheduled_job::JobStep;
 
 use super::{
@@ -135,7 +137,7 @@ fn describe_rows(report: &StatusReport, status: &RepositoryStatus) -> Vec<RowTex
     status.rows.iter().filter(|row| !is_folded(report, row)).filter(is_shown).map(describe).collect()
 }
 
-/// Whether a release from before a raised quorum is only counted below the table.
+/// Whether a release from before a raised quorum or `min_sequence` is only counted below the table.
 fn is_folded(report: &StatusReport, row: &ReleaseRow) -> bool {
     row.is_history() && !report.shows_history && !row.is_affected_by_new_policy()
 }
@@ -164,7 +166,7 @@ fn list_cells(row: &ReleaseRow, now: Timestamp) -> [TableCell; HEADER.len()] {
     };
     let tone = match state {
         ReleaseState::Unapproved if !row.has_alarm() => None,
-        ReleaseState::Withdrawn if row.withdrawn_index.is_some() && !row.has_alarm() => None,
+        ReleaseState::Withdrawn if row.is_withdrawn_by_digest && !row.has_alarm() => None,
         ReleaseState::Ready if !row.list_tags_behind().is_empty() => Some(ResultTone::Pending),
         ReleaseState::Ready | ReleaseState::Released => Some(ResultTone::Good),
         ReleaseState::Waiting | ReleaseState::Unreadable => Some(ResultTone::Pending),
@@ -325,14 +327,24 @@ fn describe_other_images(report: &StatusReport, status: &RepositoryStatus) -> Op
 }
 
 /// Lost, unread and replaced votes look like a raised quorum, so the reader must be able to check the versions.
-fn describe_folded_versions(report: &StatusReport, status: &RepositoryStatus) -> Option<String> {
-    let folded = status.rows.iter().filter(|row| is_folded(report, row));
-    let versions: BTreeSet<_> = folded.clone().flat_map(|row| &row.earlier_versions).collect();
-    let (lowest, highest) = (versions.first()?, versions.last()?);
+fn describe_folded_versions(report: &StatusReport, status: &RepositoryStatus) -> Vec<String> {
+    let mut by_cause: BTreeMap<&str, BTreeSet<&ReleaseVersion>> = BTreeMap::new();
+    for tag in status.rows.iter().filter(|row| is_folded(report, row)).flat_map(|row| &row.tags) {
+        let (cause, version) = match &tag.excuse {
+            Some(Excuse::BelowQuorum(version)) => ("today's quorum", version),
+            Some(Excuse::BelowMinSequence(version)) => ("`min_sequence`", version),
+            _ => continue,
+        };
+        by_cause.entry(cause).or_default().insert(version);
+    }
 
-    let range = if lowest == highest { lowest.to_string() } else { format!("{lowest} to {highest}") };
-    let count = format_count(folded.count(), "earlier version");
-    Some(format!("{count} below today's quorum ({range}), which `verify` refuses"))
+    let describe = |(cause, versions): (&str, BTreeSet<&ReleaseVersion>)| {
+        let (lowest, highest) = (versions.first()?, versions.last()?);
+        let range = if lowest == highest { lowest.to_string() } else { format!("{lowest} to {highest}") };
+        let count = format_count(versions.len(), "earlier version");
+        Some(format!("{count} below {cause} ({range}), which `verify` refuses"))
+    };
+    by_cause.into_iter().filter_map(describe).collect()
 }
 
 fn describe_left_out(status: &RepositoryStatus) -> Option<String> {

@@ -7,11 +7,11 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::alarms::{CheckedTag, Excuse};
 use quorate_verify::policy::decision::ended_disputes::EndedDispute;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::release_tags::ReleaseTags;
 use quorate_verify::policy::plan::scheduled_job::JobStep;
-use quorate_verify::policy::withdrawn_images::WithdrawnIndex;
 use quorate_verify::policy::{PlatformRow, Refusal, TagKind, Verdict, VerdictOutcome};
 
 use super::Remedy;
@@ -21,6 +21,7 @@ use crate::verdict::{describe_refusal, describe_repairs};
 
 /// One commit of one index.
 #[derive(Default)]
+#[allow(clippy::struct_excessive_bools, reason = "each is an independent fact")]
 pub struct ReleaseRow {
     /// `None` if the tag could not be resolved.
     pub digest: Option<Digest>,
@@ -39,10 +40,10 @@ pub struct ReleaseRow {
     pub can_reach_quorum: bool,
     /// Whether the manifest is no image, as that of a Helm chart.
     pub is_artifact: bool,
-    /// Set if the policy lists the configuration of every image of the index.
-    pub withdrawn_index: Option<WithdrawnIndex>,
-    /// The versions under which it was released before the quorum was raised.
-    pub earlier_versions: Vec<ReleaseVersion>,
+    /// Whether the policy lists the configuration of every image of the index.
+    pub is_withdrawn_by_digest: bool,
+    /// Whether a builder disputes any commit of the image.
+    pub has_dissent: bool,
     /// The final version under which the commit is released, if a command for this row would release a further one.
     pub commit_released_as: Option<ReleaseVersion>,
     /// Why the release is not approved, or why `promote` refuses its tags.
@@ -88,8 +89,12 @@ pub struct RowTag {
     pub refusal: Option<RefusalSummary>,
     /// Whether the release has the quorum of this tag, and only lacks the higher one that `verify` requires.
     pub is_for_lower_environment: bool,
-    /// Whether the tag is left from the time before the quorum was raised, or before its release was withdrawn.
-    pub is_history: bool,
+    /// The facts of the check of a release tag.
+    pub check: Option<CheckedTag>,
+    /// Why the refusal needs no alarm.
+    pub excuse: Option<Excuse>,
+    /// Whether the tag is refused, and has a version from before the first vote.
+    pub is_from_before_votes: bool,
     /// The version of the commit that a version tag has in its name. For other tags, the version in the verdict.
     pub version: Option<ReleaseVersion>,
 }
@@ -164,7 +169,7 @@ impl ReleaseRow {
         self.error.is_none() && self.tags.iter().any(RowTag::is_approved_release_tag)
     }
 
-    /// Whether the release is from before the quorum was raised, and none of its tags needs attention.
+    /// Whether the release is from before the quorum was raised, or below `min_sequence`, and none of its tags needs attention.
     pub fn is_history(&self) -> bool {
         self.state == ReleaseState::Unapproved && !self.has_alarm()
     }
@@ -215,7 +220,16 @@ impl ReleaseState {
 
 impl RowTag {
     pub fn new(name: Tag, kind: Option<TagKind>, refusal: Option<RefusalSummary>) -> Self {
-        Self { name, kind, refusal, version: None, is_for_lower_environment: false, is_history: false }
+        Self {
+            name,
+            kind,
+            refusal,
+            version: None,
+            is_for_lower_environment: false,
+            check: None,
+            excuse: None,
+            is_from_before_votes: false,
+        }
     }
 
     pub fn is_approved_release_tag(&self) -> bool {
@@ -224,7 +238,10 @@ impl RowTag {
 
     /// Whether it is a release tag that must not name this image.
     pub fn is_alarm(&self) -> bool {
-        self.kind.is_some() && self.refusal.is_some() && !self.is_for_lower_environment && !self.is_history
+        self.kind.is_some()
+            && self.refusal.is_some()
+            && !self.is_for_lower_environment
+            && self.excuse.is_none()
     }
 }
 

@@ -26,6 +26,7 @@
 //! The files from `collected_votes` to `approval` are in the folder `decision`.
 
 pub mod advice;
+pub mod alarms;
 pub mod consent;
 pub mod decision;
 pub mod forge_patterns;

@@ -1,5 +1,6 @@
 //! `status`, and the version in the reports of other commands.
 
+mod alarms;
 mod clean_up;
 mod cost;
 mod ended_disputes;

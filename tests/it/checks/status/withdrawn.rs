@@ -4,8 +4,9 @@ use quorate_bed::{Fault, image};
 use quorate_support::TestEnv;
 use serde_json::json;
 
+use super::alarms::list_remedies;
 use super::history::{LINES, assert_alarms};
-use super::{list_rows, release, run_next_command, run_status, withdraw};
+use super::{list_rows, read_text, release, run_next_command, run_status, withdraw};
 use crate::promotion::former_release::edit_policy;
 use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
 
@@ -40,6 +41,7 @@ fn latest_keeps_its_alarm_without_a_valid_release() {
     let env = start_with_lines();
     withdraw(&env, &release(&env, "1.5.0", "20"));
     assert_alarms(&env, &["latest"]);
+    assert!(read_text(&env).contains("`latest` has no approved release to return to"));
 }
 
 #[test]
@@ -58,7 +60,7 @@ fn one_vote_gives_a_withdrawn_release_no_further_tag() {
 }
 
 #[test]
-fn a_withdrawal_ends_the_alarm_about_a_release_with_one_vote() {
+fn a_withdrawal_ends_no_alarm_about_a_release_with_one_vote() {
     let env = start_with_lines();
     release(&env, "1.4.2", "10");
     let unapproved = voted_build(&env, "refs/tags/v2.0.0", "20");
@@ -71,8 +73,39 @@ fn a_withdrawal_ends_the_alarm_about_a_release_with_one_vote() {
     assert_eq!(list_rows(&run_status(&env, 0, &[]))[0]["state"], "withdrawn");
     assert_alarms(&env, &["2.0.0"]);
 
+    assert_eq!(list_remedies(&env), ["quorate policy"]);
+
     withdraw(&env, &unapproved);
+    assert_alarms(&env, &["2.0.0"]);
+    assert_eq!(list_remedies(&env), ["quorate attest", "regctl tag"]);
+
+    vote(&env, &unapproved, "garnix", "refs/tags/v2.0.0", "20");
     assert_alarms(&env, &[]);
+    assert_eq!(list_remedies(&env), [""; 0]);
+}
+
+#[test]
+fn min_sequence_leaves_no_alarm_on_the_releases_of_a_quorum() {
+    let env = start_with_lines();
+    for (version, sequence) in
+        [("1.9.0", "10"), ("2.0.0", "20"), ("2.1.0", "30"), ("1.9.1", "40"), ("2.1.1", "50")]
+    {
+        release(&env, version, sequence);
+    }
+    edit_policy(&env, "quorum = 2", "quorum = 2\nmin_sequence = 40");
+
+    let text = read_text(&env);
+    assert!(!text.contains('✗') && !text.contains("quorate"), "{text}");
+    assert!(text.contains("3 earlier versions below `min_sequence` (1.9.0 to 2.1.0)"), "{text}");
+    let row =
+        list_rows(&run_status(&env, 0, &[])).iter().find(|row| row["tags"][0] == "2.1.0").unwrap().clone();
+    assert_eq!(json!([row["state"], row["unapprovedTags"]]), json!(["unapproved", ["2.1.0"]]));
+    env.quorate(&["status", "--new-policy", "quorate.toml"]).exits(0);
+
+    let forged = voted_build(&env, "refs/tags/v2.0.1", "25");
+    move_tag_by_hand(&env, &forged.digest, "2.0.1", "");
+    assert_alarms(&env, &["2.0.1"]);
+    env.quorate(&["status", "--new-policy", "quorate.toml"]).exits(3).notes(&env.reference("2.0.1"));
 }
 
 #[test]

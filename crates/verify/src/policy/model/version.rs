@@ -128,6 +128,18 @@ impl ReleaseVersion {
         Self::parse(tag.as_str().strip_prefix('v').unwrap_or(tag.as_str()))
     }
 
+    /// The version in a tag that may have a prefix, such as `1.4.2` in `web-1.4.2`.
+    #[doc(hidden)]
+    pub fn find_in_tag(tag: &Tag) -> Option<Self> {
+        Self::from_tag(tag).or_else(|| Some(Self::find_in_name(tag.as_str())?.1))
+    }
+
+    /// Whether it is neither a build number nor the date of a nightly build.
+    #[doc(hidden)]
+    pub fn is_usual(&self) -> bool {
+        !self.is_single_number() && !self.is_dashed_date()
+    }
+
     /// Whether the version is valid in Semantic Versioning.
     #[doc(hidden)]
     pub fn is_semver(&self) -> bool {
@@ -141,7 +153,7 @@ impl ReleaseVersion {
     }
 
     /// Whether the first number is a year or a day, as in `2026.03.16`, `2026.3` or `20260316.1`.
-    fn is_date(&self) -> bool {
+    pub(crate) fn is_date(&self) -> bool {
         let is_year_or_day = |number: u64| YEARS.contains(&number) || YEARS.contains(&(number / 10_000));
         self.numbers.first().is_some_and(|(number, _)| is_year_or_day(*number))
     }

@@ -1,6 +1,7 @@
 //! The tests of the decision and of the tag plan as a whole, and their sample data.
 
 mod addresses;
+mod alarms;
 mod approvals;
 mod complete_checks;
 mod dissents;

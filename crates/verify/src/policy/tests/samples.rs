@@ -123,7 +123,17 @@ impl SampleImage {
 
     /// The same, in an index that may have the time of a commit.
     pub(crate) fn with_commit_time(name: &str, time: Option<u64>, commits: &[impl AsRef<str>]) -> Self {
-        let image = SamplePlatformImage::new(name, 1, "linux/amd64");
+        Self::from_push(name, 1, time, commits)
+    }
+
+    /// The same, for one of several pushes. Each has its own manifest, as after another compression.
+    pub(crate) fn from_push(
+        name: &str,
+        push_number: u32,
+        time: Option<u64>,
+        commits: &[impl AsRef<str>],
+    ) -> Self {
+        let image = SamplePlatformImage::new(name, push_number, "linux/amd64");
         let mut entry = descriptor_json(media_type::MANIFEST, &image.manifest);
         entry["platform"] = platform_json("linux/amd64");
         let mut index: serde_json::Value = serde_json::from_slice(&index_bytes(&[entry])).unwrap();

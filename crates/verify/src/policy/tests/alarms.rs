@@ -1,0 +1,432 @@
+//! Which refused tags `status` excuses, in examples and in generated repositories (invariant 50).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::select;
+use quorate_types::oci::Tag;
+
+use super::sample_changes::WITH_PROVENANCES;
+use super::samples::{SampleImage, sample_policy, sample_time};
+use super::vectors::{SamplePlatformImage, sample_commit};
+use crate::policy::alarms::{CheckedRepository, CheckedTag, find_excuses};
+use crate::policy::model::tag_role::find_tag_role;
+use crate::policy::model::version::ReleaseVersion;
+use crate::policy::{Policy, ReleaseExpectations, Verdict};
+
+const LINES: &str = "tag = [{ name = '{version}', rule = 'immutable' }, { name = '{major}.{minor}', rule = 'newest' }, \
+                     { name = '{major}', rule = 'newest' }, { name = 'latest*', rule = 'newest' }]";
+
+/// The result of `status` for one tag.
+struct TagResult {
+    verdict: Verdict,
+    is_excused: bool,
+}
+
+/// Judges each tag. Every image without statements is taken for the image of another job, which excuses the most.
+fn judge_tags(
+    policy: &Policy,
+    images: &[(&str, &SampleImage)],
+    unread: &[&str],
+) -> BTreeMap<String, TagResult> {
+    let rules: Vec<_> = policy.image_rules().iter().collect();
+    let mut checks = Vec::new();
+    for (name, image) in images {
+        let tag: Tag = name.parse().unwrap();
+        let Some(kind) = find_tag_role(&tag, &rules).kind_in_checks() else { continue };
+        let verdict = image.verdict(
+            policy,
+            &ReleaseExpectations { tag: Some(tag.clone()), ..ReleaseExpectations::default() },
+        );
+        let check =
+            CheckedTag::new(policy, &image.candidate, &image.evidence, sample_time(), (&tag, kind), &verdict);
+        checks.push((tag, check, verdict));
+    }
+
+    let unread: Vec<Tag> = unread.iter().map(|name| name.parse().unwrap()).collect();
+    let unvoted = images.iter().filter(|(_, image)| image.evidence.attestations.is_empty());
+    let excuses = find_excuses(&CheckedRepository {
+        rules: &rules,
+        tags: checks.iter().map(|(_, check, _)| check).collect(),
+        candidate_versions: Vec::new(),
+        unvoted_images: unvoted.map(|(_, image)| image.candidate.digest()).collect(),
+        unread_tags: unread.iter().collect(),
+        has_unreadable_release: false,
+    });
+    let to_result = |(tag, _, verdict): (Tag, _, _)| {
+        (tag.to_string(), TagResult { verdict, is_excused: excuses.by_tag.contains_key(&tag) })
+    };
+    checks.into_iter().map(to_result).collect()
+}
+
+/// The lines of a policy that withdraw the images with these names.
+fn withdraw<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+    let to_entry = |name| {
+        let config = SamplePlatformImage::new(name, 1, "linux/amd64").config_digest();
+        format!("{{ configs = ['{config}'], reason = 'bad' }},")
+    };
+    format!("withdrawn = [{}]", names.into_iter().map(to_entry).collect::<String>())
+}
+
+/// The tags with an alarm. Each image is written as `NAME: TAG… = COMMIT, COMMIT`, with the commits of [`SampleImage::new`].
+fn list_alarms(lines: &str, images: &[&str]) -> String {
+    list_alarms_with(lines, images, &[], |image| image)
+}
+
+fn list_alarms_with(
+    lines: &str,
+    images: &[&str],
+    unread: &[&str],
+    change: fn(SampleImage) -> SampleImage,
+) -> String {
+    let parse = |text: &&str| {
+        let (name, rest) = text.split_once(": ").unwrap();
+        let (tags, commits) = rest.split_once(" = ").unwrap_or((rest, ""));
+        let commits: Vec<_> = commits.split(", ").filter(|commit| !commit.is_empty()).collect();
+        (tags.to_owned(), change(SampleImage::new(name, &commits)))
+    };
+    let images: Vec<_> = images.iter().map(parse).collect();
+    let tagged: Vec<_> =
+        images.iter().flat_map(|(tags, image)| tags.split(' ').map(move |tag| (tag, image))).collect();
+
+    let results = judge_tags(&sample_policy(&format!("quorum = 2\n{lines}"), ""), &tagged, unread);
+    let alarms = results.into_iter().filter(|(_, tag)| tag.verdict.approval().is_none() && !tag.is_excused);
+    alarms.map(|(name, _)| name).collect::<Vec<_>>().join(" ")
+}
+
+const APPROVED: &str = "good: 1.5.0 = 5 v1.5.0 v1.5.0";
+
+#[test]
+fn a_withdrawn_version_is_excused_if_a_quorum_states_it() {
+    let lines = &format!("{LINES}\n{}", withdraw(["bad"]));
+    for (withdrawn, expected) in [
+        ("bad: 2.0.0 2.0 2 = 6 v2.0.0 v2.0.0", ""),
+        ("bad: 2.0.0 = 6 v2.0.0 v2.0.0 !v2.0.0", ""),
+        ("bad: 1.6.0 1.6 1 latest = 6 v1.6.0 v1.6.0", "1 latest"),
+        ("bad: 2.0.0 2.0 2 = 6 v2.0.0", "2 2.0 2.0.0"),
+        ("bad: 2.0.0 = 6 v2.0.0 !v2.0.0", "2.0.0"),
+        ("bad: 1.6.0 9.0.0 = 6 v1.6.0 v1.6.0, 7 v9.0.0", "9.0.0"),
+        ("bad: 9.0.0 = 6 main main, 6 v9.0.0", "9.0.0"),
+        ("bad: 2.0.0", "2.0.0"),
+    ] {
+        assert_eq!(list_alarms(lines, &[APPROVED, withdrawn]), expected, "{withdrawn}");
+    }
+}
+
+#[test]
+fn only_valid_votes_state_a_withdrawn_version() {
+    let images = &["bad: 2.0.0 = 6 v2.0.0 v2.0.0"];
+    let withdrawn = withdraw(["bad"]);
+    assert_eq!(list_alarms(&format!("{withdrawn}\nrefs = ['refs/tags/v9*']"), images), "2.0.0");
+
+    let with_provenance = |image: SampleImage| image.with_provenances_of("github");
+    assert_eq!(
+        list_alarms_with(&format!("{withdrawn}\n{WITH_PROVENANCES}"), images, &[], with_provenance),
+        ""
+    );
+    assert_eq!(list_alarms_with(&withdrawn, images, &[], with_provenance), "2.0.0");
+
+    let on_one_platform = |image| SampleImage::for_two_platforms(&["6 v2.0.0"]).with_statements_of(image);
+    let lines = "min_sequence = 9\noptional = ['linux/arm64']";
+    assert_eq!(list_alarms_with(lines, &["app: 2.0.0 = 6 v2.0.0 v2.0.0"], &[], on_one_platform), "2.0.0");
+    assert_eq!(list_alarms(lines, &["app: 2.0.0 = 6 v2.0.0 v2.0.0"]), "");
+}
+
+#[test]
+fn a_withdrawn_release_excuses_no_tag_of_another_variant() {
+    let rules = "tag = [{ name = '{version}', rule = 'immutable', targets = ['plain'] }, \
+                 { name = '{version}-cuda', rule = 'immutable', targets = ['cuda'] }]";
+    let lines = format!("targets = ['plain', 'cuda']\n{rules}\n{}", withdraw(["bad"]));
+    let as_plain = |image: SampleImage| {
+        image.change_statements(|statement| statement.build.target = Some("plain".to_owned()))
+    };
+    assert_eq!(
+        list_alarms_with(&lines, &["bad: 2.0.0 2.0.0-cuda = 6 v2.0.0 v2.0.0"], &[], as_plain),
+        "2.0.0-cuda"
+    );
+}
+
+#[test]
+fn min_sequence_withdraws_on_purpose() {
+    let lines = &format!("{LINES}\nmin_sequence = 5");
+    for (old, expected) in [
+        ("old: 2.1.0 2.1 2 = 4 v2.1.0 v2.1.0", ""),
+        ("old: 1.4.0 1.4 1 latest = 4 v1.4.0 v1.4.0", "1 latest"),
+        ("old: 2.1.0 = 4 v2.1.0", "2.1.0"),
+        ("old: 2.1.0 = 4 v2.1.0, 6 - v2.1.0", "2.1.0"),
+        ("old: 1.4.0 1.4 = 4 v1.4.0", ""),
+        ("old: 1.4.0 = 4 main main", ""),
+        ("old: 1.3.0 = 4 v1.4.0", "1.3.0"),
+    ] {
+        assert_eq!(list_alarms(lines, &[APPROVED, old]), expected, "{old}");
+    }
+}
+
+#[test]
+fn a_withdrawn_line_keeps_its_alarm_if_an_unread_version_may_be_valid() {
+    let images = &[APPROVED, "bad: 1.4.2 1.4 = 4 v1.4.2 v1.4.2"];
+    for (withdrawal, unread, expected) in [
+        (withdraw(["bad"]), "1.4.1", "1.4"),
+        (withdraw(["bad"]), "1.3.1", ""),
+        ("min_sequence = 5".to_owned(), "1.4.1", ""),
+        ("min_sequence = 5".to_owned(), "1.4.3", "1.4"),
+    ] {
+        let alarms = list_alarms_with(&format!("{LINES}\n{withdrawal}"), images, &[unread], |image| image);
+        assert_eq!(alarms, expected, "{withdrawal}, {unread}");
+    }
+}
+
+#[test]
+fn a_version_below_the_earliest_approved_one_is_excused_whether_it_is_withdrawn_or_not() {
+    for withdrawal in [String::new(), withdraw(["old"])] {
+        for (old, expected) in [
+            ("old: 1.4.0 1.4 = 4 v1.4.0", ""),
+            ("old: 1.4.0 1.4", ""),
+            ("old: 1.4.0 = 6 v1.4.0", "1.4.0"),
+            ("old: 1.6.0 = 4 v1.6.0", "1.6.0"),
+            ("old: 1.4.0 latest", "1.4.0 latest"),
+        ] {
+            assert_eq!(list_alarms(&format!("{LINES}\n{withdrawal}"), &[APPROVED, old]), expected, "{old}");
+        }
+    }
+}
+
+#[test]
+fn a_vote_for_a_withdrawn_commit_hides_no_dissent() {
+    let config = SamplePlatformImage::new("other", 1, "linux/amd64").config_digest();
+    let lines = format!(
+        "withdrawn = [{{ configs = ['{config}'], commit = '{}', reason = 'bad' }}]",
+        sample_commit('4')
+    );
+    assert_eq!(list_alarms(&lines, &[APPROVED, "old: 1.4.0 = 4 v1.4.0"]), "");
+    assert_eq!(list_alarms(&lines, &[APPROVED, "old: 1.4.0 = 4 v1.4.0 !v1.4.0"]), "1.4.0");
+    assert_eq!(list_alarms(&lines, &[APPROVED, "old: 1.6.0 = 4 v1.6.0 v1.6.0"]), "1.6.0");
+}
+
+#[test]
+fn one_vote_makes_no_version_look_old() {
+    let decoy = "decoy: 0.0.1 = 1 v0.0.1, 1 v99.0.0";
+    assert_eq!(list_alarms(LINES, &[APPROVED, decoy, "new: 2.0.0"]), "2.0.0");
+    assert_eq!(list_alarms("", &[APPROVED, decoy, "new: 1.5.0-alpine"]), "1.5.0-alpine");
+    assert_eq!(list_alarms(LINES, &[decoy, "new: 2.0.0"]), "0.0.1");
+}
+
+#[test]
+fn dates_and_other_versions_have_their_own_limits() {
+    let date = "date: 2026.03.16 = 3 v2026.03.16 v2026.03.16";
+    for (old, with_both, with_date) in [
+        ("old: 9.0.0 = 1 v9.0.0", "9.0.0", ""),
+        ("old: 9.0.0", "9.0.0", ""),
+        ("old: 1.4.0 = 1 v1.4.0", "", ""),
+        ("old: 2026.01.05 = 1 v2026.01.05", "", ""),
+        ("old: 2026.04.01 = 1 v2026.04.01", "2026.04.01", "2026.04.01"),
+    ] {
+        assert_eq!(list_alarms(LINES, &[date, APPROVED, old]), with_both, "{old}");
+        assert_eq!(list_alarms(LINES, &[date, old]), with_date, "{old}");
+    }
+}
+
+#[test]
+fn a_build_number_is_excused_unless_a_quorum_releases_build_numbers() {
+    assert_eq!(list_alarms("", &[APPROVED, "job: 812", "nightly: 2026-01-05"]), "");
+
+    let images = ["good: 57 = 5 v57 v57", "decoy: 0.0.1 = 1 v0.0.1", "new: 99"];
+    assert_eq!(list_alarms("git_tags = 'v{version}'", &images), "99");
+}
+
+#[test]
+fn a_number_in_a_moving_tag_is_no_build_number() {
+    assert_eq!(list_alarms(LINES, &[APPROVED, "a: latest-cuda12", "b: 1", "c: 812"]), "1 latest-cuda12");
+}
+
+#[test]
+fn a_line_is_not_excused_by_a_lower_prerelease() {
+    let images = ["good: 1.5.0-rc.1 = 5 v1.5.0-rc.1 v1.5.0-rc.1", "beta: 1.5.0-beta.1 1.5 = 1 v1.5.0-beta.1"];
+    for lines in ["", LINES] {
+        assert_eq!(list_alarms(lines, &images), "1.5");
+    }
+}
+
+#[test]
+fn only_a_quorum_raises_the_earliest_approved_version() {
+    let forged = "forged: 2.0.0 = 1 v2.0.0";
+    assert_eq!(list_alarms("", &[APPROVED, "branch: 99.0.0 = 2 main main", forged]), "2.0.0");
+    assert_eq!(list_alarms("", &["branch: 3.0.0 = 2 main main", forged]), "");
+
+    // Beside a provenance, one builder states the sequence.
+    let images = [APPROVED, "new: 3.0.0 = 2 v3.0.0 v3.0.0", forged];
+    let with_provenance = |image: SampleImage| image.with_provenances_of("garnix");
+    assert_eq!(list_alarms_with(WITH_PROVENANCES, &images, &[], with_provenance), "2.0.0");
+}
+
+const VERSIONS: [&str; 12] = [
+    "0.0.1",
+    "1.4.2",
+    "1.5.0-beta.1",
+    "1.5.0-rc.1",
+    "1.5.0",
+    "1.5.1",
+    "1.6.0",
+    "2.0.0",
+    "99.0.0",
+    "2026.01.05",
+    "2026.03.16",
+    "2026.04.01",
+];
+const MOVING_TAGS: [&str; 7] = ["latest", "latest-cuda12", "1", "1.4", "1.5", "2", "2.0"];
+const IMAGE_NAMES: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
+
+/// The name of an image, and the number of its push. A further push is a copy with the same configuration.
+type ImageId = (&'static str, u32);
+
+#[derive(Debug, Clone)]
+enum Event {
+    /// The quorum votes, and the version tag is written.
+    Release(ImageId, Build),
+    /// `github` votes, and perhaps writes the version tag.
+    Vote(ImageId, Build, bool),
+    Dissent(ImageId, Build),
+    WriteTag(&'static str, ImageId),
+    DeleteTag(&'static str),
+    DeleteVotes(ImageId),
+    WithdrawImage(&'static str),
+    /// Withdraws a commit, with the configuration of an unrelated image.
+    WithdrawCommit(u8),
+    SetMinSequence(u8),
+}
+
+/// A sequence, which also gives the commit, and a version.
+type Build = (u8, &'static str);
+
+fn any_event() -> impl Strategy<Value = Event> {
+    let name = || select(&IMAGE_NAMES[..]);
+    let image = || (name(), prop_oneof![4 => Just(1), 1 => Just(2)]);
+    let sequence = || 1..=9_u8;
+    let build = || (sequence(), select(&VERSIONS[..]));
+    let tag = || prop_oneof![select(&VERSIONS[..]), select(&MOVING_TAGS[..])];
+
+    prop_oneof![
+        4 => (image(), build()).prop_map(|(image, build)| Event::Release(image, build)),
+        5 => (image(), build(), any::<bool>()).prop_map(|(image, build, tags)| Event::Vote(image, build, tags)),
+        1 => (image(), build()).prop_map(|(image, build)| Event::Dissent(image, build)),
+        6 => (tag(), image()).prop_map(|(tag, image)| Event::WriteTag(tag, image)),
+        1 => tag().prop_map(Event::DeleteTag),
+        1 => image().prop_map(Event::DeleteVotes),
+        2 => name().prop_map(Event::WithdrawImage),
+        1 => sequence().prop_map(Event::WithdrawCommit),
+        1 => (1..=5_u8).prop_map(Event::SetMinSequence),
+    ]
+}
+
+/// A registry and a policy.
+#[derive(Default)]
+struct World {
+    statements: BTreeMap<ImageId, Vec<String>>,
+    /// The builds for which `garnix` has voted. Only these can have a quorum.
+    releases: BTreeMap<ImageId, Vec<Build>>,
+    tags: BTreeMap<&'static str, ImageId>,
+    withdrawn_images: BTreeSet<&'static str>,
+    withdrawn_commit: Option<u8>,
+    min_sequence: u8,
+}
+
+impl World {
+    fn apply(&mut self, event: &Event) {
+        let mut state = |image, line| self.statements.entry(image).or_default().push(line);
+        match *event {
+            Event::Release(image, (sequence, version)) => {
+                state(image, format!("{sequence} v{version} v{version}"));
+                self.releases.entry(image).or_default().push((sequence, version));
+                self.tags.insert(version, image);
+            }
+            Event::Vote(image, (sequence, version), writes_tag) => {
+                state(image, format!("{sequence} v{version}"));
+                self.tags.extend(writes_tag.then_some((version, image)));
+            }
+            Event::Dissent(image, (sequence, version)) => state(image, format!("{sequence} !v{version}")),
+            Event::WriteTag(tag, image) => _ = self.tags.insert(tag, image),
+            Event::DeleteTag(tag) => _ = self.tags.remove(tag),
+            Event::DeleteVotes(image) => _ = (self.statements.remove(&image), self.releases.remove(&image)),
+            Event::WithdrawImage(name) => _ = self.withdrawn_images.insert(name),
+            Event::WithdrawCommit(sequence) => self.withdrawn_commit = Some(sequence),
+            Event::SetMinSequence(sequence) => self.min_sequence = sequence,
+        }
+    }
+
+    fn judge(&self, tag_rules: &str) -> BTreeMap<String, TagResult> {
+        let mut withdrawn = withdraw(self.withdrawn_images.iter().copied().chain(["unrelated"]));
+        if let Some(digit) = self.withdrawn_commit {
+            let commit = sample_commit(char::from(b'0' + digit));
+            withdrawn = withdrawn.replace("'bad' },]", &format!("'bad', commit = '{commit}' }}]"));
+        }
+        let lines = format!("quorum = 2\n{tag_rules}\nmin_sequence = {}\n{withdrawn}", self.min_sequence);
+
+        let to_image = |id: &ImageId| {
+            SampleImage::from_push(id.0, id.1, None, self.statements.get(id).map_or(&[][..], Vec::as_slice))
+        };
+        let images: BTreeMap<_, _> = self.tags.values().map(|id| (id, to_image(id))).collect();
+        let tagged: Vec<_> = self.tags.iter().map(|(tag, id)| (*tag, &images[id])).collect();
+        judge_tags(&sample_policy(&lines, ""), &tagged, &[])
+    }
+
+    /// Whether the tag is the version tag of a release that the policy withdraws on purpose.
+    fn is_withdrawn_release(&self, tag: &str) -> bool {
+        let image = &self.tags[tag];
+        let mut releases = self.releases.get(image).into_iter().flatten();
+        releases.any(|(sequence, version)| {
+            *version == tag && (self.withdrawn_images.contains(image.0) || *sequence < self.min_sequence)
+        })
+    }
+}
+
+/// The promise that a hidden tag breaks, if any. `approved` has the sequence and the version of each approved tag.
+fn find_broken_promise(world: &World, tag: &str, approved: &[(u64, ReleaseVersion)]) -> Option<&'static str> {
+    if tag.starts_with("latest") {
+        return Some("`latest` is never excused");
+    }
+    if MOVING_TAGS.contains(&tag) {
+        let fits = |version: &ReleaseVersion| {
+            !version.is_prerelease() && version.to_string().starts_with(&format!("{tag}."))
+        };
+        return approved
+            .iter()
+            .any(|(_, version)| fits(version))
+            .then_some("the line fits an approved release");
+    }
+
+    let is_date = |version: &str| version.starts_with("2026");
+    let of_form = approved.iter().filter(|(_, version)| is_date(&version.to_string()) == is_date(tag));
+    let (_, earliest) = of_form.min().or(approved.iter().min())?;
+    let is_lower = ReleaseVersion::parse(tag).unwrap() < *earliest;
+    (!is_lower && !world.is_withdrawn_release(tag))
+        .then_some("the version is not lower than the earliest approved one")
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(64))]
+
+    #[test]
+    fn fewer_operators_than_the_quorum_hide_no_refused_tag(events in vec(any_event(), 8..20), has_lines: bool) {
+        let mut world = World::default();
+        for step in events.chunks(4) {
+            for event in step {
+                world.apply(event);
+            }
+            // Without rules for lines, `1.5` is immutable, and follows no release.
+            world.tags.retain(|tag, _| has_lines || *tag == "latest" || VERSIONS.contains(tag));
+
+            let results = world.judge(if has_lines { LINES } else { "" });
+            let to_approved = |(tag, result): (&String, &TagResult)| {
+                let approval = result.verdict.approval()?;
+                let in_name = VERSIONS.contains(&tag.as_str()).then(|| ReleaseVersion::parse(tag).unwrap());
+                Some((approval.sequence(), in_name.or(approval.version().cloned())?))
+            };
+            let approved: Vec<_> = results.iter().filter_map(to_approved).collect();
+
+            for (tag, _) in results.iter().filter(|(_, result)| result.is_excused) {
+                prop_assert_eq!(find_broken_promise(&world, tag, &approved), None, "`{}` after {:?}", tag, step);
+            }
+        }
+    }
+}
