@@ -51,7 +51,7 @@ impl InitArgs {
             written_files: &[],
             has_reviewed_settings: is_reviewed,
         };
-        let advice = render_script_advice(&run, &rows, &jobs, columns);
+        let advice = render_script_advice(&run, &rows, &jobs, &detected.linked_sources, columns);
 
         let files = vec![settings.render_script()?];
         if self.dry_run {

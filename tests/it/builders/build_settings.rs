@@ -130,7 +130,7 @@ set -- \"$@\" --opt target=api --opt=context:base=docker-image://a --opt build-a
             "context=web",
             "snapshotter=native",
             "BUILDKITD_FLAGS",
-            "target",
+            "target=api",
             "context:base",
             "build-arg:END",
             "--ssh",
@@ -162,9 +162,9 @@ fn no_proxy_and_no_secret_is_printed() {
         [
             "--secret",
             "build-arg:All_Proxy",
-            "build-arg:VIA",
-            "build-arg:NETRC",
-            "label:a",
+            "build-arg:VIA, which contains the value of https_proxy",
+            "build-arg:NETRC, which contains the value of PULL_SECRET",
+            "label:a, which contains the value of NPM_TOKEN",
             "build-arg:NPM_TOKEN",
             "build-arg:DB_PASSWORD"
         ]

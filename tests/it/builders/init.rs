@@ -554,7 +554,7 @@ fn a_project_with_a_dockerfile_needs_no_options() {
         fs::write(checkout.root().join(".github/workflows/docker.yml"), DOCKER_WORKFLOW).unwrap();
         let preview = checkout.run(&[&["init", "--dry-run"], more].concat()).exits(0).stderr;
         let run = checkout.run(&[&["init"], more].concat()).exits(0);
-        let line = "The job is at .github/workflows/docker.yml:9, but ";
+        let line = "Such tags are at .github/workflows/docker.yml:9, but ";
         assert!(run.stderr.contains(line), "{}", run.stderr);
         for step in [
             "(from docker.yml:4; to change: `--platform`)",

@@ -234,9 +234,9 @@ fn one_instruction_retires_the_old_push() {
       - { uses: docker/build-push-action@v6, with: { push: true, tags: '${{ steps.names.outputs.tags }}' } }";
     let with_unread_tag = format!("{PUSH}\n      - run: docker push ghcr.io/acme/app:$(cat NAME)");
     for (steps, places) in [
-        (PUSH, "The job is at .github/workflows/old.yml:6"),
-        (metadata, "The job is at .github/workflows/old.yml:8, old.yml:12, old.yml:13, old.yml:14"),
-        (&with_unread_tag, "The job is at .github/workflows/old.yml:6, and perhaps at old.yml:7"),
+        (PUSH, "Such tags are at .github/workflows/old.yml:6"),
+        (metadata, "Such tags are at .github/workflows/old.yml:8, old.yml:12, old.yml:13, old.yml:14"),
+        (&with_unread_tag, "Such tags are at .github/workflows/old.yml:6, and perhaps at old.yml:7"),
         ("make push-image", "The job may be at .github/workflows/old.yml:6"),
         ("docker login", "No such job was found"),
     ] {
@@ -256,7 +256,7 @@ fn one_instruction_retires_the_old_push() {
         &[],
         &["--source-uri", "https://gitlab.com/acme/app", "--job-image", "a.example/b:1"],
     );
-    run.notes("The job is at .gitlab-ci.yml:2, but ").notes("follow the job `quorate:promote`");
+    run.notes("Such tags are at .gitlab-ci.yml:2, but ").notes("follow the job `quorate:promote`");
 }
 
 #[test]

@@ -54,6 +54,46 @@ fn the_build_job_keeps_its_attestations_and_gets_the_settings_of_the_script() {
 }
 
 #[test]
+fn each_input_that_gives_the_build_another_checkout_is_named() {
+    let list_edits = |inputs: &str, files: &[(&str, &str)]| {
+        let old = format!(
+            "on: {{ push: {{ tags: ['v*'] }} }}\njobs:\n  build:\n    steps:\n      \
+             - uses: actions/checkout@v7\n        with: {{ {inputs} }}\n      \
+             - run: docker build --push -t ghcr.io/acme/app .\n  copy:\n    steps:\n      \
+             - {{ uses: actions/checkout@v7, with: {{ fetch-depth: 0 }} }}\n      \
+             - run: docker push ghcr.io/acme/app\n"
+        );
+        let files = [&[DOCKERFILE, (".github/workflows/old.yml", &old)], files].concat();
+        let run = project_with(&files).run(&ONLY_SCRIPT).exits(0);
+        let edits =
+            run.stderr.lines().filter_map(|line| line.trim().strip_prefix(".github/workflows/old.yml:"));
+        edits.collect::<Vec<_>>().join(", ")
+    };
+    let linked = [
+        (".gitmodules", "[submodule \"a\"]\n\turl = https://github.com/acme/a\n"),
+        (".gitattributes", "*.bin filter=lfs\n"),
+    ];
+
+    assert_eq!(
+        list_edits("fetch-depth: 0, fetch-tags: true, sparse-checkout: src", &[]),
+        "6: remove `fetch-depth`, 6: remove `fetch-tags`, 6: remove `sparse-checkout`"
+    );
+    assert_eq!(list_edits("submodules: true", &linked), "6: set `submodules: recursive`, 5: set `lfs: true`");
+    assert_eq!(list_edits("fetch-depth: 1, submodules: recursive, lfs: true", &linked), "");
+    assert_eq!(list_edits("repository: acme/tools, fetch-depth: 0", &linked), "");
+}
+
+#[test]
+fn a_step_with_two_dockerfiles_is_only_listed_for_the_other_one() {
+    let old = "on: { push: { tags: ['v*'] } }\njobs:\n  a:\n    strategy: { matrix: { file: [Dockerfile, b.Dockerfile] } }\n    \
+               steps:\n      - name: Build\n        run: docker build --push -f ${{ matrix.file }} -t ghcr.io/acme/app .\n";
+    let checkout =
+        project_with(&[DOCKERFILE, ("b.Dockerfile", "FROM scratch\n"), (".github/workflows/old.yml", old)]);
+    let run = checkout.run(&[&ONLY_SCRIPT[..], &["--build", "Dockerfile"]].concat());
+    run.exits(0).notes("line 6: Build (only its other images)\n");
+}
+
+#[test]
 fn the_script_needs_a_dockerfile_and_no_setting_of_the_jobs() {
     for source in ["https://gitlab.com/acme/app", "https://git.example/acme/app"] {
         let checkout = project_with(&[DOCKERFILE]);

@@ -303,7 +303,7 @@ fn release_dockerfile([act, buildkit]: [&Path; 2]) {
     env.push("latest", "amd64", "from before");
     let moves = format!("`latest` then moves from {}:", env.tag_digest("latest").unwrap());
     let next = project.release_on_github(&[]);
-    for text in ["The job is at .github/workflows/docker.yml:9, ", &moves] {
+    for text in ["Such tags are at .github/workflows/docker.yml:9, ", &moves] {
         assert!(next.contains(text), "{text}: {next}");
     }
 }

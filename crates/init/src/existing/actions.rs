@@ -2,6 +2,7 @@
 
 use quorate_diagnosis::shell::ShellWord;
 
+use super::checkout::OldCheckout;
 use super::job::{
     CiJobReader, DockerfileOptions, ImagePush, METADATA_ACTION_TAG, PushedTagKind, parse_docker_repository,
 };
@@ -37,6 +38,10 @@ impl CiJobReader<'_> {
 
         for (name, value) in inputs.entries() {
             self.step.add_option(name.line, name.text(), value.text());
+        }
+
+        if action.ends_with("actions/checkout") {
+            self.step.checkout = OldCheckout::read(line, &inputs);
         }
 
         match action.rsplit('/').next().unwrap_or_default() {

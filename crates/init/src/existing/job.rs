@@ -199,6 +199,9 @@ impl<'a> CiJobReader<'a> {
         if self.has_login && self.job.probable_push.is_none() {
             self.job.probable_push = self.publishing_step.map(|line| self.file_line(line));
         }
+        if !self.job.runs_builds {
+            self.job.steps.iter_mut().for_each(|step| step.checkout = None);
+        }
         self.job
     }
 

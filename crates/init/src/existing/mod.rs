@@ -5,6 +5,7 @@
 
 mod actions;
 mod build_values;
+mod checkout;
 mod commands;
 mod description;
 mod file_line;

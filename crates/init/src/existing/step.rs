@@ -1,5 +1,6 @@
 //! The steps of an old job. The readers mark what the new jobs replace, and the user gets a list of everything else.
 
+use super::checkout::OldCheckout;
 use super::yaml::YamlNode;
 use super::{ExistingBuild, FileLine};
 use crate::BuildMethod;
@@ -32,6 +33,8 @@ pub struct OldStep {
     /// The name of the step, or else its action or the start of its script.
     pub title: String,
     pub uses_nix_cache: bool,
+    /// The inputs, if the step checks out the project for a build in its own job.
+    pub checkout: Option<OldCheckout>,
     pub(super) builds: Vec<ExistingBuild>,
     /// Whether the step does more than build, log in, tag and push.
     pub(super) has_other_work: bool,
@@ -42,6 +45,13 @@ impl OldStep {
     /// Whether jobs with this build do all the work of the step.
     pub fn is_replaced_by(&self, build: &BuildMethod) -> bool {
         !self.has_other_work && self.builds.iter().all(|old| build.repeats(old))
+    }
+
+    /// Whether the step runs this build, and differs only in a further build, as a matrix of Dockerfiles does.
+    pub fn has_further_build(&self, build: &BuildMethod) -> bool {
+        !self.has_other_work
+            && self.builds.iter().any(|old| build.repeats(old))
+            && !self.is_replaced_by(build)
     }
 
     /// The line and the name of each input or option that the new build lacks. Empty for a step with another build.

@@ -97,8 +97,10 @@ impl InitAdvice<'_> {
         };
 
         let sentence = match (join(PushingLineKind::ReleaseTag), join(PushingLineKind::UnknownTag)) {
-            (Some(certain), Some(possible)) => format!("The job is at {certain}, and perhaps at {possible}"),
-            (Some(certain), None) => format!("The job is at {certain}"),
+            (Some(certain), Some(possible)) => {
+                format!("Such tags are at {certain}, and perhaps at {possible}")
+            }
+            (Some(certain), None) => format!("Such tags are at {certain}"),
             (None, possible) => format!("The job may be at {}", possible?),
         };
         Some(WorkflowPathShortener::default().shorten(&sentence))

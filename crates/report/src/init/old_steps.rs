@@ -35,8 +35,11 @@ pub(super) fn list_other_steps(
 
 fn describe_file(steps: &[&OldStep], build: &BuildMethod, kept_options: &[&str]) -> Option<AdviceParagraph> {
     let others = steps.iter().filter(|step| !step.is_replaced_by(build));
-    let mut lines: Vec<String> =
-        others.map(|step| format!("line {}: {}", step.line.number, step.title)).collect();
+    let describe = |step: &&OldStep| {
+        let part = if step.has_further_build(build) { " (only its other images)" } else { "" };
+        format!("line {}: {}{part}", step.line.number, step.title)
+    };
+    let mut lines: Vec<String> = others.map(describe).collect();
     let options = steps.iter().flat_map(|step| step.list_other_options(build));
     let options: BTreeSet<_> =
         options.filter(|(_, name)| !kept_options.contains(&name.trim_start_matches('-'))).collect();

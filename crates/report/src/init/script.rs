@@ -1,6 +1,6 @@
 //! The text of `init --only build-image`, for a project that keeps its build job.
 
-use quorate_init::{BUILD_SCRIPT_COMMAND, ExistingReleaseJobs};
+use quorate_init::{BUILD_SCRIPT_COMMAND, ExistingReleaseJobs, SubmodulesAndLfsFiles};
 
 use super::old_steps::list_other_steps;
 use super::paragraph::{AdviceParagraph, cite_page, render_next_steps, write_sections};
@@ -24,6 +24,7 @@ pub fn render_script_advice(
     run: &InitRun<'_>,
     settings: &[DerivedSettingRow],
     jobs: &ExistingReleaseJobs<'_>,
+    linked_sources: &SubmodulesAndLfsFiles,
     columns: usize,
 ) -> String {
     let mut text = run.render_settings("settings of the script", settings, false, columns);
@@ -31,11 +32,11 @@ pub fn render_script_advice(
     let lacking = list_other_steps(jobs, run.build, &JOB_OPTIONS);
     write_sections(&mut text, &[("Not in the script, so they must not change the image", lacking)], columns);
 
-    let steps = [
+    let other_steps = [
         AdviceParagraph::new("commit the script, and build twice:")
             .with_lines(["quorate rebuild --check --network".to_owned()]),
         AdviceParagraph::new(format!(
-            "keep docker/build-push-action in your build job, and give it the output of this command. See \
+            "in your build job, build with docker/build-push-action, and give it the output of this command. See \
              {}:",
             cite_page("merge-job")
         ))
@@ -45,5 +46,23 @@ pub fn render_script_advice(
             cite_page("rebuilder")
         )),
     ];
+    let steps: Vec<_> =
+        describe_checkout_edits(jobs, linked_sources).into_iter().chain(other_steps).collect();
     text + render_next_steps(&steps, columns).trim_end()
+}
+
+/// The check cannot find these causes, because both of its builds have the checkout of a second builder.
+fn describe_checkout_edits(
+    jobs: &ExistingReleaseJobs<'_>,
+    sources: &SubmodulesAndLfsFiles,
+) -> Option<AdviceParagraph> {
+    let mut lines = Vec::new();
+    for step in jobs.list_steps() {
+        let edits = step.checkout.iter().flat_map(|checkout| checkout.list_edits(sources));
+        lines.extend(edits.map(|(number, edit)| format!("{}:{number}: {edit}", step.line.path)));
+    }
+
+    let text = "change the checkout of your build job. A second builder has all files, submodules and LFS files of the \
+                commit, but no history and no other git tags:";
+    (!lines.is_empty()).then(|| AdviceParagraph::new(text).with_lines(lines))
 }
