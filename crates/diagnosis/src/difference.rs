@@ -9,6 +9,8 @@ use serde_json::Value;
 const MAX_FIELDS: usize = 20;
 /// The maximum length of a value in a report.
 const MAX_SHOWN_CHARS: usize = 200;
+/// How much of the common beginning of two long values is reported.
+const SHOWN_COMMON_CHARS: usize = 60;
 
 /// A difference between this image and another build.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -32,6 +34,19 @@ pub(crate) fn cut_long_value(text: &str) -> String {
     shown
 }
 
+/// Cuts two long values, so that their first difference stays visible.
+pub(crate) fn cut_differing_values(values: [&str; 2]) -> [String; 2] {
+    let [ours, theirs] = values;
+    let common = ours.chars().zip(theirs.chars()).take_while(|(one, other)| one == other).count();
+    let is_long = values.iter().any(|value| value.chars().nth(MAX_SHOWN_CHARS).is_some());
+    let dropped = if is_long && ours != theirs { common.saturating_sub(SHOWN_COMMON_CHARS) } else { 0 };
+
+    values.map(|value| match value.char_indices().nth(dropped) {
+        Some((start @ 1.., _)) => format!("…{}", cut_long_value(&value[start..])),
+        _ => cut_long_value(value),
+    })
+}
+
 /// The fields in which two documents differ, as JSON pointers (RFC 6901). At most 20 are returned.
 pub fn diff_json_fields(document_name: &str, ours: &Value, theirs: &Value) -> Vec<BuildDifference> {
     let mut found = Vec::new();
@@ -39,11 +54,12 @@ pub fn diff_json_fields(document_name: &str, ours: &Value, theirs: &Value) -> Ve
         // `created` of the configuration and of its history (image-spec, `config.md`).
         let is_time = at.ends_with("/created") || at.ends_with("/org.opencontainers.image.created");
         if found.len() < MAX_FIELDS {
+            let [ours, theirs] = cut_differing_values([&ours.to_string(), &theirs.to_string()]);
             found.push(BuildDifference {
                 cause: if is_time { DifferenceCauseCode::Timestamps } else { DifferenceCauseCode::Fields },
                 at: cut_long_value(at),
-                ours: cut_long_value(&ours.to_string()),
-                theirs: cut_long_value(&theirs.to_string()),
+                ours,
+                theirs,
             });
         }
     });
@@ -82,6 +98,18 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    proptest::proptest! {
+        #![proptest_config(crate::tests::seeded_config())]
+
+        #[test]
+        fn cut_values_still_differ(start in "[aü ]{0,400}", one in "[aü]{0,300}", other in "[aü]{0,3}") {
+            let values = [format!("{start}{one}"), format!("{start}{other}")];
+            let [ours, theirs] = cut_differing_values([&values[0], &values[1]]);
+            proptest::prop_assert_eq!(ours == theirs, one == other);
+            proptest::prop_assert!(ours.chars().count() <= MAX_SHOWN_CHARS + 2);
+        }
+    }
 
     #[test]
     fn fields_are_reported_as_json_pointers() {

@@ -233,6 +233,7 @@ impl BuildStage {
             let program_warning = match *words {
                 ["echo" | "printf", ..] => continue,
                 ["go", "build" | "install", ..] => self.warn_once_about_go(),
+                ["mvn" | "./mvnw", ..] => check_maven_date(words, context),
                 // `useradd` reads `SOURCE_DATE_EPOCH`. The `adduser` of Alpine does not.
                 ["useradd", ..] if self.has_epoch => None,
                 ["useradd" | "adduser", ..] if !edits_shadow => {
@@ -263,6 +264,18 @@ impl BuildStage {
         let fix = SuggestedFix::new(FixAction::AddBeforeStep, "ENV GOTOOLCHAIN=goVERSION");
         Some(DriftWarning::new("unpinned-go", "Go has no fixed version in this stage", fix))
     }
+}
+
+/// If the format of the date has no time of day, two builds in a row are equal.
+fn check_maven_date(command: &[&str], context: &DriftContext<'_>) -> Option<DriftWarning> {
+    const PROPERTY: &str = "${maven.build.timestamp}";
+
+    let writes_archive = command.iter().any(|word| ["package", "verify", "install"].contains(word));
+    (writes_archive && context.files.get("pom.xml")?.contains(PROPERTY)).then(|| {
+        let detail = format!("pom.xml has `{PROPERTY}`, which is the date of the build");
+        let fix = SuggestedFix::new(FixAction::ReplaceInPom, "${project.build.outputTimestamp}");
+        DriftWarning::new("build-date", &detail, fix)
+    })
 }
 
 fn is_download(command: &[&str]) -> bool {

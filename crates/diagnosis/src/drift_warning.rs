@@ -15,6 +15,8 @@ pub(super) const LATE_SHADOW_DAY: &str = "late-shadow-day";
 pub struct DriftContext<'a> {
     /// Files of the project, such as `requirements.txt` and `package-lock.json`, by their names.
     pub files: BTreeMap<String, String>,
+    /// The entries of `[build-system] requires` in `pyproject.toml`.
+    pub build_requirements: Vec<String>,
     /// The stage that is built, if it is not the last one.
     pub target: Option<&'a str>,
     /// A day whose snapshot of Debian is complete.
@@ -38,8 +40,14 @@ pub struct DriftWarning {
 
 impl DriftWarning {
     /// The kinds of warnings.
-    pub const CODES: [&str; 5] =
-        ["unpinned-base", "unpinned-packages", "unpinned-go", "unpinned-download", LATE_SHADOW_DAY];
+    pub const CODES: [&str; 6] = [
+        "unpinned-base",
+        "unpinned-packages",
+        "unpinned-go",
+        "unpinned-download",
+        LATE_SHADOW_DAY,
+        "build-date",
+    ];
 
     /// Puts the current digest of [`Self::unpinned_image`] into the fix.
     pub fn insert_digest(&mut self, digest: Digest) {

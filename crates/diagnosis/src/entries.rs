@@ -10,7 +10,7 @@ use crate::difference::DifferenceCauseCode;
 use crate::fix::FixAction;
 use crate::groups::CauseFinding;
 use crate::history::copies_files;
-use crate::listing::{EntryType, LayerListing, ListedEntry, list_folders_above};
+use crate::listing::{EntryType, Fingerprint, LayerListing, ListedEntry, list_folders_above};
 use crate::packages::ChangedPackages;
 use crate::table::{DifferenceCause, FixLine, NO_UV_METADATA, PathMatch, find_path_rule};
 use crate::timeless::TimedFormat;
@@ -118,7 +118,11 @@ fn describe_side(entry: &ListedEntry, kind: DifferenceCauseCode, has_other_attri
             let mode = entry.mode;
             let (user, group) = entry.owner;
             let has_attributes = has_other_attributes && entry.attributes.iter().any(|byte| *byte != 0);
-            let more = if has_attributes { ", further attributes" } else { "" };
+            let more = if has_attributes {
+                format!(", further attributes {}", to_short_hex(entry.attributes))
+            } else {
+                String::new()
+            };
             format!("mode {mode:o}, owner {user}:{group}{more}")
         }
         (DifferenceCauseCode::Timestamps, _) => {
@@ -126,15 +130,19 @@ fn describe_side(entry: &ListedEntry, kind: DifferenceCauseCode, has_other_attri
             let time = i32::try_from(nanoseconds).ok().and_then(|part| Timestamp::new(seconds, part).ok());
             time.map_or_else(|| format!("mtime {seconds}"), |time| format!("mtime {time}"))
         }
-        (DifferenceCauseCode::Headers, _) => {
-            format!("header format {:02x}{:02x}", entry.format[0], entry.format[1])
-        }
+        (DifferenceCauseCode::Headers, _) => format!("header format {}", to_short_hex(entry.format)),
         (_, EntryType::File) => format!("{} bytes, {}", entry.size, entry.content),
         (_, EntryType::Symlink) => format!("a link to {}", entry.link_target().unwrap_or_default()),
         (_, EntryType::HardLink) => format!("the file {}", entry.link_target().unwrap_or_default()),
         (_, EntryType::Folder) => "a folder".to_owned(),
         (_, EntryType::Special) => "a device or pipe".to_owned(),
     }
+}
+
+/// Enough digits to tell two fingerprints apart.
+fn to_short_hex(fingerprint: Fingerprint) -> String {
+    let number = fingerprint[..6].iter().fold(0_u64, |number, byte| number << 8 | u64::from(*byte));
+    format!("{number:012x}")
 }
 
 /// A cause of an entry, with the value of each side.

@@ -42,7 +42,7 @@ pub(super) fn diagnose_fields(pair: &ImagePair<'_>, groups: &mut GroupCollector)
         |finding: CauseFinding, entry: DifferingEntry| groups.add(&LayerOrigin::default(), finding, entry);
 
     if pair.has_moved_base {
-        let [ours, theirs] = pair.images.map(|image| describe_base(&image));
+        let [ours, theirs] = pair.images.map(|image| describe_base(&image, pair.find_first_other_layer()));
         add(find_base_fix(pair), DifferingEntry::of_field("base image", &ours, &theirs));
     }
 
@@ -133,13 +133,15 @@ fn select_compared_fields(pair: &ImagePair<'_>, side: usize, has_other_tools: bo
     fields.into()
 }
 
-fn describe_base(image: &BuiltImage<'_>) -> String {
+/// Without annotations, only a layer tells two base images apart: their first layers and times can be equal.
+fn describe_base(image: &BuiltImage<'_>, first_other_layer: Option<usize>) -> String {
     match (image.annotation(annotation::BASE_NAME), image.annotation(annotation::BASE_DIGEST)) {
         (Some(name), Some(digest)) => format!("{name}, {digest}"),
         (None, Some(digest)) => digest.to_owned(),
         (_, None) => {
             let created = image.history().first().and_then(|step| step["created"].as_str());
-            format!("first layer of {}", created.unwrap_or("an unknown time"))
+            let layer = first_other_layer.map(|at| format!(", layer {} is {}", at + 1, image.diff_ids[at]));
+            format!("first layer of {}{}", created.unwrap_or("an unknown time"), layer.unwrap_or_default())
         }
     }
 }
@@ -163,7 +165,8 @@ fn find_base_fix(pair: &ImagePair<'_>) -> CauseFinding {
 fn describe_tool(image: &BuiltImage<'_>) -> String {
     match (image.find_tool(), image.annotation(BUILDAH_LABEL)) {
         (Some(BuildTool::Buildah), Some(version)) => format!("buildah {version}"),
-        (Some(tool), _) => tool.name().to_owned(),
+        (Some(tool), Some(version)) => format!("{}, with the label of buildah {version}", tool.name()),
+        (Some(tool), None) => tool.name().to_owned(),
         (None, _) if image.history().is_empty() => "no history".to_owned(),
         (None, _) => "another tool".to_owned(),
     }

@@ -70,8 +70,12 @@ actions! {
     BeginCommandWith = "begin-command-with", "keep the other arguments, and begin the command with";
     AddAfterCommand = "add-after-command", "add after the command";
     UseLockFile = "use-lock-file", "move the packages to the lock file, and install them with";
-    AddBuildkitOption = "add-buildkit-option", "with BuildKit, add the option";
+    AddBuildkitOption = "add-buildkit-option", "with BuildKit, run one build at a time, and add the option";
     StartBuildkitWith = "start-buildkit-with", "with BuildKit, start each daemon with the variable";
+    MoveToEndOfStep = "move-to-end-of-step", "move to the end of this step";
+    UpdateMavenPlugins = "update-maven-plugins", "with Maven, update each plugin that writes the archive, such as";
+    ReplaceInPom = "replace-in-pom", "in pom.xml, replace it with";
+    UseOwnBaseImage = "use-own-base-image", "to rule out a change, move this step to a base image that you push once";
 }
 
 /// Whether text from an image may appear in a line that a user pastes into a shell or a Dockerfile.

@@ -15,14 +15,14 @@ const HAS_INLINE_STRINGS: u8 = 2;
 const MAX_INFORMATION_BYTES: usize = 256 << 10;
 const MAX_VERSION_BYTES: usize = 100;
 const MAX_SETTINGS: usize = 40;
-const MAX_SETTING_BYTES: usize = 500;
+const MAX_SETTING_BYTES: usize = 4_000;
 const MAX_VARINT_BYTES: usize = 4;
 
 /// How a program was compiled.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct GoBuild {
     version: String,
-    /// Flags, variables and the git state, as `KEY=VALUE`.
+    /// The version of the module, flags, variables and the git state, as `KEY=VALUE`.
     settings: Vec<String>,
 }
 
@@ -66,10 +66,21 @@ impl GoBuildScanner {
             std::str::from_utf8(version).ok().filter(|text| (1..=MAX_VERSION_BYTES).contains(&text.len()))?;
 
         let modules = String::from_utf8_lossy(split_string(rest).map_or(&[], |(modules, _)| modules));
-        let settings = modules.lines().filter_map(|line| line.strip_prefix("build\t"));
+        let settings = modules.lines().filter_map(read_setting);
         let settings = settings.filter(|setting| setting.len() <= MAX_SETTING_BYTES).take(MAX_SETTINGS);
-        Some(GoBuild { version: version.to_owned(), settings: settings.map(str::to_owned).collect() })
+        Some(GoBuild { version: version.to_owned(), settings: settings.collect() })
     }
+}
+
+/// The setting in a line of the information.
+fn read_setting(line: &str) -> Option<String> {
+    if let Some(setting) = line.strip_prefix("build\t") {
+        return Some(setting.to_owned());
+    }
+
+    // Since 1.24, Go derives the version of the main module from git tags. A downloaded module also has a checksum.
+    let (_path, version) = line.strip_prefix("mod\t")?.trim_end().split_once('\t')?;
+    (!version.contains('\t')).then(|| format!("mod={version}"))
 }
 
 /// Whether `-ldflags` differ in a variable that is named like a time, or that has a time of day.
@@ -153,6 +164,36 @@ fn is_go_variable(setting: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn read_program(modules: &str) -> GoBuild {
+        let length = u16::try_from(modules.len()).unwrap();
+        let varint = [length.to_le_bytes()[0] | 0x80, u8::try_from(length >> 7).unwrap()];
+        let mut scanner = GoBuildScanner::default();
+        scanner.update(&[MAGIC, &[8, 2], &[0; 16], b"\x06go1.25", &varint, modules.as_bytes()].concat());
+        scanner.finish().unwrap()
+    }
+
+    #[test]
+    fn a_version_from_the_git_history_is_a_setting() {
+        let find_cause = |versions: [&str; 2]| {
+            let [ours, theirs] =
+                versions.map(|version| read_program(&format!("path\ta\nmod\ta\t{version}\n")));
+            ours.find_cause(&theirs)
+        };
+
+        let (finding, values) = find_cause(["v1.3.1-0.1\t", "v0.0.0-1\t"]).unwrap();
+        assert_eq!(values, ["mod=v1.3.1-0.1", "mod=v0.0.0-1"]);
+        assert!(finding.fixes[0].line.contains("-buildvcs=false"));
+        assert!(find_cause(["v1.0.0\th1:a", "v1.0.1\th1:b"]).is_none());
+    }
+
+    #[test]
+    fn a_date_is_found_after_many_flags() {
+        let others = "-X a.example/common/version.Name=value ".repeat(30);
+        let [ours, theirs] =
+            [1, 2].map(|date| read_program(&format!("build\t-ldflags=\"{others}-X a.Date={date}\"\n")));
+        assert_eq!(ours.find_cause(&theirs).unwrap().0.fixes[0].line, "ARG SOURCE_DATE_EPOCH");
+    }
 
     #[test]
     fn a_build_date_gets_the_time_of_the_commit() {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_types::limits::MAX_LISTED_DIFFERENCES;
 use serde::{Deserialize, Serialize};
 
-use crate::difference::{BuildDifference, cut_long_value};
+use crate::difference::{BuildDifference, cut_differing_values, cut_long_value};
 use crate::fix::{FixAction, SuggestedFix};
 use crate::history::{BuildTool, copies_files};
 use crate::layer_origin::{LayerNumber, LayerOrigin};
@@ -33,6 +33,9 @@ pub struct CauseGroup {
     pub entries: Vec<DifferingEntry>,
     /// The lines that remove the cause.
     pub fixes: Vec<SuggestedFix>,
+    /// The usual fixes for the cause that the build already has. They are not among `fixes`.
+    #[serde(default)]
+    pub applied_fixes: Vec<SuggestedFix>,
 }
 
 impl CauseGroup {
@@ -66,8 +69,8 @@ pub struct DifferingEntry {
 impl DifferingEntry {
     /// A difference that is not about one file.
     pub(super) fn of_field(path: &str, ours: &str, theirs: &str) -> Self {
-        let [path, ours, theirs] = [path, ours, theirs].map(cut_long_value);
-        Self { path, is_program: false, ours, theirs }
+        let [ours, theirs] = cut_differing_values([ours, theirs]);
+        Self { path: cut_long_value(path), is_program: false, ours, theirs }
     }
 }
 
@@ -137,6 +140,7 @@ impl GroupCollector {
                 programs: 0,
                 entries: Vec::new(),
                 fixes: Vec::new(),
+                applied_fixes: Vec::new(),
             };
             (group, BTreeSet::new())
         });

@@ -8,6 +8,7 @@ use quorate_types::oci::annotation;
 use quorate_types::oci::{Digest, Manifest};
 use serde_json::Value;
 
+use crate::applied_fixes::join_lines;
 use crate::layer_origin::{LayerNumber, LayerOrigin};
 
 pub(super) const BUILDAH_LABEL: &str = "io.buildah.version";
@@ -178,7 +179,7 @@ impl<'a> ImagePair<'a> {
     fn detect_moved_base(&self, has_fixed_time: bool) -> bool {
         let [ours, theirs] = self.images;
         let layers = self.base_layer_count(0).min(self.base_layer_count(1));
-        let first_other = ours.diff_ids.iter().zip(theirs.diff_ids).position(|(one, other)| one != other);
+        let first_other = self.find_first_other_layer();
         let [our_steps, their_steps] =
             [0, 1].map(|side| self.images[side].history().get(..self.base_steps[side]));
 
@@ -192,6 +193,12 @@ impl<'a> ImagePair<'a> {
                     && first_other.is_some_and(|at| at < layers && (has_fixed_time || at == 0))
             }
         }
+    }
+
+    /// The index of the lowest layer that differs.
+    pub(super) fn find_first_other_layer(&self) -> Option<usize> {
+        let [ours, theirs] = self.images;
+        ours.diff_ids.iter().zip(theirs.diff_ids).position(|(one, other)| one != other)
     }
 
     /// The number of layers that the history assigns to the base image of one side.
@@ -214,6 +221,21 @@ impl<'a> ImagePair<'a> {
         let number = LayerNumber { number: layer + 1, total: self.images[side].diff_ids.len() };
         let step = self.layer_steps[side].get(layer).filter(|step| !step.is_empty());
         LayerOrigin { layer: Some(number), step: step.map(String::as_str) }
+    }
+
+    /// The `RUN` step of a layer, and the part of the history that has its variables.
+    pub(super) fn read_run_step(&self, layer: LayerNumber) -> Option<(&str, String)> {
+        let side = self.images.iter().position(|image| image.diff_ids.len() == layer.total)?;
+        let index = layer.number.checked_sub(1)?;
+        let step = self.layer_steps[side].get(index).filter(|step| step.starts_with("RUN "))?;
+
+        let history = self.images[side].history();
+        let (position, _) = history.iter().enumerate().filter(|(_, step)| has_layer(step)).nth(index)?;
+        // A step begins with its arguments. An `ENV` also applies to all later steps, even if it is in the base image.
+        let earlier = history[..position].iter().map(|step| describe_step(read_text(step, "created_by")));
+        let mut lines: Vec<String> = earlier.filter(|step| step.starts_with("ENV ")).collect();
+        lines.push(read_text(&history[position], "created_by").to_owned());
+        Some((step, join_lines(&lines.join("\n"))))
     }
 
     pub(super) fn pair_layers(&self) -> Vec<LayerPair> {

@@ -104,12 +104,15 @@ impl<'a> InstallCommand<'a> {
                 Some(self.use_own_base_image(stage))
             }
             ("pip" | "pip3" | "pipx", "install" | "wheel") if !self.is_locked_for_pip(context) => {
-                Some(self.lock_for_pip())
+                self.pin_tools().or_else(|| Some(self.lock_for_pip()))
+            }
+            ("pip" | "pip3", "install" | "wheel") if self.downloads_build_backend() => {
+                pin_build_backend(context)
             }
             ("npm" | "pnpm" | "yarn", "install" | "i" | "add" | "update" | "upgrade")
                 if !self.is_locked_for_node(context) =>
             {
-                Some(self.lock_for_node())
+                self.pin_tools().or_else(|| Some(self.lock_for_node()))
             }
             ("gem", "install" | "update") if !self.has_option(&["--local", "--ignore-dependencies"]) => {
                 Some(self.use_lock_file("Gemfile.lock", "bundle install"))
@@ -128,11 +131,39 @@ impl<'a> InstallCommand<'a> {
         }
     }
 
-    fn has_only_pinned_tools(&self, separator: &str) -> bool {
-        self.packages.iter().all(|package| {
-            is_pinned(package, separator)
-                && strip_version(package).is_some_and(|name| SELF_CONTAINED_TOOLS.contains(&name))
-        })
+    /// The text between the name and the version of a package.
+    fn version_separator(&self) -> &'static str {
+        if self.program.starts_with("pip") { "==" } else { "@" }
+    }
+
+    fn has_exact_version(&self, package: &str) -> bool {
+        // For npm, `10` and `10.1.x` are ranges.
+        let patch = package.split('.').nth(2).unwrap_or_default();
+        let is_range = matches!(self.program, "npm" | "pnpm" | "yarn")
+            && !package.contains('$')
+            && !patch.starts_with(|c: char| c.is_ascii_digit());
+        is_pinned(package, self.version_separator()) && !is_range
+    }
+
+    fn has_only_tools(&self) -> bool {
+        let is_tool = |name: &str| SELF_CONTAINED_TOOLS.contains(&name);
+        self.packages.iter().all(|package| strip_version(package).is_some_and(is_tool))
+    }
+
+    fn has_only_pinned_tools(&self) -> bool {
+        self.has_only_tools() && self.packages.iter().all(|package| self.has_exact_version(package))
+    }
+
+    /// A package manager needs only a version, and does not belong in the lock file of the project.
+    fn pin_tools(&self) -> Option<(String, SuggestedFix)> {
+        if self.has_only_tools() { self.pin_versions() } else { None }
+    }
+
+    /// Whether pip builds a folder in an environment of its own, to which `-c` does not apply.
+    fn downloads_build_backend(&self) -> bool {
+        let is_folder = |package: &&str| package.starts_with(['.', '/']) && !is_pinned(package, "==");
+        (self.packages.iter().any(is_folder) || self.has_option(&["-e", "--editable"]))
+            && !self.has_option(&["--no-build-isolation", "--build-constraint", "--no-index"])
     }
 
     fn is_locked_for_pip(&self, context: &DriftContext<'_>) -> bool {
@@ -152,19 +183,14 @@ impl<'a> InstallCommand<'a> {
             .filter(|name| name.starts_with(char::is_alphabetic));
         let are_compiled = files.iter().all(|file| file.contains("--hash=") || file.contains("# via"));
         let has_all_dependencies =
-            self.has_option(&["--no-deps"]) || are_compiled && self.has_only_pinned_tools("==");
+            self.has_option(&["--no-deps"]) || are_compiled && self.has_only_pinned_tools();
 
         has_all_dependencies && named.all(|name| is_pinned(name, "=="))
     }
 
     fn is_locked_for_node(&self, context: &DriftContext<'_>) -> bool {
         if !self.packages.is_empty() {
-            // For npm, `10` and `10.1.x` are ranges.
-            let is_exact = |package: &&str| {
-                let patch = package.split('.').nth(2).unwrap_or_default();
-                package.contains('$') || patch.starts_with(|c: char| c.is_ascii_digit())
-            };
-            return self.has_only_pinned_tools("@") && self.packages.iter().all(is_exact);
+            return self.has_only_pinned_tools();
         }
 
         let lock_file = match self.program {
@@ -189,7 +215,11 @@ impl<'a> InstallCommand<'a> {
             return (self.advise_lock_file(COMPILED), fix);
         }
         let fix = self.replace_verb(&format!("{} -c constraints.txt", self.verb));
-        (self.advise_lock_file("and copy a constraints.txt with the version of each package"), fix)
+        let mut detail = self.advise_lock_file("and copy a constraints.txt with the version of each package");
+        if self.downloads_build_backend() {
+            detail.push_str(", and use exact versions in `[build-system] requires` of pyproject.toml");
+        }
+        (detail, fix)
     }
 
     fn lock_for_node(&self) -> (String, SuggestedFix) {
@@ -236,11 +266,16 @@ impl<'a> InstallCommand<'a> {
             _ => String::new(),
         };
 
-        let detail = format!(
-            "{} installs the newest packages{despite_version}; move this step to a base image that you push once",
-            self.program
-        );
-        (detail, stage.from.replace_image("IMAGE"))
+        // Alpine has no snapshots, and a base image needs a second pipeline for all platforms.
+        let advice = match self.program {
+            "apk" => {
+                "; it is cheapest to accept that, run the second builder promptly, and release again if a package has changed"
+            }
+            _ => "",
+        };
+
+        let detail = format!("{} installs the newest packages{despite_version}{advice}", self.program);
+        (detail, SuggestedFix::new(FixAction::UseOwnBaseImage, stage.from.replace_image("IMAGE").line))
     }
 
     /// For Go and `cargo --locked`, a version also fixes the dependencies.
@@ -248,16 +283,28 @@ impl<'a> InstallCommand<'a> {
         let unpinned = self
             .packages
             .iter()
-            .filter(|package| package.starts_with(char::is_alphabetic) && !is_pinned(package, "@"));
+            .filter(|package| package.starts_with(char::is_alphabetic) && !self.has_exact_version(package));
         let names: Vec<&str> = unpinned.copied().filter_map(strip_version).take(MAX_NAMED_PACKAGES).collect();
         if names.is_empty() {
             return None;
         }
 
-        let pins: Vec<String> = names.iter().map(|name| format!("{name}@VERSION")).collect();
+        let separator = self.version_separator();
+        let pins: Vec<String> = names.iter().map(|name| format!("{name}{separator}VERSION")).collect();
         let detail = format!("{} installs the newest version of {}", self.program, names.join(", "));
         Some((detail, SuggestedFix::new(FixAction::PinVersion, pins.join(" "))))
     }
+}
+
+/// The backend writes its version into the installed file `WHEEL`.
+fn pin_build_backend(context: &DriftContext<'_>) -> Option<(String, SuggestedFix)> {
+    let requirements = context.build_requirements.iter().filter_map(|text| text.split(';').next());
+    let unpinned = requirements.filter(|text| !is_pinned(text, "==")).filter_map(strip_version);
+    let pins: Vec<String> =
+        unpinned.take(MAX_NAMED_PACKAGES).map(|name| format!("{name}==VERSION")).collect();
+
+    let detail = "pip builds the project with the newest packages that `[build-system] requires` in pyproject.toml allows";
+    (!pins.is_empty()).then(|| (detail.to_owned(), SuggestedFix::new(FixAction::PinVersion, pins.join(" "))))
 }
 
 /// The step fails if the image has no source of Debian, instead of changing nothing.

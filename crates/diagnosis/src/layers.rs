@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::difference::{BuildDifference, DifferenceCauseCode, cut_long_value};
+use crate::difference::{BuildDifference, DifferenceCauseCode, cut_differing_values, cut_long_value};
 use crate::entries::{EntryPair, EntryRules};
 use crate::groups::{CauseFinding, DifferingEntry, GroupCollector};
 use crate::history::{ImagePair, LayerPair};
@@ -227,8 +227,8 @@ fn pair_entries(listings: [&LayerListing; 2]) -> impl Iterator<Item = EntryPair<
         .map(move |(path, _)| EntryPair { path, sides: [ours.get(path), theirs.get(path)] })
 }
 
-fn describe_entry(pair: EntryPair<'_>, values: [String; 2]) -> DifferingEntry {
-    let [ours, theirs] = values.map(|value| cut_long_value(&value));
+fn describe_entry(pair: EntryPair<'_>, [ours, theirs]: [String; 2]) -> DifferingEntry {
+    let [ours, theirs] = cut_differing_values([&ours, &theirs]);
     DifferingEntry { path: pair.path.to_owned(), is_program: pair.is_program(), ours, theirs }
 }
 
@@ -251,7 +251,8 @@ impl MostSevere {
 
         self.count = if known == Some(cause) { self.count + 1 } else { 1 };
         if self.count == 1 || rank < self.rank {
-            let [ours, theirs] = pair.describe(cause).map(|value| cut_long_value(&value));
+            let [ours, theirs] = pair.describe(cause);
+            let [ours, theirs] = cut_differing_values([&ours, &theirs]);
             self.first = Some(BuildDifference { cause, at: cut_long_value(pair.path), ours, theirs });
             self.rank = rank;
         }

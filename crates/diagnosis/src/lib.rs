@@ -9,6 +9,7 @@
 //! package_records, packages        the installed packages, and those that changed
 //! layers, entries, lower_layers    the cause of each entry that differs
 //! groups, fix                      the result
+//! applied_fixes                    the fixes that a build already has
 //! nix_fixes                        the fixes for a flake
 //! dockerfile, shell                the instructions of a Dockerfile, and the commands of a script
 //! drift, installers                inputs that will change between two builds
@@ -20,6 +21,7 @@
 // No I/O and no clock: see `crates/clippy.toml`.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods, clippy::disallowed_types))]
 
+mod applied_fixes;
 mod build_stage;
 mod content;
 pub mod difference;
@@ -48,6 +50,8 @@ mod timeless;
 
 use std::ops::Range;
 
+pub use applied_fixes::BuildSources;
+use applied_fixes::KnownLines;
 pub use drift::{check_shadow_day, find_drifting_inputs};
 pub use drift_warning::{DriftContext, DriftWarning};
 pub use fix::{FixAction, SuggestedFix};
@@ -99,7 +103,13 @@ impl<'a> DifferenceDiagnosis<'a> {
 
     /// The differences by cause. Unexplained programs come first.
     pub fn finish(self) -> Vec<CauseGroup> {
-        self.groups.finish()
+        let mut groups = self.groups.finish();
+        for group in &mut groups {
+            if let Some((step, variables)) = group.layer.and_then(|layer| self.images.read_run_step(layer)) {
+                KnownLines { step, stage: &variables, ..KnownLines::default() }.skip_in(group);
+            }
+        }
+        groups
     }
 }
 

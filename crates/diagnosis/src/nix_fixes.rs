@@ -94,8 +94,16 @@ mod tests {
 
     fn adapt(cause: DifferenceCause, lines: &[FixLine]) -> Vec<String> {
         let fixes = lines.iter().map(|(action, line)| SuggestedFix::new(*action, *line)).collect();
-        let group =
-            CauseGroup { cause, layer: None, step: None, count: 1, programs: 0, entries: Vec::new(), fixes };
+        let group = CauseGroup {
+            cause,
+            layer: None,
+            step: None,
+            count: 1,
+            programs: 0,
+            entries: Vec::new(),
+            fixes,
+            applied_fixes: Vec::new(),
+        };
         adapt_fixes_to_nix(vec![group]).remove(0).fixes.into_iter().map(|fix| fix.line).collect()
     }
 

@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::fix::FixAction::{
     AddBeforeStep, AddBuildOption, AddBuildahOption, AddBuildkitOption, AddToGradle, AddToPom, AppendToStep,
-    BeginCommandWith, BuildWith, CheckOutWith, RunBeforeBuild, StartBuildkitWith,
+    BeginCommandWith, BuildWith, CheckOutWith, RunBeforeBuild, StartBuildkitWith, UpdateMavenPlugins,
 };
-use crate::fix::{FixAction, is_safe_word};
+use crate::fix::{FixAction, SuggestedFix, is_safe_word};
 
 /// The place and the text of a fix.
 pub(super) type FixLine = (FixAction, &'static str);
@@ -18,6 +18,8 @@ pub(super) const NO_UV_METADATA: FixLine = (AddBeforeStep, "ENV UV_NO_INSTALLER_
 const BUILDAH_TIMESTAMP: FixLine = (AddBuildahOption, "--timestamp \"$SOURCE_DATE_EPOCH\"");
 pub(super) const BUILDAH_STORAGE: FixLine = (RunBeforeBuild, "export STORAGE_DRIVER=vfs");
 const ONE_BUILD_TOOL: FixLine = (BuildWith, "sh ./build-image");
+const MAVEN_TIMESTAMP: FixLine =
+    (AddToPom, "<project.build.outputTimestamp>2020-01-01T00:00:00Z</project.build.outputTimestamp>");
 const RPM_FIXES: &[FixLine] = &[
     EPOCH_ARGUMENT,
     (AppendToStep, "&& rm -f /var/lib/rpm/*.sqlite-shm /usr/lib/sysimage/rpm/*.sqlite-shm"),
@@ -119,8 +121,8 @@ causes! {
         meaning: "Different versions of Go compiled the program.",
         fix: "set `GOTOOLCHAIN` to one version";
     GoSettings = "go-settings", Metadata,
-        meaning: "Go compiled the program with different flags, variables or git states.",
-        fix: "set the flags and variables in the build, and add `-trimpath -buildvcs=false`";
+        meaning: "Go compiled the program with different flags, variables or git states. A Makefile or a script may set them.",
+        fix: "set the flags and variables in the build, and add `-trimpath -buildvcs=false`, so that git tags do not change the program";
     VersionStamp = "version-stamp", Metadata,
         meaning: "A label has another version. The output of `git describe` depends on the tags and the depth of the checkout.",
         fix: "use a shallow checkout with only the released ref on both machines",
@@ -234,13 +236,13 @@ causes! {
         lines: [(RunBeforeBuild, "git lfs install --local && git lfs pull")];
     PycTimes = "pyc-times", Bytes,
         meaning: "Only the time of the source file differs in compiled Python files.",
-        fix: "add `ARG SOURCE_DATE_EPOCH` before the step, or install with `--no-compile`",
+        fix: "add `ARG SOURCE_DATE_EPOCH` before the step; if the step imports Python code, also add `ARG PYTHONDONTWRITEBYTECODE=1`",
         lines: [EPOCH_ARGUMENT];
     JarTimes = "jar-times", Bytes,
         meaning: "Only the times of the entries differ in Java archives.",
-        fix: "set `project.build.outputTimestamp` in Maven, or `preserveFileTimestamps = false` in Gradle",
+        fix: "set `project.build.outputTimestamp` in Maven, with current plugins, or `preserveFileTimestamps = false` in Gradle",
         lines: [
-            (AddToPom, "<project.build.outputTimestamp>2020-01-01T00:00:00Z</project.build.outputTimestamp>"),
+            MAVEN_TIMESTAMP,
             (AddToGradle, "tasks.withType(AbstractArchiveTask).configureEach { preserveFileTimestamps = false }"),
             (BeginCommandWith, "jar --date=2020-01-01T00:00:00Z"),
         ];
@@ -280,7 +282,7 @@ causes! {
         lines: [(BeginCommandWith, "tar --owner=0 --group=0 --numeric-owner")];
     FileTimes = "file-times", Bytes,
         meaning: "Only the modification times of files differ.",
-        fix: "set `SOURCE_DATE_EPOCH`, add `rewrite-timestamp=true` to the output of BuildKit, and build with `--no-cache`, because cached layers keep their old times",
+        fix: "set `SOURCE_DATE_EPOCH`, add `rewrite-timestamp=true` to the output of BuildKit, and build with `--no-cache`, because cached layers keep their old times. Builds that overlap on one daemon can share a step despite `--no-cache`",
         lines: [(AddBuildOption, "rewrite-timestamp=true"), (AddBuildkitOption, "--no-cache"), BUILDAH_TIMESTAMP];
     ImageTimes = "image-times", Bytes,
         meaning: "The configuration contains the time of the build.",
@@ -294,6 +296,29 @@ causes! {
         meaning: "Equal files have tar headers in different formats.",
         fix: "use one version of one tool on both machines",
         lines: [ONE_BUILD_TOOL];
+}
+
+/// A cause, its usual fix, and the fix for a build that has the usual fix already.
+const NEXT_FIXES: [(DifferenceCause, FixLine, FixLine); 2] = [
+    // An import ignores `SOURCE_DATE_EPOCH`. Unlike `ENV`, an `ARG` does not change the containers.
+    (DifferenceCause::PycTimes, EPOCH_ARGUMENT, (AddBeforeStep, "ARG PYTHONDONTWRITEBYTECODE=1")),
+    // The default plugins of Maven 3.8 ignore the property.
+    (
+        DifferenceCause::JarTimes,
+        MAVEN_TIMESTAMP,
+        (
+            UpdateMavenPlugins,
+            "<plugin><artifactId>maven-jar-plugin</artifactId><version>3.4.2</version></plugin>",
+        ),
+    ),
+];
+
+/// The fix to try if `applied` did not help.
+pub(super) fn find_next_fix(cause: DifferenceCause, applied: &SuggestedFix) -> Option<SuggestedFix> {
+    let (_, usual, (action, line)) =
+        NEXT_FIXES.iter().find(|row| row.0 == cause && row.1.1 == applied.line)?;
+    // For copied files, a line for the step has become a line for their stage.
+    Some(SuggestedFix::new(if *action == usual.0 { applied.action } else { *action }, *line))
 }
 
 /// A pattern of the table. Without `lines`, the fix removes the path.
@@ -326,12 +351,16 @@ fn match_path_rule(rule: &'static PathRule, names: &[&str]) -> Option<PathMatch>
     let start = (0..starts).find(|start| matches_names(pattern, &names[*start..]))?;
 
     let (above, below) = names.split_at(start);
-    let matched = pattern.split('/').zip(below).map(|(part, name)| if part == "?" { *name } else { part });
+    // In a shell, a star does not match the dot at the beginning of a name.
+    let keeps_name = |part: &str, name: &str| part == "?" || part.starts_with('*') && name.starts_with('.');
+    let parts = || pattern.split('/').zip(below.iter().copied());
+    let matched = parts().map(|(part, name)| if keeps_name(part, name) { name } else { part });
     let target = above.iter().copied().chain(matched).collect::<Vec<_>>().join("/");
+    let stars = parts().filter(|(part, name)| part.contains('*') && !keeps_name(part, name)).count();
 
     // Only the stars of the pattern may reach a shell.
     let is_safe = is_safe_word(&target.replace('*', "x"))
-        && target.matches('*').count() == pattern.matches('*').count()
+        && target.matches('*').count() == stars
         && !target.contains("//")
         && !target.ends_with('/');
     Some(PathMatch { rule, target: is_safe.then(|| format!("/{target}")) })

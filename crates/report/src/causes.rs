@@ -34,6 +34,15 @@ pub(crate) fn describe_fix(fix: &SuggestedFix, indent: usize) -> String {
     format!("{:indent$}{}: {}\n", "", fix.action.label(), to_printable_line(&fix.line))
 }
 
+/// Two values for the terminal. If they would look equal, they are quoted, with their hidden characters and whole digests.
+pub(crate) fn format_differing_values(values: [&str; 2]) -> [String; 2] {
+    let [ours, theirs] = values.map(|value| shorten_digests(&to_printable_line(value)));
+    if values[0] != values[1] && ours.split_whitespace().eq(theirs.split_whitespace()) {
+        return values.map(|value| format!("\"{}\"", value.escape_default()));
+    }
+    [ours, theirs]
+}
+
 struct CausesText<'a> {
     text: String,
     indent: usize,
@@ -46,14 +55,10 @@ impl CausesText<'_> {
     }
 
     fn add_values(&mut self, depth: usize, entry: &DifferingEntry) {
-        for (side, value) in self.sides.into_iter().zip([&entry.ours, &entry.theirs]) {
+        for (side, value) in self.sides.into_iter().zip(format_differing_values([&entry.ours, &entry.theirs]))
+        {
             let prefix = format!("{}{side} ", " ".repeat(self.indent + depth));
-            push_wrapped_line(
-                &mut self.text,
-                &prefix,
-                prefix.len(),
-                &to_printable_line(&shorten_digests(value)),
-            );
+            push_wrapped_line(&mut self.text, &prefix, prefix.len(), &value);
         }
     }
 
@@ -120,7 +125,20 @@ impl CausesText<'_> {
         }
         self.add_remainder(group, printed);
 
-        self.text.extend(group.fixes.iter().map(|fix| describe_fix(fix, margin)));
+        self.add_fixes(group);
+    }
+
+    fn add_fixes(&mut self, group: &CauseGroup) {
+        for fix in &group.applied_fixes {
+            self.add_line(4, &format!("already in the build, and not enough: {}", fix.line));
+        }
+        if group.fixes.is_empty() && !group.applied_fixes.is_empty() {
+            self.add_line(
+                4,
+                "no other fix is known; look for the command that writes these files, or use `diffoscope`",
+            );
+        }
+        self.text.extend(group.fixes.iter().map(|fix| describe_fix(fix, self.indent + 4)));
     }
 }
 
@@ -147,6 +165,8 @@ json_types! {
         programs: usize,
         entries: Vec<DifferingEntryJson>,
         fixes: Vec<FixJson>,
+        /// The usual fixes that the build already has, and that were not enough. They are not among `fixes`.
+        applied_fixes: Vec<FixJson> as AddedLater,
     }
     #[derive(Debug, Clone)]
     struct DifferingEntryJson { path: String, program: bool, one: String, other: String }
@@ -176,7 +196,48 @@ pub(crate) fn list_causes(groups: &[CauseGroup]) -> Vec<CauseJson> {
         programs: group.programs,
         entries: group.entries.iter().map(entry_json).collect(),
         fixes: group.fixes.iter().map(FixJson::from).collect(),
+        applied_fixes: group.applied_fixes.iter().map(FixJson::from).collect(),
     };
 
     groups.iter().map(group_json).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use quorate_diagnosis::FixAction;
+
+    use super::*;
+
+    #[test]
+    fn values_that_differ_never_look_equal() {
+        let [digest, other_digest] = [1, 2].map(|number| format!("sha256:{number:064}"));
+        for values in [["a", "a\u{200b}"], ["a b", "a\nb"], ["a", "a "], [&digest, &other_digest]] {
+            let [ours, theirs] = format_differing_values(values);
+            assert!(ours != theirs && theirs.starts_with('"') && theirs.is_ascii(), "{ours} {theirs}");
+        }
+        assert_eq!(format_differing_values(["a\n1", "a 2"]), ["a 1", "a 2"]);
+    }
+
+    #[test]
+    fn an_applied_fix_is_no_advice() {
+        let fix = |line: &str| SuggestedFix { action: FixAction::AddBeforeStep, line: line.to_owned() };
+        let describe = |fixes: Vec<SuggestedFix>| {
+            let group = CauseGroup {
+                cause: DifferenceCause::PycTimes,
+                layer: None,
+                step: None,
+                count: 0,
+                programs: 0,
+                entries: Vec::new(),
+                fixes,
+                applied_fixes: vec![fix("ARG A")],
+            };
+            describe_causes(&[group], 0, ["one", "other"])
+        };
+
+        assert!(
+            describe(vec![fix("ARG B")]).ends_with("not enough: ARG A\n    add before this step: ARG B\n")
+        );
+        assert!(describe(Vec::new()).contains("not enough: ARG A\n    no other fix is known"));
+    }
 }

@@ -60,14 +60,18 @@ json_types! {
 impl CheckReport {
     /// The hint for two builds that differ.
     pub fn describe_next_step(&self) -> &'static str {
+        let without_fix = || self.causes.iter().filter(|group| group.fixes.is_empty());
         let mut unexplained =
-            self.causes.iter().filter(|group| group.fixes.is_empty()).flat_map(|group| &group.entries);
+            without_fix().filter(|group| group.applied_fixes.is_empty()).flat_map(|group| &group.entries);
         if self.is_flake && unexplained.next().is_some() {
             "apply the fixes. For a file without a fix, look for a time or a random value in the derivation that writes it: \
              `nix build --rebuild` checks one derivation. Then commit, and run the check again"
         } else if unexplained.any(|entry| entry.is_program) {
             "look for a time or a path in the program. Go: `-trimpath`, and no current date in `-ldflags -X`. Rust: \
              `--remap-path-prefix`. C: `-ffile-prefix-map`, and `ARG SOURCE_DATE_EPOCH`. Then commit, and run the check again"
+        } else if without_fix().next().is_some() {
+            "apply any fixes. For a file without a fix, compare the two images with `diffoscope`, and change or remove the \
+             file in the step that writes it. Then commit, and run the check again"
         } else {
             "apply the fixes, commit them, and run the check again"
         }

@@ -8,7 +8,7 @@ use quorate_types::oci::{Digest, Platform};
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::Verdict;
 
-use crate::causes::{CauseJson, describe_causes, list_causes};
+use crate::causes::{CauseJson, describe_causes, format_differing_values, list_causes};
 use crate::json::json_types;
 use crate::printed_command::{PrintedCommand, UserOptions};
 use crate::style::{push_wrapped_line, shorten_digests};
@@ -97,7 +97,8 @@ pub(crate) fn describe_differences(split: &PlatformDifferences, [one, other]: [&
     let mut text = String::new();
     for BuildDifference { at, ours, theirs, cause } in &split.differences {
         let at = if at.is_empty() { cause.code() } else { at };
-        let [at, ours, theirs] = [at, ours, theirs].map(|text| shorten_digests(&to_printable_line(text)));
+        let at = shorten_digests(&to_printable_line(at));
+        let [ours, theirs] = format_differing_values([ours, theirs]);
         let _ = writeln!(text, "    {at}\n      {one} {ours}\n      {other} {theirs}");
     }
     text

@@ -9,7 +9,8 @@ use jiff::{SignedDuration, Timestamp};
 use quorate_clients::registry::{Access, Registry};
 use quorate_diagnosis::shell::split_commands;
 use quorate_diagnosis::{
-    DriftContext, PathSelection, adapt_fixes_to_nix, check_shadow_day, find_drifting_inputs, find_own_layers,
+    BuildSources, DriftContext, PathSelection, adapt_fixes_to_nix, check_shadow_day, find_drifting_inputs,
+    find_own_layers,
 };
 use quorate_rebuild::caveat::BuildCaveat;
 use quorate_rebuild::committed_files::{list_tracked_files, read_committed_file};
@@ -35,7 +36,9 @@ const BUILD_INTERVAL: Duration = Duration::from_secs(2);
 /// After this time, a warning is printed without the digest of its base image.
 const DIGEST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 const DOCKERFILE_NAMES: [&str; 4] = ["Dockerfile*", "Containerfile*", "*.Dockerfile", "*.dockerfile"];
-/// The most Dockerfiles, and the most files with requirements, that are read.
+/// The other files that can have a fix.
+const BUILD_FILE_NAMES: [&str; 4] = ["pom.xml", "build.gradle*", "Makefile", "*.dockerignore"];
+/// The most files of each kind that are read.
 const MAX_READ_FILES: usize = 20;
 
 /// One run of `rebuild --check`.
@@ -59,7 +62,7 @@ impl CheckoutCheck<'_> {
         self.machine.check(self.progress).await?;
         let folders = [1, 2].map(|number| BuildFolder::new(self.builds, CHECK_BUILD_ID, number));
         self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID)).await?;
-        let warnings = self.check_dockerfiles().await?;
+        let (sources, warnings) = self.read_sources().await?;
 
         let interval = tokio::time::sleep(BUILD_INTERVAL);
         self.build(&folders[0], BuildAttempt::First, BuildConditions::Usual).await?;
@@ -79,7 +82,8 @@ impl CheckoutCheck<'_> {
 
         (self.progress)("comparing the images");
         let is_flake = matches!(self.machine.recipe, BuildRecipe::Flake(_));
-        let causes = first.compare_with(&registry, &second, 1).await?.causes;
+        let mut causes = first.compare_with(&registry, &second, 1).await?.causes;
+        sources.skip_applied_fixes(&mut causes);
         let causes = if is_flake { adapt_fixes_to_nix(causes) } else { causes };
 
         let warnings = self.find_drift(&registry, &first, warnings).await?;
@@ -121,22 +125,31 @@ impl CheckoutCheck<'_> {
         self.started_at.saturating_sub(SignedDuration::from_hours(24)).unwrap_or_default()
     }
 
-    /// The warnings about the Dockerfiles.
-    async fn check_dockerfiles(&self) -> Result<Vec<FileWarning>, Error> {
-        let BuildRecipe::Command(command) = &self.machine.recipe else { return Ok(Vec::new()) };
-        let words = list_build_words(command).await?;
+    /// The files of the build, and the warnings about the Dockerfiles among them.
+    async fn read_sources(&self) -> Result<(BuildSources, Vec<FileWarning>), Error> {
+        let BuildRecipe::Command(command) = &self.machine.recipe else { return Ok(Default::default()) };
+        let script = append_build_script(command).await?;
+        let words = split_words(&script);
         let target =
             words.windows(2).find(|pair| matches!(&*pair[0], "target" | "--target")).map(|pair| &*pair[1]);
-        let context =
-            DriftContext { files: read_dependency_files().await?, target, snapshot_day: self.yesterday() };
+        let mut files = read_dependency_files().await?;
+        let build_requirements =
+            files.remove("pyproject.toml").and_then(|text| list_build_requirements(&text));
+        let build_requirements = build_requirements.unwrap_or_default();
+        let context = DriftContext { files, build_requirements, target, snapshot_day: self.yesterday() };
 
+        let mut dockerfiles = Vec::new();
         let mut warnings = Vec::new();
         for path in find_dockerfiles(&words).await? {
             let dockerfile = read_committed_file(&path).await?.unwrap_or_default();
             let found = find_drifting_inputs(&dockerfile, &context).into_iter();
             warnings.extend(found.map(|warning| FileWarning { file: Some(path.clone()), warning }));
+            dockerfiles.push(dockerfile);
         }
-        Ok(warnings)
+
+        let other_files =
+            read_optional_files(&BUILD_FILE_NAMES).await?.into_iter().map(|(_, text)| text).collect();
+        Ok((BuildSources { dockerfiles, script, other_files }, warnings))
     }
 
     /// Completes the `warnings` about the Dockerfiles, and adds those about the image of the first build.
@@ -169,16 +182,16 @@ impl CheckoutCheck<'_> {
     }
 }
 
-/// The words of a build command and of its script. `NAME=VALUE` gives two words.
-async fn list_build_words(command: &str) -> Result<Vec<String>, Error> {
-    let mut words = split_words(command);
-    if let Some(script) = words.iter().find(|word| word.starts_with(BUILD_SCRIPT)) {
-        let text = read_committed_file(script).await?.unwrap_or_default();
-        words.extend(split_words(&text));
-    }
-    Ok(words)
+/// A build command, and in the next lines its script.
+async fn append_build_script(command: &str) -> Result<String, Error> {
+    let script = match split_words(command).iter().find(|word| word.starts_with(BUILD_SCRIPT)) {
+        Some(path) => read_committed_file(path).await?,
+        None => None,
+    };
+    Ok(format!("{command}\n{}", script.unwrap_or_default()))
 }
 
+/// `NAME=VALUE` gives two words.
 fn split_words(script: &str) -> Vec<String> {
     let words = split_commands(script, 1).concat();
     words
@@ -212,7 +225,32 @@ async fn read_dependency_files() -> Result<BTreeMap<String, String>, Error> {
         let content = read_committed_file(path).await?.unwrap_or_default();
         files.entry(name_of(path)).or_insert(content);
     }
+
+    for pattern in ["pom.xml", "pyproject.toml"] {
+        let topmost = read_optional_files(&[pattern]).await?.into_iter().next();
+        files.extend(topmost.map(|(path, content)| (name_of(&path), content)));
+    }
     Ok(files)
+}
+
+/// The paths and contents of files, the shortest path first. They only refine the advice, and the build may not use
+/// them, so a file that cannot be read does not fail the check.
+async fn read_optional_files(patterns: &[&str]) -> Result<Vec<(String, String)>, Error> {
+    let mut paths = list_tracked_files(patterns).await?;
+    paths.sort_by_key(String::len);
+
+    let mut files = Vec::new();
+    for path in paths.into_iter().take(MAX_READ_FILES) {
+        if let Ok(Some(content)) = read_committed_file(&path).await {
+            files.push((path, content));
+        }
+    }
+    Ok(files)
+}
+
+fn list_build_requirements(pyproject: &str) -> Option<Vec<String>> {
+    let document: toml::Table = toml::from_str(pyproject).ok()?;
+    document.get("build-system")?.get("requires")?.clone().try_into().ok()
 }
 
 /// Completes the fix for a base image. After an error, the report names the command that prints the digest.

@@ -21,6 +21,9 @@ tar -c -f "$RESULT" manifest.json config.json layer.tar
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("rebuild_check::the_printed_fix_gives_equal_builds", [Peer::Bwrap], |_| fix_a_build()),
+        peers.trial("rebuild_check::an_applied_fix_is_not_advised_again", [Peer::Bwrap], |_| {
+            apply_fixes_in_vain()
+        }),
         peers.trial("rebuild_check::drifting_inputs_are_warnings", [Peer::Bwrap], |_| warn_about_drift()),
         peers.trial("rebuild_check::a_failure_names_the_next_step", [Peer::Bwrap], |_| fail_to_build()),
     ]
@@ -70,6 +73,23 @@ fn fix_a_build() {
     let run = check(&env, &[]).exits(0).notes("changes that are not committed");
     assert!(run.stdout.starts_with("✓ two builds gave the same image"), "{}", run.stdout);
     assert!(!fs::exists(first).unwrap());
+}
+
+fn apply_fixes_in_vain() {
+    let env = create_checkout();
+    env.write("app/.dockerignore", "**/.git\n");
+    env.write("app/Dockerfile", "FROM scratch\nRUN pip install -c constraints.txt .\nRUN mvn package\n");
+    env.write("app/pyproject.toml", "[build-system]\nrequires = ['setuptools>=61']\n");
+    env.write("app/pom.xml", "<date>${maven.build.timestamp}</date>\n");
+    commit_build(&env, "mkdir root/.git; pwd >root/.git/index");
+
+    let report = check(&env, &["-o", "json"]).exits(1).notes("diffoscope").json();
+    let cause = &report["causes"][0];
+    assert_eq!(json!([cause["fixes"], cause["appliedFixes"][0]["line"]]), json!([[], "**/.git"]));
+    assert_eq!(
+        [0, 1].map(|at| &report["warnings"][at]["fix"]["line"]),
+        ["setuptools==VERSION", "${project.build.outputTimestamp}"]
+    );
 }
 
 fn warn_about_drift() {

@@ -9,7 +9,9 @@ use serde_json::{Value, json};
 
 use crate::*;
 
-fn seeded_config() -> ProptestConfig {
+mod advice;
+
+pub(crate) fn seeded_config() -> ProptestConfig {
     ProptestConfig {
         rng_seed: RngSeed::Fixed(55),
         failure_persistence: None,
@@ -262,6 +264,7 @@ fn paths_of_other_ecosystems_have_their_fix() {
         ("root/.m2/repository/a/_remote.repositories", "cache-files", "/root/.m2/repository"),
         ("usr/local/bundle/extensions/a/mkmf.log", "log-files", "/usr/local/bundle/extensions/a/mkmf.log"),
         ("root/.composer/cache/repo/a.json", "cache-files", "/root/.composer/cache"),
+        ("tmp/.lock", "cache-files", "/tmp/.lock"),
         ("var/cache/fontconfig/a-le64.cache-8", "cache-files", "/var/cache/fontconfig/*"),
     ] {
         let groups = diagnose_layers(&[file_entry(path, "1")], &[file_entry(path, "2")]);
@@ -459,13 +462,15 @@ fn a_fix_keeps_the_other_arguments_of_a_command() {
             "sudo yarn install --production",
             "change-command: sudo yarn install --frozen-lockfile --production",
         ),
+        ("npm i -g corepack@latest pnpm@10 npm@11.0.0", "pin-version: corepack@VERSION pnpm@VERSION"),
+        ("pip install --upgrade pip", "pin-version: pip==VERSION"),
         ("pnpm add vite", "use-lock-file: pnpm install --frozen-lockfile"),
         ("gem install rake", "use-lock-file: bundle install"),
         ("composer update --no-dev", "use-lock-file: composer install"),
         ("cargo install --path . --root /out", "change-command: cargo install --locked --path . --root /out"),
         ("git clone -b v1 https://a.example/b", "add-after-command: && git -C PATH checkout COMMIT"),
         ("curl -LO https://a.example/b", "add-after-command: && echo 'DIGEST  PATH' | sha256sum -c"),
-        ("apk add jq", "replace-from: FROM --platform=$P IMAGE@sha256:DIGEST AS app"),
+        ("apk add jq", "use-own-base-image: FROM --platform=$P IMAGE@sha256:DIGEST AS app"),
         (
             "--mount=target=/a/b,from=a/b,ro cp 'c  d' /",
             "replace-from: RUN --mount=target=/a/b,from=a/b@sha256:DIGEST,ro cp 'c  d' /",
