@@ -258,22 +258,85 @@ fn a_dissent_is_copied_with_the_release() {
     assert_eq!(quorate_support::describe_cell(&report, "linux/amd64", "basement"), "waived waived");
 }
 
-#[test]
-fn both_registries_may_require_credentials() {
-    let auth = || Auth::Bearer {
+/// Two registries that require tokens, and the logins for both.
+fn start_with_logins(referrers: bool) -> (TestEnv, Registry) {
+    let auth = Auth::Bearer {
         user: "ci".to_owned(),
         password: "secret".to_owned(),
         lifetime: Duration::from_secs(300),
         anonymous_pull: false,
     };
-    let options = || RegistryOptions { auth: auth(), ..Default::default() };
+    let options = RegistryOptions { auth, referrers, ..Default::default() };
+    let (env, other) = (TestEnv::new(options.clone()), Registry::start(options));
+
+    // "ci:secret" in base64.
+    let login = |host: &str| format!(r#""{host}":{{"auth":"Y2k6c2VjcmV0"}}"#);
+    env.write("config.json", format!(r#"{{"auths":{{{},{}}}}}"#, login(&env.host()), login(&other.host())));
+    (env, other)
+}
+
+/// A usual release: the target has an earlier release under `latest`.
+#[test]
+fn more_builders_add_no_round_trips_without_the_referrers_api() {
     with_rising_latency(|latency| {
-        let env = TestEnv::new(options());
-        let other = Registry::start(options());
-        // "ci:secret" in base64.
-        let login = |host: &str| format!(r#""{host}":{{"auth":"Y2k6c2VjcmV0"}}"#);
-        let logins = format!(r#"{{"auths":{{{},{}}}}}"#, login(&env.host()), login(&other.host()));
-        env.write("config.json", logins);
+        let mut too_deep = Vec::new();
+        for builders in [&["github", "garnix"][..], &["github", "garnix", "basement"]] {
+            let (env, other) = start_with_logins(false);
+            let to = format!("{}/acme/production", other.host());
+            let [first, second] = ["1", "2"].map(|sequence| {
+                let release = env.assemble_candidate(&format!("git-{sequence}"), sequence);
+                for builder in builders {
+                    env.attest_platforms(&release, builder, &["--sequence", sequence]).exits(0);
+                }
+                release
+            });
+            write_policy_for(&env, &to);
+            promote(&env, &first, &to, &[]).exits(0);
+
+            for registry in [&env.bed.registry, &other] {
+                registry.clear_requests();
+                registry.set_latency(latency);
+            }
+            env.quorate(&["promote", &second.reference, "--to", &to, "--tag", "latest,1.1.0"]).exits(0);
+
+            let depth =
+                quorate_bed::round_trip_depth(&[env.bed.registry.requests(), other.requests()].concat());
+            if depth > 25 {
+                too_deep.push(format!("{} builders: depth {depth}, not 25", builders.len()));
+            }
+        }
+        too_deep
+    });
+}
+
+/// The repeated run skips the votes that have their tags, so the first run must list them for other tools.
+#[test]
+fn the_referrers_tag_lists_all_votes_after_one_of_them_has_failed() {
+    let env = TestEnv::start();
+    let other = Registry::start(RegistryOptions { referrers: false, ..Default::default() });
+    let release = env.approved_release("git-1", "1");
+    let to = format!("{}/acme/production", other.host());
+    write_policy_for(&env, &to);
+    let tags = release.images.iter().map(|image| image.manifest_digest.replace(':', "-")).collect::<Vec<_>>();
+    let count_listed = |tag: &str| {
+        let index = client::get_manifest(&other.host(), "acme/production", tag).unwrap().body;
+        serde_json::from_slice::<serde_json::Value>(&index).unwrap()["manifests"].as_array().map(Vec::len)
+    };
+
+    other.add_fault(Fault::status(400).method("PUT").path(&format!("{}.q-garnix", tags[0])));
+    promote(&env, &release, &to, &[]).exits(3);
+    assert_eq!(count_listed(&tags[0]), Some(1));
+    assert_eq!(tag_digest(&other.host(), "acme/production", "1.0.0"), None);
+
+    other.clear_faults();
+    promote(&env, &release, &to, &[]).exits(0);
+    assert_eq!(count_listed(&tags[0]), Some(2));
+}
+
+#[test]
+fn both_registries_may_require_credentials() {
+    with_rising_latency(|latency| {
+        let (env, other) = start_with_logins(true);
         let release = env.assemble_candidate("git-1", "hello");
         env.attest_all(&release, &["github", "garnix"]);
         let (near, far) = (format!("{}/acme/near", env.host()), format!("{}/acme/far", other.host()));

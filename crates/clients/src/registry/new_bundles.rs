@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use futures_util::future::{try_join, try_join_all};
+use futures_util::future::{join_all, try_join, try_join_all};
 use jiff::Timestamp;
 use quorate_image::attachment::PREDICATE_TYPE_ANNOTATION;
 use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Slot, Tag, annotation, media_type};
@@ -59,7 +59,16 @@ impl Registry {
     ) -> Result<BundleAttachment, RegistryError> {
         let manifest = build_bundle_manifest(subject, bundle, annotations)?;
         self.upload_bundles(repository, &[bundle]).await?;
-        self.attach_uploaded_bundle(has_referrers_api, repository, subject.digest, slot, &manifest).await
+
+        let slot_tags = SlotTags { registry: self, repository, subject: subject.digest, slot };
+        if has_referrers_api {
+            self.push_manifest(repository, media_type::MANIFEST, manifest.bytes()).await?;
+            return self.tag_unless_listed(slot_tags, &manifest).await;
+        }
+
+        let written = self.push_with_vote_tag(slot_tags, &manifest).await?;
+        let note = self.list_for_other_tools(repository, subject.digest, &[&manifest]).await;
+        Ok(describe_tagged_bundle(&manifest, written, note))
     }
 
     /// Uploads the blobs that the manifests of these bundles need. No reader finds a bundle without its manifest.
@@ -86,33 +95,7 @@ impl Registry {
         try_join(try_join_all(uploads), self.push_blob(repository, b"{}".to_vec())).await.map(drop)
     }
 
-    /// The second half of [`Self::attach_bundle`], after [`Self::upload_bundles`].
-    pub async fn attach_uploaded_bundle(
-        &self,
-        has_referrers_api: bool,
-        repository: &Repository,
-        subject: Digest,
-        slot: &Slot,
-        manifest: &Manifest,
-    ) -> Result<BundleAttachment, RegistryError> {
-        let push_by_digest = self.push_manifest(repository, media_type::MANIFEST, manifest.bytes());
-        let slot_tags = SlotTags { registry: self, repository, subject, slot };
-        if has_referrers_api {
-            push_by_digest.await?;
-            return self.tag_unless_listed(slot_tags, manifest).await;
-        }
-
-        let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(manifest)).await?;
-        let note = self.add_to_referrers_tag(repository, subject, &[manifest]).await.err().map(|why| {
-            format!(
-                "the shared referrers tag was not updated, so other tools may not find this attestation: \
-                 {why}"
-            )
-        });
-        Ok(describe_tagged_bundle(manifest, written, note))
-    }
-
-    /// Like [`Self::attach_uploaded_bundle`], for several bundles of one image.
+    /// The second half of [`Self::attach_bundle`], for several bundles of one image, after [`Self::upload_bundles`].
     pub async fn attach_uploaded_bundles(
         &self,
         has_referrers_api: bool,
@@ -121,12 +104,7 @@ impl Registry {
         bundles: &[(Slot, Manifest)],
     ) -> Result<Vec<BundleAttachment>, RegistryError> {
         if !has_referrers_api {
-            // The bundles share the referrers tag, so they are attached one by one.
-            let mut attached = Vec::new();
-            for (slot, manifest) in bundles {
-                attached.push(self.attach_uploaded_bundle(false, repository, subject, slot, manifest).await?);
-            }
-            return Ok(attached);
+            return self.attach_under_vote_tags(repository, subject, bundles).await;
         }
 
         // olareg 0.2.2 rewrites its list without a lock, so a push can remove an entry that was already listed. The
@@ -141,6 +119,60 @@ impl Registry {
         }
         try_join_all(pushes).await?;
         try_join_all(checks).await
+    }
+
+    /// Writes the tags of all slots at the same time, and then the referrers tag once.
+    async fn attach_under_vote_tags(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+        bundles: &[(Slot, Manifest)],
+    ) -> Result<Vec<BundleAttachment>, RegistryError> {
+        let mut writes = Vec::new();
+        for (slot, manifest) in bundles {
+            let slot_tags = SlotTags { registry: self, repository, subject, slot };
+            writes.push(self.push_with_vote_tag(slot_tags, manifest));
+        }
+        let results = join_all(writes).await;
+
+        // A repeated run skips the bundles that have their tags. So these are listed even if another write has failed.
+        let tagged = bundles.iter().zip(&results).filter(|(_, written)| written.is_ok());
+        let tagged: Vec<&Manifest> = tagged.map(|((_, manifest), _)| manifest).collect();
+        let note = self.list_for_other_tools(repository, subject, &tagged).await;
+
+        bundles
+            .iter()
+            .zip(results)
+            .map(|((_, manifest), written)| Ok(describe_tagged_bundle(manifest, written?, note.clone())))
+            .collect()
+    }
+
+    /// Pushes a manifest by digest, and to the first free tag of its slot.
+    async fn push_with_vote_tag(
+        &self,
+        slot_tags: SlotTags<'_>,
+        manifest: &Manifest,
+    ) -> Result<VoteTag, RegistryError> {
+        let push_by_digest = self.push_manifest(slot_tags.repository, media_type::MANIFEST, manifest.bytes());
+        let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(manifest)).await?;
+        Ok(written)
+    }
+
+    /// Adds manifests to the referrers tag. Returns a note if that fails.
+    async fn list_for_other_tools(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+        manifests: &[&Manifest],
+    ) -> Option<String> {
+        if manifests.is_empty() {
+            return None;
+        }
+
+        let why = self.add_to_referrers_tag(repository, subject, manifests).await.err()?;
+        Some(format!(
+            "the shared referrers tag was not updated, so other tools may not find this attestation: {why}"
+        ))
     }
 
     /// Gives a pushed manifest a tag of its slot, unless the referrers API lists it.
