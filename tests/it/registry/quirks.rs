@@ -5,6 +5,7 @@ use quorate::oci::Digest;
 use quorate_bed::{CannedResponse, Fault, FaultAction, Registry, RegistryOptions, client, image};
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use quorate_types::oci::media_type;
+use serde_json::json;
 
 use super::support::{
     anonymous_client, logged_in_client, repository, respond_with, start_bearer_registry, start_raw_server,
@@ -249,7 +250,84 @@ fn a_conflict_about_an_existing_manifest_is_no_error() {
     assert!(env.quorate(&other).stderr.contains("the manifest exists"));
 }
 
+/// The response of Nexus with "Disable redeploy" to a manifest or tag that it has.
+fn refusal_of_nexus() -> CannedResponse {
+    let detail = "Repository does not allow updating assets: hosted";
+    let body = json!({"errors": [{"code": "BLOB_UPLOAD_INVALID", "message": "blob upload invalid", "detail": detail}]});
+    CannedResponse::status(400).body("application/json", body.to_string())
+}
+
+#[test]
+fn votes_and_copies_succeed_if_the_registry_refuses_manifests_that_it_has() {
+    for referrers in [true, false] {
+        let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
+        let release = env.assemble_candidate("git-1", "hello");
+        let to = format!("{}/acme/production", env.host());
+        let rule = format!("repository = \"{to}\"\nnames = [\"{}\"]", env.repository());
+        let own_rule = format!("repository = \"{}\"", env.repository());
+        env.write("copy.toml", env.policy_text(2).replacen(&own_rule, &rule, 1));
+        let copy = ["promote", &release.reference, "--to", &to, "--tag", "1.0.0", "--policy", "copy.toml"];
+        let answer_pushes_by_digest = |action| {
+            env.bed.registry.clear_faults();
+            env.bed.registry.add_fault(Fault::new(action).method("PUT").path("/manifests/sha256:"));
+        };
+
+        // Another request has stored each manifest first.
+        answer_pushes_by_digest(FaultAction::AfterWriteStatus(refusal_of_nexus()));
+        env.attest_all(&release, &["github", "garnix"]);
+
+        answer_pushes_by_digest(FaultAction::Status(refusal_of_nexus()));
+        env.quorate(&copy).exits(3).fails_with("Repository does not allow");
+
+        answer_pushes_by_digest(FaultAction::AfterWriteStatus(refusal_of_nexus()));
+        env.quorate(&copy).exits(0);
+        env.quorate(&["verify", &format!("{to}:1.0.0"), "--policy", "copy.toml"]).exits(0);
+    }
+}
+
+#[test]
+fn a_tag_that_nexus_does_not_move_has_the_hint_for_immutable_tags() {
+    let env = TestEnv::start();
+    let [first, second] = ["1", "2"].map(|number| env.approved_release(&format!("git-{number}"), number));
+    env.quorate(&["promote", &first.reference, "--tag", "latest"]).exits(0);
+
+    let refusal = Fault::new(FaultAction::Status(refusal_of_nexus()));
+    env.bed.registry.add_fault(refusal.method("PUT").path("/manifests/latest"));
+    env.quorate(&["promote", &second.reference, "--tag", "latest"])
+        .exits(3)
+        .fails_with("the registry does not allow tags to be overwritten");
+}
+
 // ---- error messages of registries
+
+#[tokio::test(flavor = "multi_thread")]
+async fn no_hint_contradicts_the_reason_of_a_denial() {
+    let bed = start_registry(true);
+    for (status, message, is_about_login) in [
+        (403, "The system is in read only mode. Any modification is prohibited.", false),
+        (
+            403,
+            "adding 2.1 MiB of storage resource will exceed the configured upper limit of 10.0 MiB.",
+            false,
+        ),
+        (403, "Quota has been exceeded on namespace", false),
+        (403, "requested access to the resource is denied", true),
+        (403, "denied", true),
+        (403, "", true),
+        (401, "who are you?", true),
+    ] {
+        let body = json!({"errors": [{"code": "DENIED", "message": message}]}).to_string();
+        bed.clear_faults();
+        bed.add_fault(Fault::new(FaultAction::Status(
+            CannedResponse::status(status).body("application/json", body),
+        )));
+
+        let error = anonymous_client().fetch_manifest(&tag_reference(&bed, "v1")).await.unwrap_err();
+        assert_eq!(error.reason(), "registry-denied");
+        assert!(error.to_string().contains(message), "{error}");
+        assert_eq!(error.hint().contains("docker login"), is_about_login, "{message}: {}", error.hint());
+    }
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn error_messages_of_registries_are_shown() {
@@ -262,6 +340,8 @@ async fn error_messages_of_registries_are_shown() {
         (r#"{"message":"not in an index"}"#, "(NO: it is so: not in an index)"),
         (r#""not here""#, "(NO: it is so: not here)"),
         (r#"{"Name":"acme"}"#, r#"(NO: it is so: {"Name":"acme"})"#),
+        (r#"{"description":"in general","reason":"here"}"#, r#"(NO: it is so: {"reason":"here"})"#),
+        (r#"{"description":"in general"}"#, r#"(NO: it is so: {"description":"in general"})"#),
         (r#""it is so""#, "(NO: it is so)"),
         ("null", "(NO: it is so)"),
         ("{}", "(NO: it is so)"),
@@ -273,7 +353,9 @@ async fn error_messages_of_registries_are_shown() {
         assert!(error.ends_with(shown), "{error}");
         bed.clear_faults();
     }
-    for (code, hint) in [(412, "before it is signed or scanned"), (413, "client_max_body_size")] {
+    for (code, hint) in
+        [(412, "before it is signed or scanned"), (413, "client_max_body_size"), (415, "docker2s2")]
+    {
         bed.add_fault(Fault::new(says(code, "null")));
         let error = anonymous_client().fetch_manifest(&tag_reference(&bed, "v1")).await.unwrap_err();
         assert!(error.hint().contains(hint), "{}", error.hint());

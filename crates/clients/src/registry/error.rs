@@ -25,9 +25,12 @@ pub(super) const UPLOAD_HOST_IS_UNREACHABLE: &str =
 /// (<https://github.com/traefik/traefik/issues/11377>).
 const SLOW_UPLOAD_HINT: &str = "if only large layers fail, raise the time limit of the proxy in front of the registry \
     (Traefik: `respondingTimeouts.readTimeout`); otherwise try again later";
+const STATED_CAUSE_HINT: &str =
+    "remove the cause that the registry states, or contact the operator of the registry";
 
-/// Longer messages of a server are cut off.
-const MAX_MESSAGE_CHARS: usize = 300;
+/// A long message of a server loses its middle. Its start has the code, and its end often has the cause.
+const KEPT_START_CHARS: usize = 300;
+const KEPT_END_CHARS: usize = 200;
 
 /// A request as shown in errors and logs. It has no query, which may contain a signature or an upload state.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -53,8 +56,8 @@ impl fmt::Display for RequestLine {
     }
 }
 
-/// The status and error message of a response (distribution-spec, "Error Codes"). The message has at most 300
-/// characters, no control characters, and no secrets.
+/// The status and error message of a response (distribution-spec, "Error Codes"). The message is one
+/// short line, without control characters and secrets.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ErrorResponse {
     /// The HTTP status.
@@ -75,10 +78,22 @@ impl ErrorResponse {
     /// - Harbor calls the tag immutable (<https://github.com/goharbor/harbor/pull/9427>), and so does Artifact Registry
     ///   (<https://cloud.google.com/artifact-registry/docs/docker/troubleshoot#push>).
     /// - Artifactory names the missing permission to overwrite (<https://jfrog.atlassian.net/browse/RTFACT-26398>).
+    /// - Nexus does not allow updating assets (<https://github.com/GoogleContainerTools/jib/issues/3057>).
     pub(super) fn is_immutable_tag(&self) -> bool {
         let text = self.text.to_ascii_lowercase();
         self.codes().any(|code| code == OciErrorCode::TagInvalid)
-            || ["immutab", "overwrit"].iter().any(|word| text.contains(word))
+            || ["immutab", "overwrit", "does not allow updating"].iter().any(|word| text.contains(word))
+    }
+
+    /// Whether another login may end this denial. Harbor and Quay also return 403 with the code `DENIED` for a full quota, so
+    /// only the message tells.
+    fn is_about_login(&self) -> bool {
+        const LOGIN_WORDS: [&str; 9] =
+            ["access", "auth", "credential", "denied", "forbidden", "login", "permission", "scope", "token"];
+
+        let message = self.text.replace("DENIED", "").to_ascii_lowercase();
+        let has_message = message.contains(char::is_alphabetic);
+        self.status == 401 || !has_message || LOGIN_WORDS.iter().any(|word| message.contains(word))
     }
 }
 
@@ -432,6 +447,9 @@ impl RegistryError {
             Self::Refused { reply: ErrorResponse { status: 413, .. }, .. } => {
                 "the registry, or a proxy in front of it, refuses requests of this size: raise its limit (nginx: `client_max_body_size`)".to_owned()
             }
+            Self::Refused { asked, reply: ErrorResponse { status: 415, .. } } if asked.url.contains("/manifests/") => {
+                "the registry does not accept this type of manifest: use the OCI format, or allow Docker's format there (zot: `docker2s2` in `http.compat`)".to_owned()
+            }
             Self::Redirect { asked, to, .. } if asked.url.ends_with("/blobs/uploads/") => {
                 format!("the registry returns {to} as its address: its proxy must pass on `Host` and `X-Forwarded-Proto`, or its configuration must contain the right address (distribution: `http.host`)")
             }
@@ -442,6 +460,7 @@ impl RegistryError {
             Self::Denied { reply, .. } if reply.text.contains("not authorized to perform: ecr:") => {
                 "allow the action in the message in the IAM policy of this login".to_owned()
             }
+            Self::Denied { reply, .. } if !reply.is_about_login() => STATED_CAUSE_HINT.to_owned(),
             Self::Denied { asked, .. } if asked.host.contains(".dkr.ecr.") => {
                 format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", asked.host)
             }
@@ -492,6 +511,7 @@ impl RegistryError {
                 let there = to.split_once("://").map_or(to.as_str(), |(_, there)| there);
                 format!("if the images are there, write `{there}` instead of `{}`", asked.host)
             }
+            Self::Refused { reply, .. } if !reply.text.is_empty() => STATED_CAUSE_HINT.to_owned(),
             Self::Refused { .. } | Self::Redirect { .. } => "contact the operator of the registry".to_owned(),
         }
     }
@@ -514,10 +534,14 @@ pub(super) fn sanitize_server_text(text: &str) -> String {
     let visible: String = spaced.chars().filter(|c| !is_hidden_char(*c)).collect();
     let clean = visible.split_whitespace().collect::<Vec<_>>().join(" ");
 
-    match clean.char_indices().nth(MAX_MESSAGE_CHARS - 1) {
-        Some((end, last)) if clean.len() > end + last.len_utf8() => format!("{}…", &clean[..end]),
-        _ => clean,
+    let length = clean.chars().count();
+    if length <= KEPT_START_CHARS + KEPT_END_CHARS {
+        return clean;
     }
+
+    let start = clean.chars().take(KEPT_START_CHARS);
+    let end = clean.chars().skip(length - KEPT_END_CHARS);
+    start.chain(['…']).chain(end).collect()
 }
 
 #[cfg(test)]
@@ -527,6 +551,13 @@ mod tests {
     #[test]
     fn server_text_cannot_control_the_terminal() {
         assert_eq!(sanitize_server_text("a\u{1b}[31mb\r\n\n c\u{202e}d\u{0}"), "a [31mb cd");
-        assert_eq!(sanitize_server_text(&"x".repeat(1000)).chars().count(), 300);
+    }
+
+    #[test]
+    fn a_long_text_keeps_its_start_and_its_end() {
+        let shown = sanitize_server_text(&format!("CODE: {}: the cause", "ü".repeat(1000)));
+        assert!(shown.starts_with("CODE: ü") && shown.ends_with("ü: the cause"), "{shown}");
+        assert_eq!(shown.chars().count(), 501);
+        assert_eq!(sanitize_server_text(&"ü".repeat(500)), "ü".repeat(500));
     }
 }

@@ -47,6 +47,12 @@ fn describe_error(error: &OciError) -> String {
         Value::Null => String::new(),
         Value::Array(items) if items.is_empty() => String::new(),
         Value::Object(fields) if fields.is_empty() => String::new(),
+        // zot puts a long, general description of the code before the reason.
+        Value::Object(fields) if fields.len() > 1 => {
+            let mut specific = fields.clone();
+            specific.remove("description");
+            Value::Object(specific).to_string()
+        }
         other => other.to_string(),
     };
     let detail = if error.message.contains(&detail) { "" } else { &detail };

@@ -13,7 +13,8 @@ use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_
 use reqwest::Method;
 
 use super::Registry;
-use super::error::{ErrorResponse, LEADS_TO_ANOTHER_HOST, RegistryError, RequestLine};
+use super::error::{LEADS_TO_ANOTHER_HOST, RegistryError, RequestLine};
+use super::error_document::means_unknown_object;
 use super::host::{Access, RegistryHost};
 use super::payload::RequestPayload;
 use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest, format_origin};
@@ -219,7 +220,8 @@ impl Registry {
         Ok(Some(fetched))
     }
 
-    /// Pushes a manifest or index by digest. It retries, because a repeated push does no harm.
+    /// Pushes a manifest or index by digest. It retries, because a repeated push does no harm. A refusal is no error if the
+    /// registry has the manifest already.
     pub async fn push_manifest(
         &self,
         repository: &Repository,
@@ -238,11 +240,12 @@ impl Registry {
                         return Err(error);
                     }
                 }
-                // A conflict is harmless if the registry has the manifest already.
-                Err(RegistryError::Refused { reply: ErrorResponse { status: 409, .. }, .. })
-                    if self.has_manifest(&repository.at_digest(digest)).await? =>
-                {
-                    return Ok(digest);
+                Err(refusal) if may_refuse_duplicate(&refusal) => {
+                    return match self.has_manifest(&repository.at_digest(digest)).await {
+                        Ok(true) => Ok(digest),
+                        Err(outage) if outage.is_outage() => Err(outage),
+                        _ => Err(refusal),
+                    };
                 }
                 response => return response.map(|_| digest),
             }
@@ -416,6 +419,16 @@ pub(super) fn parse_digest_header(
             asked: request_line.clone(),
             why: "Docker-Content-Digest is not a SHA-256 digest".to_owned(),
         }),
+    }
+}
+
+/// Whether the cause of a failed push can be that the registry has the manifest. A registry that overwrites nothing also
+/// refuses an equal manifest, and the specification has no code for that.
+fn may_refuse_duplicate(error: &RegistryError) -> bool {
+    match error {
+        RegistryError::Refused { reply, .. } => !reply.codes().any(|code| means_unknown_object(&code)),
+        RegistryError::Denied { reply, .. } => reply.is_immutable_tag(),
+        _ => false,
     }
 }
 

@@ -4,12 +4,11 @@
 //! images. A copy that was pushed by digest stays. See `createPackageAndVersion` in
 //! <https://github.com/go-gitea/gitea/blob/0feec2dc60c3/routers/api/packages/container/manifest.go>.
 
-use quorate_types::oci::{Digest, Repository};
+use quorate_types::oci::Repository;
 
 use super::Registry;
 use super::challenge::AuthChallenge;
 use super::error::RegistryError;
-use super::error_document::means_unknown_object;
 use super::host::Authentication;
 
 impl Registry {
@@ -24,21 +23,7 @@ impl Registry {
         media_type: &str,
         bytes: &[u8],
     ) -> Result<(), RegistryError> {
-        let Err(error) = self.push_manifest(repository, media_type, bytes).await else { return Ok(()) };
-
-        // A registry that overwrites nothing also refuses an equal manifest (`is_immutable_tag` has the sources). Such a
-        // registry has stored the manifest by its digest.
-        let is_duplicate = match &error {
-            RegistryError::Refused { reply, .. } => !reply.codes().any(|code| means_unknown_object(&code)),
-            RegistryError::Denied { reply, .. } => reply.is_immutable_tag(),
-            _ => false,
-        };
-
-        if is_duplicate && self.has_manifest(&repository.at_digest(Digest::of(bytes))).await? {
-            Ok(())
-        } else {
-            Err(error)
-        }
+        self.push_manifest(repository, media_type, bytes).await.map(drop)
     }
 
     /// Whether the registry is known to delete a manifest with its last tag. Gitea and Forgejo are recognised by their
