@@ -88,10 +88,17 @@ fn has_platform(child: &Descriptor) -> bool {
     child.platform.as_ref().is_some_and(|p| (p.os(), p.architecture()) != ("unknown", "unknown"))
 }
 
-/// Whether an entry of an index is an artifact that some tools list there, such as an SBOM or a signature. An entry with
-/// a platform is never left out: another tool could run it.
+/// Whether an entry of an index is an artifact that some tools list there, such as an SBOM or a signature.
+///
+/// If the entry states a platform, unknown types of layers are not enough: it could be an encrypted image.
 pub fn is_artifact_entry(child: &Descriptor, manifest: &[u8]) -> bool {
-    !has_platform(child) && Manifest::parse(manifest.to_vec()).is_ok_and(|manifest| !manifest.is_image())
+    let Ok(manifest) = Manifest::parse(manifest.to_vec()) else { return false };
+    if has_platform(child) { has_type_of_artifact(&manifest) } else { !manifest.is_image() }
+}
+
+/// Whether a manifest states the type of an artifact, in its own field or as the type of its configuration.
+fn has_type_of_artifact(manifest: &Manifest) -> bool {
+    manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type)
 }
 
 /// The refusal of an index that lists no image.
@@ -211,7 +218,7 @@ pub fn parse_image_manifest(location: &ImageLocation, bytes: Vec<u8>) -> Result<
         }
     };
 
-    if manifest.artifact_type.is_some() || !media_type::is_config(&manifest.config.media_type) {
+    if has_type_of_artifact(&manifest) {
         return refuse_source(ImageFaultCode::NotAnImage, location, "is an artifact, not an image");
     }
     if let Some(layer) = manifest.layers.iter().find(|layer| layer.has_urls) {

@@ -250,6 +250,35 @@ fn provenance_that_cannot_be_kept_does_not_stop_assemble() {
     assert_eq!(list_actions(&again["attachments"]), ["copied", "present"]);
 }
 
+/// `soci convert` lists an artifact beside each image, with the platform of that image.
+#[test]
+fn assemble_leaves_out_an_artifact_that_states_a_platform() {
+    let env = TestEnv::start();
+    let (release, source) = (env.assemble_candidate("git-1", "hello"), Repository::from_env(&env));
+    let [amd64, arm64] =
+        [(0, "amd64"), (1, "arm64")].map(|(at, name)| source.push_image(&release.images[at], name));
+    let assemble_with = |manifest: &Value| {
+        let mut entry = source.push(None, manifest);
+        entry["platform"] = amd64["platform"].clone();
+        source.push_index(Some("converted"), &[amd64.clone(), arm64.clone(), entry.clone()]);
+        (assemble(&env, &env.reference("git-2"), "converted", &["-o", "json"]), entry)
+    };
+
+    let (run, entry) = assemble_with(&json!({
+        "schemaVersion": 2, "mediaType": MANIFEST,
+        "config": source.push_blob("application/vnd.amazon.soci.index.v2+json", b"{}"),
+        "layers": [source.push_blob("application/octet-stream", b"table of contents")],
+    }));
+    let report = run.exits(0).json();
+    assert_eq!(report["image"]["digest"], release.digest.as_str());
+    assert_eq!(report["leftOut"], json!([entry["digest"]]));
+
+    // An image is not left out because of unknown layers.
+    let mut encrypted = source.manifest(&digest_of(&amd64)).unwrap();
+    encrypted["layers"][0]["mediaType"] = "application/vnd.oci.image.layer.v1.tar+encrypted".into();
+    assert_eq!(assemble_with(&encrypted).0.exits(1).json()["reason"], "duplicate-platform");
+}
+
 #[test]
 fn assemble_flattens_nested_indexes() {
     let env = TestEnv::start();
