@@ -41,7 +41,9 @@ pub enum ImageSelectionError {
     #[error("{0} is missing")]
     Absent(Digest),
     /// The layout has several images, and none was selected.
-    #[error("it is an index of {0} images, not one image")]
+    #[error(
+        "it is an index of {0} images, not one image; if their platforms differ, select one with `--platform`"
+    )]
     Several(usize),
 }
 

@@ -92,7 +92,8 @@ impl FromStr for ImageLocation {
             return Ok(Self::Layout(text.parse()?));
         }
         if ArchiveFormat::from_scheme_prefix(text).is_some() {
-            return Err("an image in an archive must be pushed first, with `quorate push`".to_owned());
+            return Err("an image in an archive must be pushed first, with `quorate push`; if the archive has several \
+                        platforms, push each with `--platform`".to_owned());
         }
 
         text.parse()

@@ -6,7 +6,7 @@ use quorate_types::reason::{Reason, VerdictNoteCode};
 use quorate_verify::policy::{BuilderCell, Verdict, VerdictOutcome, VoteStatus};
 
 use crate::missing_votes::lacks_required_platform;
-use crate::verdict::{is_only_about_nar_hashes, refusal_reason_and_hint};
+use crate::verdict::{has_vote_from_future, is_only_about_nar_hashes, refusal_reason_and_hint};
 
 const DISSENT_ADVICE: &str = "do not use this image until the project's maintainers have found the cause. If a vote is a \
     mistake, they add a waiver (`[[waive]]`), which you get with a new copy of the policy";
@@ -21,6 +21,7 @@ pub(crate) fn advise_image_user(verdict: &Verdict, notes: &[VerdictNoteCode]) ->
     let lacks_platform = verdict.platforms.iter().any(|row| lacks_required_platform(verdict, row));
 
     Some(match verdict.outcome {
+        VerdictOutcome::Short if has_vote_from_future(verdict) => for_maintainers.to_owned(),
         VerdictOutcome::Short if !lacks_platform => advise_on_missing_votes(verdict, notes),
         VerdictOutcome::Dissent if !is_only_about_nar_hashes(verdict) => DISSENT_ADVICE.to_owned(),
         VerdictOutcome::Equivocation => DISSENT_ADVICE.to_owned(),

@@ -280,6 +280,7 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
              agree = \"image\"",
         ),
         VerdictOutcome::Dissent => ("a builder dissents", DISSENT_HINT),
+        VerdictOutcome::Short if has_vote_from_future(verdict) => (MISSING, SLOW_CLOCK_HINT),
         VerdictOutcome::Short if verdict.group.is_none() && rows.iter().any(has_rejected_vote) => {
             (MISSING, FIX_VOTES_HINT)
         }
@@ -312,6 +313,15 @@ const DISSENT_HINT: &str = "find the cause before you trust either build. If the
                             (`[[waive]]`) to the policy";
 const FIX_VOTES_HINT: &str = "fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and \
                          the fix of each code in the report";
+
+const SLOW_CLOCK_HINT: &str =
+    "a vote is later than the clock of this machine: check the clock, then try again";
+
+/// Whether a vote is rejected because it is later than the clock. Further votes would be rejected too.
+pub(crate) fn has_vote_from_future(verdict: &Verdict) -> bool {
+    let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
+    cells.any(|cell| cell.reason == Some(Reason::TimeInFuture))
+}
 
 /// How to get the missing votes.
 fn missing_votes_hint(verdict: &Verdict) -> &'static str {

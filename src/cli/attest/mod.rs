@@ -401,7 +401,12 @@ impl AttestArgs {
 
         self.announce_access(registry, vote_repository)?;
         let context = JudgingContext::new(registry, &policy, &trusts, &[], VotePurpose::Check);
-        restore_votes(&context, &self.image, vote_repository, parts, |text| session.warn(text)).await
+        let outcomes =
+            restore_votes(&context, &self.image, vote_repository, parts, |text| session.warn(text)).await?;
+
+        // The report has the name that the votes state, which differs in a copy of the repository.
+        session.print_note(&format!("the votes are now in `{vote_repository}`"));
+        Ok(outcomes)
     }
 
     /// Attaches a vote that was signed before. The policy names the trust of its signer.

@@ -299,3 +299,20 @@ fn the_policy_in_the_current_folder_judges_no_image() {
     verify(&[]).exits(2).fails_with("`--policy FILE` must be given");
     verify(&["--policy", "quorate.toml"]).exits(0);
 }
+
+#[test]
+fn a_vote_from_the_future_leads_to_the_clock() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    env.attest_all(&release, &["github"]);
+    let checks = [&["verify", &release.reference][..], &["promote", &release.reference, "--tag", "1.0.0"]];
+    for check in checks {
+        assert!(!env.quorate(check).exits(1).stderr.contains("clock"));
+    }
+
+    env.bed.tsa.set_time(Some(std::time::SystemTime::now() + std::time::Duration::from_secs(3600)));
+    env.attest_all(&release, &["garnix"]);
+    for check in checks {
+        env.quorate(check).exits(1).fails_with("check the clock");
+    }
+}

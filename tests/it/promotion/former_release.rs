@@ -125,6 +125,9 @@ fn an_offline_bundle_only_restores_the_votes_of_its_release() {
 
     env.bed.registry.clear_requests();
     env.quorate(&["attest", &second.reference, "--votes", "pack.json"]).exits(2);
-    env.quorate(&["attest", &first.reference, "--votes", "pack.json", "-o", "json"]).exits(0).json();
+    env.quorate(&["attest", &first.reference, "--votes", "pack.json", "-o", "json"])
+        .exits(0)
+        .notes(&format!("the votes are now in `{}`", env.repository()))
+        .json();
     assert!(env.bed.registry.writes().is_empty());
 }

@@ -46,6 +46,10 @@ impl CredentialSource {
     /// The reason as text, without the value.
     pub fn from_variable(text: &str) -> Result<Self, String> {
         let (host, name) = split_host_prefix(text)?;
+        if name.contains('=') {
+            return Err("only a host can stand before `=`; `skopeo login HOST/PROJECT` stores a login for one project".to_owned());
+        }
+
         let value = std::env::var(name).map_err(|_| format!("the variable `{name}` is not set"))?;
         let login = match trim_secret(&value).split_once(':') {
             Some((_, "")) | None => {
@@ -174,5 +178,6 @@ mod tests {
         assert!(
             CredentialSource::from_variable("QUORATE_TEST_NO_SUCH_VARIABLE").unwrap_err().contains("not set")
         );
+        assert!(CredentialSource::from_variable("r.example/team=PATH").unwrap_err().contains("only a host"));
     }
 }
