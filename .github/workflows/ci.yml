@@ -27,7 +27,7 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
-      # The version is pinned, because a newer version may have more lints.
+      # The version is pinned, because a newer version may have more lints. publish.yml has it too.
       - name: Rust
         run: |
           rustup toolchain install 1.95.0 --profile minimal --component clippy,rustfmt
@@ -63,7 +63,7 @@ jobs:
       - name: Keep only dependencies
         run: if [ -d target ]; then find target -maxdepth 4 -name '*quorate*' -prune -exec rm -r {} +; fi
 
-  # A release stops if the program does not compile for macOS.
+  # If the program does not compile for macOS, a release lacks these archives, but does not fail.
   macos:
     runs-on: macos-15
     timeout-minutes: 45

@@ -13,6 +13,10 @@ concurrency:
   group: publish
   cancel-in-progress: false
 
+env:
+  # The version that ci.yml tests.
+  RUST_VERSION: 1.95.0
+
 jobs:
   # Builds the program that signs and promotes: the previous release. This job cannot write to the repository.
   gate:
@@ -28,6 +32,10 @@ jobs:
         with:
           fetch-depth: 0 # with the tags
           persist-credentials: false
+      - name: Install Rust
+        run: |
+          rustup toolchain install "$RUST_VERSION" --profile minimal
+          rustup default "$RUST_VERSION"
       - id: gate
         name: Build the previous release
         run: |
@@ -69,8 +77,8 @@ jobs:
           persist-credentials: false
       - name: Install Rust
         run: |
-          rustup toolchain install stable --profile minimal --target "$TARGET"
-          rustup default stable
+          rustup toolchain install "$RUST_VERSION" --profile minimal --target "$TARGET"
+          rustup default "$RUST_VERSION"
         env:
           TARGET: ${{ matrix.target }}
       - if: runner.os == 'Linux'
@@ -194,6 +202,7 @@ jobs:
           POLICY: policy/.ci/release.toml
           SHA256: ${{ needs.gate.outputs.sha256 }}
 
+  # A repeated job finishes the work. It has the same files, because `promote` has released their checksums.
   archives:
     needs: promote
     runs-on: ubuntu-24.04
@@ -212,13 +221,23 @@ jobs:
         run: |
           (cd dist && sha256sum --check SHA256SUMS ./*.sha256)
           case $GITHUB_REF_NAME in *-*) prerelease=true ;; *) prerelease=false ;; esac
-          gh release create "$GITHUB_REF_NAME" dist/*.tar.gz dist/*.sha256 dist/*.{whl,tgz,deb,html} dist/SHA256SUMS \
-            --repo "$GITHUB_REPOSITORY" --verify-tag --generate-notes --prerelease="$prerelease"
+          files=(dist/*.tar.gz dist/*.sha256 dist/*.{whl,tgz,deb,html} dist/SHA256SUMS)
+          release() { gh release "$1" "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" "${@:2}"; }
+          if ! is_draft="$(release view --json isDraft --jq .isDraft)"; then
+            release create "${files[@]}" --verify-tag --generate-notes --prerelease="$prerelease"
+          elif [ "$is_draft" = true ]; then
+            # An earlier job was stopped during the upload.
+            release upload "${files[@]}" --clobber
+            release edit --draft=false
+          fi
         env:
           GH_TOKEN: ${{ github.token }}
       - name: Push a tag whose CI jobs download these programs
         run: |
           .ci/dist pin "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME" dist/SHA256SUMS
+          # With a fixed time, a repeated job pushes the same commit.
+          GIT_COMMITTER_DATE="$(git log -1 --format=%cI)"
+          export GIT_COMMITTER_DATE GIT_AUTHOR_DATE="$GIT_COMMITTER_DATE"
           git -c "user.name=$GITHUB_ACTOR" -c "user.email=$GITHUB_ACTOR@users.noreply.github.com" \
             commit --all --message "Download the programs of $GITHUB_REF_NAME"
           gh auth setup-git

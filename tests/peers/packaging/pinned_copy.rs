@@ -18,12 +18,13 @@ use crate::jobs::manual::{read_printed_block, replace_printed};
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 const PUBLISH_WORKFLOW: &str = include_str!("../../../.github/workflows/publish.yml");
+const GATE_WORKFLOW: &str = include_str!("../../../.github/workflows/ci.yml");
 
 /// The stand-ins on the runners of the copy, each with its script. `$GITHUB` is the folder that stands in for github.com.
 const PUBLISHING_TOOLS: [(&str, &str); 8] = [
     // The usual stand-in for bash is a script of sh, which drops the functions that `.ci/dist` exports.
     ("bash", r#"exec /bin/bash "$@""#),
-    ("rustup", ""),
+    ("rustup", r#"echo "called rustup $*""#),
     ("sudo", ""),
     ("pipx", r#"echo "called pipx $*""#),
     ("npm", r#"if [ "$*" = 'stage list --json' ]; then echo []; else echo "called npm $*"; fi"#),
@@ -39,7 +40,12 @@ const PUBLISHING_TOOLS: [(&str, &str); 8] = [
     (
         "gh",
         r#"[ "$1" = release ] || exit 0
-        release=$GITHUB/$GITHUB_REPOSITORY/releases/download/$3; mkdir -p "$release"
+        release=$GITHUB/$GITHUB_REPOSITORY/releases/download/$3
+        case $2 in
+        view) test -d "$release"; if [ -e "$release/draft" ]; then echo true; else echo false; fi ;;
+        create) mkdir -p "${release%/*}"; mkdir "$release" ;;
+        edit) rm "$release/draft" ;;
+        esac
         for word; do case $word in dist/*) cp "$word" "$release" ;; esac; done"#,
     ),
 ];
@@ -145,6 +151,9 @@ fn publish_copy(act: &Path, github: &Path) -> String {
     ));
     let log = clone.run(clone.path("publish.yml").to_str().unwrap()).exits(0).log;
     assert!(!log.contains("called pipx") && !log.contains("called npm"), "{log}");
+    // The job `gate` and both builds compile.
+    let tested_rust = GATE_WORKFLOW.lines().find(|line| line.contains("rustup default")).unwrap().trim();
+    assert_eq!(log.matches(&format!("called {tested_rust}")).count(), 3, "{log}");
     for image in ["quorate", "quorate-files"] {
         clone.env.quorate(&["resolve", &format!("{}/acme/{image}:{VERSION}", clone.env.host())]).exits(0);
     }
@@ -197,6 +206,49 @@ pub(super) fn release_with_pinned_copy(act: &Path) {
         github.path(),
         &format!("quorate verify {image}:1.0.0 --policy quorate.toml --trusted-root trusted_root.json"),
     );
+}
+
+/// Repeats the job `archives`: after GitHub has refused the git tag, after an interrupted upload, and after its success.
+pub(super) fn repeat_job_for_archives(act: &Path) {
+    let github = tempfile::tempdir().unwrap();
+    let mut clone = clone_source(act, github.path());
+    clone.environment.extend(redirect_git(github.path()));
+    clone.environment.push(("GITHUB", github.path().display().to_string()));
+    let make_files = format!(
+        "mkdir dist; cd dist
+        for name in quorate-v{VERSION}-x86_64-unknown-linux-musl.tar.gz a.whl a.tgz a.deb a.html; do echo $name >$name; done
+        sha256sum -- *.* >SHA256SUMS; sha256sum -- *.gz >a.sha256; git add --force --all .."
+    );
+    run_script(&clone, github.path(), &make_files);
+    clone.git(&["commit", "--quiet", "--message", "Source"]);
+    clone.git(&["tag", &format!("v{VERSION}")]);
+
+    // The checkout has the files, instead of an artifact.
+    let (_, job) = PUBLISH_WORKFLOW.split_once("  archives:\n    needs: promote\n").unwrap();
+    let (start, rest) = job.split_once("      - uses: actions/download-artifact").unwrap();
+    let steps = &rest[rest.find("      - name:").unwrap()..rest.find("\n\n").unwrap()];
+    clone.env.write("publish.yml", format!("on: push\njobs:\n  archives:\n{start}{steps}\n"));
+    let run_job = || clone.run(clone.path("publish.yml").to_str().unwrap());
+
+    let copy = github.path().join("acme/quorate");
+    let release = copy.join(format!("releases/download/v{VERSION}"));
+    let find_tag = || clone.git(&["ls-remote", copy.to_str().unwrap(), &format!("ci-v{VERSION}")]);
+    clone.git(&["init", "--quiet", "--bare", copy.to_str().unwrap()]);
+    let hide_tags = ["-C", copy.to_str().unwrap(), "config", "receive.hideRefs"];
+
+    clone.git(&[&hide_tags[..], &["refs/tags"]].concat());
+    run_job().exits(1);
+    assert!(release.join("SHA256SUMS").exists() && find_tag().is_empty());
+
+    clone.git(&[&hide_tags[..], &["refs/other"]].concat());
+    fs::rename(release.join("SHA256SUMS"), release.join("draft")).unwrap();
+    run_job().exits(0);
+    assert!(release.join("SHA256SUMS").exists() && !release.join("draft").exists());
+    let pushed = find_tag();
+    assert!(!pushed.is_empty());
+
+    run_job().exits(0);
+    assert_eq!(find_tag(), pushed);
 }
 
 /// Runs only the job `indexes`, in a repository that has one of the two tokens.

@@ -27,6 +27,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("publish::a_project_releases_with_a_pinned_copy", [Peer::Act], |[act]| {
             pinned_copy::release_with_pinned_copy(act);
         }),
+        peers.trial("publish::a_repeated_job_finishes_the_archives", [Peer::Act], |[act]| {
+            pinned_copy::repeat_job_for_archives(act);
+        }),
         peers.trial("publish::each_upload_needs_its_token", [Peer::Act], |[act]| {
             pinned_copy::upload_with_one_token(act);
         }),
