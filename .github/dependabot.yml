@@ -21,7 +21,6 @@ updates:
       - dependency-name: zlib-rs
       - dependency-name: zstd*
 
-  # The gate refuses a new commit of an action until .github/actions/PINS.md lists it.
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/*]
     schedule:

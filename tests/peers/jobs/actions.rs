@@ -14,6 +14,7 @@ use quorate_bed::issuer::github_job;
 use quorate_bed::{Auth, Fulcio, Issuer, RegistryOptions, keyless_root};
 use quorate_support::peers::project::{combined_output, run_successfully};
 use quorate_support::peers::{Peer, Peers};
+use quorate_support::source_tree::{list_files_below, list_folder};
 use quorate_support::{AMD64, ARM64, TestEnv, clean_command};
 use serde_json::{Value, json};
 
@@ -389,23 +390,24 @@ pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// The pin of each third-party action that we use. Asserts that `PINS.md` lists it.
+/// The pin of each third-party action that we use. Asserts that each pin is a commit, with its tag in a comment.
 pub(crate) fn pinned_actions() -> Vec<String> {
     let root = Path::new(ROOT);
-    let read = |file: &Path| fs::read_to_string(file).unwrap();
-    let written = read(&root.join(".github/actions/PINS.md"));
-    let ours = [".github", ".forgejo", "examples/forgejo"].map(|folder| files_below(&root.join(folder)));
+    let ours = [".github", ".forgejo", "examples/forgejo"].map(|folder| list_files_below(&root.join(folder)));
     let mut pins = Vec::new();
     for file in ours.iter().flatten() {
-        let text = read(file);
+        let text = fs::read_to_string(file).unwrap();
         let lines = text.lines().map(|line| line.trim_start().trim_start_matches("- "));
         let used = lines.filter_map(|line| line.strip_prefix("uses: "));
         for used in used.filter(|used| !used.starts_with("$/") && !used.contains("OWNER/quorate/")) {
-            let (action, version) = used.split_once(" # ").expect("a version beside the pin");
-            let (path, commit) = action.split_once('@').unwrap();
+            let (action, tag) = used.split_once(" # ").unwrap_or((used, ""));
+            let (path, commit) = action.split_once('@').unwrap_or((action, ""));
+            let is_commit = commit.len() == 40 && commit.bytes().all(|digit| digit.is_ascii_hexdigit());
+            let is_tag = tag.trim_start_matches('v').starts_with(|first: char| first.is_ascii_digit());
+            assert!(is_commit && is_tag, "{}: write `{used}` as `ACTION@COMMIT # TAG`", file.display());
+
             // A repository may have several actions.
             let name = path.split('/').take(2).collect::<Vec<_>>().join("/");
-            assert!(written.contains(&format!("| `{name}` {version} | `{commit}` |")), "{used}");
             pins.push(format!("{name}@{commit}"));
         }
     }
@@ -953,7 +955,7 @@ pub(crate) fn run_workflow_parser(node: &Path, modules: &Path, files: Vec<PathBu
 fn check_with_workflow_parser(node: &Path, modules: &Path) {
     let check = |files| run_workflow_parser(node, modules, files);
     let folders = [".github", ".forgejo", "examples", "tests/peers/actions"];
-    let mut all = folders.map(|folder| files_below(&Path::new(ROOT).join(folder))).concat();
+    let mut all = folders.map(|folder| list_files_below(&Path::new(ROOT).join(folder))).concat();
     all.retain(|file| file.extension().is_some_and(|extension| extension == "yml"));
     all.retain(|file| {
         !["gitlab-ci.yml", "gitlab-ci-flake.yml", "dependabot.yml"].iter().any(|name| file.ends_with(name))
@@ -1006,7 +1008,7 @@ fn schema_command(check: &Path, name: &str) -> Command {
 
 fn check_with_schemas(check: &Path) {
     let below = |folder: &str, end: &str| {
-        let found = files_below(&Path::new(ROOT).join(folder)).into_iter();
+        let found = list_files_below(&Path::new(ROOT).join(folder)).into_iter();
         let found: Vec<_> = found.filter(|file| file.to_str().unwrap().ends_with(end)).collect();
         assert!(!found.is_empty(), "{folder}");
         found
@@ -1015,8 +1017,8 @@ fn check_with_schemas(check: &Path) {
     run_successfully(
         schema_command(check, "github-actions").args(actions.iter().flat_map(|it| below(it, "/action.yml"))),
     );
-    let workflows = fs::read_dir(Path::new(ROOT).join("tests/peers/actions")).unwrap();
-    let workflows = workflows.map(|entry| entry.unwrap().path()).filter(|path| path.is_file());
+    let workflows =
+        list_folder(Path::new(ROOT).join("tests/peers/actions")).into_iter().filter(|path| path.is_file());
     run_successfully(
         schema_command(check, "github-workflows").args(workflows).args(below(".github/workflows", ".yml")),
     );
