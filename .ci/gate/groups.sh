@@ -11,7 +11,7 @@ readonly NEWER_NIX='debian-keys patchelf stable-nix current-nix'
 # `tests/peers` only finds the peers of its group, and fails if it lacks one.
 declare -rA GROUP_TOOLS=(
     [default]="shellcheck mypy pyflakes3 npm golang docker-registry olareg $SIGSTORE_SERVERS cosign python-sigstore
-        unit-tests merkle-vectors"
+        unit-tests merkle-vectors faketime mount"
     [lints]='shellcheck mypy pyflakes3 npm'
     [histories]='docker-registry'
     [peers]="golang npm docker-registry olareg zot distribution gitea skopeo crane regctl oras manifest-tool buildah buildx
@@ -94,6 +94,7 @@ run_group_default() {
     beside slow slow_tests
     run_lints
     joined slow
+    stage clock test_at_other_dates
 
     finish_installing
     stage find-peers find_peers

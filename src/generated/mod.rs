@@ -12,6 +12,8 @@ mod reasons;
 use std::fs;
 use std::path::Path;
 
+use quorate_support::source_tree::{is_update_requested, list_folder};
+
 /// The page with the list of commands and the limits. Parts of it are written by hand.
 const OVERVIEW_PATH: &str = "docs/commands.md";
 
@@ -28,8 +30,7 @@ fn generate_files() -> Vec<(String, String)> {
 #[test]
 fn the_command_reference_has_only_generated_pages() {
     let pages = commands::generate_pages();
-    for entry in fs::read_dir(commands::FOLDER).unwrap() {
-        let file = entry.unwrap().path();
+    for file in list_folder(commands::FOLDER) {
         assert!(pages.iter().any(|(path, _)| file == Path::new(path)), "delete {}", file.display());
     }
 }
@@ -39,7 +40,7 @@ fn the_command_reference_has_only_generated_pages() {
 fn generated_files_are_current() {
     let mut stale = generate_files();
     stale.retain(|(path, text)| !fs::read_to_string(path).is_ok_and(|found| found == *text));
-    if std::env::var_os("UPDATE_GENERATED").is_some() {
+    if is_update_requested() {
         for (path, text) in stale {
             fs::write(path, text).unwrap();
         }

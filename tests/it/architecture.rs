@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
+
+use quorate_support::source_tree::{list_files_below, list_folder, list_names};
 
 /// The layers inside a crate, which the compiler does not know: a folder, and the modules that it must not name.
 const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
@@ -31,19 +33,6 @@ fn read(file: &str) -> String {
     fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{file}: {error}"))
 }
 
-/// The names in a folder.
-fn list_folder(folder: &str) -> impl Iterator<Item = String> {
-    fs::read_dir(root().join(folder)).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap())
-}
-
-/// All files below a path.
-fn files_below(path: &Path) -> Vec<PathBuf> {
-    if path.is_file() {
-        return vec![path.to_owned()];
-    }
-    fs::read_dir(path).unwrap().flat_map(|entry| files_below(&entry.unwrap().path())).collect()
-}
-
 fn is_rust(file: &Path) -> bool {
     file.extension().is_some_and(|extension| extension == "rs")
 }
@@ -59,12 +48,13 @@ pub(crate) fn find_names_in_capitals() -> BTreeSet<String> {
         |word: &&str| word.chars().all(is_part) && word.contains('_') && word.trim_matches('_') == *word;
     let mut names = BTreeSet::new();
     // `crates/version` runs in the compiler, and is no part of the program.
-    let crates = list_folder("crates").map(|name| root().join("crates").join(name).join("src"));
+    let crates = list_folder(root().join("crates")).into_iter().map(|folder| folder.join("src"));
     let folders = crates.filter(|folder| folder.is_dir() && !folder.ends_with("version/src"));
-    let files = folders.chain([root().join("src")]).flat_map(|folder| files_below(&folder));
+    let files = folders.chain([root().join("src")]).flat_map(|folder| list_files_below(&folder));
     for file in files.filter(|file| !is_test_module(file)) {
-        let (text, is_rust) = (fs::read_to_string(&file).unwrap(), is_rust(&file));
+        let is_rust = is_rust(&file);
         if is_rust || file.extension().is_some_and(|extension| extension == "yml") {
+            let text = fs::read_to_string(&file).unwrap();
             let words = text.split(|c| if is_rust { c == '"' } else { !is_part(c) });
             names.extend(words.filter(is_name).map(str::to_owned));
         }
@@ -89,7 +79,7 @@ fn code_lines(text: &str) -> Vec<(usize, &str)> {
 }
 
 fn find_violations(folder: &str, forbidden: &[&str]) -> Vec<String> {
-    let mut found = files_below(&root().join(folder));
+    let mut found = list_files_below(&root().join(folder));
     found.retain(|file| is_rust(file));
     assert!(!found.is_empty(), "{folder} has no files");
     let mut violations = Vec::new();
@@ -129,7 +119,7 @@ fn forbidden_names_are_found() {
 /// A file that is not declared is not compiled, so its tests do not run.
 #[test]
 fn every_test_file_is_declared() {
-    let files = ["tests/it", "tests/peers"].iter().flat_map(|folder| files_below(&root().join(folder)));
+    let files = ["tests/it", "tests/peers"].iter().flat_map(|folder| list_files_below(&root().join(folder)));
     for file in files.filter(|file| is_rust(file) && !file.ends_with("main.rs")) {
         let module = if file.ends_with("mod.rs") { file.parent().unwrap() } else { &file };
         let declaration = format!("mod {};", module.file_stem().unwrap().display());
@@ -153,7 +143,7 @@ fn the_verifier_needs_only_the_shared_types() {
 #[test]
 fn every_example_policy_is_tested() {
     let tests = read("tests/it/checks/example_policies.rs");
-    for name in list_folder("policies") {
+    for name in list_names(root().join("policies")) {
         assert!(name == "keys" || tests.contains(&format!("Example::new(\"{name}\")")), "{name}");
     }
 }
@@ -179,7 +169,7 @@ fn the_functions_that_the_invariants_and_threats_name_exist() {
 fn tests_start_no_program_with_the_variables_of_the_developer() {
     let inheriting = ["Command", "::new"].concat();
     let places = ["benches", "tests/contract.rs", "tests/it", "tests/peers", "tests/support/src"];
-    let files = places.iter().flat_map(|place| files_below(&root().join(place)));
+    let files = places.iter().flat_map(|place| list_files_below(&root().join(place)));
     // `clean_command` itself is in `run.rs`.
     for file in files.filter(|file| is_rust(file) && !file.ends_with("support/src/run.rs")) {
         let code = fs::read_to_string(&file).unwrap();
@@ -187,4 +177,16 @@ fn tests_start_no_program_with_the_variables_of_the_developer() {
         let is_part_of_name = |(at, _): (usize, _)| code[..at].ends_with(char::is_alphanumeric);
         assert!(uses.all(is_part_of_name), "{}: use `clean_command`", file.display());
     }
+}
+
+#[test]
+fn a_walk_ignores_the_files_of_editors_and_file_managers() {
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["a.rs", ".a.rs.swp", "a.rs~", "#a.rs#", "a.rs.orig", ".DS_Store", "._a.rs", "Thumbs.db"] {
+        fs::write(folder.path().join(name), [0xff]).unwrap();
+    }
+    // The lock of Emacs is a link to nowhere.
+    std::os::unix::fs::symlink("user@host.1", folder.path().join(".#a.rs")).unwrap();
+
+    assert_eq!(list_files_below(folder.path()), [folder.path().join("a.rs")]);
 }

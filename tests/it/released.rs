@@ -4,6 +4,7 @@
 
 mod answers;
 mod cache_entries;
+pub(crate) mod clock;
 pub(crate) mod command_line;
 mod facts;
 mod generate;
@@ -26,7 +27,10 @@ mod workspace;
 
 use std::path::{Path, PathBuf};
 
+use cache_entries::RootSource;
+use clock::divide_by_clock;
 use facts::{Facts, lost_facts};
+use quorate_support::source_tree::{list_folder, update_if_requested};
 
 /// The commits of the releases that have a folder of stored files.
 const RELEASES: [&str; 8] =
@@ -35,7 +39,7 @@ const RELEASES: [&str; 8] =
 const LAST_RELEASE: &str = "a5e97e25";
 
 /// The folder of each release.
-fn release_folders() -> impl Iterator<Item = PathBuf> {
+pub(crate) fn release_folders() -> impl Iterator<Item = PathBuf> {
     RELEASES.into_iter().map(|release| workspace::stored_folder().join(release))
 }
 
@@ -93,7 +97,12 @@ fn the_flake_keeps_its_outputs() {
 
 #[test]
 fn stored_files_open_with_the_same_result() {
-    for release in release_folders() {
+    let releases = divide_by_clock(release_folders(), "the files parse, and votes get `time-in-future`");
+    for release in releases.future {
+        assert_eq!(answers::ask_before_votes(&release), Vec::<String>::new(), "{}", release.display());
+    }
+
+    for release in releases.past {
         let mut lost = Vec::new();
         let mut compare = |name: &str, now| {
             answers::collect_lost_fields(&answers::read_stored_answer(&release, name), &now, name, &mut lost);
@@ -106,9 +115,11 @@ fn stored_files_open_with_the_same_result() {
 
 #[test]
 fn changed_stored_files_are_refused() {
+    let releases =
+        divide_by_clock(release_folders(), "a changed file is refused, perhaps with `time-in-future`");
     for release in release_folders() {
         let mut taken = Vec::new();
-        answers::ask_after_tampering(&release, |what| taken.push(what));
+        answers::ask_after_tampering(&release, releases.future.contains(&release), |what| taken.push(what));
         assert!(taken.is_empty(), "{}", taken.join("\n"));
     }
 }
@@ -122,7 +133,10 @@ fn a_signing_configuration_still_names_its_services() {
 
 #[test]
 fn the_state_of_rebuild_opens() {
-    releases_since("680d4ad").for_each(|release| rebuild::check_state(&release));
+    let releases =
+        divide_by_clock(releases_since("680d4ad"), "the state parses, and votes get `time-in-future`");
+    releases.past.iter().for_each(|release| rebuild::check_state(release));
+    releases.future.iter().for_each(|release| rebuild::check_state_before_votes(release));
 }
 
 #[test]
@@ -132,14 +146,20 @@ fn a_work_list_of_rebuild_opens() {
 
 #[test]
 fn a_changed_cache_entry_approves_nothing() {
-    releases_since("f11bfe7").for_each(|release| cache_entries::check_changed_entries(&release));
+    let releases =
+        divide_by_clock(releases_since("f11bfe7"), "the entries approve nothing, whatever the cause");
+    releases.past.iter().for_each(|release| cache_entries::check_changed_entries(release, RootSource::Tuf));
+    releases
+        .future
+        .iter()
+        .for_each(|release| cache_entries::check_changed_entries(release, RootSource::File));
 }
 
 #[test]
 #[ignore = "it needs bash and jq"]
 fn slow_each_released_script_finds_a_late_version() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/late-votes");
-    let files = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let files = list_folder(folder).into_iter();
     let scripts: Vec<_> =
         files.filter(|file| file.extension().is_some_and(|ending| ending == "sh")).collect();
 
@@ -151,50 +171,61 @@ fn slow_each_released_script_finds_a_late_version() {
 
 /// Writes the lists of what this commit offers. Run it only for a commit that is a release.
 #[test]
-#[ignore = "it replaces the data"]
+#[ignore = "with UPDATE_GENERATED=1, it replaces the data"]
 fn write_what_is_offered() {
-    let about = |what: &str| {
-        format!(
-            "{what} of {LAST_RELEASE}; `cargo test --test it released -- --ignored write` wrote it there."
-        )
-    };
-    facts::write_facts(
-        "command-line.txt",
-        &about("The command line"),
-        &command_line::fold_common_facts(command_line::current_facts()),
-    );
-    facts::write_facts("schemas.txt", &about("The fields of the schemas"), &schemas::current_facts());
-    facts::write_facts(
-        "words.txt",
-        &about("The reason codes and variables"),
-        &codes_and_variables::current_facts(),
-    );
-    facts::write_facts(
-        "jobs.txt",
-        &about("The actions, workflows and the GitLab component"),
-        &ci_and_nix::ci_facts(),
-    );
-    facts::write_facts("nix.txt", &about("The flake"), &ci_and_nix::nix_facts());
+    update_if_requested("the lists of a release", || {
+        let about = |what: &str| {
+            format!(
+                "{what} of {LAST_RELEASE}; `cargo test --test it released -- --ignored write` wrote it there."
+            )
+        };
+        facts::write_facts(
+            "command-line.txt",
+            &about("The command line"),
+            &command_line::fold_common_facts(command_line::current_facts()),
+        );
+        facts::write_facts("schemas.txt", &about("The fields of the schemas"), &schemas::current_facts());
+        facts::write_facts(
+            "words.txt",
+            &about("The reason codes and variables"),
+            &codes_and_variables::current_facts(),
+        );
+        facts::write_facts(
+            "jobs.txt",
+            &about("The actions, workflows and the GitLab component"),
+            &ci_and_nix::ci_facts(),
+        );
+        facts::write_facts("nix.txt", &about("The flake"), &ci_and_nix::nix_facts());
+    });
 }
 
 /// Creates the stored files of this commit. Run it only for a release that changes a stored format.
 #[test]
-#[ignore = "it replaces the data"]
+#[ignore = "with UPDATE_GENERATED=1, it replaces the data"]
 fn write_what_is_stored() {
-    generate::generate_stored_files(&workspace::stored_folder().join(RELEASES[RELEASES.len() - 1]));
+    update_if_requested("stored files", || {
+        generate::generate_stored_files(&workspace::stored_folder().join(RELEASES[RELEASES.len() - 1]));
+    });
 }
 
 /// Replaces stored answers that differ from today's. Run it only if a release gave a wrong answer.
 #[test]
-#[ignore = "it replaces answers"]
+#[ignore = "with UPDATE_GENERATED=1, it replaces answers"]
 fn correct_answers() {
-    for release in release_folders() {
-        answers::ask_all(&release, |name, now| {
-            let mut lost = Vec::new();
-            answers::collect_lost_fields(&answers::read_stored_answer(&release, name), &now, name, &mut lost);
-            if !lost.is_empty() {
-                answers::store_answer(&release, name, &now);
-            }
-        });
-    }
+    update_if_requested("stored answers", || {
+        for release in release_folders() {
+            answers::ask_all(&release, |name, now| {
+                let mut lost = Vec::new();
+                answers::collect_lost_fields(
+                    &answers::read_stored_answer(&release, name),
+                    &now,
+                    name,
+                    &mut lost,
+                );
+                if !lost.is_empty() {
+                    answers::store_answer(&release, name, &now);
+                }
+            });
+        }
+    });
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,6 +12,9 @@ use quorate::oci::pack::ImageParts;
 use quorate_bed::Tuf;
 use quorate_support::{AMD64, COMMIT, ProgramOutput, Release, SOURCE, TestEnv};
 use serde_json::{Value, json};
+
+use crate::released::clock::divide_by_clock;
+use crate::released::release_folders;
 
 const DATA_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
 
@@ -175,8 +178,11 @@ fn a_page_approves_only_the_unchanged_release() {
 #[test]
 fn stored_bundles_with_certificates_have_the_verdict_of_verify() {
     let env = TestEnv::start();
-    for stored in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/stored")).unwrap() {
-        let folder = stored.unwrap().path();
+    let releases = divide_by_clock(release_folders(), "the page and `verify` agree on `time-in-future`");
+    let approved = releases.past.iter().map(|folder| (folder, ["✓ Approved", "Certificate"]));
+    let refused = releases.future.iter().map(|folder| (folder, ["✗ Not approved", "Check the clock"]));
+
+    for (folder, texts) in approved.chain(refused) {
         let file = |name| folder.join(name).display().to_string();
         env.write("root.json", fs::read(file("trusted_root.json")).unwrap());
         let case =
@@ -184,7 +190,7 @@ fn stored_bundles_with_certificates_have_the_verdict_of_verify() {
                 .unwrap();
         let view = compute_view(&case["data"], Timestamp::now());
         assert_eq!(view["result"], case["result"]);
-        assert_shows(&view, &["✓ Approved", "Certificate"]);
+        assert_shows(&view, &texts);
     }
 }
 

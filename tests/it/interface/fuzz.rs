@@ -8,6 +8,7 @@ use std::path::Path;
 
 use flate2::read::GzDecoder;
 use quorate_fuzz_checks as targets;
+use quorate_support::source_tree::{list_folder, list_names};
 
 type Target = fn(&[u8]) -> bool;
 
@@ -41,9 +42,8 @@ fn targets_accept_valid_seeds_and_survive_changed_ones() {
     quorate::init().unwrap();
     let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz");
     let names = |folder: &str, suffix: &str| {
-        let mut names: Vec<_> = fs::read_dir(fuzz.join(folder))
-            .unwrap()
-            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+        let mut names: Vec<_> = list_names(fuzz.join(folder))
+            .into_iter()
             .filter(|name| name.ends_with(suffix))
             .map(|name| name.split('.').next().unwrap().to_owned())
             .collect();
@@ -56,8 +56,8 @@ fn targets_accept_valid_seeds_and_survive_changed_ones() {
     // A run of the fuzzer leaves a folder next to each archive.
     assert_eq!(names("corpus", ".tar.gz"), TARGETS.map(|(name, _)| name));
     for (name, target) in TARGETS {
-        let seeds = fs::read_dir(fuzz.join("seeds").join(name)).unwrap();
-        let seeds: Vec<_> = seeds.map(|entry| fs::read(entry.unwrap().path()).unwrap()).collect();
+        let seeds = list_folder(fuzz.join("seeds").join(name));
+        let seeds: Vec<_> = seeds.iter().map(|seed| fs::read(seed).unwrap()).collect();
         assert!(seeds.iter().filter(|seed| target(seed)).count() > 0, "{name} takes none of its seeds");
         for seed in &seeds {
             // Truncated, and with one bit flipped, at many positions.
@@ -105,8 +105,7 @@ fn tar_file_contents(mut tar: &[u8]) -> Vec<&[u8]> {
 fn policies_of_the_project_are_accepted() {
     quorate::init().unwrap();
     let policies = Path::new(env!("CARGO_MANIFEST_DIR")).join("policies");
-    for entry in fs::read_dir(policies).unwrap() {
-        let path = entry.unwrap().path();
+    for path in list_folder(policies) {
         if path.extension().is_some_and(|extension| extension == "toml") {
             assert!(targets::policy(&fs::read(&path).unwrap()), "{}", path.display());
         }

@@ -9,6 +9,7 @@ use std::path::Path;
 use quorate::policy::Policy;
 use quorate_bed::Fault;
 use quorate_support::schema::{SCHEMA_ID_PREFIX, read_schemas, schema_file_for, validate_document};
+use quorate_support::source_tree::list_folder;
 use quorate_support::{AMD64, TestEnv};
 use serde_json::Value;
 
@@ -157,8 +158,7 @@ fn validate_policy(text: &str) -> Result<(), String> {
 
 /// The TOML files below a folder.
 fn read_policies(folder: &Path) -> Vec<String> {
-    let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    let below = entries.flat_map(|path| {
+    let below = list_folder(folder).into_iter().flat_map(|path| {
         if path.is_dir() {
             read_policies(&path)
         } else if path.extension().is_some_and(|extension| extension == "toml")

@@ -1,26 +1,15 @@
-//! One name for each term, in the help and in the manual.
+//! The help and the manual use today's options, and `explain` knows the words of the reports.
 
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_support::source_tree::list_folder;
 use quorate_support::{AMD64, NAR_HASH, TestEnv};
 use serde_json::Value;
 
 use super::former_names::RENAMED;
 use crate::released::command_line::{all_commands, help, run};
-
-/// Other words for the terms of the glossary. In backticks, they are names of JSON or of the policy.
-const RETIRED_WORDS: [&str; 8] = [
-    "disagree",
-    " disputed",
-    " equivocation",
-    "proof pack",
-    "log of releases",
-    "committer time",
-    "time of the commit",
-    "[SYSTEM=]",
-];
 
 /// Former names that are in use for something else: `promote --record`, and options of other tools.
 const OTHER_MEANINGS: [&str; 2] = ["--record", "useradd --system"];
@@ -53,8 +42,7 @@ fn list_texts() -> Vec<(String, String)> {
         all_commands().into_iter().map(|command| (command.clone(), help(&command))).collect();
     texts.push(("README.md".to_owned(), read("README.md")));
     for folder in ["docs", "docs/cli"] {
-        for entry in fs::read_dir(project_path(folder)).unwrap() {
-            let path = entry.unwrap().path();
+        for path in list_folder(project_path(folder)) {
             if path.extension().is_some_and(|extension| extension == "md") && !path.ends_with("upgrade.md") {
                 texts.push((path.display().to_string(), fs::read_to_string(path).unwrap()));
             }
@@ -64,20 +52,15 @@ fn list_texts() -> Vec<(String, String)> {
 }
 
 #[test]
-fn no_help_or_page_has_a_retired_name() {
+fn no_help_or_page_has_the_former_name_of_an_option() {
     let former: BTreeSet<&str> =
         RENAMED.iter().flat_map(|renamed| <[&str; 2]>::from(renamed.former)).collect();
 
     let mut found = Vec::new();
     for (name, text) in list_texts() {
-        // Released programs link to this anchor.
-        let text = text.replace("a-builder-disagrees", "");
         let text = OTHER_MEANINGS.iter().fold(text, |text, other| text.replace(other, ""));
-        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
-
         let names = split_into_words(&text).filter(|word| former.contains(word));
-        let words = RETIRED_WORDS.into_iter().filter(|word| text.contains(word));
-        found.extend(names.chain(words).map(|word| format!("{name}: {word}")));
+        found.extend(names.map(|word| format!("{name}: {word}")));
     }
     assert!(found.is_empty(), "{}", found.join("\n"));
 }

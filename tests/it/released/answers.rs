@@ -11,6 +11,7 @@ use quorate_bed::{CannedResponse, Fault, FaultAction, RekorV2, Tsa, trusted_root
 use quorate_support::{COMMIT, NAR_HASH, ProgramOutput};
 use serde_json::{Value, json};
 
+use super::cache_entries::RootSource;
 use super::workspace::Workspace;
 use super::{cache_entries, generate, is_since};
 
@@ -203,6 +204,9 @@ const REGISTRY_TAMPERINGS: &[Tampering] = &[
     ("verify-tags", "predicates/build/v1", "\"data\":\"", 3, "registry-digest-mismatch"),
 ];
 
+/// The reason code of a vote that is later than the clock.
+pub(super) const TIME_IN_FUTURE: &str = "time-in-future";
+
 /// The start tag of the data in a release page.
 pub(crate) const PAGE_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
 
@@ -226,8 +230,43 @@ pub(crate) fn ask_all(release: &Path, mut on_answer: impl FnMut(&str, Value)) {
         on_answer("page", view_page(&fs::read(release.join("page.html")).unwrap()));
     }
     if is_since(release, "f11bfe7") {
-        on_answer("cache-entries", cache_entries::answer_from_stored_entries(release));
+        on_answer("cache-entries", cache_entries::answer_from_stored_entries(release, RootSource::Tuf));
     }
+}
+
+/// Runs all questions on a clock that is earlier than the votes. Returns how the other answers differ from the stored ones.
+pub(crate) fn ask_before_votes(release: &Path) -> Vec<String> {
+    let mut lost = Vec::new();
+    for set in question_sets(release) {
+        let workspace = set.open(release);
+        for (name, code, words) in set.questions {
+            let is_one_of = |commands: &[&str]| commands.iter().any(|command| words.starts_with(command));
+            if is_one_of(&["verify", "promote", "audit", "node verify", "anchor transaction"]) {
+                let run = ask(&workspace, words);
+                assert!(is_refused_for_time(&run), "{name}: {}{}", run.stdout, run.stderr);
+                continue;
+            }
+
+            let answer = answer_with_outputs(&workspace, *code, words);
+            // These commands report what the votes mean now.
+            if !is_one_of(&["inspect", "monitor"]) {
+                collect_lost_fields(&read_stored_answer(release, name), &answer, name, &mut lost);
+            }
+        }
+    }
+
+    if is_since(release, "680d4ad") {
+        let view = view_page(&fs::read(release.join("page.html")).unwrap());
+        assert!(view["result"]["verdict"] == "short" && view.to_string().contains(TIME_IN_FUTURE), "{view}");
+    }
+    if is_since(release, "f11bfe7") {
+        assert_eq!(cache_entries::answer_from_stored_entries(release, RootSource::File)["allowed"], false);
+    }
+    lost
+}
+
+fn is_refused_for_time(run: &ProgramOutput) -> bool {
+    run.code == 1 && (run.stdout.contains(TIME_IN_FUTURE) || run.stderr.contains(TIME_IN_FUTURE))
 }
 
 /// The title and the result that the program of a release page computes from the data in `page`.
@@ -288,10 +327,13 @@ fn ask(workspace: &Workspace, words: &str) -> ProgramOutput {
 }
 
 /// Runs the questions again after each tampering, and reports each wrong result to `on_answer`.
-pub(crate) fn ask_after_tampering(release: &Path, mut on_answer: impl FnMut(String)) {
+///
+/// With `is_before_votes`, a command may refuse the release before it reads the changed file.
+pub(crate) fn ask_after_tampering(release: &Path, is_before_votes: bool, mut on_answer: impl FnMut(String)) {
     let mut refused = |run: &ProgramOutput, name: &str, code: i32, says: &str| {
         let output = format!("{}{}", run.stdout, run.stderr);
-        if run.code != code || !output.contains(says) {
+        let is_expected = run.code == code && output.contains(says);
+        if !(is_expected || is_before_votes && is_refused_for_time(run)) {
             on_answer(format!("{name}: exit code {}, expected {code} and {says:?}: {output}", run.code));
         }
     };

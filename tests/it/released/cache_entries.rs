@@ -22,6 +22,15 @@ const TRUSTED_ROOTS_ENTRY: &str = "trusted-roots";
 /// Entries by their names.
 type CacheEntries = BTreeMap<String, Value>;
 
+/// The source of a replica's trusted root.
+#[derive(Clone, Copy)]
+pub(crate) enum RootSource {
+    /// The TUF repository, or else the stored entry.
+    Tuf,
+    /// The stored file. A replica does not start with an entry of trusted roots that is later than its clock.
+    File,
+}
+
 /// A Kubernetes API that only has the entries of one namespace.
 struct EntryApi {
     server: ManualServer,
@@ -80,16 +89,20 @@ fn answer_api_request(request: &Exchange, entries: &mut CacheEntries) -> CannedR
 }
 
 /// Starts a replica without votes and without a TUF cache. Its certificate is new, and from the stored authority.
-fn start_replica(workspace: &Workspace, api: &EntryApi) -> WebhookClient {
+fn start_replica(workspace: &Workspace, api: &EntryApi, root: RootSource) -> WebhookClient {
     fs::write(workspace.path("kubeconfig"), api.kubeconfig().to_string()).unwrap();
     workspace.run(&format!("webhook certificate {FOLDER}")).exits(0);
 
     let mut command = workspace.command(&format!(
         "webhook serve --cluster cluster.toml --certificate {FOLDER}/tls.crt --certificate-key {FOLDER}/tls.key \
-         --listen 127.0.0.1:0 --status 127.0.0.1:0 --keep replica --vote-store quorate \
-         --tuf-url http://registry.example/tuf --tuf-root {FOLDER}/tuf_root.json"
+         --listen 127.0.0.1:0 --status 127.0.0.1:0 --keep replica --vote-store quorate"
     ));
-    command.env("KUBECONFIG", "kubeconfig").env_remove("QUORATE_TRUSTED_ROOT");
+    command.env("KUBECONFIG", "kubeconfig");
+    if let RootSource::Tuf = root {
+        let initial_root = format!("{FOLDER}/tuf_root.json");
+        command.args(["--tuf-url", "http://registry.example/tuf", "--tuf-root", &initial_root]);
+        command.env_remove("QUORATE_TRUSTED_ROOT");
+    }
     WebhookClient::connect(WebhookProcess::spawn(&mut command), &workspace.path(FOLDER).join("ca.crt"))
 }
 
@@ -129,7 +142,7 @@ pub(crate) fn make_files(release: &Path) {
     fs::write(written.join("tuf_root.json"), serve_tuf_repository(&workspace)).unwrap();
 
     let api = EntryApi::start(CacheEntries::new());
-    let mut replica = start_replica(&workspace, &api);
+    let mut replica = start_replica(&workspace, &api, RootSource::Tuf);
     let response = review_web_release(&workspace, &replica);
     assert_eq!(response["allowed"], true, "{response}");
     replica.process.terminate();
@@ -150,23 +163,23 @@ fn read_stored_entries(release: &Path) -> CacheEntries {
 }
 
 /// The response of a new replica that only has these entries, because the registry and the TUF repository are down.
-fn review_during_outage(release: &Path, entries: CacheEntries) -> Value {
+fn review_during_outage(release: &Path, entries: CacheEntries, root: RootSource) -> Value {
     let workspace = Workspace::open(release, true);
     workspace.registry.add_fault(Fault::status(503));
 
     let api = EntryApi::start(entries);
-    let replica = start_replica(&workspace, &api);
+    let replica = start_replica(&workspace, &api, root);
     review_web_release(&workspace, &replica)
 }
 
 /// The answer that the stored entries give during an outage.
-pub(crate) fn answer_from_stored_entries(release: &Path) -> Value {
-    let response = review_during_outage(release, read_stored_entries(release));
+pub(crate) fn answer_from_stored_entries(release: &Path, root: RootSource) -> Value {
+    let response = review_during_outage(release, read_stored_entries(release), root);
     json!({ "allowed": response["allowed"], "auditAnnotations": response["auditAnnotations"] })
 }
 
 /// Checks that the entry of the image approves nothing after a change of a signed field, or of its signature.
-pub(crate) fn check_changed_entries(release: &Path) {
+pub(crate) fn check_changed_entries(release: &Path, root: RootSource) {
     let stored = read_stored_entries(release);
     let name = stored.keys().find(|name| *name != TRUSTED_ROOTS_ENTRY).unwrap();
     // This changes the time in the gzip header, so the data still has the same votes.
@@ -178,7 +191,7 @@ pub(crate) fn check_changed_entries(release: &Path) {
         let mut entries = stored.clone();
         entries.get_mut(name).unwrap()["spec"][field] = value;
 
-        let response = review_during_outage(release, entries);
+        let response = review_during_outage(release, entries, root);
         assert_eq!(response["allowed"], false, "{field}: {response}");
         assert_eq!(response["auditAnnotations"]["answer"], "undecided", "{field}: {response}");
     }

@@ -6,6 +6,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_support::source_tree::list_names;
+
 use super::facts::{Facts, add_facts};
 
 /// The path of a key, and its value.
@@ -53,12 +55,9 @@ fn read(name: &str) -> String {
 
 /// The files that match `folder/*`, followed by `file`.
 fn list_ci_files(folder: &str, file: &str) -> Vec<String> {
-    let entries = fs::read_dir(repository_path(folder))
-        .unwrap()
-        .map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let entries = list_names(repository_path(folder)).into_iter();
     let mut files: Vec<String> = entries.map(|entry| format!("{folder}/{entry}{file}")).collect();
     files.retain(|file| repository_path(file).is_file());
-    files.sort();
     files
 }
 

@@ -11,6 +11,7 @@ use std::process::Command;
 use quorate_support::upstream::list_build_statuses;
 use quorate_support::{ProgramOutput, SOURCE, run_git};
 
+use super::answers::TIME_IN_FUTURE;
 use super::generate::write_image;
 use super::workspace::{Workspace, copy_recursively};
 use crate::builders::rebuild::NIX_PRELUDE;
@@ -82,16 +83,28 @@ pub(crate) fn make_files(release: &Path, services: &str) {
 /// The stored results of 680d4ad name no ref, so the image that differs is built twice again.
 pub(crate) fn check_state(release: &Path) {
     let workspace = Workspace::open(release, true);
-    workspace.load_layout("acme/lib");
-    let options =
-        "--key basement.key --signing-config signing_config.json --state rebuild --notify-program bin/notify";
-    let run = ProgramOutput::from_command(&mut rebuild_command(&workspace, options)).exits(1);
+    let run = rebuild_with_stored_state(&workspace).exits(1);
     assert_eq!(list_build_statuses(&run), ["v1.0.0 already", "v1.1.0 differs", "v1.2.0 failed"]);
     assert_eq!(run.json()["identical"], 1);
     assert!(!workspace.path("notifications").exists());
     if release.ends_with("680d4ad") {
         assert_eq!(fs::read_to_string(workspace.path("builds.log")).unwrap().lines().count(), 2);
     }
+}
+
+/// Checks that the stored state opens on a clock that is earlier than the votes, and that `rebuild` rejects these votes.
+pub(crate) fn check_state_before_votes(release: &Path) {
+    let run = rebuild_with_stored_state(&Workspace::open(release, true)).exits(3);
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 rejected", "v1.1.0 rejected", "v1.2.0 rejected"]);
+    assert!(run.stdout.contains(TIME_IN_FUTURE), "{}", run.stdout);
+    assert_eq!(run.json()["identical"], 1);
+}
+
+fn rebuild_with_stored_state(workspace: &Workspace) -> ProgramOutput {
+    workspace.load_layout("acme/lib");
+    let options =
+        "--key basement.key --signing-config signing_config.json --state rebuild --notify-program bin/notify";
+    ProgramOutput::from_command(&mut rebuild_command(workspace, options))
 }
 
 /// Checks that `--build-only` takes its jobs and their expected results from the stored work list.

@@ -11,6 +11,7 @@ use std::process::Command;
 use quorate_bed::client::{get, get_manifest, put_manifest, send};
 use quorate_bed::image::digest;
 use quorate_bed::{CannedResponse, Fault, FaultAction, Registry, RegistryOptions};
+use quorate_support::source_tree::list_names;
 use quorate_support::{ProgramOutput, clean_command};
 use serde_json::{Value, json};
 
@@ -37,8 +38,8 @@ pub(crate) fn copy_recursively(from: &Path, to: &Path) {
         return;
     }
     fs::create_dir_all(to).unwrap();
-    for entry in fs::read_dir(from).unwrap().map(Result::unwrap) {
-        copy_recursively(&entry.path(), &to.join(entry.file_name()));
+    for name in list_names(from) {
+        copy_recursively(&from.join(&name), &to.join(&name));
     }
 }
 

@@ -7,6 +7,7 @@ use libtest_mimic::Trial;
 use quorate::cluster::object::parse_objects;
 use quorate_support::clean_command;
 use quorate_support::peers::{Peer, Peers};
+use quorate_support::source_tree::list_folder;
 use serde_json::Value;
 
 /// Fragments that YAML 1.1 and 1.2 read differently, and fragments of manifests.
@@ -69,8 +70,8 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 fn mutated_manifests() -> Vec<String> {
     let seeds = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/seeds/objects");
     let mut texts = Vec::new();
-    for seed in fs::read_dir(seeds).unwrap() {
-        let seed = fs::read_to_string(seed.unwrap().path()).unwrap();
+    for seed in list_folder(seeds) {
+        let seed = fs::read_to_string(seed).unwrap();
         let ends: Vec<usize> = seed.match_indices([' ', '\n', ',']).map(|(at, _)| at + 1).collect();
         for (number, piece) in YAML_FRAGMENTS.iter().enumerate() {
             for place in 0..POSITIONS_PER_FRAGMENT {

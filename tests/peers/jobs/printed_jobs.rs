@@ -10,6 +10,7 @@ use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, RegistryOptions};
 use quorate_support::peers::{Peer, Peers};
+use quorate_support::source_tree::list_names;
 use quorate_support::{AMD64, ARM64, GITHUB_ISSUER, ProgramOutput, build_image};
 use serde_json::json;
 
@@ -73,7 +74,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 
 fn check_all_jobs_are_run() {
     let tested: Vec<(&str, &str)> = MANUAL_JOBS.iter().map(|job| (job.0, job.1)).chain(OTHER_JOBS).collect();
-    let names = fs::read_dir(MANUAL).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let names = list_names(MANUAL).into_iter();
 
     for page in names.filter(|name| Path::new(name).extension().is_some_and(|end| end == "md")) {
         for block in list_printed_blocks(&page) {

@@ -9,6 +9,7 @@ pub mod peers;
 pub mod promote_faults;
 mod run;
 pub mod schema;
+pub mod source_tree;
 mod test_env;
 pub mod timed;
 pub mod upstream;
@@ -17,5 +18,5 @@ pub mod webhook_process;
 pub mod webhook_replica;
 
 pub use quorate_bed::waiting;
-pub use run::{ProgramOutput, clean_command, quorate_program, run_git, variables_of};
+pub use run::{ProgramOutput, clean_command, print_notice, quorate_program, run_git, variables_of};
 pub use test_env::*;

@@ -128,3 +128,9 @@ pub fn run_git(folder: &Path, arguments: &[&str]) -> String {
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
+
+/// Prints one line about a test that checks less than usual. The harness would hide the output of `eprintln!` if the test passes.
+pub fn print_notice(text: &str) {
+    let line = format!("note: {}: {text}\n", std::thread::current().name().unwrap_or("test"));
+    std::io::Write::write_all(&mut std::io::stderr(), line.as_bytes()).unwrap();
+}

@@ -8,6 +8,8 @@ use std::sync::LazyLock;
 use boon::{Compiler, SchemaIndex, Schemas};
 use serde_json::Value;
 
+use crate::source_tree::list_names;
+
 /// The prefix of each schema's `$id`.
 pub const SCHEMA_ID_PREFIX: &str = "https://quorate.dev/schemas/";
 
@@ -40,15 +42,12 @@ impl Validator {
 /// All schemas with their file names, sorted.
 pub fn read_schemas() -> Vec<(String, Value)> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../schemas");
-    let read = |entry: fs::DirEntry| {
-        let text = fs::read_to_string(entry.path()).unwrap();
-        let name = entry.file_name().into_string().unwrap();
+    let read = |name: String| {
+        let text = fs::read_to_string(folder.join(&name)).unwrap();
         let schema = serde_json::from_str(&text).unwrap_or_else(|error| panic!("{name}: {error}"));
         (name, schema)
     };
-    let mut all: Vec<_> = fs::read_dir(folder).unwrap().map(|entry| read(entry.unwrap())).collect();
-    all.sort_by(|(a, _), (b, _)| a.cmp(b));
-    all
+    list_names(&folder).into_iter().map(read).collect()
 }
 
 /// Validates a document with the schema in the file `name`.

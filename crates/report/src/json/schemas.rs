@@ -253,7 +253,7 @@ fn generated_schemas_are_current() {
     let folder = Path::new(SCHEMA_FOLDER);
     let mut stale = generate_schemas();
     stale.retain(|(name, text)| !fs::read_to_string(folder.join(name)).is_ok_and(|found| found == *text));
-    if std::env::var_os("UPDATE_GENERATED").is_some() {
+    if std::env::var("UPDATE_GENERATED").is_ok_and(|value| value == "1") {
         for (name, text) in stale {
             fs::write(folder.join(name), text).unwrap();
         }
@@ -267,8 +267,12 @@ fn generated_schemas_are_current() {
 #[test]
 fn every_schema_of_a_printed_document_is_generated() {
     let generated = generate_schemas();
-    for entry in fs::read_dir(SCHEMA_FOLDER).unwrap() {
-        let name = entry.unwrap().file_name().into_string().unwrap();
+    let names =
+        fs::read_dir(SCHEMA_FOLDER).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    // Editors and file managers leave hidden files, and files with other endings.
+    let is_schema =
+        |name: &String| !name.starts_with('.') && Path::new(name).extension() == Some("json".as_ref());
+    for name in names.filter(is_schema) {
         assert!(
             HANDWRITTEN_SCHEMAS.contains(&name.as_str()) || generated.iter().any(|(file, _)| *file == name),
             "{name}"

@@ -69,8 +69,7 @@ fn parse_vector(release: &Value) -> Result<ReleaseRecord, ReleaseRecordError> {
 }
 
 #[test]
-#[ignore = "it replaces the data"]
-fn write_vectors() {
+fn generated_vectors_are_current() {
     let systems = ["aarch64-linux", "armv7l-linux", "i686-linux", "riscv64-linux", "x86_64-linux"];
     let (short, long) = ("5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392", "0a".repeat(32));
     let cases = [
@@ -101,7 +100,10 @@ fn write_vectors() {
         })
         .collect();
     let text = serde_json::to_string_pretty(&vectors).unwrap() + "\n";
-    fs::write(VECTORS_FILE, text).unwrap();
+    if std::env::var("UPDATE_GENERATED").is_ok_and(|value| value == "1") {
+        fs::write(VECTORS_FILE, text).unwrap();
+    }
+    assert_eq!(read_vectors(), vectors, "run `UPDATE_GENERATED=1 cargo test --lib generated`");
 }
 
 #[test]
