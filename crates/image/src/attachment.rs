@@ -147,7 +147,7 @@ impl Attachment {
     }
 
     fn new(subject: Digest, tag: Option<Tag>, manifest: Manifest) -> Result<Self, AttachmentError> {
-        let has_file_system = manifest.layers.iter().any(|layer| media_type::is_layer(&layer.media_type));
+        let has_file_system = manifest.layers.iter().any(|layer| !is_document(&layer.media_type));
         if has_file_system && media_type::is_config(&manifest.config.media_type) {
             return Err(AttachmentError::RunnableImage);
         }
@@ -218,6 +218,13 @@ impl Attachment {
             .cloned()
             .collect()
     }
+}
+
+/// Whether a layer has the type of a signature, a statement or an SBOM. cosign and BuildKit give these the configuration of
+/// an image, and a client may unpack a layer of any other type.
+fn is_document(layer_type: &str) -> bool {
+    !layer_type.contains(".tar")
+        && (layer_type.starts_with("text/") || layer_type.ends_with("json") || layer_type.ends_with("xml"))
 }
 
 fn parse_manifest(bytes: Vec<u8>) -> Result<Manifest, AttachmentError> {
@@ -355,11 +362,20 @@ mod tests {
             Some(&tag())
         );
         assert_eq!(Attachment::parse_tagged(app, tag(), sbom()).unwrap_err(), AttachmentError::OtherSubject);
-        let runnable = manifest_with_image_config(media_type::LAYER_GZIP);
-        assert_eq!(
-            Attachment::parse_tagged(app, tag(), runnable).unwrap_err(),
-            AttachmentError::RunnableImage
-        );
+        let parse_layer =
+            |layer_type| Attachment::parse_tagged(app, tag(), manifest_with_image_config(layer_type));
+        for layer_type in [
+            media_type::LAYER_GZIP,
+            "application/octet-stream",
+            "application/vnd.oci.image.layer.v1.tar+json",
+        ] {
+            assert_eq!(parse_layer(layer_type).unwrap_err(), AttachmentError::RunnableImage, "{layer_type}");
+        }
+        for layer_type in
+            ["text/spdx", "application/vnd.cyclonedx+xml", "application/vnd.dsse.envelope.v1+json"]
+        {
+            assert!(parse_layer(layer_type).is_ok(), "{layer_type}");
+        }
         let external = String::from_utf8(sbom())
             .unwrap()
             .replace("\"size\":7", "\"size\":7,\"urls\":[\"https://a.example\"]");
