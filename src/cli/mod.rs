@@ -27,9 +27,11 @@ mod policy_args;
 mod policy_url;
 mod predicate;
 mod promote;
+mod publish;
 mod push;
 mod pushed_tags;
 mod rebuild;
+mod release_records;
 mod resolve;
 mod run;
 mod scheduled_job;
@@ -92,6 +94,7 @@ commands! {
         Attest(attest::AttestArgs),
         Rebuild(rebuild::RebuildArgs),
         Promote(promote::PromoteArgs),
+        Publish(publish::PublishArgs),
     ]
     "Check": [
         Status(status::StatusArgs),

@@ -9,16 +9,10 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::{BoolishValueParser, NonEmptyStringValueParser};
-use quorate_clients::http::service::ServiceClient;
 use quorate_clients::registry::Access;
 use quorate_clients::registry::tag_writer::CandidateTag;
-use quorate_clients::sigstore::signer::KeySource;
-use quorate_clients::sigstore::signing_config::SigningServices;
 use quorate_report::printed_command::KEY_PLACEHOLDER;
-use quorate_report::promote::{
-    self as report, PromoteReport, PromotionOutcome, RELEASE_LINE_RULES_HINT, TagReport,
-};
-use quorate_report::verdict::to_refusal_error_at;
+use quorate_report::promote::{self as report, PromoteReport, PromotionOutcome};
 use quorate_system::ci::git;
 use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
@@ -26,26 +20,21 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_types::reason::Reason;
-use quorate_verify::attestation::{SigstoreTrust, VerifierId};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
-use quorate_verify::policy::{ImageRule, Policy, TransparencyLevel, VerdictPurpose};
+use quorate_verify::policy::{ImageRule, Policy, VerdictPurpose};
 use url::Url;
 
-use super::anchor::{check_log_keys, load_log_keys};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::policy_args::{ApprovalArgs, NO_REQUIREMENT};
 use super::pushed_tags::MissingIndex;
+use super::release_records::ReleaseRecordArgs;
 use super::session::CommandSession;
-use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
+use super::signing::SigningArgs;
 use super::timeouts;
-use super::value_parsers::{
-    SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_key_sources, parse_page_url,
-};
+use super::value_parsers::{SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_page_url};
 use crate::ops::promote::{PromoteRequest, promote_release};
-use crate::ops::record::{PromotionRecordSigner, check_signer_is_not_builder};
-use crate::ops::sign::SigningSetup;
 use crate::terminal::Printer;
 
 /// The most steps of a promotion that have the time limit [`timeouts::CHECK_SECONDS`].
@@ -105,36 +94,8 @@ pub(super) struct PromoteArgs {
     /// With `--to`: do not copy SBOMs, signatures and other attachments
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_NO_ATTACHMENTS")]
     no_attachments: bool,
-    /// Sign a record of the promotion and attach it to the image
-    ///
-    /// The record is an SLSA verification summary, for tools that can only check one signature.
-    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_RECORD")]
-    record: bool,
-    /// With `--record`: URI of the verifier in the record
-    #[arg(long, value_name = "URI", env = "QUORATE_VERIFIER_ID", default_value_t)]
-    verifier_id: VerifierId,
-    /// With `--record`: private key that signs the record. It must not be the key of a builder
-    ///
-    /// A file, `env:NAME`, or `program:PATH` for a signing program. Without a key, the identity of the CI job signs.
-    #[arg(
-        long,
-        value_name = "FILE|env:NAME|program:PATH",
-        env = "QUORATE_PROMOTE_KEY",
-        hide_env_values = true
-    )]
-    key: Option<KeySource>,
-    /// Environment variable with the passphrase of an encrypted key
-    #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
-    key_passphrase_env: String,
-    /// Private key of a release log (`[[anchor]]` in the policy), to add the release to the log. May be repeated
-    #[arg(
-        long,
-        value_name = "FILE|env:NAME",
-        value_parser = parse_key_sources,
-        env = "QUORATE_RELEASE_LOG_KEY",
-        hide_env_values = true
-    )]
-    release_log_key: Vec<SeparatedList<KeySource>>,
+    #[command(flatten)]
+    records: ReleaseRecordArgs,
     /// Write each step to this file. After an interrupted run, the same command reports what the tags named before
     #[arg(long, value_name = "FILE", env = "QUORATE_JOURNAL")]
     journal: Option<PathBuf>,
@@ -188,26 +149,9 @@ impl CliCommand for PromoteArgs {
         let trust_args = &self.approval.rules.trust;
         let trusts = trust_args.load_policy_trusts(&policy, &registry, session).await?;
 
-        let service = ServiceClient::with_client(registry.http());
-        let trust_and_services;
-        let mut token_warning = None;
-        let record_signer = if self.record {
-            trust_and_services = trust_args
-                .load_trust_and_services(&self.signing, TransparencyLevel::default(), &registry, session)
-                .await?;
-            let (trust, services) = &trust_and_services;
-            token_warning = self.signing.token_exposure_warning(self.key.as_ref(), services);
-            Some(self.prepare_record_signer(&policy, services, &service, trust).await?)
-        } else {
-            None
-        };
-
-        let log_keys = if self.release_log_key.is_empty() {
-            None
-        } else {
-            let keys = load_log_keys(&flatten_lists(&self.release_log_key), &self.key_passphrase_env)?;
-            Some(check_log_keys(keys, &policy.release_logs_for(destination), session)?)
-        };
+        let services = self.records.load_services(trust_args, &self.signing, &registry, session).await?;
+        let record_signer = self.records.prepare_signer(services.as_ref(), &self.signing, &policy).await?;
+        let log_keys = self.records.load_log_keys(&policy, destination, session)?;
 
         let request = PromoteRequest {
             log_keys: log_keys.as_ref(),
@@ -256,9 +200,9 @@ impl CliCommand for PromoteArgs {
         };
 
         if report.record.is_some()
-            && let Some(text) = token_warning
+            && let Some(text) = services.as_ref().and_then(|services| services.token_warning.as_ref())
         {
-            session.warn(&text);
+            session.warn(text);
         }
         session.adapt_vote_commands(&mut report.vote_commands);
         let links_page = report.is_released() && !self.dry_run;
@@ -266,7 +210,7 @@ impl CliCommand for PromoteArgs {
 
         let is_platform_image =
             report.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::NotAnIndex);
-        let mut output = to_command_output(report);
+        let mut output = to_command_output(report, &policy);
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
         }
@@ -274,7 +218,7 @@ impl CliCommand for PromoteArgs {
     }
 }
 
-fn to_command_output(report: PromoteReport) -> CommandOutput {
+fn to_command_output(report: PromoteReport, policy: &Policy) -> CommandOutput {
     let error = match report.outcome() {
         PromotionOutcome::Moved | PromotionOutcome::Unchanged => {
             let mut notes = report.notes();
@@ -282,13 +226,9 @@ fn to_command_output(report: PromoteReport) -> CommandOutput {
             return CommandOutput::success(report).with_notes(notes);
         }
         PromotionOutcome::Undecided => report.unfinished.clone(),
-        PromotionOutcome::Refused => {
-            to_refusal_error_at(&report.verdict, &report.source).or_else(|| to_tag_refusal_error(&report))
-        }
+        PromotionOutcome::Refused => Some(report.to_refusal_error(policy)),
     };
-
-    let error = error.unwrap_or_else(|| Error::refusal("no tag moved: no tag can name this release"));
-    CommandOutput::new(report, Some(error))
+    CommandOutput::new(report, error)
 }
 
 impl PromoteArgs {
@@ -354,25 +294,6 @@ impl PromoteArgs {
         Ok(expected)
     }
 
-    /// The signer of the record. A builder's key is refused before the first request.
-    async fn prepare_record_signer<'a>(
-        &self,
-        policy: &Policy,
-        services: &'a SigningServices,
-        service: &'a ServiceClient,
-        trust: &'a SigstoreTrust,
-    ) -> Result<PromotionRecordSigner<'a>, Error> {
-        let key =
-            self.signing.load_key(self.key.as_ref(), "QUORATE_PROMOTE_KEY", &self.key_passphrase_env).await?;
-        let hand = self.signing.select_signing_method(key, services)?;
-
-        if let Some(key) = hand.public_key() {
-            check_signer_is_not_builder(policy, &key.clone().into())?;
-        }
-        let signing = SigningSetup { hand, services, service, trust };
-        Ok(PromotionRecordSigner { signing, verifier: self.verifier_id.clone() })
-    }
-
     fn list_tags_to_remove(&self, policy: &Policy) -> Result<Vec<CandidateTag>, Error> {
         let rules = policy.rules_for_repository(&self.image.reference.repository);
         let mut tags = flatten_lists(&self.untag);
@@ -411,56 +332,8 @@ impl FromStr for ExpectedTagValue {
     }
 }
 
-/// Why an approved release has no tag.
-fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
-    if report.has_missed_its_version() {
-        let error = Error::refusal(format!(
-            "no tag moved: the votes lack the version of the candidate ({})",
-            Reason::VersionMissing
-        ));
-        return Some(error.hint(report.advise_on_missing_version().unwrap_or_default()));
-    }
-
-    let Some(TagReport { tag, before, refusal: Some((reason, _)), .. }) = report.find_refused_tag() else {
-        let (reason, detail) = report.tags.iter().find_map(|tag| tag.refusal.as_ref())?;
-        return Some(Error::refusal(format!("no tag moved: {detail} ({reason})")).hint(reason.hint()));
-    };
-
-    let error = Error::refusal(format!("no tag moved, because `{tag}` cannot move ({reason})"));
-    Some(match (reason, before) {
-        (Reason::TagImmutable, _) if report.is_frozen_release_line(tag) => {
-            error.hint(RELEASE_LINE_RULES_HINT)
-        }
-        (Reason::TagUnverified, Some(_)) => error.hint(report.advise_on_unapproved_images()),
-        (Reason::TagImmutable, _) => {
-            error.hint(build_metadata_hint(report).unwrap_or_else(|| reason.hint().to_owned()))
-        }
-        _ => error.hint(reason.hint()),
-    })
-}
-
-/// The next step for a git tag such as `v1.30.1+k3s2`, if the version tag names `v1.30.1+k3s1`.
-fn build_metadata_hint(report: &PromoteReport) -> Option<String> {
-    let approval = report.verdict.approval()?;
-    let git_tag = approval.git_ref()?.strip_prefix("refs/tags/").filter(|git_tag| git_tag.contains('+'))?;
-
-    let own_tag: Option<Tag> = git_tag.replace('+', "-").parse().ok();
-    let next_step = match own_tag.filter(|own| approval.permitted_tag_kind(own).is_some()) {
-        Some(own) => {
-            let others = report.tags.iter().filter(|tag| tag.refusal.is_none()).map(|tag| tag.tag.as_str());
-            let tags: Vec<&str> = [own.as_str()].into_iter().chain(others).collect();
-            format!("`--tag {}` releases it under a tag of its own", tags.join(","))
-        }
-        None => "choose a new version".to_owned(),
-    };
-
-    Some(format!(
-        "build metadata does not count: without what follows the `+`, `{git_tag}` is the version of another release; {next_step}"
-    ))
-}
-
 /// Tells the user why the run does not end at once after an interrupt.
-async fn acknowledge_interrupt(interrupt: &Interrupt, printer: Printer) -> Infallible {
+pub(super) async fn acknowledge_interrupt(interrupt: &Interrupt, printer: Printer) -> Infallible {
     interrupt.wait_while_held().await;
     // Stderr may block, and restoring the tags must not wait for it.
     tokio::task::spawn_blocking(move || {

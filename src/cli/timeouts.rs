@@ -28,6 +28,7 @@ pub(super) fn describe_default(command: &str) -> Option<String> {
         "push" | "attest" | "compare" | "predicate" => transfer,
         "assemble" => format!("{check}, or {transfer} if layers are transferred"),
         "promote" => format!("{check} for each step, {transfer} for a copy"),
+        "publish" => format!("{check} for each step, {transfer} for a copy or the check"),
         "rebuild" => format!("{transfer} for each vote"),
         "audit" | "status" => format_timeout(AUDIT_SECONDS),
         "anchor" => format_timeout(RELEASE_LOG_SECONDS),

@@ -18,6 +18,7 @@ pub mod monitor;
 pub mod pack;
 pub(crate) mod parent_index;
 pub mod promote;
+pub(crate) mod publish;
 pub mod push;
 pub(crate) mod rebuild;
 pub mod record;

@@ -51,6 +51,17 @@ impl VoteIdentity {
     }
 }
 
+/// Those of the `votes` that are not among the `present` ones.
+pub(super) fn list_missing_votes(
+    mut votes: Vec<VerifiedBundle>,
+    present: &[VerifiedBundle],
+) -> Vec<VerifiedBundle> {
+    let identify = |vote: &VerifiedBundle| (vote.subject.digest, VoteIdentity::of(&vote.attestation));
+    let mut known: BTreeSet<_> = present.iter().map(identify).collect();
+    votes.retain(|vote| known.insert(identify(vote)));
+    votes
+}
+
 /// Returns the place of each vote, or `None` if the repository had it already.
 pub(super) async fn attach_missing_votes(
     context: &JudgingContext<'_>,

@@ -36,6 +36,7 @@ pub mod page;
 pub mod policy;
 pub mod predicate;
 pub mod promote;
+pub mod publish;
 pub mod push;
 pub mod rebuild;
 pub mod rebuild_check;

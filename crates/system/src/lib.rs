@@ -8,6 +8,7 @@
 pub mod ci;
 pub mod clock;
 pub mod files;
+pub mod git_remote;
 pub mod interrupt;
 pub mod process;
 pub mod progress;

@@ -1,4 +1,4 @@
-//! The plan of a promotion, for `status`. It runs the steps of `promote` up to the first write.
+//! The plan of a promotion, for `status` and `publish`. It runs the steps of `promote` up to the first write.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use quorate_report::promote::PromoteReport;
 use quorate_system::files::journal::Journal;
 use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::RequiredQuorum;
 use quorate_verify::policy::model::version::ReleaseVersion;
@@ -17,10 +17,11 @@ use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun};
 use crate::judge::context::JudgingContext;
 use crate::judge::image_parts::fetch_required_manifest;
 
-/// The arguments of `promote` that `status` can suggest.
+/// The arguments of `promote` that `status` can suggest, and that `publish` uses.
 #[derive(Clone)]
 pub(crate) struct PromoteArguments {
     pub(crate) image: Reference,
+    pub(crate) to: Option<Repository>,
     pub(crate) commit: Option<CommitHash>,
     pub(crate) git_ref: Option<String>,
     /// The versions of the commit that count. No option sets them, so a printed command needs `git_ref`.
@@ -34,6 +35,7 @@ impl PromoteArguments {
     pub(crate) fn new(image: Reference) -> Self {
         Self {
             image,
+            to: None,
             commit: None,
             git_ref: None,
             only_versions: Vec::new(),
@@ -48,12 +50,12 @@ impl PromoteArguments {
         self.to_dry_run(&Interrupt::default()).to_command(&self.tags, &adopt)
     }
 
-    fn to_dry_run<'a>(&self, interrupt: &'a Interrupt) -> PromoteRequest<'a> {
+    pub(crate) fn to_dry_run<'a>(&self, interrupt: &'a Interrupt) -> PromoteRequest<'a> {
         PromoteRequest {
             image: self.image.clone(),
             pinned_tag: None,
             evidence_from: Vec::new(),
-            to: None,
+            to: self.to.clone(),
             no_attachments: false,
             tags: self.tags.clone(),
             raised_quorum: self.raised_quorum.clone(),

@@ -1,6 +1,5 @@
 //! The tasks of the scheduled job. `ScheduledJob::plan` decides them: this file gives it the rows, and words its steps.
 
-use std::collections::BTreeMap;
 use std::num::NonZeroU32;
 
 use quorate_report::printed_command::PrintedCommand;
@@ -10,7 +9,7 @@ use quorate_report::verdict::describe_refusal;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
-use quorate_verify::policy::plan::release_tags::VersionTagName;
+use quorate_verify::policy::plan::release_tags::ImageVersions;
 use quorate_verify::policy::plan::scheduled_job::{
     FailureCause, JobRelease, JobReleaseState, JobStep, ScheduledJob, SkipCause,
 };
@@ -19,7 +18,6 @@ use quorate_verify::policy::{VerdictOutcome, VerdictPurpose};
 
 use super::StatusRun;
 use super::next_step::{describe_tags_behind, format_tag_list};
-use super::plan::list_release_tags;
 use super::tags::RepositoryTags;
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 
@@ -47,16 +45,13 @@ impl StatusRun<'_> {
     pub(super) fn to_scheduled_job(&self, options: &JobOptions, tags: &RepositoryTags<'_>) -> ScheduledJob {
         let rules = self.context.policy.rules_for_repository(tags.repository);
 
-        let mut image_versions = BTreeMap::new();
-        for (digest, listed) in &tags.by_digest {
-            let names = listed.iter().filter_map(|tag| VersionTagName::parse(&rules, &tag.name));
-            image_versions.extend(names.map(|name| name.version).max().map(|version| (*digest, version)));
-        }
+        let images =
+            tags.by_digest.iter().flat_map(|(digest, listed)| listed.iter().map(|tag| (&tag.name, *digest)));
 
         ScheduledJob {
             prefix: options.prefix.clone(),
             tagged_versions: options.forge_tags.as_ref().map(|forge_tags| forge_tags.list_versions(&rules)),
-            image_versions,
+            image_versions: ImageVersions::from_tags(&rules, images),
         }
     }
 
@@ -110,6 +105,7 @@ impl StatusRun<'_> {
             image: repository.at_digest(digest),
             commit: Some(commit.clone()),
             only_versions: job.list_planned_versions(&commit, &version),
+            to: None,
             git_ref: None,
             tags: options.tags.clone(),
             adopt: options.adopt.clone(),
@@ -118,6 +114,7 @@ impl StatusRun<'_> {
 
         let mut refusal = None;
         let mut commit_versions = Vec::new();
+        let mut untagged_versions = Vec::new();
         let mut command = None;
         let state = match (row.state, &row.promotion) {
             (ReleaseState::Disputed, _) if row.release_tags().next().is_some() => {
@@ -131,6 +128,10 @@ impl StatusRun<'_> {
                 }
 
                 commit_versions.clone_from(&report.verdict.commit_versions);
+                if let Some((git_tags, approval)) = options.forge_tags.as_ref().zip(report.verdict.approval())
+                {
+                    untagged_versions = git_tags.list_untagged_versions(approval);
+                }
                 if job.has_deleted_version(&commit, &commit_versions) {
                     arguments.git_ref.clone_from(&report.verdict.git_ref);
                 }
@@ -140,7 +141,7 @@ impl StatusRun<'_> {
                 command = self.advisor(repository).advise(&arguments, &report).filter(|_| refusal.is_none());
                 JobReleaseState::Approved {
                     by_policy: promotion.release_tags.clone(),
-                    by_job: list_release_tags(&report),
+                    by_job: report.to_release_tags(),
                     is_refused: refusal.is_some(),
                 }
             }
@@ -149,8 +150,16 @@ impl StatusRun<'_> {
             _ => return Ok(None),
         };
 
-        let release =
-            JobRelease { digest, commit, version, commit_versions, sequence, candidate_tags, state };
+        let release = JobRelease {
+            digest,
+            commit,
+            version,
+            commit_versions,
+            untagged_versions,
+            sequence,
+            candidate_tags,
+            state,
+        };
         Ok(Some((release, JobPromotion { arguments, refusal, command })))
     }
 

@@ -15,6 +15,7 @@
 //! | `next_step` | the next command, and the choices after a rollback |
 //! | `alarms` | how each alarm ends |
 //! | `job_selection`, `job` | the images that the scheduled job needs, and its task for each row |
+//! | `public_images` | the images that `publish` judges |
 //! | `keep`, `keep_gaps` | the lists for a clean-up, and why they may be incomplete |
 
 mod alarms;
@@ -27,6 +28,7 @@ mod keep_gaps;
 mod next_step;
 mod overview;
 mod plan;
+mod public_images;
 mod selection;
 mod state;
 mod tags;
@@ -45,6 +47,7 @@ use quorate_types::oci::Repository;
 use quorate_verify::policy::ImageRule;
 
 pub(crate) use self::job::JobOptions;
+pub(crate) use self::public_images::PublicImages;
 use self::selection::ImageSelection;
 pub(crate) use self::state::ends_soon;
 use self::tags::{RepositoryTags, TaggedImage};
@@ -83,7 +86,7 @@ impl<'a> StatusRun<'a> {
     ) -> Vec<RepositoryStatus> {
         let mut read = Vec::new();
         for repository in repositories {
-            read.push(Box::pin(self.read_repository(repository)).await);
+            read.push(Box::pin(self.read_repository(repository, None)).await);
         }
 
         if self.lists_kept_objects {
@@ -92,7 +95,12 @@ impl<'a> StatusRun<'a> {
         read.into_iter().map(|repository| repository.status).collect()
     }
 
-    async fn read_repository<'r>(&self, repository: &'r Repository) -> ReadRepository<'r> {
+    /// For `publish`, `public` chooses the images.
+    async fn read_repository<'r>(
+        &self,
+        repository: &'r Repository,
+        public: Option<&PublicImages<'_>>,
+    ) -> ReadRepository<'r> {
         let mut status = RepositoryStatus::new(repository.clone());
         let (tags, ()) = join(self.read_tags(repository), self.list_vote_repositories(repository)).await;
         let tags = match tags {
@@ -105,8 +113,9 @@ impl<'a> StatusRun<'a> {
         };
 
         let job = self.job.as_ref().map(|options| (options, self.to_scheduled_job(options, &tags)));
-        match &job {
-            Some((options, job)) if !self.reads_all => {
+        match (public, &job) {
+            (Some(wanted), _) => Box::pin(self.add_public_rows(wanted, &tags, &mut status)).await,
+            (None, Some((options, job))) if !self.reads_all => {
                 Box::pin(self.add_rows_for_job(options, job, &tags, &mut status)).await;
             }
             _ => self.add_newest_rows(&tags, &mut status).await,

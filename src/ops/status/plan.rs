@@ -7,7 +7,6 @@ use quorate_report::status::{PlannedTag, Promotion};
 use quorate_types::error::Error;
 use quorate_types::reason::Reason;
 use quorate_verify::anchor::release::ReleaseRecord;
-use quorate_verify::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange};
 use quorate_verify::policy::{Refusal, TagKind, Verdict};
 
 use super::StatusRun;
@@ -42,7 +41,7 @@ impl StatusRun<'_> {
             tags: report.tags.iter().map(to_planned_tag).collect(),
             is_refused: report.outcome() == PromotionOutcome::Refused || log_refusal.is_some(),
             log_refusal,
-            release_tags: list_release_tags(&report),
+            release_tags: report.to_release_tags(),
             command: None,
             completing_command: None,
             rollback_command: None,
@@ -127,20 +126,4 @@ impl StatusRun<'_> {
         let report = preview_promotion(&self.context.with_own_memory(), arguments).await.ok()?;
         self.advisor(&arguments.image.repository).advise(arguments, &report)
     }
-}
-
-/// The tags that point to the release after this plan, or would if no other tag blocked it.
-pub(super) fn list_release_tags(report: &PromoteReport) -> ReleaseTags {
-    let to_release_tag = |tag: &TagReport| {
-        let change = match tag.action {
-            TagAction::Unchanged => TagChange::Keep,
-            TagAction::Created => TagChange::Create,
-            TagAction::Moved if tag.is_before_approved => TagChange::Advance,
-            TagAction::Moved if tag.allowed.is_some() => TagChange::Adopt(tag.before?),
-            TagAction::Moved => TagChange::Replace(tag.before?),
-            _ => return None,
-        };
-        Some(ReleaseTag::new(report.verdict.approval()?, tag.tag.clone(), change))
-    };
-    ReleaseTags(report.tags.iter().filter_map(to_release_tag).collect())
 }

@@ -11,6 +11,7 @@ pub(crate) mod promote_faults;
 pub(crate) mod promote_record;
 pub(crate) mod promote_to;
 pub(crate) mod promote_wait;
+mod publish;
 mod same_commit;
 pub(crate) mod same_image;
 mod steps;

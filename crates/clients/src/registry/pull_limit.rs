@@ -5,6 +5,7 @@
 
 use std::collections::HashMap;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate_system::sync::lock;
 use reqwest::Method;
@@ -23,9 +24,25 @@ const MIN_WINDOW_SECONDS: u32 = 600;
 
 /// For each registry with a limit, the pulls that this run may still use.
 #[derive(Default)]
-pub(super) struct SparePulls(Mutex<HashMap<String, u32>>);
+pub(super) struct SparePulls {
+    by_host: Mutex<HashMap<String, u32>>,
+    /// Set while the run does work that the reserve is meant for.
+    is_reserve_open: AtomicBool,
+}
 
 impl Registry {
+    /// Runs `work`, during which all clients of this snapshot may use the reserved pulls.
+    pub async fn use_reserved_pulls<T>(&self, work: impl Future<Output = T>) -> T {
+        let work = Box::pin(work);
+        let Some(snapshot) = self.snapshot() else { return work.await };
+        let is_open = &snapshot.spare_pulls.is_reserve_open;
+
+        let was_open = is_open.swap(true, Ordering::Relaxed);
+        let result = work.await;
+        is_open.store(was_open, Ordering::Relaxed);
+        result
+    }
+
     /// Sends a request for a manifest. A snapshot sends no GET request that would use a reserved pull.
     pub(super) async fn send_within_pull_limit(
         &self,
@@ -48,7 +65,7 @@ impl Registry {
 impl SparePulls {
     /// `None` if the registry has stated no limit.
     pub(super) fn count(&self, host: &str) -> Option<u32> {
-        lock(&self.0).get(host).copied()
+        lock(&self.by_host).get(host).copied()
     }
 
     /// Reads the limit in the headers of a response. Other clients may have used pulls in the meantime.
@@ -57,16 +74,18 @@ impl SparePulls {
         let Some(remaining) = read("ratelimit-remaining") else { return };
         let reserved = (read("ratelimit-limit").unwrap_or(remaining) / 2).min(MAX_RESERVED_PULLS);
 
-        let mut hosts = lock(&self.0);
+        let mut hosts = lock(&self.by_host);
         let spare = hosts.entry(host.to_owned()).or_insert(u32::MAX);
         *spare = remaining.saturating_sub(reserved).min(*spare);
     }
 
     /// Counts a download before it begins.
     fn take_one(&self, host: &str) -> Result<(), RegistryError> {
-        if let Some(spare) = lock(&self.0).get_mut(host) {
-            *spare =
-                spare.checked_sub(1).ok_or_else(|| RegistryError::PullsReserved { host: host.to_owned() })?;
+        if let Some(spare) = lock(&self.by_host).get_mut(host) {
+            if *spare == 0 && !self.is_reserve_open.load(Ordering::Relaxed) {
+                return Err(RegistryError::PullsReserved { host: host.to_owned() });
+            }
+            *spare = spare.saturating_sub(1);
         }
         Ok(())
     }

@@ -8,8 +8,8 @@ use super::{
 };
 use crate::{
     anchor, assemble, attachments, attest, audit, causes, compare, completions, explain, init, inspect, key,
-    man, monitor, nar_hash, node, pack, policy, promote, push, rebuild, rebuild_check, resolve, status,
-    transaction, verify, webhook,
+    man, monitor, nar_hash, node, pack, policy, promote, publish, push, rebuild, rebuild_check, resolve,
+    status, transaction, verify, webhook,
 };
 
 /// Generates the schema of one Rust type.
@@ -192,6 +192,12 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
             schema_with_media_type::<promote::PromoteJson>,
             schema_with_media_type::<UndecidedJson<UndecidedPromotionJson>>,
         ],
+    },
+    DocumentSchema {
+        name: "publish",
+        title: "quorate publish",
+        description: "The result for each offered tag, and the check of the public tags.",
+        variants: &[schema_with_media_type::<publish::json::PublishJson>, ERROR_SCHEMA],
     },
     DocumentSchema {
         name: "push",

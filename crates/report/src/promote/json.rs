@@ -31,7 +31,7 @@ json_types! {
         #[serde(skip_serializing_if = "Option::is_none")]
         error: Option<ErrorJson>,
     }
-    pub(super) struct TagJson<'a> {
+    pub(crate) struct TagJson<'a> {
         tag: &'a str,
         before: Option<String> as Digest,
         after: Option<String> as Digest,
@@ -103,7 +103,7 @@ pub fn render_promote_json(report: &PromoteReport) -> Value {
     to_json_document(MEDIA_TYPE, body)
 }
 
-pub(super) fn to_tag_json(report: &TagReport) -> TagJson<'_> {
+pub(crate) fn to_tag_json(report: &TagReport) -> TagJson<'_> {
     let (reason, detail) = report.refusal.as_ref().map(|(reason, detail)| (reason.code(), detail)).unzip();
     TagJson {
         tag: report.tag.as_str(),

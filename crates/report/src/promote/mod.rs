@@ -1,7 +1,8 @@
 //! The result of `promote`.
 
-mod json;
+pub(crate) mod json;
 mod notes;
+mod refusal;
 mod render;
 mod unapproved_image;
 
@@ -11,6 +12,7 @@ use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::Verdict;
 use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange};
 use serde_json::Value;
 
 #[cfg(test)]
@@ -370,6 +372,23 @@ impl PromoteReport {
         let tag_count = self.tags_on_release().len();
         let has_enough_tags = if self.are_tags_named { tag_count == self.tags.len() } else { tag_count > 0 };
         has_enough_tags && self.outcome().is_success()
+    }
+
+    /// The tags that point to the release after this plan, or would if no other tag blocked it.
+    #[doc(hidden)]
+    pub fn to_release_tags(&self) -> ReleaseTags {
+        let to_release_tag = |tag: &TagReport| {
+            let change = match tag.action {
+                TagAction::Unchanged => TagChange::Keep,
+                TagAction::Created => TagChange::Create,
+                TagAction::Moved if tag.is_before_approved => TagChange::Advance,
+                TagAction::Moved if tag.allowed.is_some() => TagChange::Adopt(tag.before?),
+                TagAction::Moved => TagChange::Replace(tag.before?),
+                _ => return None,
+            };
+            Some(ReleaseTag::new(self.verdict.approval()?, tag.tag.clone(), change))
+        };
+        ReleaseTags(self.tags.iter().filter_map(to_release_tag).collect())
     }
 
     /// Whether a tag such as `1.4` is immutable only because the policy has no tag rules.

@@ -34,6 +34,8 @@ pub struct Approval {
     /// A git tag that the quorum states, but that the policy reads no version from.
     pub(in crate::policy) unparsed_git_tag: Option<String>,
     pub(in crate::policy) refs_by_version: BTreeMap<ReleaseVersion, Vec<String>>,
+    /// The git refs that the quorum states in the same spelling.
+    pub(in crate::policy) confirmed_refs: BTreeSet<String>,
     pub(in crate::policy) counted_statements: BTreeSet<InputAttestation>,
     pub(in crate::policy) other_versions: Vec<OtherVersion>,
 }

@@ -185,6 +185,7 @@ impl DecisionInput<'_> {
                         git_ref: main_git_ref(&refs),
                         unparsed_git_tag: find_unparsed_git_tag(&refs),
                         refs_by_version: group_refs_by_version(&counted.stated_refs(), versions),
+                        confirmed_refs: refs.iter().map(|(_, git_ref)| (*git_ref).to_owned()).collect(),
                         counted_statements: counted.iter().map(|vote| vote.summary_input.clone()).collect(),
                         other_versions: list_other_versions(rule, &releases, release, &also_named),
                         release: release.clone(),

@@ -1,9 +1,10 @@
 //! The git tags that a project has now, as `git ls-remote --tags` prints them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::str::FromStr;
 
 use crate::attestation::CommitHash;
+use crate::policy::decision::approval::Approval;
 use crate::policy::model::ImageRule;
 use crate::policy::model::version::ReleaseVersion;
 
@@ -54,6 +55,39 @@ impl ForgeTags {
         Self(own.map(|(name, target)| (name.clone(), target.clone())).collect())
     }
 
+    pub(super) fn find_commit(&self, git_ref: &str) -> Option<&CommitHash> {
+        self.0.get(git_ref)
+    }
+
+    /// Whether the git tag that the votes state for `version` points to their commit. Another git tag of that version does
+    /// not count: `v1.1.0+x` is often not protected, and could bring back a replaced commit.
+    pub fn has_voted_tag(&self, approval: &Approval, version: &ReleaseVersion) -> bool {
+        let Some(stated) = approval.refs_by_version().get(version) else { return false };
+        let is_in_git = |git_ref: &String| self.find_commit(git_ref) == Some(approval.commit());
+
+        let mut confirmed =
+            stated.iter().filter(|git_ref| approval.confirmed_refs.contains(*git_ref)).peekable();
+        if confirmed.peek().is_some() {
+            return confirmed.any(is_in_git);
+        }
+        // The builders spell the version differently, and one of them must not choose the git tag.
+        !stated.is_empty() && stated.iter().all(is_in_git)
+    }
+
+    /// The versions of an approval that lack [the git tag of their votes](Self::has_voted_tag).
+    pub fn list_untagged_versions(&self, approval: &Approval) -> Vec<ReleaseVersion> {
+        let versions = approval.refs_by_version().keys();
+        versions.filter(|version| !self.has_voted_tag(approval, version)).cloned().collect()
+    }
+
+    /// A git tag with a version that only one of two git repositories has, or that points to different commits in them.
+    pub fn find_difference<'a>(&'a self, other: &'a Self, rules: &[&ImageRule]) -> Option<&'a str> {
+        let has_version =
+            |git_ref: &str| rules.iter().any(|rule| rule.parse_version_of_ref(git_ref).is_some());
+        let mut refs = self.0.keys().chain(other.0.keys()).map(String::as_str);
+        refs.find(|git_ref| self.find_commit(git_ref) != other.find_commit(git_ref) && has_version(git_ref))
+    }
+
     /// The versions in the git tags whose votes these rules accept.
     pub fn list_versions(&self, rules: &[&ImageRule]) -> TaggedVersions {
         let mut versions = TaggedVersions::default();
@@ -73,6 +107,21 @@ impl TaggedVersions {
 
     pub fn contains(&self, commit: &CommitHash, version: &ReleaseVersion) -> bool {
         self.of_commit(commit).iter().any(|tagged| tagged.is_same_as(version))
+    }
+
+    /// The commits that have this version, unless it is only their moving git tag, such as `v1.4` beside `v1.4.2`.
+    pub(super) fn list_commits(&self, version: &ReleaseVersion) -> Vec<CommitHash> {
+        let has_version = |versions: &[ReleaseVersion]| {
+            versions.iter().any(|tagged| tagged.is_same_as(version)) && !version.is_line_among(versions)
+        };
+        let commits = self.0.iter().filter(|(_, versions)| has_version(versions));
+        commits.filter_map(|(commit, _)| commit.parse().ok()).collect()
+    }
+
+    /// The number of versions, without moving git tags.
+    pub fn count_versions(&self) -> usize {
+        let whole = self.0.values().flat_map(|all| all.iter().filter(|version| !version.is_line_among(all)));
+        whole.collect::<BTreeSet<_>>().len()
     }
 
     /// The versions that the scheduled job would release for the commit that begins with these digits. It leaves out moving

@@ -4,7 +4,9 @@ pub mod forge_tags;
 pub mod former_release;
 pub mod moves;
 pub mod newest_release;
+pub mod offers;
 pub mod planner;
+pub mod publisher;
 pub mod release_tags;
 pub mod scheduled_job;
 

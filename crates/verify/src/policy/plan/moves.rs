@@ -409,6 +409,7 @@ mod tests {
             git_ref: None,
             unparsed_git_tag: None,
             refs_by_version: [].into(),
+            confirmed_refs: [].into(),
             counted_statements: std::collections::BTreeSet::new(),
             other_versions: Vec::new(),
         }

@@ -3,6 +3,8 @@
 //! A promotion writes version tags first, and a rollback leaves no record. So if a released version lacks a tag such as
 //! `latest`, nothing shows whether its promotion was interrupted, or whether a person has rolled the tag back.
 
+use std::collections::BTreeMap;
+
 use quorate_types::oci::{Digest, Tag};
 
 use crate::policy::decision::approval::Approval;
@@ -47,6 +49,29 @@ pub enum TagChange {
     Adopt(Digest),
 }
 
+/// The highest version in the tags of each image.
+#[derive(Debug, Clone, Default)]
+pub struct ImageVersions(BTreeMap<Digest, ReleaseVersion>);
+
+impl ImageVersions {
+    pub fn from_tags<'t>(rules: &[&ImageRule], tags: impl IntoIterator<Item = (&'t Tag, Digest)>) -> Self {
+        let named = tags
+            .into_iter()
+            .filter_map(|(tag, image)| Some((image, VersionTagName::parse(rules, tag)?.version)));
+        let mut ascending: Vec<_> = named.collect();
+        ascending.sort();
+        Self(ascending.into_iter().collect())
+    }
+
+    pub fn get(&self, image: &Digest) -> Option<&ReleaseVersion> {
+        self.0.get(image)
+    }
+
+    pub(super) fn is_higher(&self, image: Digest, version: &ReleaseVersion) -> bool {
+        self.get(&image).is_some_and(|own| own > version)
+    }
+}
+
 impl ReleaseTag {
     pub fn new(approval: &Approval, name: Tag, change: TagChange) -> Self {
         let rule = approval.rule_for_tag(&name);
@@ -66,6 +91,22 @@ impl ReleaseTag {
             .or_else(|| approval.version_for(&name))
             .or_else(|| approval.version());
         Self { version: version.cloned(), name, form, change }
+    }
+
+    /// Whether a run without a person should give the tag to `version`. A tag only goes back to a lower version if it leaves
+    /// a withdrawn release for a new one: `--adopt` is meant for the next release, and not for a fix of an older line.
+    pub(super) fn is_due(&self, version: &ReleaseVersion, is_released: bool, images: &ImageVersions) -> bool {
+        match self.change {
+            TagChange::Keep => false,
+            TagChange::Create | TagChange::Advance => true,
+            TagChange::Replace(image) => !images.is_higher(image, version) || !is_released,
+            TagChange::Adopt(image) => !images.is_higher(image, version),
+        }
+    }
+
+    /// Whether only a person can decide about this write. A missing tag is no rollback.
+    pub(super) fn may_undo_rollback(&self, is_released: bool) -> bool {
+        is_released && self.change != TagChange::Create
     }
 }
 

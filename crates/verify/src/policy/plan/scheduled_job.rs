@@ -2,12 +2,12 @@
 //! out each write that could undo a person's decision.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use quorate_types::oci::{Digest, Tag};
 
 use super::forge_tags::TaggedVersions;
-use super::release_tags::{ReleaseTag, ReleaseTags, TagChange, TagForm};
+use super::release_tags::{ImageVersions, ReleaseTag, ReleaseTags, TagChange, TagForm};
 use crate::attestation::CommitHash;
 use crate::policy::model::version::{ReleaseVersion, list_versions_in_candidate_tag};
 
@@ -23,8 +23,7 @@ pub struct ScheduledJob {
     pub prefix: Option<String>,
     /// `None` if the git tags are not known. Then each version counts as tagged.
     pub tagged_versions: Option<TaggedVersions>,
-    /// The highest version in the tags of each image.
-    pub image_versions: BTreeMap<Digest, ReleaseVersion>,
+    pub image_versions: ImageVersions,
 }
 
 /// A release with a version.
@@ -34,6 +33,8 @@ pub struct JobRelease {
     pub version: ReleaseVersion,
     /// All versions that the votes state for the commit. Only an approved release needs them.
     pub commit_versions: Vec<ReleaseVersion>,
+    /// The approved versions that lack the git tag of their votes. Git may still give the commit such a version by another git tag.
+    pub untagged_versions: Vec<ReleaseVersion>,
     pub sequence: u64,
     pub candidate_tags: Vec<Tag>,
     pub state: JobReleaseState,
@@ -112,8 +113,7 @@ impl ScheduledJob {
         let mut written = BTreeSet::new();
         for (index, release) in by_preference {
             // The versions that git has at one commit share a step. Each deleted version has its own.
-            let deleted =
-                Some(&release.version).filter(|version| !self.has_git_tag(&release.commit, version));
+            let deleted = Some(&release.version).filter(|version| !self.has_git_tag(release, version));
             let only_waits = deleted.is_none() && matches!(release.state, JobReleaseState::Waiting);
             if only_waits
                 || !self.owns(&release.candidate_tags)
@@ -176,7 +176,7 @@ impl ScheduledJob {
 
     /// Whether the votes state a version that git does not have at this commit. Then a promotion must name its version.
     pub fn has_deleted_version(&self, commit: &CommitHash, versions: &[ReleaseVersion]) -> bool {
-        versions.iter().any(|version| !self.has_git_tag(commit, version))
+        versions.iter().any(|version| !self.has_version_in_git(commit, version))
     }
 
     fn plan_release(&self, release: &JobRelease, releases: &[JobRelease]) -> JobStep {
@@ -204,14 +204,13 @@ impl ScheduledJob {
         let due = by_job.0.iter().filter(|tag| self.is_due(tag, release));
         let due = due.filter(|tag| !self.is_left_to_later_release(tag, release, releases));
         let (writes, without_git_tag): (Vec<_>, Vec<_>) =
-            due.partition(|tag| self.has_git_tag(&release.commit, release.version_of(tag)));
+            due.partition(|tag| self.has_git_tag(release, release.version_of(tag)));
         let list_names = |is_selected: &dyn Fn(&ReleaseTag) -> bool| -> Vec<Tag> {
             writes.iter().filter(|tag| is_selected(tag)).map(|tag| tag.name.clone()).collect()
         };
 
-        let behind = list_names(&|tag| {
-            tag.change != TagChange::Create && release.is_version_released(release.version_of(tag))
-        });
+        let behind =
+            list_names(&|tag| tag.may_undo_rollback(release.is_version_released(release.version_of(tag))));
         if !behind.is_empty() {
             JobStep::Fail(FailureCause::TagsBehind(behind))
         } else if is_refused {
@@ -238,8 +237,9 @@ impl ScheduledJob {
     ) -> Vec<Tag> {
         let named: Vec<_> =
             writes.iter().filter(|tag| tag.form == TagForm::Version).map(|tag| &tag.version).collect();
-        let names_versions =
-            !named.is_empty() || self.has_deleted_version(&release.commit, &release.commit_versions);
+        let names_versions = !named.is_empty()
+            || !release.untagged_versions.is_empty()
+            || self.has_deleted_version(&release.commit, &release.commit_versions);
 
         let is_listed = |tag: &&ReleaseTag| {
             let adds_version =
@@ -251,20 +251,14 @@ impl ScheduledJob {
 
     /// Whether a release of this commit has its git tag.
     fn is_commit_tagged(&self, commit: &CommitHash, releases: &[JobRelease]) -> bool {
-        releases.iter().any(|release| release.commit == *commit && self.has_git_tag(commit, &release.version))
+        releases
+            .iter()
+            .any(|release| release.commit == *commit && self.has_git_tag(release, &release.version))
     }
 
-    /// Whether the job should write a tag of its plan. A tag only goes back to a lower version if it leaves a withdrawn
-    /// release for a new one: `--adopt` is meant for the next release, and not for a fix of an older line.
     fn is_due(&self, tag: &ReleaseTag, release: &JobRelease) -> bool {
         let version = release.version_of(tag);
-        let is_higher = |image| self.image_versions.get(&image).is_some_and(|former| former > version);
-        match tag.change {
-            TagChange::Keep => false,
-            TagChange::Create | TagChange::Advance => true,
-            TagChange::Replace(image) => !is_higher(image) || !release.is_version_released(version),
-            TagChange::Adopt(image) => !is_higher(image),
-        }
+        tag.is_due(version, release.is_version_released(version), &self.image_versions)
     }
 
     /// If a tag such as `staging` was deleted, the plan of each released version creates it. Only the latest commit gets it, so
@@ -280,7 +274,7 @@ impl ScheduledJob {
                 return false;
             };
             let planned = by_job.0.iter().find(|planned| planned.name == tag.name);
-            planned.is_some_and(|planned| self.has_git_tag(&other.commit, other.version_of(planned)))
+            planned.is_some_and(|planned| self.has_git_tag(other, other.version_of(planned)))
         };
 
         tag.change == TagChange::Create
@@ -296,7 +290,7 @@ impl ScheduledJob {
         releases: &[JobRelease],
         cause: FailureCause,
     ) -> JobStep {
-        if !self.has_git_tag(&candidate.commit, &candidate.version) {
+        if !self.has_git_tag(candidate, &candidate.version) {
             return JobStep::Skip(SkipCause::GitTagMissing(candidate.version.clone()));
         }
 
@@ -312,7 +306,11 @@ impl ScheduledJob {
         }
     }
 
-    fn has_git_tag(&self, commit: &CommitHash, version: &ReleaseVersion) -> bool {
+    fn has_git_tag(&self, release: &JobRelease, version: &ReleaseVersion) -> bool {
+        self.has_version_in_git(&release.commit, version) && !release.untagged_versions.contains(version)
+    }
+
+    fn has_version_in_git(&self, commit: &CommitHash, version: &ReleaseVersion) -> bool {
         self.tagged_versions.as_ref().is_none_or(|tagged| tagged.contains(commit, version))
     }
 }

@@ -8,6 +8,7 @@ mod dissents;
 mod explanations;
 mod model_rules;
 mod newest_releases;
+mod offers;
 mod one_builder;
 mod predictions;
 mod promotions;

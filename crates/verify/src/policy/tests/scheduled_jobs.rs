@@ -7,7 +7,9 @@ use serde::Deserialize;
 
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::plan::forge_tags::ForgeTags;
-use crate::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange, TagForm, VersionTagName};
+use crate::policy::plan::release_tags::{
+    ImageVersions, ReleaseTag, ReleaseTags, TagChange, TagForm, VersionTagName,
+};
 use crate::policy::plan::scheduled_job::{
     FailureCause, JobRelease, JobReleaseState, JobStep, ScheduledJob, SkipCause, split_candidate_tag,
 };
@@ -34,6 +36,7 @@ struct JobCase {
 struct ReleaseCase {
     version: String,
     further_version: Option<String>,
+    untagged_version: Option<String>,
     commit: u64,
     index: Option<String>,
     prefix: Option<String>,
@@ -105,6 +108,7 @@ impl ReleaseCase {
                 .chain([&self.version])
                 .map(|text| parse_version(text))
                 .collect(),
+            untagged_versions: self.untagged_version.iter().map(|text| parse_version(text)).collect(),
             sequence: self.commit,
             candidate_tags: prefix
                 .iter()
@@ -118,22 +122,20 @@ impl ReleaseCase {
 impl JobCase {
     fn to_job(&self) -> ScheduledJob {
         let policy = sample_policy("quorum = 2", "");
+        let rules = [&policy.image_rules()[0]];
+        let old_tag: Option<Tag> = self.old_version.as_ref().map(|version| version.parse().unwrap());
         let tagged_versions = self.git_tags.as_ref().map(|git_tags| {
             let lines =
                 git_tags.iter().map(|(name, commit)| format!("{}\trefs/tags/{name}", format_commit(*commit)));
             let forge_tags: ForgeTags = lines.collect::<Vec<_>>().join("\n").parse().unwrap();
-            forge_tags.list_versions(&[&policy.image_rules()[0]])
+            forge_tags.list_versions(&rules)
         });
 
         ScheduledJob {
             prefix: Some(self.prefix.as_deref().unwrap_or("git-").to_owned())
                 .filter(|prefix| prefix != "any"),
             tagged_versions,
-            image_versions: self
-                .old_version
-                .iter()
-                .map(|version| (old_image(), parse_version(version)))
-                .collect(),
+            image_versions: ImageVersions::from_tags(&rules, old_tag.iter().map(|tag| (tag, old_image()))),
         }
     }
 }

@@ -1,0 +1,123 @@
+//! The options with which `promote` and `publish` sign a record of a promotion, and add it to release logs.
+
+use clap::Args;
+use clap::builder::BoolishValueParser;
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::signer::KeySource;
+use quorate_clients::sigstore::signing_config::SigningServices;
+use quorate_types::error::Error;
+use quorate_types::oci::Repository;
+use quorate_verify::attestation::{SigstoreTrust, VerifierId};
+use quorate_verify::policy::{Policy, TransparencyLevel};
+
+use super::anchor::{check_log_keys, load_log_keys};
+use super::session::CommandSession;
+use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
+use super::trust::TrustArgs;
+use super::value_parsers::{SeparatedList, flatten_lists, parse_key_sources};
+use crate::ops::anchor::ReleaseLogKeys;
+use crate::ops::record::{PromotionRecordSigner, check_signer_is_not_builder};
+use crate::ops::sign::SigningSetup;
+
+#[derive(Args)]
+pub(super) struct ReleaseRecordArgs {
+    /// Sign a record of the promotion and attach it to the image
+    ///
+    /// The record is an SLSA verification summary, for tools that can only check one signature.
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_RECORD")]
+    record: bool,
+    /// With `--record`: URI of the verifier in the record
+    #[arg(long, value_name = "URI", env = "QUORATE_VERIFIER_ID", default_value_t)]
+    verifier_id: VerifierId,
+    /// With `--record`: private key that signs the record. It must not be the key of a builder
+    ///
+    /// A file, `env:NAME`, or `program:PATH` for a signing program. Without a key, the identity of the CI job signs.
+    #[arg(
+        long,
+        value_name = "FILE|env:NAME|program:PATH",
+        env = "QUORATE_PROMOTE_KEY",
+        hide_env_values = true
+    )]
+    key: Option<KeySource>,
+    /// Environment variable with the passphrase of an encrypted key
+    #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
+    key_passphrase_env: String,
+    /// Private key of a release log (`[[anchor]]` in the policy), to add the release to the log. May be repeated
+    #[arg(
+        long,
+        value_name = "FILE|env:NAME",
+        value_parser = parse_key_sources,
+        env = "QUORATE_RELEASE_LOG_KEY",
+        hide_env_values = true
+    )]
+    release_log_key: Vec<SeparatedList<KeySource>>,
+}
+
+/// The Sigstore services that sign a record.
+pub(super) struct RecordServices {
+    trust: SigstoreTrust,
+    addresses: SigningServices,
+    client: ServiceClient,
+    /// The warning for a run that has signed a record.
+    pub(super) token_warning: Option<String>,
+}
+
+impl ReleaseRecordArgs {
+    /// `None` without `--record`.
+    pub(super) async fn load_services(
+        &self,
+        trust: &TrustArgs,
+        signing: &SigningArgs,
+        registry: &Registry,
+        session: &CommandSession,
+    ) -> Result<Option<RecordServices>, Error> {
+        if !self.record {
+            return Ok(None);
+        }
+
+        let (trust, addresses) =
+            trust.load_trust_and_services(signing, TransparencyLevel::default(), registry, session).await?;
+        let token_warning = signing.token_exposure_warning(self.key.as_ref(), &addresses);
+        Ok(Some(RecordServices {
+            trust,
+            addresses,
+            client: ServiceClient::with_client(registry.http()),
+            token_warning,
+        }))
+    }
+
+    /// The signer of the record. A builder's key is refused before the first request.
+    pub(super) async fn prepare_signer<'a>(
+        &self,
+        services: Option<&'a RecordServices>,
+        signing: &SigningArgs,
+        policy: &Policy,
+    ) -> Result<Option<PromotionRecordSigner<'a>>, Error> {
+        let Some(RecordServices { trust, addresses, client, .. }) = services else { return Ok(None) };
+        let key =
+            signing.load_key(self.key.as_ref(), "QUORATE_PROMOTE_KEY", &self.key_passphrase_env).await?;
+        let hand = signing.select_signing_method(key, addresses)?;
+
+        if let Some(key) = hand.public_key() {
+            check_signer_is_not_builder(policy, &key.clone().into())?;
+        }
+        let signing = SigningSetup { hand, services: addresses, service: client, trust };
+        Ok(Some(PromotionRecordSigner { signing, verifier: self.verifier_id.clone() }))
+    }
+
+    /// The keys for the release logs of `repository`, if any are given.
+    pub(super) fn load_log_keys(
+        &self,
+        policy: &Policy,
+        repository: &Repository,
+        session: &CommandSession,
+    ) -> Result<Option<ReleaseLogKeys>, Error> {
+        if self.release_log_key.is_empty() {
+            return Ok(None);
+        }
+
+        let keys = load_log_keys(&flatten_lists(&self.release_log_key), &self.key_passphrase_env)?;
+        check_log_keys(keys, &policy.release_logs_for(repository), session).map(Some)
+    }
+}

@@ -1,0 +1,43 @@
+//! The git tags of the project. A stranger may own a former address in `sources`, so all addresses must agree.
+
+use futures_util::future::try_join_all;
+use quorate_system::git_remote::fetch_git_tags;
+use quorate_types::error::Error;
+use quorate_verify::policy::ImageRule;
+use quorate_verify::policy::plan::forge_tags::ForgeTags;
+
+use super::PublishRequest;
+
+/// The address of a git repository.
+pub(crate) struct GitSource {
+    pub(crate) url: String,
+    /// The text for messages. An address that a user has typed may contain a login.
+    pub(crate) name: String,
+}
+
+impl PublishRequest<'_> {
+    pub(super) async fn fetch_git_tags(&self, rules: &[&ImageRule]) -> Result<ForgeTags, Error> {
+        let reads = self.sources.iter().map(async |source| {
+            let git_tags = fetch_git_tags(&source.url, self.step_timeout).await.map_err(|error| {
+                Error::undecided(format!("cannot read the git tags of {}", source.name))
+                    .caused_by(error)
+                    .hint("check that `git ls-remote` works for this user; `--source URL` names another address")
+            })?;
+            Ok::<_, Error>((source, git_tags))
+        });
+
+        let mut listings = try_join_all(reads).await?.into_iter();
+        let (first, git_tags) =
+            listings.next().ok_or_else(|| Error::invalid_request("there is no git address"))?;
+        for (other, other_tags) in listings {
+            if let Some(git_ref) = git_tags.find_difference(&other_tags, rules) {
+                return Err(Error::undecided(format!(
+                    "all `sources` must agree, but {} and {} differ in `{git_ref}`",
+                    first.name, other.name
+                ))
+                .hint("if the project has moved, name its current address with `--source URL`"));
+            }
+        }
+        Ok(git_tags)
+    }
+}

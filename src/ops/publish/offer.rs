@@ -1,0 +1,259 @@
+//! One offered tag: its plan on the snapshot, and then its promotion.
+
+use quorate_report::promote::{PromoteReport, PromotionOutcome, TagAction, TagReport};
+use quorate_report::publish::{OfferReport, OfferResult};
+use quorate_storage::images::missing_image_error;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Tag};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::plan::offers::VersionOffer;
+use quorate_verify::policy::plan::publisher::{OfferSkipCause, OfferStep, could_be_rolled_back};
+use quorate_verify::policy::requested_quorum::RequestedQuorum;
+use quorate_verify::policy::{ReleaseExpectations, VerdictPurpose};
+
+use super::PublishRun;
+use crate::ops::promote::{PromoteArguments, PromoteRequest, preview_promotion, promote_release};
+
+/// The result of the plan for an offer.
+enum OfferPlan {
+    Promote(Box<PromoteArguments>),
+    /// The offer needs no line in the report.
+    Nothing,
+    Skip(OfferSkipCause),
+    Refuse(Box<PromoteReport>),
+}
+
+impl PublishRun<'_> {
+    pub(super) async fn offer_version(&mut self, offer: &VersionOffer) {
+        // A commit can have several version tags, and gets them in one promotion.
+        if self.has_written(&offer.tag) {
+            return;
+        }
+
+        let plan = self.snapshot.registry.use_reserved_pulls(self.plan_version(offer));
+        if let Some(plan) = self.request.unless_interrupted(plan).await {
+            self.carry_out(&offer.tag, Some(&offer.version), plan).await;
+        }
+    }
+
+    pub(super) async fn offer_lone_tag(&mut self, tag: &Tag) {
+        if self.tags.public.listed.contains(tag) && !self.tags.differs(tag) {
+            return;
+        }
+
+        let plan = self.snapshot.registry.use_reserved_pulls(self.plan_lone_tag(tag));
+        if let Some(plan) = self.request.unless_interrupted(plan).await {
+            self.carry_out(tag, None, plan).await;
+        }
+    }
+
+    async fn plan_version(&self, offer: &VersionOffer) -> Result<OfferPlan, Error> {
+        let image = self.resolve_built_tag(&offer.tag).await?;
+        let commit = self.find_commit(offer, image).await?;
+        let to_arguments = |tags| {
+            let arguments = self.to_arguments(image, commit.cloned(), tags)?;
+            Ok::<_, Error>(PromoteArguments { only_versions: vec![offer.version.clone()], ..arguments })
+        };
+
+        let judged = self.preview(&to_arguments(vec![offer.tag.clone()])?).await?;
+        let mut tags = match self.publisher.judge_version(offer, &judged.verdict) {
+            OfferStep::Plan(tags) => tags,
+            step => return Ok(end_offer(&step, judged)),
+        };
+        // In a dry run, the registry does not show the tags that higher versions have taken.
+        tags.retain(|tag| !self.request.dry_run || !self.has_written(tag));
+
+        let mut planned = self.preview(&to_arguments(tags.clone())?).await?;
+        if planned.find_refused_tag().is_some() {
+            let is_left_out = |tag: &Tag| {
+                let refused =
+                    planned.tags.iter().find(|one| one.tag == *tag && one.action == TagAction::Refused);
+                refused
+                    .and_then(|one| one.before)
+                    .is_some_and(|image| self.publisher.can_leave_out(offer, tag, image))
+            };
+            tags.retain(|tag| !is_left_out(tag));
+            planned = self.preview(&to_arguments(tags)?).await?;
+        }
+        if !planned.outcome().is_success() {
+            return Ok(OfferPlan::Refuse(Box::new(planned)));
+        }
+
+        // Another run may have been faster.
+        let writes = self.publisher.list_writes(offer, &planned.to_release_tags());
+        Ok(if writes.contains(&offer.tag) {
+            OfferPlan::Promote(Box::new(to_arguments(writes)?))
+        } else {
+            OfferPlan::Nothing
+        })
+    }
+
+    async fn find_commit<'o>(
+        &self,
+        offer: &'o VersionOffer,
+        image: Digest,
+    ) -> Result<Option<&'o CommitHash>, Error> {
+        if let [commit] = offer.commits.as_slice() {
+            return Ok(Some(commit));
+        }
+
+        let of_any_commit = self.preview(&self.to_arguments(image, None, vec![offer.tag.clone()])?).await?;
+        Ok(self.publisher.select_commit(offer, &of_any_commit.verdict))
+    }
+
+    async fn plan_lone_tag(&self, tag: &Tag) -> Result<OfferPlan, Error> {
+        let image = self.resolve_built_tag(tag).await?;
+        let arguments = self.to_arguments(image, None, vec![tag.clone()])?;
+        let planned = self.preview(&arguments).await?;
+
+        let step = self.publisher.judge_lone_tag(tag, &planned.verdict);
+        let (OfferStep::Plan(_), Some(approval)) = (&step, planned.verdict.approval()) else {
+            return Ok(end_offer(&step, planned));
+        };
+        if planned.tags.iter().any(stays_on_newer_release) {
+            return Ok(OfferPlan::Skip(OfferSkipCause::NotNewer));
+        }
+        if !planned.outcome().is_success() {
+            return Ok(OfferPlan::Refuse(Box::new(planned)));
+        }
+
+        let arguments = PromoteArguments { commit: Some(approval.commit().clone()), ..arguments };
+        let could_undo = planned.to_release_tags().0.iter().any(|tag| could_be_rolled_back(approval, tag));
+        if could_undo && self.is_approved_by_public_votes(image, &arguments).await? {
+            return Ok(OfferPlan::Skip(OfferSkipCause::MayUndoRollback));
+        }
+        Ok(OfferPlan::Promote(Box::new(arguments)))
+    }
+
+    /// Whether an earlier run has copied the release, with enough votes for these tags.
+    async fn is_approved_by_public_votes(
+        &self,
+        image: Digest,
+        arguments: &PromoteArguments,
+    ) -> Result<bool, Error> {
+        let public = self.request.public;
+        let context = self.context(&[], self.request.step_timeout);
+        let Some(root) = context.registry.fetch_manifest(&public.at_digest(image)).await? else {
+            return Ok(false);
+        };
+
+        let expected = ReleaseExpectations {
+            commit: arguments.commit.clone(),
+            purpose: VerdictPurpose::Promote(arguments.tags.clone()),
+            ..ReleaseExpectations::default()
+        };
+        Ok(context.judge_without_origins(public, root, &expected).await?.verdict.approval().is_some())
+    }
+
+    async fn carry_out(
+        &mut self,
+        tag: &Tag,
+        version: Option<&ReleaseVersion>,
+        plan: Result<OfferPlan, Error>,
+    ) {
+        let result = match plan {
+            Ok(OfferPlan::Nothing) => return,
+            Ok(OfferPlan::Promote(arguments)) => self.promote(tag, &arguments).await,
+            Ok(OfferPlan::Skip(cause)) => OfferResult::Skipped(cause),
+            Ok(OfferPlan::Refuse(report)) => self.describe_refusal(tag, *report),
+            Err(error) => OfferResult::Undecided(error, None),
+        };
+        self.offers.push(OfferReport { tag: tag.clone(), version: version.cloned(), result });
+    }
+
+    /// Runs `promote`, which judges the release again.
+    pub(super) async fn promote(&mut self, offered: &Tag, arguments: &PromoteArguments) -> OfferResult {
+        let request = self.request;
+        let promotion = PromoteRequest {
+            evidence_from: request.evidence_from.clone(),
+            no_attachments: request.no_attachments,
+            wait: self.wait,
+            step_timeout: request.step_timeout,
+            copy_timeout: request.long_timeout,
+            record_signer: request.record_signer,
+            log_keys: request.log_keys,
+            dry_run: request.dry_run,
+            user_options: request.user_options.clone(),
+            ..arguments.to_dry_run(request.interrupt)
+        };
+        let promoted =
+            promote_release(request.registry, request.policy, request.trusts, &promotion, request.progress);
+
+        let result = match Box::pin(promoted).await {
+            Err(error) => OfferResult::Undecided(error, None),
+            Ok(report) => match (report.unfinished.clone(), report.outcome()) {
+                (Some(error), _) => OfferResult::Undecided(error, Some(Box::new(report))),
+                (None, PromotionOutcome::Refused) => self.describe_refusal(offered, report),
+                (None, _) => OfferResult::Published(Box::new(report)),
+            },
+        };
+
+        if matches!(&result, OfferResult::Undecided(error, _) if error.is_awaitable()) {
+            self.wait = None;
+        }
+        if !request.dry_run {
+            self.snapshot = request.take_snapshot();
+        }
+        result
+    }
+
+    /// The arguments that promote an image of the build repository.
+    pub(super) fn to_arguments(
+        &self,
+        image: Digest,
+        commit: Option<CommitHash>,
+        tags: Vec<Tag>,
+    ) -> Result<PromoteArguments, Error> {
+        let request = self.request;
+        let quorum =
+            RequestedQuorum { operators: request.quorum, environment: request.environment.as_deref() };
+        Ok(PromoteArguments {
+            to: Some(request.public.clone()),
+            commit,
+            raised_quorum: quorum.resolve(
+                request.policy,
+                request.public,
+                &VerdictPurpose::Promote(tags.clone()),
+            )?,
+            tags,
+            adopt: request.adopt.clone(),
+            ..PromoteArguments::new(request.build.at_digest(image))
+        })
+    }
+
+    async fn preview(&self, arguments: &PromoteArguments) -> Result<PromoteReport, Error> {
+        let context = self.context(&self.request.evidence_from, self.request.step_timeout);
+        let mut report = Box::pin(preview_promotion(&context, arguments)).await?;
+        report.unfinished.take().map_or(Ok(report), Err)
+    }
+
+    async fn resolve_built_tag(&self, tag: &Tag) -> Result<Digest, Error> {
+        let reference = self.request.build.at_tag(tag.clone());
+        let registry = self.snapshot.registry.with_deadline(self.request.step_timeout);
+        let head = registry.fetch_manifest_head(&reference).await?;
+        let listed_but_absent =
+            || Error::undecided("a listed tag cannot be read").caused_by(missing_image_error(&reference));
+        Ok(head.ok_or_else(listed_but_absent)?.digest)
+    }
+
+    /// Whether a promotion of this run has written the tag, or would have without `--dry-run`.
+    pub(super) fn has_written(&self, tag: &Tag) -> bool {
+        self.offers.iter().flat_map(OfferReport::list_written_tags).any(|written| written == tag)
+    }
+}
+
+/// The plan for an offer that gets no tags.
+fn end_offer(step: &OfferStep, report: PromoteReport) -> OfferPlan {
+    match step {
+        OfferStep::Skip(cause) => OfferPlan::Skip(*cause),
+        OfferStep::LeaveToVersion => OfferPlan::Nothing,
+        OfferStep::Refuse | OfferStep::Plan(_) => OfferPlan::Refuse(Box::new(report)),
+    }
+}
+
+fn stays_on_newer_release(tag: &TagReport) -> bool {
+    tag.is_passed_to_newer_release
+        || matches!(tag.refusal, Some((Reason::TagNotNewest | Reason::TagBackwards, _)))
+}

@@ -1,0 +1,113 @@
+//! The release tags of both repositories. HEAD requests show their digests, and are no pulls.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::{join, try_join};
+use futures_util::stream::{self, StreamExt as _};
+use quorate_clients::registry::Registry;
+use quorate_clients::registry::tag_writer::is_attachment_tag;
+use quorate_types::error::Error;
+use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_verify::policy::TagKind;
+use quorate_verify::policy::model::tag_role::find_tag_role;
+
+use super::{PublishRequest, Snapshot};
+
+const MAX_CONCURRENT_TAGS: usize = 64;
+
+pub(super) struct ComparedTags {
+    pub(super) build: ResolvedTags,
+    pub(super) public: ResolvedTags,
+}
+
+/// The release tags of one repository.
+pub(super) struct ResolvedTags {
+    /// All tags. It is empty if the repository does not exist.
+    pub(super) listed: BTreeSet<Tag>,
+    digests: BTreeMap<Tag, Digest>,
+    /// The first failure to resolve a tag.
+    pub(super) error: Option<Error>,
+}
+
+impl PublishRequest<'_> {
+    /// Resolves the public release tags, and the tags of the build repository that can be compared with them.
+    pub(super) async fn compare_tags(&self, snapshot: &Snapshot) -> Result<ComparedTags, Error> {
+        let registry = &snapshot.registry.with_deadline(self.long_timeout);
+        let (build, public) =
+            try_join(list_tags(registry, self.build), list_tags(registry, self.public)).await?;
+
+        let rules = self.rules();
+        let find_kind =
+            |tag: &Tag| find_tag_role(tag, &rules).kind_in_checks().filter(|_| !is_attachment_tag(tag));
+        // A version that the public repository lacks is only resolved if it is offered.
+        let is_compared =
+            |tag: &Tag| find_kind(tag).is_some_and(|kind| kind != TagKind::Immutable || public.contains(tag));
+
+        let (build, public) = join(
+            resolve_tags(registry, self.build, &build, is_compared),
+            resolve_tags(registry, self.public, &public, is_compared),
+        )
+        .await;
+        Ok(ComparedTags { build, public })
+    }
+}
+
+/// A proxy that has lost its route returns a 404 for the list too. So an absent repository needs a second proof.
+async fn list_tags(registry: &Registry, repository: &Repository) -> Result<BTreeSet<Tag>, Error> {
+    if let Some(listed) = registry.list_tags(repository).await? {
+        return Ok(listed);
+    }
+
+    if registry.confirm_missing_image(&repository.at_digest(Digest::of(b""))).await? {
+        return Ok(BTreeSet::new());
+    }
+    Err(Error::undecided(format!("cannot find out whether `{repository}` exists"))
+        .hint("run the same command again"))
+}
+
+async fn resolve_tags(
+    registry: &Registry,
+    repository: &Repository,
+    listed: &BTreeSet<Tag>,
+    is_wanted: impl Fn(&Tag) -> bool,
+) -> ResolvedTags {
+    let reads = (listed.iter().filter(|tag| is_wanted(tag)))
+        .map(async |tag| (tag, registry.fetch_manifest_head(&repository.at_tag(tag.clone())).await));
+    let mut reads = stream::iter(reads).buffered(MAX_CONCURRENT_TAGS);
+
+    let mut tags = ResolvedTags { listed: listed.clone(), digests: BTreeMap::new(), error: None };
+    while let Some((tag, head)) = reads.next().await {
+        match head {
+            Ok(head) => tags.digests.extend(head.map(|head| (tag.clone(), head.digest))),
+            Err(error) => tags.error = tags.error.or(Some(error.into())),
+        }
+    }
+    tags
+}
+
+impl ResolvedTags {
+    pub(super) fn find_digest(&self, tag: &Tag) -> Option<Digest> {
+        self.digests.get(tag).copied()
+    }
+
+    pub(super) fn list_images(&self) -> impl Iterator<Item = (&Tag, Digest)> {
+        self.digests.iter().map(|(tag, digest)| (tag, *digest))
+    }
+}
+
+impl ComparedTags {
+    /// The release tags that both repositories have.
+    pub(super) fn list_common(&self) -> impl Iterator<Item = &Tag> {
+        self.build.digests.keys().filter(|tag| self.public.digests.contains_key(tag))
+    }
+
+    pub(super) fn differs(&self, tag: &Tag) -> bool {
+        self.build.find_digest(tag) != self.public.find_digest(tag)
+    }
+
+    /// Both images of each tag that differs. If the public repository has the built one, that release may lack the tag.
+    pub(super) fn list_differing_images(&self) -> impl Iterator<Item = Digest> {
+        let differing = self.build.list_images().filter(|(tag, _)| self.differs(tag));
+        differing.flat_map(|(tag, built)| self.public.find_digest(tag).into_iter().chain([built]))
+    }
+}

@@ -1,0 +1,148 @@
+//! The exit code 0 means that each checked tag is right.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use quorate_bed::{Fault, FaultAction, Registry};
+
+use super::project::{Project, VERSION_RULES, find_remedy, list_marks, list_offers};
+
+const MAX_OFFERED_VERSIONS: usize = 20;
+
+#[test]
+fn an_unvoted_public_tag_fails_each_run() {
+    let project = Project::start(VERSION_RULES);
+    project.release("1.5.0");
+    project.publish(0, &[]);
+    project.force_public_tag(&project.build(super::project::MAIN), "1.6.0");
+    project.release("1.6.0");
+
+    let report = project.publish_nothing(1, &[]);
+    assert_eq!(list_marks(&report), ["1.6.0 unapproved"]);
+    assert_eq!(report["check"]["differingVersions"][0], "1.6.0");
+
+    find_remedy(&report, "tag delete");
+    project.delete_public_tag("1.6.0");
+    assert_eq!(list_offers(&project.publish(0, &[])), ["1.6.0 published"]);
+}
+
+#[test]
+fn the_public_tags_are_checked_without_a_build_repository() {
+    let project = Project::start(VERSION_RULES);
+    project.run(&[]).exits(0).notes("has no release yet");
+    let [good, _] = ["1.0.0", "1.0.1"].map(|version| project.release(version));
+    project.publish(0, &[]);
+    project.extend_public_policy(
+        &project.operate(&["policy", "withdraw", &project.public_image("1.0.1")]).exits(0).stdout,
+    );
+
+    let empty = format!("{}/acme/empty", project.env.host());
+    let policy = std::fs::read_to_string(project.env.path("public.toml")).unwrap();
+    project.env.write("public.toml", policy.replace("names = [", &format!("names = [\"{empty}\", ")));
+    let publish =
+        || project.operate(&["publish", &empty, "--to", &project.public, "--source", "source", "-o", "json"]);
+
+    let report = publish().exits(1).json();
+    assert_eq!(list_marks(&report), ["1.0 unapproved", "latest unapproved"]);
+    project.follow(find_remedy(&report, "promote"));
+    publish().exits(0);
+    project.assert_public(&[("1.0", Some(&good)), ("latest", Some(&good))]);
+}
+
+#[test]
+fn all_copies_later_votes_and_dissents_and_moves_no_tag() {
+    let project = Project::start(VERSION_RULES);
+    let [voted, disputed] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    project.publish(0, &[]);
+    project.vote(&voted, "basement");
+    project.dissent(&disputed);
+
+    let marks = ["1.1 unapproved", "1.1.0 unapproved", "latest unapproved"];
+    assert_eq!(list_marks(&project.publish_nothing(1, &[])), marks);
+    assert_eq!(project.publish_nothing(1, &["--all", "--dry-run"])["laterVotes"], 3);
+    assert_eq!(project.publish(1, &["--all"])["laterVotes"], 3);
+    assert!(
+        project
+            .registry
+            .writes()
+            .iter()
+            .all(|write| write.path.contains("sha256") || write.path.contains("/blobs/"))
+    );
+    assert_eq!(project.publish_nothing(1, &["--all"])["laterVotes"], 0);
+
+    // A clean-up of the build repository loses neither.
+    project.env.bed.registry.add_fault(Fault::status(503));
+    project.operate(&["verify", &project.public_image("1.0.0"), "--quorum", "3"]).exits(0);
+    assert_eq!(
+        project.operate(&["verify", &project.public_image("1.1.0"), "-o", "json"]).exits(1).json()["verdict"],
+        "dissent"
+    );
+}
+
+/// One project has all limits, because its releases take most of the time.
+#[test]
+fn a_run_has_limits_but_misses_no_tag_that_differs() {
+    let project = Project::start(VERSION_RULES);
+    let count = MAX_OFFERED_VERSIONS + 3;
+    let releases: Vec<_> = (0..count).map(|patch| project.release(&format!("1.0.{patch}"))).collect();
+
+    let report = project.publish(0, &[]);
+    assert_eq!(
+        (list_offers(&report).len(), &report["versions"]["deferred"]),
+        (MAX_OFFERED_VERSIONS, &3.into())
+    );
+    project.assert_public(&[("1.0.3", Some(&releases[3])), ("1.0.2", None)]);
+    assert_eq!(
+        list_offers(&project.publish(0, &[])),
+        ["1.0.2 published", "1.0.1 published", "1.0.0 published"]
+    );
+
+    // A git tag without an image costs no request.
+    let count_requests = || project.registry.requests().len() + project.env.bed.registry.requests().len();
+    assert_eq!(project.publish_nothing(0, &[])["check"]["unreadReleases"], 3);
+    project.publish_nothing(0, &[]);
+    let idle_requests = count_requests();
+    project.git(&["tag", "v0.1.0"]);
+    project.publish_nothing(0, &[]);
+    assert_eq!(count_requests(), idle_requests);
+
+    // Among the newest releases, this tag would look like one from before the first vote.
+    project.force_public_tag(&project.build(super::project::MAIN), "1.0.1");
+    assert_eq!(list_marks(&project.publish_nothing(1, &[])), ["1.0.1 unapproved"]);
+}
+
+#[test]
+fn reserved_pulls_only_shorten_the_newest_releases() {
+    let project = Project::start(VERSION_RULES);
+    let [_, newest] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    project.publish(0, &[]);
+
+    // Only the reserve is left.
+    let limit_pulls = |registry: &Registry| {
+        let remaining = Arc::new(AtomicUsize::new(50));
+        let quota = FaultAction::PullQuota { limit: 100, remaining: remaining.clone() };
+        registry.add_fault(Fault::new(quota).path("/manifests/"));
+        remaining
+    };
+    let run = |options: &[&str], cache: &str| {
+        let cache = project.env.path(cache);
+        project.run_with(&[options, &["-o", "json"]].concat(), &[("XDG_CACHE_HOME", cache.to_str().unwrap())])
+    };
+
+    let remaining = limit_pulls(&project.registry);
+    assert_eq!(run(&["--all"], "from-build").exits(0).json()["check"]["judgedReleases"], 2);
+    assert_eq!(remaining.load(Ordering::SeqCst), 50, "the build repository has each manifest");
+
+    limit_pulls(&project.env.bed.registry);
+    let check = &run(&[], "first").exits(0).json()["check"];
+    assert_eq!(
+        (&check["judgedReleases"], &check["unreadReleases"], &check["pullLimit"]),
+        (&1.into(), &1.into(), &true.into())
+    );
+    run(&["--all"], "second").exits(3).notes("reserved for a release");
+
+    project.extend_public_policy(
+        &project.operate(&["policy", "withdraw", &newest.release.reference]).exits(0).stdout,
+    );
+    assert_eq!(list_marks(&run(&[], "third").exits(1).json()), ["latest unapproved"]);
+}

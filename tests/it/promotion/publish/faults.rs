@@ -1,0 +1,99 @@
+//! Failed reads, outages, and runs that end between two tags.
+
+use quorate_bed::Fault;
+
+use super::project::{Project, VERSION_RULES, find_remedy, list_marks, list_offers};
+
+#[test]
+fn a_failed_read_is_no_result() {
+    let project = Project::start(VERSION_RULES);
+    project.release("1.0.0");
+    project.publish(0, &[]);
+
+    let (build, public) = (&project.env.bed.registry, &project.registry);
+    for (registry, fault) in [
+        (build, Fault::status(403)),
+        (build, Fault::proxy_not_found().path("/acme/")),
+        (build, Fault::status(403).path("/manifests/1.0.0")),
+        // A check would do without these votes, and so miss a late dissent.
+        (build, Fault::status(503).path("/referrers/")),
+        (public, Fault::status(403).path("/tags/list")),
+        (public, Fault::status(403).path("/manifests/latest")),
+        (public, Fault::status(403).path("/blobs/")),
+    ] {
+        registry.add_fault(fault.clone());
+        assert_eq!(project.run(&["--timeout", "5s"]).code, 3, "{fault:?}");
+        assert!(public.writes().is_empty());
+        registry.clear_faults();
+    }
+    project.publish_nothing(0, &[]);
+}
+
+#[test]
+fn an_unreadable_version_stops_no_other() {
+    let project = Project::start(VERSION_RULES);
+    let [_, newest] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+
+    project.env.bed.registry.add_fault(Fault::status(403).path("/manifests/1.1.0"));
+    assert_eq!(list_offers(&project.publish(3, &[])), ["1.1.0 undecided", "1.0.0 published"]);
+    project.env.bed.registry.clear_faults();
+    project.publish(0, &[]);
+    project.assert_public(&[("latest", Some(&newest))]);
+}
+
+#[test]
+fn a_run_outlasts_an_outage_between_two_tags() {
+    let project = Project::start(VERSION_RULES);
+    project.release("1.0.0");
+    project.publish(0, &[]);
+
+    let next = project.release("1.0.1");
+    project.registry.add_fault(Fault::status(503).method("PUT").path("/manifests/latest"));
+    std::thread::scope(|scope| {
+        let run = scope.spawn(|| project.run(&["--wait", "40s", "--timeout", "5s"]));
+        // The first attempt has ended once it moves `1.0` back.
+        let count_writes = || {
+            project
+                .registry
+                .requests()
+                .iter()
+                .filter(|one| one.method == "PUT" && one.path.ends_with("/1.0"))
+                .count()
+        };
+        let is_new_run = || project.registry.requests().iter().any(|one| one.path.ends_with("/1.0.1"));
+        quorate_support::waiting::wait_until("the restored tag", || {
+            run.is_finished() || is_new_run() && count_writes() >= 2
+        });
+        project.registry.clear_faults();
+        run.join().unwrap().exits(0).notes("waiting: ");
+    });
+    project.assert_public(&[("1.0", Some(&next)), ("latest", Some(&next))]);
+}
+
+#[test]
+fn the_next_run_completes_or_reports_an_interrupted_one() {
+    let project = Project::start(VERSION_RULES);
+    project.release("1.1.0");
+    project.publish(0, &[]);
+    let deny_tag = |tag: &str| {
+        project.registry.add_fault(Fault::status(403).method("PUT").path(&format!("/manifests/{tag}")));
+    };
+
+    // A missing tag cannot be a rollback.
+    let older_line = project.release("1.0.0");
+    project.publish(0, &[]);
+    project.delete_public_tag("1.0");
+    assert_eq!(list_offers(&project.publish(0, &[])), ["1.0 published"]);
+    project.assert_public(&[("1.0", Some(&older_line))]);
+
+    let next = project.release("1.2.0");
+    deny_tag("latest");
+    assert_ne!(project.run(&[]).code, 0);
+    project.registry.clear_faults();
+
+    let report = project.publish_nothing(1, &[]);
+    assert_eq!(list_marks(&report), ["latest behind"]);
+    project.follow(find_remedy(&report, "promote"));
+    project.publish_nothing(0, &[]);
+    project.assert_public(&[("1.2", Some(&next)), ("latest", Some(&next))]);
+}

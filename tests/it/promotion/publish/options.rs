@@ -1,0 +1,138 @@
+//! The options, the variables and the git addresses of a run.
+
+use std::fs;
+
+use quorate_bed::Witness;
+
+use super::project::{MAIN, Project, VERSION_RULES, list_offers};
+
+#[test]
+fn an_invalid_request_reads_nothing() {
+    let project = Project::start(VERSION_RULES);
+    let (build, public) = (&project.env.repository(), &project.public);
+    let other = &format!("{build}-other");
+
+    for (arguments, cause) in [
+        (&[build, "--to", public][..], "has no `sources`"),
+        (&[other, "--to", public, "--source", "source"], "is not in the `names`"),
+        (&[build, "--to", other, "--source", "source"], "has no rule"),
+        (&[public, "--to", public, "--source", "source"], "the build repository itself"),
+        (&[build, "--to", public, "--source", "source", "--quorum", "1"], "is lower than"),
+    ] {
+        project.operate(&[&["publish"], arguments].concat()).exits(2).fails_with(cause);
+    }
+    assert!(project.registry.requests().is_empty());
+}
+
+#[test]
+fn all_sources_must_be_read_and_agree() {
+    let project = Project::start(VERSION_RULES);
+    let sources = ["https://git.example/acme/app", "https://git.example/acme/former"];
+    let release = project.build("refs/tags/v1.0.0");
+    for builder in ["github", "garnix"] {
+        let options =
+            [&release.list_options()[..], &["--source-uri", "git+https://git.example/acme/app"]].concat();
+        project.env.attest_platforms(&release.release, builder, &options).exits(0);
+    }
+    project.promote_in_ci(&release);
+    project
+        .write_policies(&format!("sources = {:?}\n{VERSION_RULES}", sources.map(|url| format!("git+{url}"))));
+
+    // Git's own setting leads both addresses to folders.
+    let redirect = |url: &str, folder: &str| {
+        format!("[url \"{}\"]\ninsteadOf = {url}\n", project.env.path(folder).display())
+    };
+    project.env.write("gitconfig", redirect(sources[0], "source") + &redirect(sources[1], "former"));
+    let settings = project.env.path("gitconfig");
+    let variables = [("QUORATE_POLICY", "public.toml"), ("GIT_CONFIG_GLOBAL", settings.to_str().unwrap())];
+    let publish = || {
+        project.env.quorate_with(&["publish", &project.env.repository(), "--to", &project.public], &variables)
+    };
+
+    publish().exits(3).fails_with("cannot read the git tags of `git+https://git.example/acme/former`");
+    project.git(&["clone", "--quiet", "--bare", "--no-tags", ".", "../former"]);
+    publish().exits(3).fails_with("differ in `refs/tags/v1.0.0`");
+    project.assert_public(&[("1.0.0", None)]);
+
+    project.git(&["push", "--quiet", "../former", "v1.0.0"]);
+    publish().exits(0);
+    project.assert_public(&[("1.0.0", Some(&release))]);
+}
+
+#[test]
+fn a_login_in_the_source_is_not_printed() {
+    let project = Project::start(VERSION_RULES);
+    let source = format!("http://user:s3cret@{}/acme/app.git", project.env.host());
+    let publish =
+        ["publish", &project.env.repository(), "--to", &project.public, "--source", &source, "--verbose"];
+    let output = project.operate(&publish).exits(3).notes("cannot read the git tags");
+    assert!(!output.stderr.contains("s3cret"), "{}", output.stderr);
+}
+
+#[test]
+fn the_variables_for_one_promotion_are_ignored() {
+    let project = Project::start(VERSION_RULES);
+    let [older, newest] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    let variables = [
+        ("QUORATE_PROMOTE_TAG", "edge"),
+        ("QUORATE_PROMOTE_REF", "v1.0.0"),
+        ("QUORATE_ALLOW_ROLLBACK", "true"),
+        ("QUORATE_EXPECT_COMMIT", older.commit.as_str()),
+        ("QUORATE_EXPECT_OLD", "latest=absent"),
+        ("QUORATE_UNTAG", "git-1"),
+        ("QUORATE_WAIT", "no duration"),
+    ];
+    project.run_with(&[], &variables).exits(0);
+    project.assert_public(&[("1.0.0", Some(&older)), ("latest", Some(&newest)), ("edge", None)]);
+}
+
+#[test]
+fn each_promotion_gets_the_options_of_the_run() {
+    let project = Project::start(VERSION_RULES);
+    let old = project.build(MAIN);
+    project.force_public_tag(&old, "latest");
+    let release = project.release("1.0.0");
+
+    let report = project.publish_nothing(1, &[]);
+    assert_eq!(list_offers(&report), ["1.0.0 refused tag-unverified"]);
+    assert!(
+        report["offers"][0]["error"]["hint"]
+            .as_str()
+            .unwrap()
+            .ends_with(&format!("--adopt {}", old.release.digest))
+    );
+
+    let options = ["--adopt", &old.release.digest, "--quorum", "3"];
+    assert_eq!(project.publish_nothing(1, &options)["offers"][0]["verdict"], "short");
+
+    let votes = format!("{}/home/votes", project.env.host());
+    let to_own_repository = [&release.list_options()[..], &["--votes-to", &votes]].concat();
+    project.env.attest_platforms(&release.release, "basement", &to_own_repository).exits(0);
+    project.env.quorate(&["key", "generate", "record.key"]).exits(0);
+    let more = ["--votes-from", &votes, "--record", "--key", "record.key"];
+    assert!(project.run(&[&options[..], &more].concat()).exits(0).stdout.contains("✓ record"));
+    project.operate(&["verify", &project.public_image("latest"), "--quorum", "3"]).exits(0);
+}
+
+#[test]
+fn a_release_log_needs_its_key() {
+    let project = Project::start(VERSION_RULES);
+    let witness = Witness::start("witness.test");
+    let line = project.env.quorate(&["anchor", "key", &project.public, "releases.key"]).exits(0).stdout;
+    witness.add_log(line.strip_prefix("log ").unwrap().trim());
+    fs::write(
+        project.env.path("releases.tlog"),
+        format!("{line}witness one {} {}\nquorum one\n", witness.key(), witness.url()),
+    )
+    .unwrap();
+    project.extend_public_policy("[[anchor]]\nlog = \"releases.tlog\"\nmax_age = \"7d\"");
+    let [older, newest] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+
+    let output = project.run(&[]);
+    assert!(output.code != 0 && output.stdout.contains("--release-log-key"), "{}", output.stdout);
+    project.assert_public(&[("1.1.0", None)]);
+
+    project.publish(0, &["--release-log-key", "releases.key"]);
+    project.assert_public(&[("1.0.0", Some(&older)), ("latest", Some(&newest))]);
+    project.publish_nothing(0, &["--all", "--release-log-key", "releases.key"]);
+}
