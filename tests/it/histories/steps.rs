@@ -152,6 +152,10 @@ pub enum Action {
     Status(AfterStatus),
     /// One run of the scheduled job. A fault hits its first promotion, and then the next run follows.
     ScheduledJob,
+    /// One run of `publish` from the origin to the mirror. After a fault, the next run follows.
+    Publish {
+        covers_all: bool,
+    },
     /// Delete the git tag of the build on the forge.
     DeleteGitTag,
     EditPolicy(PolicyEdit),

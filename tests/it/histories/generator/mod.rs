@@ -4,6 +4,7 @@ mod choices;
 mod events;
 mod mistakes;
 mod moves;
+mod publisher;
 mod scheduled_job;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -100,6 +101,7 @@ pub fn generate_history(seed: u64) -> History {
     generator.add_builds();
     generator.add_status_steps();
     generator.add_scheduled_jobs();
+    generator.add_publisher();
     History { setup, steps: generator.steps }
 }
 

@@ -51,7 +51,7 @@ impl Generator {
     }
 
     /// A kill or an outage between the writes of a promotion.
-    fn choose_interruption(&mut self) -> Fault {
+    pub(super) fn choose_interruption(&mut self) -> Fault {
         let trigger = Trigger { requests: Requests::Writes, skip: self.random.draw_below(5) };
         let kill = Fault::Signal { trigger, signal: Signal::KILL };
         self.random.pick(&[

@@ -8,6 +8,7 @@ mod edit;
 mod moves;
 mod other_tool;
 mod promote;
+mod publish;
 mod scheduled_job;
 mod status;
 mod wait;
@@ -150,6 +151,7 @@ impl<'a> Player<'a> {
             Action::CheckGitTag => self.check_git_tag(step.build),
             Action::Status(after) => self.status(step, *after),
             Action::ScheduledJob => self.run_scheduled_job(step),
+            Action::Publish { covers_all } => self.publish(step, *covers_all),
             Action::DeleteGitTag => self.delete_git_tag(step.build),
             Action::EditPolicy(edit) => self.edit_policy(step.build, *edit),
             Action::EditRegistry(edit) => self.edit_registry(step.build, edit),

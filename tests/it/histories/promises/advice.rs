@@ -34,6 +34,8 @@ impl Advice {
     pub fn list(outcome: &Outcome, host: &str) -> Vec<Self> {
         let report: Value = serde_json::from_str(&outcome.stdout).unwrap_or_default();
         let plan = match &report["repositories"][0] {
+            // `publish` prints the remedies of `status`.
+            Value::Null if report["check"].is_object() => ShownPlan::Status,
             Value::Null => ShownPlan::None,
             repository if repository["releases"][0]["job"].is_object() => ShownPlan::ScheduledJob,
             _ => ShownPlan::Status,

@@ -18,6 +18,7 @@ pub mod build;
 pub mod check;
 pub mod disputes;
 pub mod promote;
+pub mod publish;
 pub mod recovery;
 pub mod scheduled_job;
 pub mod status;
@@ -83,6 +84,12 @@ pub enum Promise {
     JobUndoesNoRollback,
     /// The scheduled job promotes each late version, or fails. After an interruption, it completes `latest`, or fails.
     JobHidesNothing,
+    /// `publish` only writes to the public repository, and only tags that `verify` approves (invariant 49).
+    PublishWritesApprovedTags,
+    /// `publish` only creates the tag of a version that the build repository and git have (invariant 49).
+    PublishFollowsGit,
+    /// After exit code 0 of `publish --all`, `status` marks nothing in the public repository (invariant 49).
+    PublishHidesNothing,
 }
 
 #[derive(Debug, PartialEq)]
