@@ -1,9 +1,10 @@
-# .github/workflows/publish.yml of a private repository with the files `publish`, `quorate` and `quorate.toml`, and the
-# public keys of the builders. The project's CI must have no access to this repository.
+# .github/workflows/publish.yml of a private repository with the files `quorate` and `quorate.toml`, and the public keys of
+# the builders. The project's CI must have no access to this repository.
 name: publisher
 on:
   schedule:
     - cron: 23 * * * *
+    - cron: 53 4 * * 1
   workflow_dispatch:
 concurrency: publish
 permissions: {}
@@ -20,6 +21,8 @@ jobs:
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with: { persist-credentials: false }
-      - run: PATH="$PWD:$PATH" ./publish
+      - run: ./quorate publish "$BUILD" --to "$PUBLIC" --source "$SOURCE"
         env:
           GITHUB_TOKEN: ${{ github.token }}
+          # The weekly run, and each run that you start by hand, has `--all`.
+          QUORATE_PUBLISH_ALL: ${{ github.event.schedule != '23 * * * *' }}

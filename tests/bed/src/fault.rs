@@ -1,6 +1,6 @@
 //! Faults that tests add to a server.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -53,6 +53,9 @@ pub enum FaultAction {
     AfterWriteHang,
     /// Return an HTML page with status 200, like a captive portal or a misconfigured proxy.
     Html,
+    /// Docker Hub's limit on pulls. Each response states the remaining pulls, and each successful GET request uses one. Without
+    /// one, such a request gets a 429.
+    PullQuota { limit: usize, remaining: Arc<AtomicUsize> },
 }
 
 /// Holds requests until a test opens it, so that the test can act between two requests of a client.

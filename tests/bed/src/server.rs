@@ -242,6 +242,7 @@ impl ServerState {
         let latency = *self.latency.lock().expect("nothing panics with it");
         sleep(latency).await;
 
+        let is_get = head.method == http::Method::GET;
         let real = (self.handler)(http::Request::from_parts(head, body));
         let mut cut = false;
         let response = match action {
@@ -251,6 +252,9 @@ impl ServerState {
                 "text/html; charset=utf-8",
                 "<!DOCTYPE html><title>Sign in</title><p>Sign in to continue.</p>\n",
             )),
+            Some(FaultAction::PullQuota { limit, remaining }) => {
+                count_pull(real.await, is_get, limit, &remaining)
+            }
             Some(FaultAction::Hang) => pending().await,
             Some(FaultAction::Reset) => return Err(NoResponse::Reset),
             Some(FaultAction::Delay(duration)) => {
@@ -301,6 +305,29 @@ pub(crate) fn to_response(answer: &CannedResponse) -> Response<Bytes> {
             HeaderName::try_from(name).expect("a fault has real header names"),
             HeaderValue::from_str(value).expect("a fault has real header values"),
         );
+    }
+    response
+}
+
+fn count_pull(
+    mut response: Response<Bytes>,
+    is_get: bool,
+    limit: usize,
+    remaining: &AtomicUsize,
+) -> Response<Bytes> {
+    let take_pull =
+        || remaining.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |count| count.checked_sub(1));
+    if is_get && response.status().is_success() && take_pull().is_err() {
+        return to_response(
+            &CannedResponse::registry_error(429, "TOOMANYREQUESTS").header("retry-after", "21600"),
+        );
+    }
+
+    for (name, count) in
+        [("ratelimit-limit", limit), ("ratelimit-remaining", remaining.load(Ordering::SeqCst))]
+    {
+        let value = HeaderValue::from_str(&format!("{count};w=21600")).expect("a number is a header value");
+        response.headers_mut().insert(name, value);
     }
     response
 }

@@ -1,16 +1,19 @@
-//! The script of `examples/publisher`, between two real registries. CI has no login for the public one.
+//! `quorate publish` between two real registries. CI has no login for the public one.
 
 mod project;
 pub(crate) mod workflow;
 
 use std::fs;
+use std::ops::Range;
 use std::path::Path;
+use std::sync::Arc;
 
 use libtest_mimic::Trial;
-use quorate_bed::Fault;
+use quorate_bed::{Fault, FaultAction};
+use quorate_support::ProgramOutput;
 use quorate_support::peers::{Peer, Peers};
 
-use self::project::{Candidate, EXAMPLE, PublishedProject, VERSION_RULES};
+use self::project::{Candidate, EXAMPLE, PublishedProject, RELEASED_SCRIPT, VERSION_RULES};
 
 const MAIN: &str = "refs/heads/main";
 const BRANCH_RULES: &str = r#"tag = [
@@ -25,9 +28,11 @@ const RULES_WITH_V: &str = r#"tag = [
 /// A name, the tag rules of the project, and the test.
 type Scenario = (&'static str, &'static str, fn(&mut PublishedProject));
 
-const SCENARIOS: [Scenario; 13] = [
+const SCENARIOS: [Scenario; 15] = [
     ("only_approved_releases_reach_the_public_tags", VERSION_RULES, play_eleven_steps),
-    ("an_idle_run_grows_linearly", VERSION_RULES, count_idle_requests),
+    ("an_idle_run_is_cheap", VERSION_RULES, count_idle_requests),
+    ("a_company_copies_a_project_with_old_versions", VERSION_RULES, copy_foreign_project),
+    ("the_released_script_still_works", VERSION_RULES, run_released_script),
     ("a_project_moves_with_its_releases", VERSION_RULES, move_project),
     ("only_the_commit_of_the_git_tag_is_published", VERSION_RULES, replace_commit),
     ("a_withdrawn_version_is_skipped", VERSION_RULES, withdraw_before_publication),
@@ -38,7 +43,7 @@ const SCENARIOS: [Scenario; 13] = [
     ("image_tags_with_a_v", RULES_WITH_V, publish_tags_with_v),
     ("votes_in_the_repository_of_a_builder", VERSION_RULES, read_votes_from_builder),
     ("latest_follows_a_branch", BRANCH_RULES, follow_branch),
-    ("the_service_has_all_settings", VERSION_RULES, run_with_settings_of_service),
+    ("the_services_have_all_settings", VERSION_RULES, run_with_settings_of_services),
 ];
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -47,7 +52,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             test(&mut PublishedProject::start(programs, rules));
         })
     };
-    SCENARIOS.map(to_trial).into()
+    // Its 200 releases take several minutes.
+    let slow = to_trial(("an_idle_run_for_200_releases", VERSION_RULES, count_idle_requests_of_old_project));
+    SCENARIOS.map(to_trial).into_iter().chain([slow.with_ignored_flag(true)]).collect()
 }
 
 #[track_caller]
@@ -57,13 +64,20 @@ fn assert_public(project: &PublishedProject, tags: &[(&str, Option<&Candidate>)]
     }
 }
 
+/// Asserts that the report contains `text`, wherever its lines break.
+#[track_caller]
+fn assert_prints(output: &ProgramOutput, text: &str) {
+    let words: Vec<_> = output.stdout.split_whitespace().collect();
+    assert!(words.join(" ").contains(text), "{text:?} is not in: {}", output.stdout);
+}
+
 fn play_eleven_steps(project: &mut PublishedProject) {
     // 1. The public `latest` is from before `quorate`.
     let public_latest = format!("{}:latest", project.public);
     let old = project.build_commit(MAIN);
     project.copy_with_skopeo("user", &old, &public_latest).exits(0);
     let first = project.release("1.0.0");
-    project.publish_nothing(1, &old).notes("tag-unverified");
+    assert_prints(&project.publish_nothing(1, &old), "tag-unverified");
 
     // 2. The operator lets one run replace it.
     project.set("QUORATE_ADOPT", &old.digest);
@@ -88,11 +102,14 @@ fn play_eleven_steps(project: &mut PublishedProject) {
     // 5. CI tags it, and cannot do so in the public repository.
     project.force_build_tags(&late, &["1.3.0", "latest"]);
     project.copy_with_skopeo("", &late, &public_latest).exits(1).notes("invalid username/password");
-    project.publish_nothing(1, &newest).notes("1 vote is missing");
+    assert_prints(&project.publish_nothing(1, &newest), "1 vote is missing");
 
     // 6. CI puts an old release under these tags.
     project.force_build_tags(&first, &["1.3.0", "latest"]);
-    project.publish_nothing(1, &newest).notes("1.3.0 is not published").notes("commit-unexpected");
+    assert_prints(
+        &project.publish_nothing(1, &newest).notes("`1.3.0` is not published"),
+        "commit-unexpected",
+    );
 
     // 7. The second vote arrives.
     project.force_build_tags(&late, &["1.3.0"]);
@@ -103,13 +120,13 @@ fn play_eleven_steps(project: &mut PublishedProject) {
     // 8. A builder dissents after CI has promoted.
     project.dissent(&project.release("1.4.0"));
     let fixed = project.release("1.4.1");
-    project.publish(1, &fixed).notes("a builder dissents");
+    assert_prints(&project.publish(1, &fixed), "a builder dissents");
     assert_public(project, &[("1.4.0", None)]);
 
     // 9. The project gives up that version, and the operator rolls back.
     project.git(&["tag", "--delete", "v1.4.0"]);
     project.roll_back("1.3.0");
-    project.publish_nothing(1, &late).notes("quorate policy withdraw");
+    assert_prints(&project.publish_nothing(1, &late), "quorate policy withdraw");
 
     // 10. The operator withdraws the release.
     project.withdraw(&format!("{}:1.4.1", project.public));
@@ -127,29 +144,105 @@ fn play_eleven_steps(project: &mut PublishedProject) {
     assert_public(project, &[("1.5.0", Some(&corrected)), ("1.50.0", None), ("1.50", None)]);
 
     project.roll_back("1.3.0");
-    project.publish_nothing(1, &late).notes("withdraw 1.5.0");
+    assert_prints(&project.publish_nothing(1, &late), "withdraw 1.5.0");
 }
 
-/// `examples/publisher/README.md` states these numbers. The releases are in lines of three.
-fn count_idle_requests(project: &mut PublishedProject) {
-    let mut released = 0;
-    let [few, many] = [3, 30].map(|count| {
-        let versions = (released..count).map(|number| format!("1.{}.{}", number / 3, number % 3));
-        let releases: Vec<_> = versions.map(|version| project.release(&version)).collect();
-        released = count;
-        project.publish(0, releases.last().unwrap());
+/// Releases and publishes versions in lines of three, until there are `count`.
+fn publish_releases(project: &PublishedProject, numbers: Range<usize>) {
+    let releases: Vec<_> =
+        numbers.map(|number| project.release(&format!("1.{}.{}", number / 3, number % 3))).collect();
+    project.run_as_operator(&[
+        "publish",
+        &project.build,
+        "--to",
+        &project.public,
+        "--source",
+        &project.settings["SOURCE"],
+        "--all",
+    ]);
+    assert_public(project, &[("latest", releases.last())]);
+}
 
-        project.run_script().exits(0);
-        let (build, public) =
-            (project.build_registry.front.requests(), project.public_registry.front.requests());
-        let is_manifest = |path: &str| path.contains("/manifests/");
-        let pulls =
-            public.iter().filter(|it| it.method == "GET" && it.status == Some(200) && is_manifest(&it.path));
-        let total = build.len() + public.len() + project.tokens.request_count();
-        eprintln!("{count} releases: {total} requests, {} manifests from the public registry", pulls.count());
-        total
-    });
-    assert!(many <= 10 * few, "{few} requests for 3 releases, and {many} for 30");
+/// `examples/publisher/README.md` states these numbers.
+fn check_idle_run(project: &PublishedProject, releases: usize, max_requests: usize) {
+    project.run_publisher().exits(0);
+    let (requests, pulls) = project.count_requests();
+    eprintln!("{releases} releases: {requests} requests, {pulls} manifests from the public registry");
+    assert!(requests <= max_requests, "{requests} requests for {releases} releases");
+}
+
+fn count_idle_requests(project: &mut PublishedProject) {
+    publish_releases(project, 0..3);
+    check_idle_run(project, 3, 150);
+    publish_releases(project, 3..30);
+    check_idle_run(project, 30, 600);
+
+    // Docker Hub's quota for a free account, which six hourly runs share.
+    let quota = FaultAction::PullQuota { limit: 200, remaining: Arc::new(200.into()) };
+    project.public_registry.front.add_fault(Fault::new(quota).path("/manifests/"));
+    for _ in 0..6 {
+        project.run_publisher().exits(0);
+        let (requests, pulls) = project.count_requests();
+        eprintln!("with a quota: {requests} requests, {pulls} manifests from the public registry");
+    }
+}
+
+fn count_idle_requests_of_old_project(project: &mut PublishedProject) {
+    publish_releases(project, 0..200);
+    check_idle_run(project, 200, 2_000);
+}
+
+/// A company copies the releases of a project that had no votes at first. It changes nothing there.
+fn copy_foreign_project(project: &mut PublishedProject) {
+    let force_version = |version: &str| {
+        let candidate = project.build_commit(&format!("refs/tags/v{version}"));
+        project.force_build_tags(&candidate, &[version]);
+        candidate
+    };
+    force_version("0.8.0");
+    project.vote(&force_version("0.9.0"), "github", &[]);
+    let [first, second] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+
+    let policy = project.ci.path("publisher/quorate.toml");
+    let only_upstream =
+        fs::read_to_string(&policy).unwrap().replace(&format!("[\"{}\", ", project.public), "[");
+    fs::write(&policy, only_upstream).unwrap();
+    project.set("QUORATE_PUBLISH_ALL", "true");
+    project.publish(0, &second).notes("`0.9.0` and `0.8.0` are skipped");
+    assert_public(project, &[("0.8.0", None), ("0.9.0", None), ("1.0.0", Some(&first))]);
+
+    project.settings.remove("QUORATE_PUBLISH_ALL");
+    project.publish_nothing(0, &second);
+
+    let unvoted = project.build_commit("refs/tags/v1.2.0");
+    project.force_build_tags(&unvoted, &["1.2.0"]);
+    assert_prints(&project.publish_nothing(1, &second), "quorate policy withdraw");
+    project.withdraw(&format!("{}@{}", project.build, unvoted.digest));
+    project.publish_nothing(0, &second);
+}
+
+/// Projects have copied the script of 0.7.0, so it must work with today's program.
+fn run_released_script(project: &mut PublishedProject) {
+    RELEASED_SCRIPT.clone_into(&mut project.command);
+    let [good, broken] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    assert_prints(&project.publish(0, &broken), "versions: 2 in git, 2 of them in");
+    project.publish_nothing(0, &broken);
+
+    let older_line = project.release("0.9.0");
+    project.kill_run_before("0.9", 1);
+    project.publish(0, &broken);
+    assert_public(project, &[("0.9", Some(&older_line))]);
+
+    let late = project.build_commit("refs/tags/v1.2.0");
+    project.vote(&late, "github", &[]);
+    project.force_build_tags(&late, &["1.2.0"]);
+    project.publish_nothing(1, &broken).notes("1 vote is missing");
+    project.git(&["tag", "--delete", "v1.2.0"]);
+
+    project.roll_back("1.0.0");
+    project.publish_nothing(1, &good).notes("quorate policy withdraw");
+    project.withdraw(&format!("{}:1.1.0", project.public));
+    project.publish_nothing(0, &good);
 }
 
 /// The order of the guide: CI has released into the public repository, and then loses its login.
@@ -162,7 +255,7 @@ fn move_project(project: &mut PublishedProject) {
     project.build = build;
     project.write_ci_policy(&project.build);
     fs::remove_file(project.ci.auth_file()).unwrap();
-    assert!(project.publish_nothing(0, &before).stdout.contains("has no release yet"));
+    project.publish_nothing(0, &before).notes("has no release yet");
 
     let backport = project.release("1.4.3");
     project.publish(0, &before);
@@ -187,7 +280,7 @@ fn replace_commit(project: &mut PublishedProject) {
     for name in ["1.1.0", "x/refs/tags/v1.1.0", "v1.1.0@x"] {
         project.git(&["tag", name, &replaced.commit]);
     }
-    project.publish_nothing(1, &first).notes("commit-unexpected");
+    assert_prints(&project.publish_nothing(1, &first), "commit-unexpected");
 
     project.force_build_tags(&corrected, &["1.1.0"]);
     project.publish(0, &corrected);
@@ -201,8 +294,7 @@ fn replace_commit(project: &mut PublishedProject) {
 fn withdraw_before_publication(project: &mut PublishedProject) {
     let [good, broken] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
     project.withdraw(&format!("{}:1.1.0", project.build));
-    let output = project.publish(0, &good);
-    assert!(output.stdout.contains("note: 1.1.0 is skipped: it is withdrawn"), "{}", output.stdout);
+    project.publish(0, &good).notes("`1.1.0` is skipped: the release is withdrawn");
     assert_public(project, &[("1.1.0", None)]);
 
     project.write_publisher_policy("");
@@ -210,7 +302,7 @@ fn withdraw_before_publication(project: &mut PublishedProject) {
 
     // Users get a published release until the operator moves the tag.
     project.withdraw(&format!("{}:1.1.0", project.public));
-    project.publish_nothing(1, &broken).notes("latest is not approved");
+    project.publish_nothing(1, &broken).notes("`latest` is wrong");
     project.run_as_operator(&["promote", &format!("{}:1.0.0", project.public)]);
     project.publish_nothing(0, &good);
 }
@@ -224,11 +316,12 @@ fn fail_reads(project: &mut PublishedProject) {
         (build, Fault::status(403)),
         (build, Fault::status(403).path("/manifests/1.0.0")),
         (build, Fault::proxy_not_found().path("/acme/")),
-        (public, Fault::status(403).path("/manifests/1.1.0").times(1)),
+        (public, Fault::status(403).path("/manifests/1.1.0")),
     ] {
         front.add_fault(fault.clone());
-        let output = project.publish_nothing(1, &newest);
-        assert!(!output.stdout.contains("no release yet") && output.stderr.contains("error: "), "{fault:?}");
+        let output = project.run_publisher().exits(3);
+        assert!(public.writes().is_empty(), "{fault:?}");
+        assert!(!output.stderr.contains("no release yet") && output.stderr.contains("error: "), "{fault:?}");
         front.clear_faults();
     }
     project.publish_nothing(0, &newest);
@@ -236,55 +329,56 @@ fn fail_reads(project: &mut PublishedProject) {
 
 fn count_versions(project: &mut PublishedProject) {
     let run = |project: &PublishedProject, text: &str| {
-        let output = project.run_script().exits(0);
-        assert!(output.stdout.contains(text), "{text:?} is not in: {}", output.stdout);
+        assert_prints(&project.run_publisher().exits(0), text);
     };
-    run(project, "versions: 0 in git, 0 of them in");
+    run(project, "versions: 0 in git, 0 in");
 
     let candidate = project.build_commit("refs/tags/v1.0.0-rc.1");
-    run(project, "has no release yet");
+    project.run_publisher().exits(0).notes("has no release yet");
     assert_public(project, &[("latest", None)]);
 
     project.approve(&candidate);
-    run(project, "versions: 1 in git, 1 of them in");
+    run(project, "versions: 1 in git, 1 in");
     assert_public(project, &[("1.0.0-rc.1", Some(&candidate)), ("latest", None)]);
 
     project.set("BUILD", &format!("{}-misspelt", project.build));
-    run(project, "versions: 1 in git, 0 of them in");
+    project.run_publisher().exits(2).notes("is not in the `names`");
+    project.set("BUILD", &project.build.clone());
 
     project.set("SOURCE", &project.ci.path("misspelt").display().to_string());
-    project.run_script().exits(1).notes("misspelt");
+    project.run_publisher().exits(3).notes("misspelt");
 }
 
 fn interrupt_runs(project: &mut PublishedProject) {
     let [_, newest] = ["1.1.0", "1.2.0"].map(|version| project.release(version));
     project.publish(0, &newest);
-    let complete = |error: &str| {
-        let command = error.lines().find_map(|line| line.strip_prefix("  quorate promote ")).unwrap();
+    let complete = |report: &str| {
+        let report = report.replace("\\\n  ", "");
+        let command = report.lines().find_map(|line| line.strip_prefix("quorate promote ")).unwrap();
         let arguments: Vec<_> = ["promote"].into_iter().chain(command.split(' ')).collect();
         project.run_as_operator(&arguments);
     };
 
     // A missing tag cannot be a rollback.
     let older_line = project.release("1.0.0");
-    project.kill_script_before("1.0", 1);
+    project.kill_run_before("1.0", 1);
     assert_public(project, &[("1.0.0", Some(&older_line)), ("1.0", None)]);
     project.publish(0, &newest);
     assert_public(project, &[("1.0", Some(&older_line))]);
 
     let backport = project.release("1.1.1");
-    project.kill_script_before("1.1", 1);
-    complete(&project.publish_nothing(1, &newest).notes("`1.1`").stderr);
+    project.kill_run_before("1.1", 1);
+    complete(&project.publish_nothing(1, &newest).notes("`1.1`").stdout);
     project.publish_nothing(0, &newest);
     assert_public(project, &[("1.1", Some(&backport))]);
 
     let next = project.release("1.2.1");
-    project.kill_script_before("1.2.1", 0);
+    project.kill_run_before("1.2.1", 0);
     project.publish(0, &next);
 
     let last = project.release("1.3.0");
-    project.kill_script_before("latest", 0);
-    complete(&project.publish(1, &next).notes("`latest`").stderr);
+    project.kill_run_before("latest", 0);
+    complete(&project.publish(1, &next).notes("`latest`").stdout);
     project.publish_nothing(0, &last);
 }
 
@@ -294,7 +388,7 @@ fn release_backport_after_rollback(project: &mut PublishedProject) {
     project.roll_back("1.0.0");
 
     let backport = project.release("1.0.1");
-    project.publish(1, &good).notes("withdraw 1.1.0");
+    assert_prints(&project.publish(1, &good), "withdraw 1.1.0");
     assert_public(project, &[("1.0.1", Some(&backport)), ("1.0", Some(&backport))]);
 
     project.publish(0, &project.release("1.1.1"));
@@ -309,7 +403,6 @@ fn publish_tags_with_v(project: &mut PublishedProject) {
     project.publish_nothing(1, &good);
 
     let without_v = project.release_ref("refs/tags/1.2.0");
-    project.set("GIT_TAG_PREFIX", "");
     project.publish(0, &without_v);
 }
 
@@ -323,7 +416,7 @@ fn read_votes_from_builder(project: &mut PublishedProject) {
     project.vote(&second, "garnix", &["--votes-to", &votes]);
     project.ci.environment.push(("QUORATE_VOTES_FROM", votes.clone().into()));
     project.promote_in_ci(&second);
-    project.publish_nothing(1, &first).notes("1 vote is missing");
+    assert_prints(&project.publish_nothing(1, &first), "1 vote is missing");
 
     project.set("QUORATE_VOTES_FROM", &votes);
     project.publish(0, &second);
@@ -347,9 +440,9 @@ fn follow_branch(project: &mut PublishedProject) {
 
     let unapproved = project.build_commit(MAIN);
     project.vote(&unapproved, "github", &[]);
-    for forced in [&unapproved, &good] {
+    for (forced, code) in [(&unapproved, 1), (&good, 0)] {
         project.force_build_tags(forced, &["latest"]);
-        project.publish_nothing(1, &head);
+        project.publish_nothing(code, &head);
     }
 
     // The rollback of the guide.
@@ -362,21 +455,38 @@ fn follow_branch(project: &mut PublishedProject) {
     project.publish(0, &project.release_ref(MAIN));
 }
 
-/// Replaces the addresses and folders in the unit, as systemd does not run here.
-fn run_with_settings_of_service(project: &mut PublishedProject) {
+/// Replaces the addresses and folders in the units, as systemd does not run here.
+fn run_with_settings_of_services(project: &mut PublishedProject) {
     let folder = project.ci.path("publisher").display().to_string();
-    let unit = fs::read_to_string(Path::new(EXAMPLE).join("quorate-publish.service")).unwrap();
-    let unit = (unit.replace("https://github.com/acme/app", &project.settings["SOURCE"]))
-        .replace("ghcr.io/acme/app-build", &project.build)
-        .replace("ghcr.io/acme/app", &project.public)
+    let (source, build, public) =
+        (project.settings["SOURCE"].clone(), project.build.clone(), project.public.clone());
+    let read = |name: &str| {
+        (fs::read_to_string(Path::new(EXAMPLE).join(name))
+            .unwrap()
+            .replace("https://github.com/acme/app", &source))
+        .replace("ghcr.io/acme/app-build", &build)
+        .replace("ghcr.io/acme/app", &public)
         .replace("/etc/quorate-publish", &folder)
+        .replace("/usr/local/bin/", "")
         .replace("%d", &folder)
-        .replace("%C", &folder);
+        .replace("%C/%N", &folder)
+    };
 
-    project.settings.retain(|name, _| name == "QUORATE_TRUSTED_ROOT");
-    for setting in unit.lines().filter_map(|line| line.strip_prefix("Environment=")) {
-        let (name, value) = setting.split_once('=').unwrap();
-        project.set(name, value);
+    for (name, version) in [("quorate-publish-all.service", "1.0.0"), ("quorate-publish.service", "1.1.0")] {
+        let (unit, settings) = (read(name), read("settings"));
+        assert!(unit.contains(&format!("EnvironmentFile={folder}/settings")), "{unit}");
+
+        project.settings.retain(|name, _| name == "QUORATE_TRUSTED_ROOT");
+        for setting in
+            unit.lines().filter_map(|line| line.strip_prefix("Environment=")).chain(settings.lines())
+        {
+            let (name, value) = setting.split_once('=').unwrap();
+            project.set(name, value);
+        }
+        unit.lines()
+            .find_map(|line| line.strip_prefix("ExecStart="))
+            .unwrap()
+            .clone_into(&mut project.command);
+        project.publish(0, &project.release(version));
     }
-    project.publish(0, &project.release("1.0.0"));
 }

@@ -16,6 +16,9 @@ use quorate_support::{NAR_HASH, ProgramOutput, build_image, clean_command, quora
 use serde_json::Value;
 
 pub(super) const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/publisher");
+/// The script of 0.7.0, which projects have copied.
+pub(super) const RELEASED_SCRIPT: &str =
+    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/publisher/a5e97e25.sh");
 const BUILD_PATH: &str = "acme/app-build";
 
 pub(super) const VERSION_RULES: &str = r#"tag = [
@@ -65,6 +68,8 @@ pub(super) struct PublishedProject {
     pub(super) public: String,
     /// The variables of the publisher.
     pub(super) settings: BTreeMap<String, String>,
+    /// The program and the arguments of a run. `${NAME}` stands for a variable.
+    pub(super) command: String,
     rules: String,
     skopeo: PathBuf,
 }
@@ -83,6 +88,7 @@ impl PublishedProject {
             public_registry,
             tokens,
             settings: BTreeMap::new(),
+            command: "quorate publish ${BUILD} --to ${PUBLIC} --source ${SOURCE}".to_owned(),
             rules: rules.to_owned(),
             skopeo: skopeo.to_owned(),
         };
@@ -142,6 +148,15 @@ impl PublishedProject {
 
     pub(super) fn git(&self, arguments: &[&str]) -> String {
         run_git(&self.ci.path("source"), arguments)
+    }
+
+    /// The number of requests in the last run, and of the manifests that it has downloaded from the public registry.
+    pub(super) fn count_requests(&self) -> (usize, usize) {
+        let (build, public) = (self.build_registry.front.requests(), self.public_registry.front.requests());
+        let pulls = public
+            .iter()
+            .filter(|it| it.method == "GET" && it.status == Some(200) && it.path.contains("/manifests/"));
+        (build.len() + public.len() + self.tokens.request_count(), pulls.count())
     }
 
     /// Commits, and pushes the images and their index. `git_ref` is created if it is a git tag.
@@ -259,6 +274,17 @@ impl PublishedProject {
         command
     }
 
+    /// The command of a run, with its variables replaced as systemd does.
+    fn run_command(&self) -> Command {
+        let mut words = self.command.split(' ').map(|word| {
+            let variable = word.strip_prefix("${").and_then(|name| name.strip_suffix('}'));
+            variable.map_or(word, |name| &self.settings[name])
+        });
+        let mut command = self.publisher_command(Path::new(words.next().unwrap()));
+        command.args(words);
+        command
+    }
+
     /// The publisher's operator runs a command that must succeed.
     pub(super) fn run_as_operator(&self, arguments: &[&str]) -> String {
         String::from_utf8(run_successfully(self.publisher_command(quorate_program()).args(arguments)))
@@ -276,13 +302,12 @@ impl PublishedProject {
         self.run_as_operator(&["promote", &image, "--tag", "latest", "--allow-rollback"]);
     }
 
-    /// Runs the script. Afterwards, the registries and the token service have only its requests.
-    pub(super) fn run_script(&self) -> ProgramOutput {
+    /// Runs the publisher. Afterwards, the registries and the token service have only its requests.
+    pub(super) fn run_publisher(&self) -> ProgramOutput {
         self.build_registry.front.clear_requests();
         self.public_registry.front.clear_requests();
         self.tokens.clear_requests();
-        let output =
-            ProgramOutput::from_command(&mut self.publisher_command(&Path::new(EXAMPLE).join("publish")));
+        let output = ProgramOutput::from_command(&mut self.run_command());
         assert!(
             self.build_registry.front.writes().is_empty(),
             "the publisher only reads the build repository"
@@ -290,10 +315,10 @@ impl PublishedProject {
         output
     }
 
-    /// Runs the script, and checks its exit code and the image that a user then gets as `latest`.
+    /// Runs the publisher, and checks its exit code and the image that a user then gets as `latest`.
     #[track_caller]
     pub(super) fn publish(&self, code: i32, latest: &Candidate) -> ProgramOutput {
-        let output = self.run_script().exits(code);
+        let output = self.run_publisher().exits(code);
         assert_eq!(self.pull("latest").as_ref(), Some(&latest.digest), "{}{}", output.stdout, output.stderr);
         output
     }
@@ -306,18 +331,17 @@ impl PublishedProject {
         output
     }
 
-    /// Kills the script when it is about to write a tag. The first `skip` tags that begin with `tag` are written.
-    pub(super) fn kill_script_before(&self, tag: &str, skip: usize) {
+    /// Kills the publisher when it is about to write a tag. The first `skip` tags that begin with `tag` are written.
+    pub(super) fn kill_run_before(&self, tag: &str, skip: usize) {
         let gate = Gate::default();
         let front = &self.public_registry.front;
         front.add_fault(gate.fault().method("PUT").path(&format!("/manifests/{tag}")).skip(skip));
 
-        let mut command = self.publisher_command(&Path::new(EXAMPLE).join("publish"));
-        let mut script =
-            command.process_group(0).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        let mut command = self.run_command();
+        let mut run = command.process_group(0).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
         wait_until("the write of the tag", || gate.is_reached());
-        run_successfully(clean_command("bash").args(["-c", &format!("kill -KILL -- -{}", script.id())]));
-        script.wait().unwrap();
+        run_successfully(clean_command("bash").args(["-c", &format!("kill -KILL -- -{}", run.id())]));
+        run.wait().unwrap();
         front.clear_faults();
     }
 }

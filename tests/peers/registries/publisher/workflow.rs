@@ -29,9 +29,8 @@ fn publish_on_schedule(act: &Path) {
         "repository/quorate.toml",
         env.policy_text(2).replace(&format!("repository = \"{build}\""), &names),
     );
-    fs::copy(format!("{EXAMPLE}/publish"), checkout.path("repository/publish")).unwrap();
     env.write("repository/quorate", format!("#!/bin/sh\nexec '{}' \"$@\"\n", quorate_program().display()));
-    checkout.git(&["add", "--chmod=+x", "quorate.toml", "publish", "quorate"]);
+    checkout.git(&["add", "--chmod=+x", "quorate.toml", "quorate"]);
     checkout.git(&["commit", "--quiet", "--message", "Add the publisher"]);
     checkout.git(&["reset", "--quiet", "--hard"]);
     checkout.git(&["tag", "v1.5.0"]);
@@ -49,7 +48,7 @@ fn publish_on_schedule(act: &Path) {
         .replace("ghcr.io/acme/app", &public);
     env.write("publish.yml", workflow);
     let file = checkout.path("publish.yml");
-    checkout.run_for(&["schedule"], file.to_str().unwrap()).exits(0).logs("versions: 1 in git, 1 of them");
+    checkout.run_for(&["schedule"], file.to_str().unwrap()).exits(0).logs("versions: 1 in git, 1 in");
 
     assert_eq!(env.quorate(&["resolve", &format!("{public}:latest")]).exits(0).stdout.trim(), release.digest);
 }
