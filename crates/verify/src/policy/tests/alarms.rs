@@ -404,7 +404,7 @@ fn find_broken_promise(world: &World, tag: &str, approved: &[(u64, ReleaseVersio
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn fewer_operators_than_the_quorum_hide_no_refused_tag(events in vec(any_event(), 8..20), has_lines: bool) {
