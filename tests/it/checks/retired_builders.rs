@@ -1,6 +1,10 @@
 //! Advice only names builders whose signature would count now. Their earlier votes still count.
 
-use quorate_support::{Release, TestEnv};
+use std::fs;
+use std::process::Stdio;
+
+use quorate_support::waiting::wait_for_message;
+use quorate_support::{ProgramOutput, Release, TestEnv};
 use serde_json::json;
 
 use crate::promotion::former_release::edit_policy;
@@ -78,4 +82,29 @@ fn a_policy_that_lacks_a_new_builder_gets_the_advice_of_a_newer_one() {
     let (env, release) = start_with_one_vote(GARNIX_KEY);
     env.attest_platforms(&release, "next", &[]).exits(0);
     env.quorate(&["verify", &release.reference]).exits(1).notes("use its newer policy");
+}
+
+#[test]
+fn a_builder_with_a_new_key_is_waited_for_after_a_vote_of_its_revoked_key() {
+    let revoked = r#"{ key = "garnix.key.pub", revoked = { from = 2020-01-01T00:00:00Z } }"#;
+    for (keys, can_vote) in
+        [(revoked.to_owned(), false), (format!(r#"{revoked}, {{ key = "next.key.pub" }}"#), true)]
+    {
+        let (env, release) = start_with_one_vote(&format!("keys = [{keys}]"));
+        env.attest_all(&release, &["garnix", "basement"]);
+        edit_policy(&env, "quorum = 2", "quorum = 3");
+
+        let status = env.quorate(&["status", "-o", "json"]).exits(0).json();
+        let missing = if can_vote { json!(["garnix"]) } else { json!([]) };
+        assert_eq!(status["repositories"][0]["releases"][0]["votes"][0]["missing"], missing, "{status:#}");
+
+        let mut promote = env.command(&["promote", &release.reference, "--wait", "90s"]);
+        let mut waiting = promote.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        if can_vote {
+            wait_for_message(&mut waiting, "waiting");
+            fs::copy(env.path("next.key"), env.path("garnix.key")).unwrap();
+            env.attest_all(&release, &["garnix"]);
+        }
+        ProgramOutput::wait_for(waiting).exits(i32::from(!can_vote));
+    }
 }

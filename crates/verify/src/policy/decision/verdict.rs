@@ -169,13 +169,13 @@ impl VerdictOutcome {
 impl BuilderCell {
     /// Whether another statement of the builder can still count.
     pub fn can_still_count(&self) -> bool {
-        self.able && self.reason != Some(Reason::KeyRevoked)
+        self.able
     }
 
     /// Whether advice may ask the builder for a vote.
     #[doc(hidden)]
     pub fn can_vote_now(&self) -> bool {
-        self.is_able_now && self.can_still_count()
+        self.is_able_now
     }
 }
 
