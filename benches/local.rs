@@ -1,5 +1,5 @@
 //! What needs no network, beside the cryptography that it cannot do without, in one run:
-//! `cargo bench --bench local`.
+//! `cargo bench --bench local`. With `-- decision`, it only measures the decision.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the table is its result")]
@@ -39,15 +39,40 @@ fn main() {
     if !std::env::args().any(|argument| argument == "--bench") {
         return;
     }
-    println!("| | all of it | the cryptography alone | all / alone |");
-    println!("|---|---|---|---|");
-    measure_bundle();
-    measure_nar_hash();
-    println!();
+    if !std::env::args().any(|argument| argument == "decision") {
+        println!("| | all of it | the cryptography alone | all / alone |");
+        println!("|---|---|---|---|");
+        measure_bundle();
+        measure_nar_hash();
+        println!();
+    }
     println!("| the decision alone | it takes | a vote |");
     println!("|---|---|---|");
-    for votes in [100, 1_000, 10_000] {
-        measure_decision(votes);
+    for repetition in [Repetition::Branches, Repetition::Versions, Repetition::Commits] {
+        for votes in [100, 1_000, 10_000] {
+            measure_decision(votes, repetition);
+        }
+    }
+}
+
+/// Why one image has many votes.
+#[derive(Clone, Copy)]
+enum Repetition {
+    /// Each vote is for another branch of one commit.
+    Branches,
+    /// All builders vote for each of many versions of one commit.
+    Versions,
+    /// All builders vote for each of many commits, which have a version each.
+    Commits,
+}
+
+impl Repetition {
+    fn describe(self) -> &'static str {
+        match self {
+            Self::Branches => "branches of one commit",
+            Self::Versions => "versions of one commit",
+            Self::Commits => "commits",
+        }
     }
 }
 
@@ -149,8 +174,8 @@ fn measure_nar_hash() {
 }
 
 /// The decision over this many votes, each really signed and proven: ten builders that agree on one
-/// release, run again and again. Medians of 11 runs.
-fn measure_decision(votes: u32) {
+/// image, again and again. Medians of 11 runs.
+fn measure_decision(votes: u32, repetition: Repetition) {
     const BUILDERS: u32 = 10;
     const REPOSITORY: &str = "ghcr.io/acme/app";
     let config = br#"{"architecture":"amd64","os":"linux","rootfs":{"type":"layers","diff_ids":[]}}"#;
@@ -177,22 +202,25 @@ fn measure_decision(votes: u32) {
     let root =
         std::fs::read(Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/data/trusted_root.json")).unwrap();
     let trust = SigstoreTrust::new(&root, TransparencyRequirement::None).unwrap();
+    let commit_number = |n: u32| if matches!(repetition, Repetition::Commits) { n / BUILDERS } else { 0 };
     let statement = |n: u32| Statement {
         name: repository.clone(),
         subject: manifest.digest(),
         claim: StatementClaim::Build,
         build: BuildPredicate {
-            commit: "a".repeat(40).parse().unwrap(),
+            commit: format!("a{:039}", commit_number(n)).parse().unwrap(),
             system: "x86_64-linux".parse().unwrap(),
             content: BuildContent {
                 nar_hash: NarHash::from_bytes([1; 32]),
                 config_digest: Digest::of(config),
             },
             builder: format!("b{}", n % BUILDERS),
-            sequence: 1,
+            sequence: 1 + u64::from(commit_number(n)),
             source_uri: None,
-            // Each run is another statement.
-            git_ref: Some(format!("refs/heads/run-{n}")),
+            git_ref: Some(match repetition {
+                Repetition::Branches => format!("refs/heads/run-{n}"),
+                Repetition::Versions | Repetition::Commits => format!("refs/tags/v1.{}.0", n / BUILDERS),
+            }),
             target: None,
             remarks: BuildRemarks::default(),
         },
@@ -225,7 +253,8 @@ fn measure_decision(votes: u32) {
     times.sort();
     let each = times[5].as_secs_f64() / f64::from(votes);
     println!(
-        "| {votes} votes of {BUILDERS} builders | {} | {:.1} µs |",
+        "| {votes} votes of {BUILDERS} builders, for {} | {} | {:.1} µs |",
+        repetition.describe(),
         format_duration(times[5]),
         each * 1e6
     );

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -31,7 +32,8 @@ use super::{
 /// signer is verified, but that lacks a required log entry or time. Such an attestation never counts as a vote.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attestation<S = Statement> {
-    statement: S,
+    /// Shared, because a run holds each vote in several places.
+    statement: Arc<S>,
     signer: Signer,
     verified_times: Vec<Timestamp>,
     payload_digest: Digest,
@@ -82,7 +84,7 @@ impl VerifiedSignature {
 impl<S> Attestation<S> {
     fn new(statement: S, raw_bundle: &RawBundle, signature: VerifiedSignature) -> Self {
         Self {
-            statement,
+            statement: Arc::new(statement),
             signer: signature.signer,
             verified_times: signature.times,
             payload_digest: Digest::of(raw_bundle.payload()),
@@ -182,7 +184,7 @@ impl Attestation<super::Provenance> {
         let statement = super::Provenance::parse(payload).unwrap();
         let message = Digest::of(&pre_auth_encoding(payload));
         Self {
-            statement,
+            statement: Arc::new(statement),
             signer,
             verified_times: times,
             payload_digest: Digest::of(payload),
@@ -205,7 +207,7 @@ impl Attestation {
         let payload = statement.to_payload().unwrap_or_default();
         let (payload, message) = (Digest::of(&payload), Digest::of(&pre_auth_encoding(&payload)));
         Self {
-            statement,
+            statement: Arc::new(statement),
             signer,
             verified_times: times,
             payload_digest: payload,

@@ -48,11 +48,18 @@ pub(super) fn judge_commits<'a>(
     let is_about_index = |vote: &&Vote<'_>| {
         vote.statement.claim != StatementClaim::Build || collected.is_in_index(vote.statement.subject)
     };
+    let mut by_commit: BTreeMap<(u64, &CommitHash), Vec<&Vote<'_>>> = BTreeMap::new();
+    for vote in collected.votes.iter().filter(is_about_index) {
+        let build = &vote.statement.build;
+        by_commit.entry((build.sequence, &build.commit)).or_default().push(vote);
+    }
+
     let mut under_all_names: BTreeMap<_, JudgedGroup<'a>> = BTreeMap::new();
     for group in groups.keys() {
         under_all_names.entry(group.without_addresses()).or_insert_with(|| {
-            let of_release = collected.votes.iter().filter(|vote| group.is_same_release(vote.statement));
-            judge(&of_release.filter(is_about_index).collect::<Vec<_>>(), provenances_of(&group.commit))
+            let of_commit = by_commit.get(&(group.sequence, &group.commit)).into_iter().flatten().copied();
+            let of_release: Vec<_> = of_commit.filter(|vote| group.is_same_release(vote.statement)).collect();
+            judge(&of_release, provenances_of(&group.commit))
         });
     }
 
@@ -85,6 +92,11 @@ pub(super) fn list_other_dissents(
     releases: &[Release],
     reported: Option<&VoteGroup>,
 ) -> Vec<OtherDissent> {
+    let mut by_commit: BTreeMap<&CommitHash, Vec<_>> = BTreeMap::new();
+    for (group, judged) in commits {
+        by_commit.entry(&group.commit).or_default().push((group, judged));
+    }
+
     let mut dissents = Vec::new();
     let mut listed = BTreeSet::new();
     // `releases` has one release for each commit, in the same order.
@@ -109,7 +121,7 @@ pub(super) fn list_other_dissents(
                     (Some(other) == reported || release.group.target.is_none() && other.target.is_some())
                         && judged.has_statements(platform, builder, &statements)
                 };
-                if commits.iter().any(is_shown_with) {
+                if by_commit.get(&release.group.commit).into_iter().flatten().copied().any(is_shown_with) {
                     continue;
                 }
 

@@ -304,18 +304,14 @@ impl<'a> VoteSet<'a> {
 
     /// The versions that `quorum` operators state, in ascending order.
     fn confirmed_versions(&self, quorum: usize) -> Vec<ReleaseVersion> {
+        let confirmed = self.confirmed_values(quorum, |vote| self.rule.git_tags.parse_version(vote.git_ref?));
         let mut versions = self.stated_versions();
-        versions.retain(|version| {
-            self.has_quorum(quorum, |vote| {
-                vote.git_ref.and_then(|git_ref| self.rule.git_tags.parse_version(git_ref)).as_ref()
-                    == Some(version)
-            })
-        });
+        versions.retain(|version| confirmed.contains(version));
 
         // One builder must not rename 1.4 to 1.4.0, which is equal.
-        let confirmed_refs = self.confirmed_refs(quorum).into_iter().map(|(_, git_ref)| git_ref).collect();
-        for spelling in parse_versions(self.rule, &confirmed_refs) {
-            if let Some(version) = versions.iter_mut().find(|version| **version == spelling) {
+        for spelling in parse_versions(self.rule, &self.confirmed_values(quorum, |vote| vote.git_ref)) {
+            if let Some(version) = versions.binary_search(&spelling).ok().and_then(|at| versions.get_mut(at))
+            {
                 *version = spelling;
             }
         }
@@ -332,9 +328,27 @@ impl<'a> VoteSet<'a> {
 
     /// The git refs that `quorum` operators state.
     pub(super) fn confirmed_refs(&self, quorum: usize) -> VersionedGitRefs<'a> {
-        let mut refs = self.stated_refs();
-        refs.retain(|(_, git_ref)| self.has_quorum(quorum, |vote| vote.git_ref == Some(git_ref)));
-        refs
+        let refs = self.confirmed_values(quorum, |vote| vote.git_ref);
+        refs.into_iter().map(|git_ref| (self.rule.git_tags.parse_version(git_ref), git_ref)).collect()
+    }
+
+    /// The values that `quorum` operators state, for every platform.
+    fn confirmed_values<T: Ord>(
+        &self,
+        quorum: usize,
+        value_of: impl Fn(&CountedVote<'a>) -> Option<T>,
+    ) -> BTreeSet<T> {
+        let no_votes = || Self { rule: self.rule, by_platform: vec![Vec::new(); self.by_platform.len()] };
+        let mut by_value: BTreeMap<T, Self> = BTreeMap::new();
+        for (platform, votes) in self.by_platform.iter().enumerate() {
+            for &vote in votes {
+                let Some(value) = value_of(vote) else { continue };
+                by_value.entry(value).or_insert_with(no_votes).by_platform[platform].push(vote);
+            }
+        }
+
+        by_value.retain(|_, votes| votes.has_quorum(quorum, |_| true));
+        by_value.into_keys().collect()
     }
 }
 
@@ -352,6 +366,7 @@ pub(super) fn select_refs<'a>(
     mut refs: VersionedGitRefs<'a>,
     versions: &[ReleaseVersion],
 ) -> VersionedGitRefs<'a> {
+    let versions = BTreeSet::from_iter(versions);
     refs.retain(|(version, _)| version.iter().all(|version| versions.contains(version)));
     refs
 }
@@ -363,8 +378,9 @@ pub(super) fn group_refs_by_version(
 ) -> BTreeMap<ReleaseVersion, Vec<String>> {
     let mut groups = BTreeMap::new();
     for version in versions.iter().filter(|version| !version.is_line_among(versions)) {
-        let own = refs
-            .iter()
+        let equal = refs.range((Some(version.clone()), "")..);
+        let own = equal
+            .take_while(|(stated, _)| stated.as_ref() == Some(version))
             .filter(|(stated, _)| stated.as_ref().is_some_and(|stated| stated.is_same_as(version)));
         groups.insert(version.clone(), own.map(|(_, git_ref)| (*git_ref).to_owned()).collect());
     }

@@ -229,7 +229,8 @@ impl ReleaseVersion {
 
     /// Whether it comes from a moving git tag, such as `v1.4` on a commit that also has the version 1.4.2.
     pub(crate) fn is_line_among(&self, versions: &[Self]) -> bool {
-        versions.iter().any(|other| other > self && self.equals_or_is_line_of(other))
+        self.is_release_line()
+            && versions.iter().any(|other| other > self && self.equals_or_is_line_of(other))
     }
 
     /// The first three numbers, for version ranges.
