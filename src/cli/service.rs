@@ -1,13 +1,17 @@
 //! The options of commands that can run as a service: `monitor` and `rebuild`.
 
+use std::ffi::OsStr;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use clap::Args;
+use clap::builder::TypedValueParser;
+use clap::{Arg, Args, Command};
 use futures_util::FutureExt as _;
 use hyper::{Method, StatusCode};
+use quorate_clients::http::SecretUrl;
+use quorate_clients::http::plain_http::require_secure_secret_url;
 use quorate_clients::http::service::ServiceClient;
 use quorate_clients::notify;
 use quorate_report::ServiceEndedReport;
@@ -20,7 +24,6 @@ use url::Url;
 
 use super::command::CommandOutput;
 use super::session::{CommandSession, OutputFormat};
-use super::signing::require_secure_url;
 use super::value_parsers::parse_duration;
 use crate::admission::server::{HttpServer, RequestHandler, ServerResponse};
 
@@ -30,8 +33,8 @@ pub(super) struct ServiceArgs {
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, env = "QUORATE_EVERY")]
     pub(super) every: Option<Duration>,
     /// Send new findings to this URL (POST, JSON)
-    #[arg(long, value_name = "URL", value_parser = super::signing::parse_service_url, env = "QUORATE_NOTIFY_URL")]
-    notify_url: Option<Url>,
+    #[arg(long, value_name = "URL", value_parser = SecretUrlParser, env = "QUORATE_NOTIFY_URL")]
+    notify_url: Option<SecretUrl>,
     /// Run this program for new findings, with the JSON on standard input
     #[arg(long, value_name = "PROGRAM", env = "QUORATE_NOTIFY_PROGRAM")]
     notify_program: Option<PathBuf>,
@@ -41,6 +44,34 @@ pub(super) struct ServiceArgs {
     /// Write metrics to this file (`*.prom`), for the node exporter of Prometheus
     #[arg(long, value_name = "FILE", env = "QUORATE_METRICS")]
     metrics: Option<PathBuf>,
+}
+
+/// Reads a URL. Unlike the usual error of clap, its error does not repeat the value.
+#[derive(Clone)]
+struct SecretUrlParser;
+
+impl TypedValueParser for SecretUrlParser {
+    type Value = SecretUrl;
+
+    fn parse_ref(
+        &self,
+        command: &Command,
+        arg: Option<&Arg>,
+        value: &OsStr,
+    ) -> Result<SecretUrl, clap::Error> {
+        let cause = match value.to_str().map(Url::parse) {
+            Some(Ok(url)) if url.has_host() => return Ok(url.into()),
+            Some(Ok(_)) => "it has no host".to_owned(),
+            Some(Err(error)) => error.to_string(),
+            None => "it is not UTF-8".to_owned(),
+        };
+
+        let option = arg.map(ToString::to_string).unwrap_or_default();
+        let message = format!(
+            "invalid value for '{option}': {cause}; use a whole URL, such as `https://chat.example/hook`\n"
+        );
+        Err(clap::Error::raw(clap::error::ErrorKind::ValueValidation, message).with_cmd(command))
+    }
 }
 
 /// The content of the status pages. It is empty before the end of the first run.
@@ -60,7 +91,7 @@ impl ServiceArgs {
         final_document: impl FnOnce() -> Value,
     ) -> Result<CommandOutput, Error> {
         if let Some(url) = &self.notify_url {
-            require_secure_url(url, &session.plain_http_hosts())?;
+            require_secure_secret_url(url, &session.plain_http_hosts())?;
         }
         let Some(every) = self.every else {
             let (output, _metrics) = run_once().await?;

@@ -149,7 +149,17 @@ pub mod image {
 
 /// Notifications of `monitor`.
 pub mod notify {
-    pub use quorate_clients::notify::{post_notification as post, run_notification_program as run};
+    use quorate_clients::http::service::ServiceClient;
+    use quorate_clients::notify::post_notification;
+    pub use quorate_clients::notify::run_notification_program as run;
+    use quorate_types::error::Error;
+    use serde_json::Value;
+    use url::Url;
+
+    /// Sends a JSON document in a POST request. Errors show only the host of the URL.
+    pub async fn post(service: &ServiceClient, url: &Url, document: &Value) -> Result<(), Error> {
+        post_notification(service, &url.clone().into(), document).await
+    }
 }
 
 /// Output to the terminal.

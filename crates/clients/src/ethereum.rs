@@ -15,8 +15,8 @@ use quorate_verify::anchor::contract::{
 use quorate_verify::policy::ContractRule;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
-use url::Url;
 
+use crate::http::SecretUrl;
 use crate::http::service::{RequestBody, ServiceClient, ServiceFailureKind};
 
 /// The newest block that the chain is not expected to revert.
@@ -35,7 +35,7 @@ pub struct AgreedBlock<'a> {
     contract: &'a ContractRule,
     service: &'a ServiceClient,
     block: EthereumBlock,
-    endpoints: Vec<&'a Url>,
+    endpoints: Vec<SecretUrl>,
 }
 
 impl<'a> AgreedBlock<'a> {
@@ -91,7 +91,7 @@ impl<'a> AgreedBlock<'a> {
             let answer = call_json_rpc(self.service, endpoint, "eth_getProof", &parameters).await;
             let verify = |answer| {
                 verify_state_proof(self.contract, &self.block, roots, &answer)
-                    .map_err(|why| Error::undecided(format!("{}: {why}", endpoint_host(endpoint))))
+                    .map_err(|why| Error::undecided(format!("{endpoint}: {why}")))
             };
             match answer.and_then(verify) {
                 Ok(proven) => return Ok(proven),
@@ -122,15 +122,15 @@ pub async fn fetch_key_operators(
 
     let address = to_prefixed_hex(&contract.address);
     let mut failures = Vec::new();
-    for url in &contract.rpc {
+    for url in &list_endpoints(contract) {
         let requests = keys.iter().map(async |key| {
             let call =
                 json!([{ "to": address, "data": to_prefixed_hex(&encode_operator_call(key)) }, "latest"]);
             let answer = call_json_rpc(service, url, "eth_call", &call).await?;
             let operator = answer.as_str().and_then(|text| Digest::from_hex(text.strip_prefix("0x")?).ok());
-            operator.map(|operator| (key.clone(), operator)).ok_or_else(|| {
-                Error::undecided(format!("`{}` finds no such contract at {address}", endpoint_host(url)))
-            })
+            operator
+                .map(|operator| (key.clone(), operator))
+                .ok_or_else(|| Error::undecided(format!("`{url}` finds no such contract at {address}")))
         });
 
         match join_all(requests).await.into_iter().collect::<Result<Vec<_>, Error>>() {
@@ -150,12 +150,13 @@ pub async fn fetch_key_operators(
 }
 
 /// The newest block that enough endpoints know, and the endpoints that agree on it.
-async fn fetch_agreed_block<'a>(
+async fn fetch_agreed_block(
     service: &ServiceClient,
-    contract: &'a ContractRule,
+    contract: &ContractRule,
     stop_at_quorum: bool,
-) -> Result<(EthereumBlock, Vec<&'a Url>), Error> {
-    let heads = contract.rpc.iter().map(async |url| {
+) -> Result<(EthereumBlock, Vec<SecretUrl>), Error> {
+    let endpoints = list_endpoints(contract);
+    let heads = endpoints.iter().map(async |url| {
         check_chain_id(service, url, contract).await?;
         fetch_block(service, url, SAFE_BLOCK_TAG).await.map(|block| (url, block))
     });
@@ -195,7 +196,7 @@ async fn fetch_agreed_block<'a>(
     match majority.map(|(count, block)| (count, block.clone())) {
         Some((count, block)) if count >= contract.agree && block.number == block_number => {
             answers.retain(|(_, other)| *other == block);
-            Ok((block, answers.into_iter().map(|(url, _)| url).collect()))
+            Ok((block, answers.into_iter().map(|(url, _)| url.clone()).collect()))
         }
         majority => {
             let count = majority.as_ref().map_or(0, |(count, _)| *count);
@@ -207,16 +208,16 @@ async fn fetch_agreed_block<'a>(
     }
 }
 
-async fn check_chain_id(service: &ServiceClient, url: &Url, contract: &ContractRule) -> Result<(), Error> {
+async fn check_chain_id(
+    service: &ServiceClient,
+    url: &SecretUrl,
+    contract: &ContractRule,
+) -> Result<(), Error> {
     let chain = call_json_rpc(service, url, "eth_chainId", &json!([])).await?;
     let chain = chain.as_str().and_then(|text| u64::from_str_radix(text.strip_prefix("0x")?, 16).ok());
 
     if chain != Some(contract.chain) {
-        return Err(Error::undecided(format!(
-            "`{}` is not on the chain {}",
-            endpoint_host(url),
-            contract.chain
-        )));
+        return Err(Error::undecided(format!("`{url}` is not on the chain {}", contract.chain)));
     }
     Ok(())
 }
@@ -264,18 +265,17 @@ fn request_timeout(service: &ServiceClient) -> Duration {
 
 async fn fetch_block(
     service: &ServiceClient,
-    url: &Url,
+    url: &SecretUrl,
     tag_or_number: &str,
 ) -> Result<EthereumBlock, Error> {
     let answer = call_json_rpc(service, url, "eth_getBlockByNumber", &json!([tag_or_number, false])).await?;
-    EthereumBlock::parse(&answer).ok_or_else(|| {
-        ServiceFailureKind::Malformed.to_error(format!("`{}` returned no block", endpoint_host(url)))
-    })
+    EthereumBlock::parse(&answer)
+        .ok_or_else(|| ServiceFailureKind::Malformed.to_error(format!("`{url}` returned no block")))
 }
 
 async fn call_json_rpc(
     service: &ServiceClient,
-    url: &Url,
+    url: &SecretUrl,
     method: &str,
     parameters: &Value,
 ) -> Result<Value, Error> {
@@ -286,9 +286,8 @@ async fn call_json_rpc(
         bytes: body.to_string().into(),
     };
 
-    let timeout_error =
-        || ServiceFailureKind::Timeout.to_error(format!("no answer from `{}` in time", endpoint_host(url)));
-    let answer = tokio::time::timeout(request_timeout(service), service.post_to_secret_url(url, &body));
+    let timeout_error = || ServiceFailureKind::Timeout.to_error(format!("no answer from `{url}` in time"));
+    let answer = tokio::time::timeout(request_timeout(service), service.post_over_https(url, &body));
     let answer = answer.await.map_err(|_| timeout_error())??;
 
     let mut document: Value = serde_json::from_slice(&answer.bytes).unwrap_or_default();
@@ -296,18 +295,18 @@ async fn call_json_rpc(
     result.ok_or_else(|| {
         let message = document.pointer("/error/message").and_then(Value::as_str).unwrap_or_default();
         let message: String = message.chars().filter(|c| !c.is_control()).take(MAX_MESSAGE_CHARS).collect();
-        let why = format!("`{}` did not answer {method}", endpoint_host(url));
+        let why = format!("`{url}` did not answer {method}");
         if message.is_empty() {
             ServiceFailureKind::from_status(answer.status).to_error(why)
         } else {
-            Error::undecided(format!("{why}: {message}"))
+            Error::undecided(format!("{why}: {}", url.hide_in(&message)))
         }
     })
 }
 
-/// Only the host is shown, because the path of a URL may contain an API key.
-fn endpoint_host(url: &Url) -> &str {
-    url.host_str().unwrap_or_default()
+/// The address of an endpoint may contain an API key.
+fn list_endpoints(contract: &ContractRule) -> Vec<SecretUrl> {
+    contract.rpc.iter().cloned().map(SecretUrl::from).collect()
 }
 
 /// Hex digits with the prefix `0x`.

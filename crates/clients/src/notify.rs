@@ -7,28 +7,25 @@ use std::time::Duration;
 use quorate_system::process::{ProgramRun, new_command};
 use quorate_types::error::Error;
 use serde_json::Value;
-use url::Url;
 
-use crate::http::service::{RequestBody, ServiceClient, unexpected_response_error};
+use crate::http::SecretUrl;
+use crate::http::service::{RequestBody, ServiceClient};
 
 /// A program that takes longer is killed.
 const PROGRAM_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Sends a JSON document in a POST request. No error shows the path of the URL, which is the secret of many webhooks.
+/// Sends a JSON document in a POST request.
 ///
 /// # Errors
 /// When the server cannot be reached or returns an error.
-pub async fn post_notification(service: &ServiceClient, url: &Url, document: &Value) -> Result<(), Error> {
+pub async fn post_notification(
+    service: &ServiceClient,
+    url: &SecretUrl,
+    document: &Value,
+) -> Result<(), Error> {
     let bytes = document.to_string().into_bytes();
     let body = RequestBody { content_type: "application/json", accept: "*/*", bytes };
-    let response = service.post_and_show_only_host(url, &body).await?;
-    if (200..300).contains(&response.status) {
-        return Ok(());
-    }
-
-    let mut redacted_url = url.clone();
-    redacted_url.set_path("");
-    Err(unexpected_response_error(&redacted_url, response.status, &response.bytes))
+    service.deliver(url, &body).await
 }
 
 /// Runs a program with a JSON document on stdin. Its stdout is discarded.

@@ -106,11 +106,40 @@ fn a_failed_notification_does_not_show_the_secret_in_its_url() {
     let notify = |url: &str| monitor(&env, &["--notify-url", url]).exits(1);
 
     // Nothing listens on port 1.
-    let unreachable = notify("http://127.0.0.1:1/hooks/s3cret").fails_with("service-unreachable");
-    server.add_fault(Fault::status(403).method("POST").path("/hooks/s3cret"));
-    let refused = notify(&url).fails_with("answered 403");
-    for run in [unreachable, refused] {
-        assert!(!run.stderr.contains("s3cret") && !run.stdout.contains("s3cret"), "{}", run.stderr);
+    let mut runs =
+        vec![notify("http://127.0.0.1:1/hooks/s3cret").fails_with("service-unreachable").notes("refused")];
+    for status in [404, 501] {
+        let page = CannedResponse::status(status).body("text/plain", "no channel at /hooks/s3cret");
+        server.clear_faults();
+        server.add_fault(Fault::new(FaultAction::Status(page)).method("POST").path("/hooks/s3cret"));
+        runs.push(notify(&url).fails_with(&format!("answered {status}: no channel at /***/***")));
+    }
+
+    // These runs send no request.
+    for (url, cause) in [
+        ("http://chat.example/hooks/s3cret", "`--plain-http chat.example`"),
+        ("ftp://chat.example/hooks/s3cret", "is not https"),
+        ("https://me:s3cret@chat.example", "contains a login"),
+        ("chat.example/hooks/s3cret", "relative URL without a base"),
+        ("chat.example:443/hooks/s3cret", "it has no host"),
+    ] {
+        runs.push(monitor(&env, &["--notify-url", url]).exits(2).notes(cause));
+    }
+    let variables =
+        ["NOTIFY_URL", "SOURCE_URI", "INVOCATION", "REBUILD_CACHE"].map(|name| format!("QUORATE_{name}"));
+    let variables = variables.each_ref().map(|name| (name.as_str(), url.as_str()));
+    runs.extend(
+        ["monitor", "rebuild", "attest"]
+            .map(|command| env.quorate_with(&[command, "--help"], &variables).exits(0)),
+    );
+
+    for run in runs {
+        assert!(
+            !run.stderr.contains("s3cret") && !run.stdout.contains("s3cret"),
+            "{}{}",
+            run.stdout,
+            run.stderr
+        );
     }
 }
 

@@ -1,7 +1,7 @@
 //! HTTP for registries, Sigstore services, notifications and the servers of a cluster.
 //!
 //! ```text
-//! service                              requests to servers other than registries, and their errors
+//! service ─ secret_url                 requests to servers other than registries, and their errors
 //! client ─ deadline, plain_http        the connections and the time limit of a run
 //!   └─ pool ─ certificates, address    TLS roots, name resolution
 //! proxy                                which requests go through a proxy
@@ -18,6 +18,7 @@ pub mod plain_http;
 mod pool;
 pub(crate) mod proxy;
 pub(crate) mod retry;
+mod secret_url;
 pub mod service;
 pub mod tls;
 
@@ -26,3 +27,4 @@ pub use body::read_body;
 pub use client::{HttpClient, HttpOptions, REQUEST_TIMEOUT};
 pub use pool::client_builder;
 pub(crate) use pool::{ClientSetupError, ConnectionRoute, TLS_SETUP_HINT};
+pub use secret_url::SecretUrl;

@@ -4,6 +4,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::reference::is_loopback_host;
 use url::Url;
 
+use super::SecretUrl;
 use super::pool::find_certs_folder;
 
 /// The hint for an incomplete URL.
@@ -27,6 +28,15 @@ pub(crate) fn is_allowed_for_service(url: &Url, plain_http: &[String]) -> bool {
 
 /// Accepts https, and plain http only for this machine and the hosts in `--plain-http`.
 pub fn require_secure_url(url: &Url, plain_http: &[String]) -> Result<(), Error> {
+    require_https_without_login(url, &format!("`{url}`"), plain_http)
+}
+
+/// Like [`require_secure_url`], but the error only shows the host.
+pub fn require_secure_secret_url(url: &SecretUrl, plain_http: &[String]) -> Result<(), Error> {
+    require_https_without_login(url.expose(), &format!("the URL at `{url}`"), plain_http)
+}
+
+fn require_https_without_login(url: &Url, name: &str, plain_http: &[String]) -> Result<(), Error> {
     if !url.username().is_empty() || url.password().is_some() {
         // The message must not contain the login.
         return Err(Error::invalid_request("the URL of a service contains a login")
@@ -37,9 +47,9 @@ pub fn require_secure_url(url: &Url, plain_http: &[String]) -> Result<(), Error>
     match url.scheme() {
         "https" => Ok(()),
         "http" if is_allowed_for_service(url, plain_http) => Ok(()),
-        "http" => Err(Error::invalid_request(format!("`{url}` is not https"))
+        "http" => Err(Error::invalid_request(format!("{name} is not https"))
             .hint(format!("`--plain-http {host}` allows plain http for this host"))),
-        _ => Err(Error::invalid_request(format!("`{url}` is not https")).hint(COMPLETE_URL_HINT)),
+        _ => Err(Error::invalid_request(format!("{name} is not https")).hint(COMPLETE_URL_HINT)),
     }
 }
 

@@ -1,6 +1,7 @@
 //! Requests to servers other than registries: Sigstore services, TUF repositories, witnesses, Ethereum endpoints and
 //! receivers of notifications.
 
+use std::fmt;
 use std::io::Read as _;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
@@ -13,6 +14,7 @@ use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, HeaderValue, LOCATION};
 use reqwest::{Client, Method, RequestBuilder, StatusCode};
 use url::Url;
 
+use super::SecretUrl;
 use super::body::{BodyError, read_body};
 use super::client::HttpClient;
 use super::deadline::Deadline;
@@ -59,6 +61,44 @@ pub struct ServiceResponse {
     pub bytes: Vec<u8>,
 }
 
+/// The URL of a request. It prints as much as an error may show.
+#[derive(Clone, Copy)]
+enum RequestUrl<'a> {
+    Public(&'a Url),
+    Secret(&'a SecretUrl),
+}
+
+impl<'a> RequestUrl<'a> {
+    fn expose(self) -> &'a Url {
+        match self {
+            Self::Public(url) => url,
+            Self::Secret(url) => url.expose(),
+        }
+    }
+
+    /// The error for an unexpected response, with the beginning of its body.
+    fn to_response_error(self, status: u16, body: &[u8]) -> Error {
+        let excerpt: String =
+            String::from_utf8_lossy(body).chars().filter(|c| !c.is_control()).take(300).collect();
+        let excerpt = match (excerpt.trim(), self) {
+            ("", _) => String::new(),
+            (words, Self::Public(_)) => format!(": {words}"),
+            (words, Self::Secret(url)) => format!(": {}", url.hide_in(words)),
+        };
+        ServiceFailureKind::from_status(status)
+            .to_error_at(self.expose(), format!("{self} answered {status}{excerpt}"))
+    }
+}
+
+impl fmt::Display for RequestUrl<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Public(url) => write!(f, "{}", redact_url(url)),
+            Self::Secret(url) => write!(f, "`{url}`"),
+        }
+    }
+}
+
 impl ServiceClient {
     pub fn with_client(http: &HttpClient) -> Self {
         let deadline = Arc::new(Mutex::new(http.deadline()));
@@ -77,28 +117,24 @@ impl ServiceClient {
     /// When all tries fail, or the response is too large. Other statuses than 408, 429 and 5xx are not
     /// errors.
     pub async fn post(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, Error> {
-        self.send_post(url, body).await.map_err(|failure| failure.error)
+        self.send_post(RequestUrl::Public(url), body).await
     }
 
-    /// Like [`post`](Self::post), for a URL that may contain an API key. Errors show only the host.
-    ///
-    /// # Errors
-    /// See [`post`](Self::post). Plain http is an error, except for loopback and hosts that the user allowed.
-    pub async fn post_to_secret_url(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, Error> {
-        self.require_https(url)?;
-        self.post_and_show_only_host(url, body).await
-    }
-
-    /// Like [`post`](Self::post), but an error shows only the host of the URL.
-    pub(crate) async fn post_and_show_only_host(
+    /// Like [`post`](Self::post). Plain http is an error, except for loopback and hosts that the user allowed.
+    pub(crate) async fn post_over_https(
         &self,
-        url: &Url,
+        url: &SecretUrl,
         body: &RequestBody,
     ) -> Result<ServiceResponse, Error> {
-        let host = url.host_str().unwrap_or_default();
-        let no_answer =
-            |failure: ServiceFailure| failure.kind.to_error_at(url, format!("no answer from `{host}`"));
-        self.send_post(url, body).await.map_err(no_answer)
+        self.require_https(url.expose())?;
+        self.send_post(RequestUrl::Secret(url), body).await
+    }
+
+    /// Like [`post`](Self::post), but each status other than 2xx is an error.
+    pub(crate) async fn deliver(&self, url: &SecretUrl, body: &RequestBody) -> Result<(), Error> {
+        let url = RequestUrl::Secret(url);
+        let ServiceResponse { status, bytes, .. } = self.send_post(url, body).await?;
+        if (200..300).contains(&status) { Ok(()) } else { Err(url.to_response_error(status, &bytes)) }
     }
 
     /// Like [`Self::post`], with another size limit. `None` if the response is larger.
@@ -108,7 +144,7 @@ impl ServiceClient {
         url: &Url,
         body: &RequestBody,
     ) -> Result<Option<ServiceResponse>, Error> {
-        match self.send_post_up_to(limit, url, body).await {
+        match self.send_post_up_to(limit, RequestUrl::Public(url), body).await {
             Ok(response) => Ok(Some(response)),
             Err(ServiceFailure { kind: ServiceFailureKind::TooLarge, .. }) => Ok(None),
             Err(failure) => Err(failure.error),
@@ -125,19 +161,19 @@ impl ServiceClient {
         *lock(&self.deadline) = Deadline::after(limit);
     }
 
-    async fn send_post(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, ServiceFailure> {
-        self.send_post_up_to(MAX_RESPONSE_BYTES, url, body).await
+    async fn send_post(&self, url: RequestUrl<'_>, body: &RequestBody) -> Result<ServiceResponse, Error> {
+        self.send_post_up_to(MAX_RESPONSE_BYTES, url, body).await.map_err(|failure| failure.error)
     }
 
     async fn send_post_up_to(
         &self,
         limit: usize,
-        url: &Url,
+        url: RequestUrl<'_>,
         body: &RequestBody,
     ) -> Result<ServiceResponse, ServiceFailure> {
         let request = |client: &Client| {
             client
-                .post(url.clone())
+                .post(url.expose().clone())
                 .header("Content-Type", body.content_type)
                 .header("Accept", body.accept)
                 .body(body.bytes.clone())
@@ -151,7 +187,7 @@ impl ServiceClient {
     /// See [`post`](Self::post).
     pub async fn fetch(&self, url: &Url, limit: usize) -> Result<ServiceResponse, Error> {
         let request = |client: &Client| client.get(url.clone());
-        self.send_with_retries(url, limit, request).await.map_err(|failure| failure.error)
+        self.send_with_retries(RequestUrl::Public(url), limit, request).await.map_err(|failure| failure.error)
     }
 
     /// GETs JSON, with a bearer token if one is given; tries again as [`post`](Self::post) does.
@@ -168,13 +204,15 @@ impl ServiceClient {
                 None => request,
             }
         };
-        self.send_with_retries(url, MAX_RESPONSE_BYTES, request).await.map_err(|failure| match bearer {
-            None => failure.error,
-            // The response could repeat the bearer token.
-            Some(_) => {
-                failure.kind.to_error_at(url, format!("no answer from {} that can be used", redact_url(url)))
-            }
-        })
+        self.send_with_retries(RequestUrl::Public(url), MAX_RESPONSE_BYTES, request).await.map_err(
+            |failure| match bearer {
+                None => failure.error,
+                // The response could repeat the bearer token.
+                Some(_) => failure
+                    .kind
+                    .to_error_at(url, format!("no answer from {} that can be used", redact_url(url))),
+            },
+        )
     }
 
     /// Sends JSON to an API with the header `Authorization`; tries again as [`post`](Self::post) does.
@@ -206,7 +244,7 @@ impl ServiceClient {
         let no_answer = |failure: ServiceFailure| {
             failure.kind.to_error_at(url, format!("no answer from {}", redact_url(url)))
         };
-        self.send_with_retries(url, MAX_RESPONSE_BYTES, request).await.map_err(no_answer)
+        self.send_with_retries(RequestUrl::Public(url), MAX_RESPONSE_BYTES, request).await.map_err(no_answer)
     }
 
     fn require_https(&self, url: &Url) -> Result<(), Error> {
@@ -221,22 +259,22 @@ impl ServiceClient {
 
     async fn send_with_retries(
         &self,
-        url: &Url,
+        url: RequestUrl<'_>,
         max_body_bytes: usize,
         request: impl Fn(&Client) -> RequestBuilder,
     ) -> Result<ServiceResponse, ServiceFailure> {
-        let route = ConnectionRoute::for_user_named_host(url.host_str().unwrap_or_default());
-        let client = self.http.client_for(route, url).await;
+        let route = ConnectionRoute::for_user_named_host(url.expose().host_str().unwrap_or_default());
+        let client = self.http.client_for(route, url.expose()).await;
         let client = client
             .map_err(|error| ServiceFailure { kind: ServiceFailureKind::Unreachable, error: error.into() })?;
 
         // Boxed to keep the futures of all callers small.
         let attempt = |_| Box::pin(send_once(request(&client), url, max_body_bytes));
         let timeout = || {
-            let message = format!("no answer from {}: the time of the run is over", redact_url(url));
+            let message = format!("no answer from {url}: the time of the run is over");
             ServiceFailure {
                 kind: ServiceFailureKind::Timeout,
-                error: ServiceFailureKind::Timeout.to_error_at(url, message),
+                error: ServiceFailureKind::Timeout.to_error_at(url.expose(), message),
             }
         };
 
@@ -261,13 +299,12 @@ fn bearer_header(token: &Secret) -> Result<HeaderValue, Error> {
 
 async fn send_once(
     request: RequestBuilder,
-    url: &Url,
+    url: RequestUrl<'_>,
     limit: usize,
 ) -> Result<ServiceResponse, FailedAttempt<ServiceFailure>> {
-    let redacted_url = redact_url(url);
     let sent = request.timeout(SERVICE_REQUEST_TIMEOUT).send().await;
     let mut response =
-        sent.map_err(|error| connection_failure(url, format!("no answer from {redacted_url}"), error))?;
+        sent.map_err(|error| connection_failure(url.expose(), format!("no answer from {url}"), error))?;
 
     let status = response.status();
     let header = |name: &str| response.headers().get(name).and_then(|value| value.to_str().ok());
@@ -279,21 +316,21 @@ async fn send_once(
 
     let too_large = || {
         let error = ServiceFailureKind::TooLarge
-            .to_error(format!("the answer from {redacted_url} is larger than {limit} bytes"));
+            .to_error(format!("the answer from {url} is larger than {limit} bytes"));
         failed_attempt(ServiceFailureKind::TooLarge, RetryAdvice::Never, error)
     };
     let mut bytes = read_body(&mut response, limit).await.map_err(|error| match error {
         BodyError::TooLarge => too_large(),
         BodyError::Broken(error) => {
-            connection_failure(url, format!("the answer from {redacted_url} broke off"), error)
+            connection_failure(url.expose(), format!("the answer from {url} broke off"), error)
         }
     })?;
 
     if is_gzip {
         let mut decompressed = Vec::new();
         if let Err(cause) = GzDecoder::new(&*bytes).take(limit as u64 + 1).read_to_end(&mut decompressed) {
-            let error = ServiceFailureKind::Malformed
-                .to_error(format!("the answer from {redacted_url} is not valid gzip"));
+            let error =
+                ServiceFailureKind::Malformed.to_error(format!("the answer from {url} is not valid gzip"));
             return Err(failed_attempt(
                 ServiceFailureKind::Malformed,
                 RetryAdvice::Never,
@@ -307,11 +344,7 @@ async fn send_once(
     }
 
     if matches!(ServiceFailureKind::from_status(status.as_u16()), ServiceFailureKind::Server) {
-        return Err(server_failure(
-            status,
-            retry_after,
-            unexpected_response_error(url, status.as_u16(), &bytes),
-        ));
+        return Err(server_failure(status, retry_after, url.to_response_error(status.as_u16(), &bytes)));
     }
     Ok(ServiceResponse { status: status.as_u16(), location, log_index, bytes })
 }
@@ -360,14 +393,7 @@ fn failed_attempt(
 
 /// The error for an unexpected response.
 pub fn unexpected_response_error(url: &Url, status: u16, body: &[u8]) -> Error {
-    let excerpt: String =
-        String::from_utf8_lossy(body).chars().filter(|c| !c.is_control()).take(300).collect();
-    let excerpt = match excerpt.trim() {
-        "" => String::new(),
-        words => format!(": {words}"),
-    };
-    ServiceFailureKind::from_status(status)
-        .to_error_at(url, format!("{} answered {status}{excerpt}", redact_url(url)))
+    RequestUrl::Public(url).to_response_error(status, body)
 }
 
 /// The kind of failure of a service. Each kind has a stable code, which appears in the message.
@@ -398,7 +424,7 @@ impl ServiceFailureKind {
     }
 
     /// The error: `message`, the code, and what to do next.
-    pub fn to_error(self, message: impl std::fmt::Display) -> Error {
+    pub fn to_error(self, message: impl fmt::Display) -> Error {
         let (code, hint) = match self {
             Self::Unreachable => {
                 (ServiceCode::Unreachable, "check the URL and the network; then run the same command again")
@@ -420,7 +446,7 @@ impl ServiceFailureKind {
     }
 
     /// Like [`Self::to_error`]. It names the proxy for `url`, if that proxy can be the cause.
-    fn to_error_at(self, url: &Url, message: impl std::fmt::Display) -> Error {
+    fn to_error_at(self, url: &Url, message: impl fmt::Display) -> Error {
         // Without TLS, a proxy answers instead of the service.
         let may_be_from_proxy = matches!(self, Self::Unreachable | Self::Timeout) || url.scheme() == "http";
         match UsedProxy::for_url(url).filter(|_| may_be_from_proxy) {

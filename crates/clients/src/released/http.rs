@@ -8,6 +8,11 @@ use crate::http::service::{RequestBody, ServiceClient, ServiceFailureKind, Servi
 
 #[doc(hidden)]
 impl ServiceClient {
+    /// Like [`Self::post`], for a URL that may contain an API key. Errors show only its host.
+    pub async fn post_to_secret_url(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, Error> {
+        self.post_over_https(&url.clone().into(), body).await
+    }
+
     /// The released name of [`Self::post_to_secret_url`].
     pub async fn post_unnamed(&self, url: &Url, body: &RequestBody) -> Result<ServiceResponse, Error> {
         self.post_to_secret_url(url, body).await

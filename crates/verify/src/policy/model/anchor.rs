@@ -1,5 +1,7 @@
 //! The release logs and contracts that must contain a release before it runs.
 
+use std::fmt;
+
 use jiff::SignedDuration;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Reference, Repository};
@@ -43,7 +45,7 @@ impl ReleaseLogRule {
 }
 
 /// A contract that must have counted the votes of a release. The contract itself defines the accepted keys.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ContractRule {
     /// The address of the contract.
     pub address: [u8; 20],
@@ -61,6 +63,23 @@ pub struct ContractRule {
     pub may_be_missed: bool,
     /// The images whose releases the contract must have counted.
     pub images: RepositoryScope,
+}
+
+/// Shows only the hosts of the endpoints, because their addresses may contain API keys.
+impl fmt::Debug for ContractRule {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { address, chain, quorum, rpc, agree, max_age, may_be_missed, images } = self;
+        f.debug_struct("ContractRule")
+            .field("address", address)
+            .field("chain", chain)
+            .field("quorum", quorum)
+            .field("rpc", &rpc.iter().filter_map(Url::host_str).collect::<Vec<_>>())
+            .field("agree", agree)
+            .field("max_age", max_age)
+            .field("may_be_missed", may_be_missed)
+            .field("images", images)
+            .finish()
+    }
 }
 
 /// The repositories that an `[[anchor]]` applies to. Empty: all.

@@ -33,7 +33,26 @@ pub fn line_at_offset(text: &str, offset: usize) -> Option<usize> {
 /// # Errors
 /// When the text is not TOML, or does not have the fields of `T`.
 pub fn parse_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, PolicyError> {
-    toml::from_str(text).map_err(|error| find_invisible_character(text).unwrap_or(PolicyError::Toml(error)))
+    toml::from_str(text).map_err(|error| {
+        let own_error = find_invisible_character(text).or_else(|| describe_without_url(text, &error));
+        own_error.unwrap_or(PolicyError::Toml(error))
+    })
+}
+
+/// The error for a line with a URL. The usual error quotes its line, and the address of an RPC endpoint may contain an API key.
+fn describe_without_url(text: &str, error: &toml::de::Error) -> Option<PolicyError> {
+    // An error at the end of the file quotes the last line.
+    let offset = error.span()?.start.min(text.trim_end_matches('\n').len());
+    let number = line_at_offset(text, offset)?;
+    if !text.lines().nth(number - 1)?.contains("://") {
+        return None;
+    }
+
+    let column = text.get(..offset)?.rsplit('\n').next()?.chars().count() + 1;
+    let words =
+        error.message().split(' ').map(|word| if word.contains("://") { "with a URL," } else { word });
+    let why = words.collect::<Vec<_>>().join(" ");
+    Some(PolicyError::Rule { line: Some(number), place: format!("column {column}"), why })
 }
 
 fn find_invisible_character(text: &str) -> Option<PolicyError> {
@@ -100,6 +119,27 @@ pub fn check_text(table: &str, field: &str, text: &str, max_bytes: usize) -> Res
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_line_with_a_url_is_not_quoted() {
+        for (line, cause) in [
+            (
+                r#"rpc = "https://rpc.example/s3cret""#,
+                "column 7: invalid type: string with a URL, expected a sequence",
+            ),
+            (r#"rpc = ["https://rpc.example/s3cret" "b"]"#, "missing comma"),
+            (r#"rpc = ["https://rpc.example/s3cret""#, "unclosed array"),
+            ("rpc = [https://rpc.example/s3cret]", "quoted"),
+        ] {
+            let parsed =
+                parse_toml::<std::collections::BTreeMap<String, Vec<String>>>(&format!("a = []\n{line}\n"));
+            let error = parsed.unwrap_err().to_string();
+            assert!(
+                error.starts_with("line 2: ") && error.contains(cause) && !error.contains("s3cret"),
+                "{error}"
+            );
+        }
+    }
 
     #[test]
     fn a_no_break_space_is_named_only_if_it_breaks_the_syntax() {
