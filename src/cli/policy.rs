@@ -230,6 +230,13 @@ impl CliCommand for PolicyArgs {
                 let extended_policy =
                     files::read_policy_with_appendix(policy, &format!("\n{}", builder.to_toml()))
                         .map_err(|error| explain_refused_builder(error, policy, session))?;
+                if extended_policy.image_rules().iter().any(|rule| rule.hear_all) {
+                    session.warn(&format!(
+                        "the policy has `hear_all`, so each release then needs the vote of `{name}` too, and earlier \
+                         releases are refused until they have it. The new builder cannot replace one that is down"
+                    ));
+                }
+
                 let count_operators = |rule| count_active_operators(&extended_policy, rule, clock::now());
                 let fewest_operators =
                     extended_policy.image_rules().iter().map(count_operators).min().unwrap_or_default();

@@ -583,6 +583,10 @@ fn one_command_adds_a_builder() {
         ["policy", "add-builder", "attic", "--operator", "Next \"door\"", "--public-key", "attic.key.pub"];
     let run = env.quorate(&add).exits(0);
     assert!(run.stderr.contains("4 operators can vote"), "{}", run.stderr);
+    assert!(!run.stderr.contains("hear_all"), "{}", run.stderr);
+    env.write("quorate.toml", env.policy_text(2).replace("quorum = 2", "quorum = 2\nhear_all = true"));
+    assert_eq!(env.quorate(&add).exits(0).notes("warning: the policy has `hear_all`").stdout, run.stdout);
+
     env.write("quorate.toml", env.policy_text(4) + &run.stdout);
     let policy = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     assert_eq!(policy["builders"][3]["operator"], "Next \"door\"");

@@ -920,7 +920,8 @@ codes! {
                 cause: "the builder is late or down, its votes are in another repository, or a clean-up deleted them",
                 fix: "have the builder attest, or name its repository with `--votes-from`. If it is down, keep the quorum, \
                     and let a spare builder vote: run `quorate key generate` on another trusted machine, add the key with \
-                    `quorate policy add-builder`, roll out the policy, and run `quorate rebuild` there",
+                    `quorate policy add-builder`, roll out the policy, and run `quorate rebuild` there, with the same \
+                    `--signed-by` and `--on-branch`. With `hear_all`, a spare does not help",
                 see: "operations.md#if-a-builder-is-down";
             Rejected = "rejected",
                 meaning: "The builder has a vote for this platform, but it does not count.",
