@@ -1,5 +1,6 @@
 //! Which votes on an image are kept on disk: all that can change a verdict, within the limits of one file.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -75,7 +76,7 @@ pub(super) fn has_dissent_or_conflict(verdict: &Verdict, proven: &[VerifiedBundl
         || proven.iter().any(|vote| is_dissent(&vote.attestation))
 }
 
-/// The first and last bundle with each statement, by signer: dissents, one vote for each result, then the others by age.
+/// The first and last bundle with each statement, by signer: dissents, one vote for each result, then the others, newest first.
 fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&VerifiedBundle>> {
     let earliest_time =
         |vote: &VerifiedBundle| vote.attestation.verified_time_range().map(|(start, _)| start);
@@ -108,10 +109,13 @@ fn group_bundles_by_signer(proven: &[VerifiedBundle]) -> BTreeMap<&Signer, Vec<&
 
         // A vote with another result blocks the image, too.
         let mut results = BTreeSet::new();
-        let (decisive, repeated): (Vec<&VerifiedBundle>, Vec<&VerifiedBundle>) =
+        let (decisive, mut repeated): (Vec<&VerifiedBundle>, Vec<&VerifiedBundle>) =
             bundles.iter().copied().partition(|vote| {
                 is_dissent(&vote.attestation) || results.insert(stated_result(&vote.attestation))
             });
+
+        // A cluster usually runs the latest versions of an unchanged image. Without a log, only the sequence orders them.
+        repeated.sort_by_key(|vote| Reverse((latest_time(vote), stated_sequence(&vote.attestation))));
         *bundles = [decisive, repeated].concat();
     }
     signers
@@ -124,6 +128,13 @@ fn stated_result(attestation: &AnyAttestation) -> (Digest, Option<BuildContent>)
         AnyAttestation::Provenance(_) => None,
     };
     (attestation.manifest_digest(), content)
+}
+
+fn stated_sequence(attestation: &AnyAttestation) -> Option<u64> {
+    match attestation {
+        AnyAttestation::Statement(vote) => Some(vote.statement().build.sequence),
+        AnyAttestation::Provenance(_) => None,
+    }
 }
 
 fn is_dissent(attestation: &AnyAttestation) -> bool {

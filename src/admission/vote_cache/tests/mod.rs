@@ -505,6 +505,24 @@ async fn repeated_votes_of_a_builder_do_not_crowd_out_its_other_results() {
 }
 
 #[tokio::test]
+async fn the_builder_with_the_most_bytes_loses_its_oldest_repeated_votes() {
+    let fixture = VotedImageFixture::start().await;
+    let rules = fixture.generation_with(&[0, 1, 2]);
+    let repeated: Vec<_> = (2..200).map(|sequence| fixture.sign_vote(0, 1, sequence)).collect();
+    let lasting = [fixture.sign_vote(0, 2, 2), fixture.sign_vote(1, 1, 2), fixture.sign_vote(1, 1, 3)];
+    let votes = fixture.votes_of_other_replica(repeated.iter().chain(&lasting).cloned()).await;
+
+    let bundles = reduce_votes_to_size(&rules.rules, &votes.kept, 64 << 10).parts.bundles;
+    let is_kept = |vote: &Vec<u8>| bundles.contains_key(&Digest::of(vote));
+    assert!(lasting.iter().all(is_kept));
+
+    // One further vote stands for their result.
+    let newest = repeated.iter().rev().take_while(|vote| is_kept(vote)).count();
+    let all = repeated.iter().filter(|vote| is_kept(vote)).count();
+    assert!((10..100).contains(&newest) && all <= newest + 1, "{newest} of {all}");
+}
+
+#[tokio::test]
 async fn a_missing_tag_does_not_wait_for_the_first_import() {
     let fixture = VotedImageFixture::start().await;
     let cache = fixture.open_cache();
