@@ -39,8 +39,12 @@ impl CliCommand for PredicateArgs {
         let [build] = &builds[..] else {
             return Err(Error::invalid_request("only the build of one platform is allowed here"));
         };
+        let build = build.without_logins();
+        for warning in build.list_query_warnings() {
+            session.warn(&warning);
+        }
+
         let json = build
-            .without_logins()
             .to_predicate()
             .map_err(|why| Error::invalid_request(format!("these values do not make a valid vote: {why}")))?;
         Ok(CommandOutput::success(PredicateReport(json)))

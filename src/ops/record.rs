@@ -74,6 +74,9 @@ pub(super) async fn sign_and_attach_record(
             return Ok(PromotionRecordOutcome::Planned);
         }
 
+        if let Some(warning) = summary.verifier.find_query_warning() {
+            warn(&warning);
+        }
         if collected.bundles.is_empty() && collected.others.is_empty() {
             for warning in find_legacy_signatures(registry, repository, subject.digest).await? {
                 warn(&warning);

@@ -16,6 +16,7 @@ pub(crate) mod stated_build;
 pub(crate) mod vote_content;
 mod vote_ref;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use futures_util::future::{join, join_all, try_join_all};
@@ -196,7 +197,14 @@ pub(crate) async fn attest_fetched_image(
     if request.attach {
         to_sign.iter().flat_map(|vote| &vote.warnings).for_each(|warning| warn(warning));
         let platforms = room::count_platforms(image, &request.image.repository, policy);
-        try_join_all(to_sign.iter().map(|vote| vote.make_room(registry, &request.store, platforms))).await?;
+        let checks = to_sign.iter().map(|vote| vote.make_room(registry, &request.store, platforms));
+        try_join_all(checks).await?.iter().flatten().for_each(|warning| warn(warning));
+    }
+
+    let builds = to_sign.iter().map(|vote| &vote.statement.build);
+    let queries: BTreeSet<String> = builds.flat_map(BuildPredicate::list_query_warnings).collect();
+    for warning in &queries {
+        warn(warning);
     }
 
     let signed = to_sign.iter().map(|vote| sign_and_store_vote(registry, signing, request, &may_sign, vote));

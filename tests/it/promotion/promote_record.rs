@@ -128,6 +128,11 @@ fn the_verifier_in_a_record_has_no_login() {
 
     let record = parse_statement(&attached_manifests(&env, &release)[0]);
     assert_eq!(record["predicate"]["verifier"]["id"], "https://ci.example/gate");
+
+    let verifier = ["--verifier-id", "https://ci.example/gate?token=hunter2"];
+    promote(&env, &release, &[&RECORD_OPTIONS[..], &verifier].concat())
+        .exits(0)
+        .notes("`--verifier-id` has a query");
 }
 
 #[test]

@@ -495,6 +495,28 @@ fn no_login_in_a_url_is_signed() {
     assert_eq!(run_predicate(&env, AMD64.1, &[&options[..], &result].concat()).exits(0).json(), signed);
 }
 
+#[test]
+fn a_query_in_a_signed_url_gets_one_warning() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "hello");
+    let result = ["--nar-hash", NAR_HASH, "--config-digest", &release.images[0].config_digest];
+
+    for (option, field) in [
+        ("--source-uri", "the source"),
+        ("--substituters", "a binary cache"),
+        ("--invocation", "`--invocation`"),
+    ] {
+        for (url, warnings) in [("https://a.example/app", 0), ("https://a.example/app?token=hunter2", 1)] {
+            let voted = env.attest_platforms(&release, "github", &[option, url, "--again"]).exits(0);
+            let printed = run_predicate(&env, AMD64.1, &[&[option, url][..], &result].concat()).exits(0);
+            for run in [voted, printed] {
+                let count = run.stderr.matches(&format!("warning: the URL of {field} has a query")).count();
+                assert_eq!(count, warnings, "{option} {url}: {}", run.stderr);
+            }
+        }
+    }
+}
+
 #[cfg(unix)]
 #[test]
 fn symlinks_are_followed_up_to_the_store_path() {

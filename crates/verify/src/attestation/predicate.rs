@@ -9,7 +9,7 @@ use quorate_types::oci::{Digest, NixSystem};
 use quorate_types::text::is_hidden_char;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::url_login::remove_url_logins;
+use super::url_login::{remove_url_logins, warn_about_query};
 
 /// The predicate type of a build statement.
 pub const BUILD_V1: &str = "https://quorate.dev/predicates/build/v1";
@@ -105,6 +105,20 @@ impl BuildPredicate {
             *url = remove_url_logins(url);
         }
         build
+    }
+
+    /// A warning for each field in which a URL has a query.
+    #[doc(hidden)]
+    pub fn list_query_warnings(&self) -> Vec<String> {
+        let BuildRemarks { substituters, invocation, .. } = &self.remarks;
+        let fields = [
+            ("the URL of the source", self.source_uri.as_slice()),
+            ("the URL of `--invocation`", invocation.as_slice()),
+            ("the URL of a binary cache", substituters.as_deref().unwrap_or_default()),
+        ];
+        let find =
+            |(field, urls): (&str, &[String])| urls.iter().find_map(|url| warn_about_query(field, url));
+        fields.into_iter().filter_map(find).collect()
     }
 
     /// The predicate as JSON.

@@ -92,6 +92,12 @@ impl VerifierId {
     pub fn without_login(&self) -> Self {
         Self(super::remove_url_logins(&self.0))
     }
+
+    /// A warning if the URI has a query.
+    #[doc(hidden)]
+    pub fn find_query_warning(&self) -> Option<String> {
+        super::url_login::warn_about_query("the URL of `--verifier-id`", &self.0)
+    }
 }
 
 impl Default for VerifierId {

@@ -25,6 +25,18 @@ pub fn remove_url_logins(text: &str) -> String {
     result
 }
 
+/// A warning if the URL in a field of a new statement has a query. A query can hold a token, but cannot be removed, because it
+/// can also be a part of the address. The warning does not repeat it.
+pub(super) fn warn_about_query(field: &str, url: &str) -> Option<String> {
+    let without_fragment = url.split('#').next()?;
+    let (_, query) = without_fragment.split_once('?')?;
+    (!query.is_empty()).then(|| {
+        format!(
+            "{field} has a query (`?…`), which is signed and published: remove it if it contains a secret"
+        )
+    })
+}
+
 /// Splits the text after `SCHEME://` at the `@` that ends its login.
 fn split_login(text: &str) -> Option<(&str, &str)> {
     // A password with an unescaped `/` makes the URL invalid, but is still a secret.
@@ -87,6 +99,22 @@ mod tests {
 
         let (build, verifier) = with_urls("https://user:secret@a.example");
         assert_eq!((build.without_logins(), verifier.without_login()), with_urls("https://a.example"));
+    }
+
+    #[test]
+    fn only_a_query_gets_a_warning() {
+        for url in [
+            "https://cache.example/?token=secret",
+            "s3://bucket?secret",
+            "git+https://a.example/app?x=secret#main",
+        ] {
+            assert!(!warn_about_query("the URL", url).unwrap().contains("=secret"), "{url}");
+        }
+        for url in
+            ["", "run 7", "https://cache.example/", "https://cache.example/?", "https://ci.example/#/run?7"]
+        {
+            assert_eq!(warn_about_query("the URL", url), None, "{url}");
+        }
     }
 
     proptest! {
