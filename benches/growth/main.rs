@@ -20,6 +20,7 @@ use quorate::oci::NixSystem;
 use quorate_bed::image::{build_archive, layered_archive, numbers_layer};
 use quorate_bed::{RegistryOptions, client};
 use quorate_support::{COMMIT, NAR_HASH, TestEnv, timed};
+use status::Images;
 use tokio::runtime::Runtime;
 use voters::Voters;
 
@@ -50,7 +51,13 @@ fn main() {
     print_row("verify: platforms, 2 votes each", [1, 9], |platforms| measure_verify(2, platforms, 1, 1));
     print_row("verify: images in one command", [10, 100], |images| measure_verify(2, 1, images, 1));
     print_row("promote: tags that the repository has", [2_000, 20_000], measure_promote);
-    print_row("status --all: releases of 2 platforms", [100, 1_000], status::measure_all_releases);
+    for (what, sizes, images) in [
+        ("status --all: releases of 2 platforms", [100, 1_000], Images::Different),
+        ("status --all: versions of one image, with an index each", [10, 100], Images::Same),
+        ("status --all: versions of one image, with one index", [10, 100], Images::SameIndex),
+    ] {
+        print_row(what, sizes, |releases| status::measure_all_releases(releases, images));
+    }
     print_row("push: MB in one layer", [50, 500], measure_push);
     print_row("verify: images in the policy", [10, 100], measure_large_policy);
     let costs = LazyCell::new(|| [80, 800].map(measure_next_release));

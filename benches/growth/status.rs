@@ -4,7 +4,7 @@ use quorate_bed::client;
 use quorate_bed::image::Image;
 use quorate_support::{TestEnv, timed};
 use quorate_types::oci::media_type;
-use serde_json::json;
+use serde_json::{Map, Value, json};
 use tokio::runtime::Runtime;
 
 use super::voters::Voters;
@@ -12,14 +12,17 @@ use super::{Cost, SYSTEMS, measure_runs, registry_client};
 
 /// Whether the releases of a repository have the same images.
 #[derive(Clone, Copy)]
-enum Images {
+pub(super) enum Images {
     Different,
+    /// Each index has the time of its commit.
     Same,
+    /// The releases also share their index.
+    SameIndex,
 }
 
 /// `status` with the lists for a clean-up, without a cache.
-pub(super) fn measure_all_releases(releases: usize) -> Cost {
-    let env = start_with_releases(releases, Images::Different);
+pub(super) fn measure_all_releases(releases: usize, images: Images) -> Cost {
+    let env = start_with_releases(releases, images);
     measure_runs(&env, &|_| {
         remove_cache(&env);
         ["status", "--all", "-o", "json"].map(str::to_owned).into()
@@ -78,16 +81,23 @@ fn start_with_releases(count: usize, images: Images) -> TestEnv {
     for number in 1..=u32::try_from(count).unwrap() {
         voters.git_ref = Some(format!("refs/tags/v1.0.{number}"));
         voters.commit = format!("c{number:06}{:033}", 0);
-        let shared_content = matches!(images, Images::Same).then_some(0);
+        let shared_content = (!matches!(images, Images::Different)).then_some(0);
         let registry = registry.with_memory_share(1);
         let digest = runtime.block_on(voters.release_image(&registry, &systems, number, 1, shared_content));
 
-        let index = client::get_manifest(&env.host(), "acme/app", &digest.to_string()).unwrap();
+        let index = client::get_manifest(&env.host(), "acme/app", &digest.to_string()).unwrap().body;
+        let index = if matches!(images, Images::SameIndex) { remove_annotations(&index) } else { index };
         for tag in [format!("1.0.{number}"), format!("git-c{number:06}"), "latest".to_owned()] {
-            put_index(&env, &tag, &index.body);
+            put_index(&env, &tag, &index);
         }
     }
     env
+}
+
+fn remove_annotations(index: &[u8]) -> Vec<u8> {
+    let mut index: Map<String, Value> = serde_json::from_slice(index).unwrap();
+    index.remove("annotations");
+    serde_json::to_vec(&index).unwrap()
 }
 
 fn push_images_of_other_jobs(env: &TestEnv, count: u32) {

@@ -371,7 +371,7 @@ pub(super) async fn find_legacy_signatures(
 ) -> Result<Vec<String>, RegistryError> {
     let tag = |suffix: &str| format!("sha256-{}.{suffix}", subject.to_hex()).parse::<Tag>();
     let tags = [tag("sig"), tag("att")].into_iter().flatten().map(async |tag| {
-        let exists = registry.has_manifest(&repository.at_tag(tag.clone())).await?;
+        let exists = registry.is_known_to_have_manifest(&repository.at_tag(tag.clone())).await?;
         Ok::<_, RegistryError>(exists.then(|| legacy_signature_warning(&tag)))
     });
     Ok(try_join_all(tags).await?.into_iter().flatten().collect())

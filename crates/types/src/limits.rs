@@ -15,8 +15,9 @@ limits! {
     MAX_MANIFEST_BYTES: u64 = 4 << 20, "manifest or index";
     /// The most bytes of a bundle. Bundles usually have 4 to 16 KiB.
     MAX_ATTESTATION_BYTES: usize = 1 << 20, "vote or other attestation";
-    /// The most attestations that are read for one subject.
-    MAX_ATTESTATIONS: usize = 200, "attestations of one platform, in each repository";
+    /// With this many attestations for one subject, `attest` adds no vote. Readers accept `MAX_REFERRERS`, which leaves room for
+    /// dissents and for simultaneous votes.
+    MAX_ATTESTATIONS: usize = 200, "attestations of one platform in one repository, up to which `attest` adds votes";
     /// The most log entries in a bundle.
     MAX_LOG_ENTRIES: usize = 8, "log entries of a vote";
     /// The most timestamps in a bundle.
@@ -25,11 +26,11 @@ limits! {
     MAX_INDEX_MANIFESTS: usize = 64, "images in an index";
     /// The most pages of one list, if its caller sets no other limit.
     MAX_REFERRER_PAGES: usize = 20, "pages of a list of referrers";
-    /// The most entries in a list of referrers.
-    MAX_REFERRERS: usize = 1_000, "entries of a list of referrers";
+    /// The most entries in a list of referrers, and the most attestations that are read for one subject.
+    MAX_REFERRERS: usize = 1_000, "attestations and other referrers that are read for one platform, in each repository";
     /// The most tags of one slot. Earlier versions could fill the first 100 with one vote. The others leave room for as many
     /// attestations as a reader accepts.
-    MAX_SLOT_TAGS: usize = 300, "vote tags of one builder for one image";
+    MAX_SLOT_TAGS: usize = 100 + MAX_REFERRERS, "vote tags of one builder for one image";
     /// The most bytes of manifests, lists and blobs that one run may hold, however many there are.
     MAX_BYTES_IN_MEMORY: u64 = 16 << 20, "manifests and votes in one run";
     /// The most tags in a repository that are listed. `quorate` itself adds some for each release.

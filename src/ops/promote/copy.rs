@@ -32,7 +32,7 @@ pub(super) async fn find_present_manifests(
         children.into_iter().take(MAX_INDEX_MANIFESTS).map(|child| child.digest).chain([image.digest])
     {
         checks.push(async move {
-            let exists = registry.has_manifest(&destination.at_digest(digest)).await?;
+            let exists = registry.is_known_to_have_manifest(&destination.at_digest(digest)).await?;
             Ok::<_, RegistryError>(exists.then_some(digest))
         });
     }

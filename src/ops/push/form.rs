@@ -182,7 +182,11 @@ impl<'a> ExistingImageSearch<'a> {
     }
 
     async fn is_stored(&self, destination: &PushDestination<'_>, manifest: &Manifest) -> bool {
-        match self.registry.has_manifest(&destination.repository.at_digest(manifest.digest())).await {
+        match self
+            .registry
+            .is_known_to_have_manifest(&destination.repository.at_digest(manifest.digest()))
+            .await
+        {
             Err(error) if may_hide_an_image(&error) => {
                 destination.mark_failed(error.into());
                 false

@@ -15,6 +15,7 @@ impl StatusRun<'_> {
         for read in repositories.iter_mut().filter(|read| read.status.has_all_images()) {
             let gaps = [self.find_untagged_releases(&read.status), self.find_votes_without_index(read).await];
             read.status.keep_gaps.extend(gaps.into_iter().flatten());
+            self.add_tags_without_manifest(&mut read.status).await;
         }
 
         let complete = repositories.iter().filter(|read| read.status.is_complete());
@@ -28,6 +29,27 @@ impl StatusRun<'_> {
                     ));
                 }
             }
+        }
+    }
+
+    /// A registry that has lost its storage, or lags behind, also lists tags without returning them. Their images are in no list.
+    async fn add_tags_without_manifest(&self, status: &mut RepositoryStatus) {
+        let own = status.repository.clone();
+        for repository in self.find_vote_repositories(&own).into_iter().chain([&own]) {
+            let tags = match self.context.registry.list_tags_without_manifest(repository).await {
+                Ok(tags) => tags,
+                Err(error) => {
+                    status.add_keep_gap(&format!("`{repository}`"), &error.into());
+                    continue;
+                }
+            };
+            let Some((first, others)) = tags.split_first() else { continue };
+
+            status.keep_gaps.push(format!(
+                "the registry lists `{repository}:{first}`{}, but returns no manifest: try again, or delete the tag if you \
+                 have deleted its image",
+                count_others(others.len())
+            ));
         }
     }
 
@@ -86,15 +108,16 @@ impl StatusRun<'_> {
         let mut present = found.iter().filter(|(_, exists)| !matches!(exists, Ok(false)));
         let (first, _) = present.next()?;
 
-        let others = match present.count() {
-            0 => String::new(),
-            count => format!(" and {count} more"),
-        };
+        let others = count_others(present.count());
         Some(format!(
             "no tagged index contains {first}{others}, which builders have voted for: tag the index if it is a release, or \
              delete the image"
         ))
     }
+}
+
+fn count_others(count: usize) -> String {
+    if count == 0 { String::new() } else { format!(" and {count} more") }
 }
 
 /// The image in a tag that `quorate` attaches, `sha256-<hex>.q-…`.

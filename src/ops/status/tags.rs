@@ -166,7 +166,7 @@ impl StatusRun<'_> {
                     }
                     tags.by_digest.entry(head.digest).or_default().push(tag);
                 }
-                // The tag was removed after it was listed.
+                // The tag or its image was deleted. `keep_gaps` reports a tag that stays listed.
                 Ok(None) => {}
                 Err(error) => tags.unreadable.push((tag, error.into())),
             }

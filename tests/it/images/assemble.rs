@@ -793,6 +793,10 @@ fn an_optional_platform_is_included_if_it_was_pushed() {
     image.push(&env.host(), "acme/app", "git-1-riscv64").unwrap();
     assert_eq!(count_images(), 3);
 
+    env.bed.registry.add_fault(Fault::manifest_unknown().method("HEAD").path("git-1-riscv64"));
+    assert_eq!(count_images(), 3);
+    env.bed.registry.clear_faults();
+
     // A failed read does not show that the image is missing.
     env.bed.registry.add_fault(Fault::status(403).path("git-1-riscv64"));
     env.quorate(&["assemble", &env.reference("git-1")]).exits(3);

@@ -57,7 +57,7 @@ fn measure(env: &TestEnv, arguments: &[&str]) -> (ProgramOutput, u64) {
 
 /// Asserts the exit code, the reason and the memory limit.
 #[track_caller]
-fn assert_bounded(env: &TestEnv, name: &str, arguments: &[&str], code: i32, reason: &str) {
+pub(super) fn assert_bounded(env: &TestEnv, name: &str, arguments: &[&str], code: i32, reason: &str) {
     // A busy machine can spoil a run in two ways, and it is then repeated. A short run ends before its memory is read. Or a
     // request waits so long for its share of the memory that it times out before the expected limit is reached.
     let has_timed_out = |run: &ProgramOutput| reason != TIMEOUT && run.stderr.contains(TIMEOUT);
@@ -80,7 +80,12 @@ fn write_policy_for(env: &TestEnv, host: &str) {
     env.write("quorate.toml", env.policy_text(2).replace(&env.host(), host));
 }
 
-fn write_response(out: &mut dyn Write, media_type: &str, more: &str, body: &[u8]) -> std::io::Result<()> {
+pub(super) fn write_response(
+    out: &mut dyn Write,
+    media_type: &str,
+    more: &str,
+    body: &[u8],
+) -> std::io::Result<()> {
     write!(
         out,
         "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Type: {media_type}\r\n{more}Content-Length: {}\r\n\r\n",
@@ -258,7 +263,7 @@ fn serve_release(
     .0
 }
 
-fn index_bytes(entries: &[serde_json::Value]) -> Vec<u8> {
+pub(super) fn index_bytes(entries: &[serde_json::Value]) -> Vec<u8> {
     json!({"schemaVersion": 2, "mediaType": INDEX, "manifests": entries}).to_string().into_bytes()
 }
 

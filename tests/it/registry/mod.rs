@@ -3,6 +3,8 @@
 pub(crate) mod absence;
 pub(crate) mod credentials;
 pub(crate) mod faults;
+mod head_requests;
+mod many_small_votes;
 pub(crate) mod memory;
 pub(crate) mod other_client;
 pub(crate) mod patience;

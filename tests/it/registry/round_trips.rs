@@ -112,6 +112,40 @@ fn verify_and_promote() {
 }
 
 #[test]
+fn a_usual_promotion() {
+    with_meter(|meter| {
+        let env = start_bearer_env(true);
+        let rules = [
+            ("{version}", "immutable"),
+            ("{major}.{minor}", "newest"),
+            ("{major}", "newest"),
+            ("latest", "newest"),
+        ]
+        .map(|(name, rule)| format!("[[image.tag]]\nname = {name:?}\nrule = {rule:?}\n"));
+        env.write(
+            "quorate.toml",
+            env.policy_text(2).replacen("[[builder]]", &(rules.concat() + "[[builder]]"), 1),
+        );
+
+        let [first, second, third] = ["1", "2", "3"].map(|patch| {
+            let release = env.assemble_candidate(&format!("git-v1.4.{patch}"), patch);
+            let (commit, git_ref) = (patch.repeat(40), format!("refs/tags/v1.4.{patch}"));
+            for builder in ["github", "garnix"] {
+                let build = ["--commit", &commit, "--ref", &git_ref, "--sequence", patch];
+                env.attest_platforms(&release, builder, &build).exits(0);
+            }
+            release.reference
+        });
+        env.quorate(&["promote", &first]).exits(0);
+
+        // The release under the three moving tags is judged too.
+        meter.assert_cost(&env, &["promote", &second, "--tag", "1.4.2,1.4,1,latest"], 100, 11);
+        // Only the votes show which tags must be read.
+        meter.assert_cost(&env, &["promote", &third, "--wait", "1m"], 100, 13);
+    });
+}
+
+#[test]
 fn verify_with_votes_that_were_listed_late() {
     with_meter(|meter| {
         let env = start_bearer_env(true);

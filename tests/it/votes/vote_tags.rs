@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use quorate_bed::{Fault, RegistryOptions, client, image};
-use quorate_support::{AMD64, ProgramOutput, Release, TestEnv, build_image};
+use quorate_support::{AMD64, COMMIT, OTHER_COMMIT, ProgramOutput, Release, TestEnv, build_image};
 use serde_json::Value;
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
@@ -145,33 +145,52 @@ fn a_slot_without_room_for_a_dissent_approves_nothing() {
     let env = start_env();
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &TWO_BUILDERS);
-    flood(&env, &release, "basement", 0..299);
+    flood(&env, &release, "basement", 0..1_099);
     env.quorate(&["verify", &release.reference]).exits(0);
-    flood(&env, &release, "basement", 299..300);
+    flood(&env, &release, "basement", 1_099..1_100);
     dissent(&env, &release).exits(3).notes("error: the registry request failed (registry-too-many)");
     env.quorate(&["verify", &release.reference]).exits(3).fails_with("registry-too-many");
 }
 
 #[test]
-fn a_vote_beyond_the_limit_of_readers_is_not_attached() {
+fn at_the_limit_of_attest_a_dissent_leaves_earlier_releases_verifiable() {
     let env = start_env();
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &TWO_BUILDERS);
     let vote = client::get_manifest(&env.host(), "acme/app", &vote_tag(&release, "github", 0)).unwrap().body;
     // Each is another manifest, about another image.
-    for number in 1..=197 {
-        let subject = image::digest(number.to_string().as_bytes());
-        let junk = String::from_utf8_lossy(&vote).replace(&release.images[0].manifest_digest, &subject);
-        let tag = vote_tag(&release, "github", number);
-        assert_eq!(
-            client::put_manifest(&env.host(), "acme/app", &tag, image::MANIFEST, junk.as_bytes()).unwrap(),
-            201
-        );
-    }
+    let fill = |numbers: Range<usize>| {
+        for number in numbers {
+            let subject = image::digest(number.to_string().as_bytes());
+            let junk = String::from_utf8_lossy(&vote).replace(&release.images[0].manifest_digest, &subject);
+            let tag = vote_tag(&release, "github", number);
+            let status =
+                client::put_manifest(&env.host(), "acme/app", &tag, image::MANIFEST, junk.as_bytes());
+            assert_eq!(status.unwrap(), 201);
+        }
+    };
     let vote_again = || env.attest(&release, "github", AMD64.1, &["--again"]);
+    let verify = || env.quorate(&["verify", &release.reference]);
+
+    fill(1..98);
+    assert!(!vote_again().exits(0).stderr.contains("attestations"));
+    vote_again().exits(0).notes("has 100 attestations").notes("org.opencontainers.image.revision");
+
+    fill(100..198);
     vote_again().exits(0);
     vote_again().exits(3).fails_with("has 200 attestations");
-    env.quorate(&["verify", &release.reference]).exits(0);
-    dissent(&env, &release).exits(0);
-    env.quorate(&["verify", &release.reference]).exits(3).fails_with("registry-too-many");
+    verify().exits(0);
+
+    let other = build_image("amd64", "another result").config_digest;
+    let other_commit = ["--record-dissent", "--commit", OTHER_COMMIT];
+    let by_digest = format!("{}@{}", env.repository(), release.digest);
+    env.attest_as(&by_digest, "basement", AMD64.1, &other, &other_commit).exits(0);
+    verify().exits(0);
+    env.quorate(&["promote", &release.reference, "--tag", "latest", "--expect-commit", COMMIT]).exits(0);
+
+    // With the vote of `garnix` and the dissent, the image has 1,000 attestations.
+    fill(199..998);
+    verify().exits(0);
+    fill(998..999);
+    verify().exits(3).fails_with("registry-too-many");
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{FutureExt as _, try_join, try_join_all};
 use quorate_image::attachment::{PREDICATE_TYPE_ANNOTATION, may_have_predicate_type, to_referrer_descriptor};
-use quorate_types::limits::{MAX_ATTESTATION_BYTES, MAX_ATTESTATIONS};
+use quorate_types::limits::{MAX_ATTESTATION_BYTES, MAX_REFERRERS};
 use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Slot, media_type};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::predicate::DISSENT_V1;
@@ -82,6 +82,17 @@ impl Registry {
     /// # Errors
     /// When any of these places cannot be read. An empty result means that all of them are empty.
     pub async fn read_votes(
+        &self,
+        search: VoteSearch<'_>,
+        unlisted: UnlistedVotes<'_>,
+    ) -> Result<CollectedBundles, RegistryError> {
+        match self.snapshot() {
+            Some(snapshot) => Box::pin(snapshot.parsed_votes.read(self, search, unlisted)).await,
+            None => self.search_votes(search, unlisted).await,
+        }
+    }
+
+    pub(super) async fn search_votes(
         &self,
         search: VoteSearch<'_>,
         unlisted: UnlistedVotes<'_>,
@@ -260,15 +271,18 @@ impl Registry {
             }
         }
 
-        if reads.len() > MAX_ATTESTATIONS {
+        if reads.len() > MAX_REFERRERS {
             return Err(RegistryError::TooMany {
                 what: format!("attestations of {repository}@{subject}"),
-                limit: MAX_ATTESTATIONS,
+                limit: MAX_REFERRERS,
             });
         }
 
-        let reads =
-            reads.into_iter().map(|entry| self.fetch_bundle(repository, subject, entry, predicate_types));
+        let reads = reads.into_iter().map(|entry| async move {
+            let _turn = self.memory.wait_for_vote_turn().await;
+            // Boxed, so that the reads that wait for their turn are small.
+            Box::pin(self.fetch_bundle(repository, subject, entry, predicate_types)).await
+        });
         let mut bundles = BTreeMap::new();
         for read in join_until_error(reads.collect()).await? {
             match read {

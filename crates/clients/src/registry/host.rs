@@ -13,6 +13,7 @@ use url::Url;
 use super::challenge::AuthChallenge;
 use super::concurrency::RequestQueue;
 use super::error::RegistryError;
+use super::presence::HeadReliability;
 use crate::credentials::{LoginCache, Secret};
 use crate::http::{ConnectionRoute, HttpClient};
 
@@ -74,6 +75,8 @@ pub(super) struct RegistryHost {
     pub(super) uses_http2: AtomicBool,
     /// When the registry last returned any status. Later runs share this time.
     pub(super) last_answer: Arc<Mutex<Option<Instant>>>,
+    /// Later runs share this knowledge.
+    pub(super) head_reliability: Arc<Mutex<HeadReliability>>,
     /// The HEAD requests, and the downloads of layers.
     pub(super) reads: RequestQueue,
     /// Locked during a token request, so that concurrent requests share one token.
@@ -121,6 +124,7 @@ impl RegistryHost {
             authentication: Mutex::default(),
             uses_http2: AtomicBool::default(),
             last_answer: Arc::default(),
+            head_reliability: Arc::default(),
             reads: RequestQueue::for_reads(),
             tokens: tokio::sync::Mutex::default(),
             needed_access: Mutex::default(),
@@ -145,6 +149,7 @@ impl RegistryHost {
             authentication: Mutex::new(self.authentication()),
             uses_http2: AtomicBool::default(),
             last_answer: self.last_answer.clone(),
+            head_reliability: self.head_reliability.clone(),
             reads: RequestQueue::for_reads(),
             tokens: tokio::sync::Mutex::default(),
             needed_access: Mutex::new(self.needed_access()),
@@ -156,6 +161,11 @@ impl RegistryHost {
             secrets: Mutex::default(),
             confirmed: ConfirmedContent::default(),
         }
+    }
+
+    pub(super) fn record_head_reliability(&self, seen: HeadReliability) {
+        let mut known = lock(&self.head_reliability);
+        *known = seen.max(*known);
     }
 
     pub(super) fn authentication(&self) -> Option<Authentication> {

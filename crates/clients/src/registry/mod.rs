@@ -7,7 +7,8 @@
 //! vote_tags, referrers_tag, late_tags  the tags of bundles, for registries without the referrers API
 //! content_store, stored_content        content that is downloaded once, and when the registry must confirm it
 //! mirrors                              the mirrors of a cluster, which replace registries for reads
-//! snapshot                             one read that all steps of a command share, with pull_limit
+//! snapshot                             one read that all steps of a command share, with pull_limit and parsed_votes
+//! memory_budget                        the bytes that a client may hold, and the votes that it reads at a time
 //! retention                            manifests that outlive their tags
 //!        │ request, response
 //! transport                            limits and redirects, with the client and the retries of `crate::http`
@@ -36,10 +37,12 @@ mod late_content;
 mod late_tags;
 mod manifest;
 mod manifest_folder;
+mod memory_budget;
 mod mirrors;
 mod new_bundles;
 mod notes;
 mod pages;
+mod parsed_votes;
 mod patience;
 mod payload;
 mod presence;
@@ -68,7 +71,6 @@ mod write_record;
 
 use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -80,6 +82,7 @@ pub use error::{ErrorResponse, RegistryError, RequestLine};
 pub use host::Access;
 use host::RegistryHost;
 pub use manifest::{HeldManifests, RawManifest};
+use memory_budget::MemoryBudget;
 pub use new_bundles::{BundleAttachment, BundleLocation, annotate_bundle, build_bundle_manifest};
 pub(crate) use presence::ManifestHead;
 use quorate_cluster::mirror::RegistryMirrors;
@@ -139,24 +142,12 @@ impl Default for RegistryClientOptions {
 pub struct Registry {
     http: HttpClient,
     shared: Arc<SharedRegistryState>,
-    held_bytes: Arc<HeldBytes>,
+    memory: Arc<MemoryBudget>,
     stored: Option<stored_content::StoredContent>,
     mirrors: Option<Arc<RegistryMirrors>>,
     /// Set for commands that write.
     is_patient: bool,
     notes: Option<Arc<notes::NotePrinter>>,
-}
-
-/// Counts the bytes that were returned to the caller, who may hold all of them.
-struct HeldBytes {
-    bytes: AtomicU64,
-    max: u64,
-}
-
-impl HeldBytes {
-    fn with_limit(max: u64) -> Arc<Self> {
-        Arc::new(Self { bytes: AtomicU64::default(), max })
-    }
 }
 
 struct SharedRegistryState {
@@ -204,7 +195,7 @@ impl Registry {
         Self {
             http,
             shared,
-            held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY),
+            memory: MemoryBudget::with_limit(MAX_BYTES_IN_MEMORY),
             stored: None,
             mirrors: None,
             is_patient: false,
@@ -217,7 +208,7 @@ impl Registry {
     pub fn with_deadline(&self, deadline: Duration) -> Self {
         Self {
             http: self.http.with_time_limit(deadline),
-            held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY),
+            memory: MemoryBudget::with_limit(MAX_BYTES_IN_MEMORY),
             ..self.clone()
         }
     }
@@ -237,29 +228,27 @@ impl Registry {
     /// A client with one of `parts` equal shares of the memory limit, for work on several images at a time.
     #[must_use]
     pub fn with_memory_share(&self, parts: usize) -> Self {
-        Self { held_bytes: HeldBytes::with_limit(MAX_BYTES_IN_MEMORY / parts.max(1) as u64), ..self.clone() }
+        Self { memory: MemoryBudget::with_limit(MAX_BYTES_IN_MEMORY / parts.max(1) as u64), ..self.clone() }
+    }
+
+    /// A client that shares the memory limit, but whose [`Self::read_bytes`] only has its own reads.
+    fn with_own_count(&self) -> Self {
+        Self { memory: self.memory.with_own_count(), ..self.clone() }
     }
 
     /// Whether the memory limit was exceeded.
     pub fn is_over_memory_limit(&self) -> bool {
-        self.held_bytes.bytes.load(Ordering::Relaxed) > self.held_bytes.max
+        self.memory.is_exceeded()
     }
 
     /// The bytes that this client has read, and that count towards its memory limit.
     pub fn read_bytes(&self) -> usize {
-        usize::try_from(self.held_bytes.bytes.load(Ordering::Relaxed)).unwrap_or(usize::MAX)
+        usize::try_from(self.memory.held_bytes()).unwrap_or(usize::MAX)
     }
 
     /// Counts bytes that the caller may hold.
     fn count_held_bytes(&self, bytes: &[u8]) -> Result<(), RegistryError> {
-        let length = bytes.len() as u64;
-        if self.held_bytes.bytes.fetch_add(length, Ordering::Relaxed) + length > self.held_bytes.max {
-            // Not `TooLarge`: a caller may skip a single object that is too large.
-            let what = "bytes of manifests and attestations in this run".to_owned();
-            let limit = usize::try_from(self.held_bytes.max).unwrap_or(usize::MAX);
-            return Err(RegistryError::TooMany { what, limit });
-        }
-        Ok(())
+        self.memory.add(bytes.len() as u64)
     }
 
     /// Registers the access that this run needs to a repository, so that the first token covers it.

@@ -1,16 +1,21 @@
 //! Checks whether manifests and blobs exist, with HEAD requests. Docker Hub does not count them as pulls
 //! (<https://docs.docker.com/docker-hub/usage/pulls/>).
+//!
+//! A 404 to HEAD has no error document, and a cache can return it for manifests that GET finds. So it is only final for a tag that
+//! nothing names, on a registry whose HEAD has found other manifests, and has missed none.
 
+use quorate_system::sync::lock;
 use quorate_types::limits::MAX_MANIFEST_BYTES;
-use quorate_types::oci::{Digest, Reference, Repository, media_type};
+use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest, media_type};
 use reqwest::{Method, StatusCode};
 
 use super::Registry;
 use super::error::RegistryError;
 use super::host::Access;
-use super::manifest::{RawManifest, parse_digest_header};
+use super::manifest::{FetchedManifest, RawManifest, parse_digest_header};
 use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest};
 use super::response::{AbsenceProof, Presence, RegistryResponse};
+use super::tag_writer::is_attachment_tag;
 
 /// A manifest as the headers of a response describe it. The digest is not verified.
 #[derive(Clone)]
@@ -25,6 +30,35 @@ impl ManifestHead {
     }
 }
 
+/// Why a reference is read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ReferenceOrigin {
+    /// A list of tags, an index or the user names it.
+    Named,
+    /// It is a tag that is usually absent, such as the next tag of a vote.
+    Guessed,
+}
+
+/// What the responses of a registry have shown about its HEAD requests for manifests.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum HeadReliability {
+    #[default]
+    Unknown,
+    HasFoundManifest,
+    /// HEAD has returned 404 for a manifest that GET has found. No later response undoes that.
+    HasMissedManifest,
+}
+
+/// What a HEAD request has shown about a manifest.
+pub(super) enum HeadAnswer {
+    /// The manifest exists, and has this digest and this `Content-Type`.
+    Found(Digest, Option<String>),
+    Absent,
+    /// A 404 that a GET request must confirm.
+    UnconfirmedAbsence,
+    Inconclusive,
+}
+
 impl Registry {
     /// The manifest that a reference names. It is only downloaded if the headers do not describe it.
     pub async fn fetch_manifest_head(
@@ -33,29 +67,73 @@ impl Registry {
     ) -> Result<Option<ManifestHead>, RegistryError> {
         match self.snapshot() {
             Some(snapshot) => Box::pin(snapshot.fetch_manifest_head(self, reference)).await,
-            None => self.request_manifest_head(reference).await,
+            None => self.request_manifest_head(reference, ReferenceOrigin::Named).await,
         }
     }
 
     pub(super) async fn request_manifest_head(
         &self,
         reference: &Reference,
+        origin: ReferenceOrigin,
     ) -> Result<Option<ManifestHead>, RegistryError> {
-        let (response, digest) = self.send_manifest_head(reference).await?;
-        if let Some((digest, media_type)) = digest.zip(response.content_type())
-            && (media_type::is_index(&media_type) || media_type::is_manifest(&media_type))
-        {
-            return Ok(Some(ManifestHead { digest, media_type }));
+        let answer = match self.ask_by_head(reference, origin).await? {
+            HeadAnswer::Found(digest, Some(media_type))
+                if media_type::is_index(&media_type) || media_type::is_manifest(&media_type) =>
+            {
+                return Ok(Some(ManifestHead { digest, media_type }));
+            }
+            answer => answer,
+        };
+
+        let download = self.download_after_head(reference, answer, MAX_MANIFEST_BYTES, true);
+        let Some(fetched) = download.await? else { return Ok(None) };
+        let RawManifest { digest, media_type, .. } = fetched.into_manifest()?;
+        Ok(Some(ManifestHead { digest, media_type }))
+    }
+
+    pub(super) async fn ask_by_head(
+        &self,
+        reference: &Reference,
+        origin: ReferenceOrigin,
+    ) -> Result<HeadAnswer, RegistryError> {
+        let host = self.host_for(&self.locate_reads(&reference.repository))?;
+        let is_reliable = *lock(&host.head_reliability) == HeadReliability::HasFoundManifest;
+
+        // Most tags of votes are absent. If their 404 would need a GET request too, only that request is sent.
+        let is_attachment = matches!(&reference.target, TagOrDigest::Tag(tag) if is_attachment_tag(tag));
+        if origin == ReferenceOrigin::Guessed && is_attachment && !is_reliable {
+            return Ok(HeadAnswer::Inconclusive);
         }
-        if response.presence == Presence::Absent(AbsenceProof::Direct) {
+
+        let (response, digest) = self.send_manifest_head(reference).await?;
+        Ok(match (digest, response.presence) {
+            (Some(digest), _) => HeadAnswer::Found(digest, response.content_type()),
+            (None, Presence::Absent(AbsenceProof::Direct)) => match origin {
+                ReferenceOrigin::Guessed if is_reliable => HeadAnswer::Absent,
+                _ => HeadAnswer::UnconfirmedAbsence,
+            },
+            (None, _) => HeadAnswer::Inconclusive,
+        })
+    }
+
+    /// Downloads a manifest, unless the `answer` to its HEAD request proves that it is absent.
+    pub(super) async fn download_after_head(
+        &self,
+        reference: &Reference,
+        answer: HeadAnswer,
+        limit: u64,
+        bypass_caches: bool,
+    ) -> Result<Option<FetchedManifest>, RegistryError> {
+        if matches!(answer, HeadAnswer::Absent) {
             return Ok(None);
         }
 
-        let Some(fetched) = self.download_manifest(reference, MAX_MANIFEST_BYTES, true).await? else {
-            return Ok(None);
-        };
-        let RawManifest { digest, media_type, .. } = fetched.into_manifest()?;
-        Ok(Some(ManifestHead { digest, media_type }))
+        let found = self.download_manifest(reference, limit, bypass_caches).await?;
+        if found.is_some() && matches!(answer, HeadAnswer::UnconfirmedAbsence) {
+            let host = self.host_for(&self.locate_reads(&reference.repository))?;
+            host.record_head_reliability(HeadReliability::HasMissedManifest);
+        }
+        Ok(found)
     }
 
     /// The response to a HEAD request, and the digest that it states for an existing manifest.
@@ -79,21 +157,42 @@ impl Registry {
             Presence::Found => parse_digest_header(&response, &request_line).ok().flatten(),
             Presence::Absent(_) | Presence::Unknown => None,
         };
+        if digest.is_some() {
+            host.record_head_reliability(HeadReliability::HasFoundManifest);
+        }
         Ok((response, digest))
     }
 
-    /// Whether the reference exists.
+    /// Whether the reference exists. An absent one costs two requests.
     pub async fn has_manifest(&self, reference: &Reference) -> Result<bool, RegistryError> {
         let (response, _) = self.send_manifest_head(reference).await?;
-        match response.presence {
-            Presence::Found if !response.is_for_other_resource => Ok(true),
-            Presence::Absent(AbsenceProof::Direct) => Ok(false),
-            // Only the response to a GET request contains the reason.
-            _ => match self.download_manifest(reference, MAX_MANIFEST_BYTES, true).await {
-                Ok(found) => Ok(found.is_some()),
-                Err(RegistryError::TooLarge { .. }) => Ok(true),
-                Err(error) => Err(error),
-            },
+        self.is_found_by_head_or_get(reference, &response).await
+    }
+
+    /// Like [`Self::has_manifest`], but a 404 to HEAD is enough. It is for callers that then only upload the manifest again, or
+    /// leave out a note.
+    pub async fn is_known_to_have_manifest(&self, reference: &Reference) -> Result<bool, RegistryError> {
+        let (response, _) = self.send_manifest_head(reference).await?;
+        if response.presence == Presence::Absent(AbsenceProof::Direct) {
+            return Ok(false);
+        }
+        self.is_found_by_head_or_get(reference, &response).await
+    }
+
+    async fn is_found_by_head_or_get(
+        &self,
+        reference: &Reference,
+        head: &RegistryResponse,
+    ) -> Result<bool, RegistryError> {
+        if head.presence == Presence::Found && !head.is_for_other_resource {
+            return Ok(true);
+        }
+
+        // Only the response to a GET request contains the reason.
+        match self.download_manifest(reference, MAX_MANIFEST_BYTES, true).await {
+            Ok(found) => Ok(found.is_some()),
+            Err(RegistryError::TooLarge { .. }) => Ok(true),
+            Err(error) => Err(error),
         }
     }
 

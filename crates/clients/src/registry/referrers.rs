@@ -154,6 +154,14 @@ pub(super) fn parse_index_entries(list: &[u8]) -> Result<Vec<Descriptor>, String
     }
 }
 
+/// The bytes that an entry of a list takes in memory.
+pub(super) fn estimate_entry_memory(entry: &Descriptor) -> usize {
+    let annotations =
+        entry.annotations.iter().map(|(key, value)| key.len() + value.len() + 2 * size_of::<String>());
+    let types = entry.media_type.len() + entry.artifact_type.as_ref().map_or(0, String::len);
+    size_of::<Descriptor>() + types + annotations.sum::<usize>()
+}
+
 fn parse_index_entry(entry: &Value) -> Option<Descriptor> {
     let text = |key: &str| entry.get(key).and_then(Value::as_str);
     let annotations = entry.get("annotations").and_then(Value::as_object);

@@ -12,12 +12,15 @@ use std::sync::{Arc, Mutex};
 
 use quorate_system::sync::lock;
 use quorate_types::limits::{MAX_BYTES_IN_MEMORY, MAX_MANIFEST_BYTES};
-use quorate_types::oci::{Descriptor, Digest, Reference, Repository, Tag, TagOrDigest};
+use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
 use tokio::sync::OnceCell;
 
 use super::content_store::ContentStore;
 use super::manifest::FetchedManifest;
+use super::parsed_votes::ParsedVotes;
+use super::presence::ReferenceOrigin;
 use super::pull_limit::SparePulls;
+use super::referrers::estimate_entry_memory;
 use super::{ManifestHead, Referrers, Registry, RegistryError};
 
 /// The answers that a run has got.
@@ -32,6 +35,7 @@ pub(super) struct RegistrySnapshot {
     /// Whether the repository has a blob.
     blobs: Answers<BlobRequest, bool>,
     content: ContentStore,
+    pub(super) parsed_votes: ParsedVotes,
     /// The registries whose rate limit has outlasted the wait. They get no further requests.
     lasting_rate_limits: Mutex<HashMap<String, RegistryError>>,
     pub(super) spare_pulls: SparePulls,
@@ -76,6 +80,26 @@ impl Registry {
     pub fn count_spare_pulls(&self, repository: &Repository) -> Option<usize> {
         Some(self.snapshot()?.spare_pulls.count(repository.host())? as usize)
     }
+
+    /// The listed tags for which this snapshot has found no manifest. If there are any, the list is read again, so that a tag
+    /// that was deleted during the run is left out.
+    pub async fn list_tags_without_manifest(
+        &self,
+        repository: &Repository,
+    ) -> Result<Vec<Tag>, RegistryError> {
+        let Some(snapshot) = self.snapshot() else { return Ok(Vec::new()) };
+        let listed = snapshot.tag_lists.peek(repository).flatten().unwrap_or_default();
+        let is_absent =
+            |tag: &&Tag| matches!(snapshot.heads.peek(&repository.at_tag((*tag).clone())), Some(None));
+        let mut tags: Vec<Tag> = listed.iter().filter(is_absent).cloned().collect();
+
+        if !tags.is_empty()
+            && let Some(listed_now) = self.request_tag_list(repository).await?
+        {
+            tags.retain(|tag| listed_now.contains(tag));
+        }
+        Ok(tags)
+    }
 }
 
 impl RegistrySnapshot {
@@ -88,6 +112,7 @@ impl RegistrySnapshot {
             manifests: Answers::new(),
             blobs: Answers::new(),
             content,
+            parsed_votes: ParsedVotes::new(),
             lasting_rate_limits: Mutex::default(),
             spare_pulls: SparePulls::default(),
         }
@@ -113,7 +138,7 @@ impl RegistrySnapshot {
         let request = || async {
             let referrers = registry.request_referrers(repository, subject).await?;
             if let Referrers::Listed(listed) = &referrers {
-                let bytes = listed.iter().map(estimate_memory).sum();
+                let bytes = listed.iter().map(estimate_entry_memory).sum::<usize>() as u64;
                 if self.referrer_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes > MAX_BYTES_IN_MEMORY {
                     lock(&self.referrers.0).remove(&question);
                 }
@@ -129,14 +154,14 @@ impl RegistrySnapshot {
         reference: &Reference,
     ) -> Result<Option<ManifestHead>, RegistryError> {
         let Reference { repository, target } = reference;
-        if let TagOrDigest::Tag(tag) = target
-            && self.tag_lists.peek(repository).flatten().is_some_and(|listed| !listed.contains(tag))
-        {
-            return Ok(None);
-        }
+        let origin = match (target, self.tag_lists.peek(repository).flatten()) {
+            (TagOrDigest::Tag(tag), Some(listed)) if !listed.contains(tag) => return Ok(None),
+            (TagOrDigest::Tag(_), None) => ReferenceOrigin::Guessed,
+            _ => ReferenceOrigin::Named,
+        };
 
         let request = || async {
-            let head = registry.request_manifest_head(reference).await?;
+            let head = registry.request_manifest_head(reference, origin).await?;
             if let Some(head) = &head {
                 self.heads.offer(repository.at_digest(head.digest), Some(head.clone()));
             }
@@ -250,11 +275,4 @@ impl RegistrySnapshot {
         };
         answer.get_or_try_init(|| ask).await?.as_ref().cloned().map_err(|error| error.duplicate())
     }
-}
-
-fn estimate_memory(entry: &Descriptor) -> u64 {
-    let annotations =
-        entry.annotations.iter().map(|(key, value)| key.len() + value.len() + 2 * size_of::<String>());
-    let types = entry.media_type.len() + entry.artifact_type.as_ref().map_or(0, String::len);
-    (size_of::<Descriptor>() + types + annotations.sum::<usize>()) as u64
 }

@@ -11,7 +11,7 @@ use super::Registry;
 use super::content_store::ContentStore;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
-use super::response::{AbsenceProof, Presence};
+use super::presence::{HeadAnswer, ReferenceOrigin};
 use super::snapshot::RegistrySnapshot;
 use super::tag_writer::is_attachment_tag;
 
@@ -61,13 +61,6 @@ impl SeenContent {
     }
 }
 
-/// What a HEAD request has shown about a manifest.
-enum HeadResult {
-    Stored(Sighting),
-    Absent,
-    NeedsDownload,
-}
-
 impl Registry {
     /// A client for a service. It downloads no manifest that `store` has, and adds the other ones to it.
     pub fn with_manifest_store(&self, store: &ContentStore) -> Self {
@@ -107,13 +100,13 @@ impl Registry {
         limit: u64,
         bypass_caches: bool,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
+        let mut answer = HeadAnswer::Inconclusive;
         if let Some(StoredContent { store, confirmation }) = &self.stored {
             let confirmed = match confirmation {
-                Confirmation::EachUse => match Box::pin(self.confirm_by_request(store, reference)).await? {
-                    HeadResult::Stored(sighting) => Some(sighting),
-                    HeadResult::Absent => return Ok(None),
-                    HeadResult::NeedsDownload => None,
-                },
+                Confirmation::EachUse => {
+                    answer = Box::pin(self.ask_before_download(store, reference)).await?;
+                    find_confirmed_manifest(store, reference, &answer)
+                }
                 Confirmation::OncePerRepository(seen) => {
                     Box::pin(self.confirm_by_sighting(seen, reference)).await?
                 }
@@ -134,35 +127,21 @@ impl Registry {
                 }));
             }
         }
-        self.download_manifest(reference, limit, bypass_caches).await
+        Box::pin(self.download_after_head(reference, answer, limit, bypass_caches)).await
     }
 
-    /// Finds out without a download whether the registry has a stored manifest under `reference` now.
-    async fn confirm_by_request(
+    /// Sends a HEAD request, if its answer can save the download.
+    async fn ask_before_download(
         &self,
         store: &ContentStore,
         reference: &Reference,
-    ) -> Result<HeadResult, RegistryError> {
-        let requested = match reference.target {
-            TagOrDigest::Digest(digest) if store.find(digest).is_none() => {
-                return Ok(HeadResult::NeedsDownload);
-            }
-            TagOrDigest::Digest(digest) => Some(digest),
-            TagOrDigest::Tag(_) => None,
-        };
-
-        let (response, stated) = self.send_manifest_head(reference).await?;
-        // Most tags of votes are absent, and Docker Hub limits GET requests for manifests.
-        if response.presence == Presence::Absent(AbsenceProof::Direct) {
-            return Ok(HeadResult::Absent);
+    ) -> Result<HeadAnswer, RegistryError> {
+        match reference.target {
+            TagOrDigest::Digest(digest) if store.find(digest).is_none() => Ok(HeadAnswer::Inconclusive),
+            TagOrDigest::Digest(_) => self.ask_by_head(reference, ReferenceOrigin::Named).await,
+            // Services look for the tags of votes and candidates. Most are absent, and Docker Hub limits GET requests.
+            TagOrDigest::Tag(_) => self.ask_by_head(reference, ReferenceOrigin::Guessed).await,
         }
-
-        let digest = stated.filter(|stated| requested.is_none_or(|requested| requested == *stated));
-        let sighting = digest.and_then(|digest| {
-            let content_type = media_type::detect_media_type(&store.find(digest)?).ok()?;
-            Some(Sighting { digest, content_type: Some(content_type) })
-        });
-        Ok(sighting.map_or(HeadResult::NeedsDownload, HeadResult::Stored))
     }
 
     /// The manifest that `reference` has returned before. A HEAD request checks that the tag of a vote has not moved.
@@ -224,6 +203,21 @@ impl Registry {
         }
         store.insert_verified(digest, bytes);
     }
+}
+
+/// The stored manifest that the registry has under `reference` now.
+fn find_confirmed_manifest(
+    store: &ContentStore,
+    reference: &Reference,
+    answer: &HeadAnswer,
+) -> Option<Sighting> {
+    let &HeadAnswer::Found(digest, _) = answer else { return None };
+    if matches!(reference.target, TagOrDigest::Digest(requested) if requested != digest) {
+        return None;
+    }
+
+    let content_type = media_type::detect_media_type(&store.find(digest)?).ok()?;
+    Some(Sighting { digest, content_type: Some(content_type) })
 }
 
 /// No reference has a space, so a blob is never taken for a manifest.

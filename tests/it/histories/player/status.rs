@@ -68,9 +68,15 @@ impl Player<'_> {
         }
     }
 
-    /// Deletes all that a complete repository does not list in `keep`.
+    /// Deletes all that a complete repository does not list in `keep`. The tags that only make a list long have no
+    /// manifests, so `status` reports them, but they hide nothing.
     fn clean_up(&mut self, before: &Model, repositories: &[RepositoryReport<'_>]) {
-        for report in repositories.iter().filter(|report| report.entry["complete"] == true) {
+        let is_complete = |report: &&RepositoryReport<'_>| {
+            let gaps = report.entry["incompleteBecause"].as_array().map(Vec::as_slice).unwrap_or_default();
+            let is_about_old_tags = |gap: &Value| gap.as_str().unwrap().contains(":0-old-000`");
+            report.entry["complete"] == true || !gaps.is_empty() && gaps.iter().all(is_about_old_tags)
+        };
+        for report in repositories.iter().filter(is_complete) {
             let stored = before.repository(report.place);
             let (digests, tags) = (report.list_kept("digests"), report.list_kept("tags"));
             self.log(&format!("by hand: delete all in {:?} that `keep` does not list", report.place));
