@@ -53,7 +53,7 @@ use crate::ops::sign::{SigningSetup, slot_for_builder};
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
-  quorate attest ghcr.io/acme/app:git-0123abc --key garnix.key --result ./result
+  quorate attest ghcr.io/acme/app:git-0123abc --key ../garnix.key --result ./result
   quorate attest ghcr.io/acme/app:git-0123abc --builder github \\
       --result result-amd64 --result result-arm64
   quorate attest ghcr.io/acme/app:git-0123abc --builder github \\

@@ -154,6 +154,25 @@ fn every_section_that_creates_a_key_links_to_the_warning() {
     }
 }
 
+/// `git add .` would commit a key in the current folder.
+#[test]
+fn no_page_has_a_private_key_in_the_checkout() {
+    // The folder of the trial is no checkout, and the webhook's folder has a `.gitignore`.
+    let is_outside =
+        |key: &str| ["../", "/", "secrets/", "webhook/"].iter().any(|start| key.starts_with(start));
+    let is_private_key = |word: &&str| Path::new(word).extension().is_some_and(|end| end == "key");
+
+    let mut found = Vec::new();
+    for page in list_pages().iter().filter(|page| *page != FIRST_RELEASE && !page.starts_with("docs/cli/")) {
+        let text = read(page).replace("\\\n", " ");
+        for line in text.lines().filter(|line| line.trim_start_matches(['$', ' ']).starts_with("quorate ")) {
+            let keys = line.split_whitespace().filter(is_private_key);
+            found.extend(keys.filter(|key| !is_outside(key)).map(|key| format!("{page}: {key}")));
+        }
+    }
+    assert!(found.is_empty(), "{found:#?}");
+}
+
 /// Other projects own the name `quorate` on `PyPI` and npm, and this project has published no package or file yet.
 #[test]
 fn no_page_names_a_package_or_a_download() {
@@ -477,6 +496,16 @@ impl Walk {
         image
     }
 
+    /// Copies a new key to the places at which later pages need it: the public key next to the policy, and the private key
+    /// of the trial out of the folder.
+    fn place_key(&self, key: &str) {
+        let (from, to) = match key.strip_prefix("../") {
+            Some(name) => (format!("{key}.pub"), self.folder.join(format!("{name}.pub"))),
+            None => (key.to_owned(), self.outside.path().join(key)),
+        };
+        fs::copy(self.folder.join(from), to).unwrap();
+    }
+
     /// Sets the variables of a job of GitHub in `acme/app`.
     fn enter_github_job(&mut self, commit: &str, git_ref: &str) {
         let variables = [
@@ -531,11 +560,8 @@ impl Walk {
                     let pattern = shown.join("\n").replace('…', "*");
                     let fits = pattern.trim().is_empty() || Glob::new(pattern.trim()).matches(printed.trim());
                     assert!(fits, "{page}: {command}\nprints\n{printed}\nand not\n{pattern}");
-                    // The folder of the trial is no checkout, so only the trial has its keys there.
-                    if let Some(key) =
-                        command.strip_prefix("quorate key generate ").filter(|_| page == FIRST_RELEASE)
-                    {
-                        fs::copy(self.folder.join(key), self.outside.path().join(key)).unwrap();
+                    if let Some(key) = command.strip_prefix("quorate key generate ") {
+                        self.place_key(key);
                     }
                     run += 1;
                 }

@@ -42,9 +42,7 @@ fn the_examples_of_the_help_release_and_verify_an_image() {
     run_examples(&user, "policy new", &[]);
     prepare("cp ../basement.key.pub .");
     run_examples(&user, "policy add-builder", &[]);
-    prepare(
-        "cp ../garnix.key .; quorate policy new APP --public-key ../github.key.pub,../garnix.key.pub > quorate.toml",
-    );
+    prepare("quorate policy new APP --public-key ../github.key.pub,../garnix.key.pub > quorate.toml");
 
     let digests = [("/tmp/digests", "digests"), ("$GITHUB_SHA", "$(git rev-parse HEAD)")];
     for platform in ["arm64", "amd64"] {
@@ -63,7 +61,7 @@ fn the_examples_of_the_help_release_and_verify_an_image() {
         "attest",
         &[digests[0], ("--builder github", "--builder github --key ../github.key")],
     );
-    prepare(&format!("quorate attest APP:git-{SHORT_COMMIT} --key garnix.key --result result-arm64"));
+    prepare(&format!("quorate attest APP:git-{SHORT_COMMIT} --key ../garnix.key --result result-arm64"));
     run_examples(&user, "promote", &[("30m", "1m")]);
 
     let digest = prepare("quorate resolve APP:1.4.2");
