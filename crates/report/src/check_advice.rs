@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_types::reason::{Reason, VerdictNoteCode};
 use quorate_verify::policy::{BuilderCell, Verdict, VerdictOutcome, VoteStatus};
 
-use crate::missing_votes::lacks_required_platform;
+use crate::missing_votes::{lacks_active_builders, lacks_required_platform};
 use crate::verdict::{has_vote_from_future, is_only_about_nar_hashes, refusal_reason_and_hint};
 
 const DISSENT_ADVICE: &str = "do not use this image until the project's maintainers have found the cause. If a vote is a \
@@ -22,12 +22,21 @@ pub(crate) fn advise_image_user(verdict: &Verdict, notes: &[VerdictNoteCode]) ->
 
     Some(match verdict.outcome {
         VerdictOutcome::Short if has_vote_from_future(verdict) => for_maintainers.to_owned(),
+        VerdictOutcome::Short if !lacks_platform && needs_retired_builder(verdict) => {
+            format!("{}. For its maintainers: {for_maintainers}", advise_on_missing_votes(verdict, notes))
+        }
         VerdictOutcome::Short if !lacks_platform => advise_on_missing_votes(verdict, notes),
         VerdictOutcome::Dissent if !is_only_about_nar_hashes(verdict) => DISSENT_ADVICE.to_owned(),
         VerdictOutcome::Equivocation => DISSENT_ADVICE.to_owned(),
         _ if reason.is_some_and(is_fixed_by_another_request) => for_maintainers.to_owned(),
         _ => format!("{DO_NOT_USE}. For its maintainers: {for_maintainers}"),
     })
+}
+
+/// Whether the policy needs the vote of a builder that has no valid key now, so that waiting does not help.
+fn needs_retired_builder(verdict: &Verdict) -> bool {
+    verdict.platforms.iter().any(lacks_active_builders)
+        || list_cells(verdict).any(|cell| cell.reason == Some(Reason::BuilderSilent) && !cell.is_able_now)
 }
 
 /// Whether the fix of this refusal is to check another image, or to use another policy.
