@@ -416,8 +416,11 @@ async fn a_token_service_may_have_no_tokens_for_removal() {
     bed.add_fault(Fault::new(FaultAction::Status(unknown)).path("delete"));
     bed.add_fault(Fault::new(respond_with(202)).method("DELETE"));
     bed.add_fault(Fault::manifest_unknown().method("HEAD").path("/manifests/v1"));
-    bed.add_fault(Fault::manifest_unknown().method("HEAD").path(".probe"));
-    bed.add_fault(Fault::manifest_unknown().method("HEAD").path("/manifests/sha256:").times(1));
+    bed.add_fault(Fault::manifest_unknown().method("GET").path("/manifests/v1").skip(1));
+    for method in ["HEAD", "GET"] {
+        bed.add_fault(Fault::manifest_unknown().method(method).path(".probe"));
+        bed.add_fault(Fault::manifest_unknown().method(method).path("/manifests/sha256:").times(1));
+    }
     let found = remove_candidate_tag(
         &logged_in_client(&bed),
         &repository(&bed),

@@ -286,7 +286,7 @@ async fn kept_votes_bridge_failures_to_get_access_but_no_bad_content() {
         let (host, digest) = (fixture.registry.host(), junk.digest().to_string());
         client::put_manifest(&host, "acme/app", &digest, media_type::MANIFEST, junk.bytes()).unwrap()
     };
-    assert!((0..205).map(put).all(|status| status == 201));
+    assert!((0..=quorate_types::limits::MAX_REFERRERS).map(put).all(|status| status == 201));
     let error =
         fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await.unwrap_err();
     assert!(error.to_string().contains("registry-too-many"), "{error}");
