@@ -1,5 +1,6 @@
 //! From the parts of an image to the input of the decision: the parsed image and its verified statements.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -148,11 +149,14 @@ pub fn verify_image_parts_with(
         }
     }
 
-    let statements = SignedStatements::new(signed.iter().map(|(one, _)| one), policy.agreement(repository));
+    // Only a statement that lacks a proof is compared with the others.
+    let statements = LazyCell::new(|| {
+        SignedStatements::new(signed.iter().map(|(one, _)| one), policy.agreement(repository))
+    });
     let mut verified_bundles = Vec::new();
-    for (attestation, bytes) in signed {
+    for (attestation, bytes) in &signed {
         if let Some(rejection) = attestation.to_rejection()
-            && !statements.needs_unproven(&attestation)
+            && !statements.needs_unproven(attestation)
         {
             evidence.rejections.push(rejection);
             continue;
@@ -162,10 +166,10 @@ pub fn verify_image_parts_with(
             verified_bundles.push(VerifiedBundle {
                 subject: child.clone(),
                 attestation: attestation.clone(),
-                bundle_bytes: bytes.clone(),
+                bundle_bytes: Arc::clone(bytes),
             });
         }
-        attestation.add_to(&mut evidence);
+        attestation.clone().add_to(&mut evidence);
     }
 
     GatheredImage { candidate, evidence, verified_bundles }

@@ -191,6 +191,10 @@ impl<'a> CollectedVotes<'a> {
     /// Otherwise one builder could choose, with its own statement, which build the provenance of another
     /// builder supports.
     pub(super) fn reject_ambiguous_provenances(&mut self) {
+        if self.provenances.is_empty() {
+            return;
+        }
+
         let mut builds: BTreeMap<(&Repository, &CommitHash), BTreeSet<&VoteGroup>> = BTreeMap::new();
         let groups: Vec<VoteGroup> = self.votes.iter().map(Vote::group).collect();
         for group in &groups {
@@ -309,8 +313,8 @@ impl<'a> CollectedVotes<'a> {
     /// Adds votes for images that the index does not have to the ignored statements, except for those of the
     /// reported group.
     pub(super) fn ignore_other_builds(&mut self, reported_group: Option<&VoteGroup>) {
-        let others = self.votes.iter().filter(|vote| reported_group != Some(&vote.group()));
-        let others = others.filter(|vote| !self.is_in_index(vote.statement.manifest_digest()));
+        let others = self.votes.iter().filter(|vote| !self.is_in_index(vote.statement.manifest_digest()));
+        let others = others.filter(|vote| reported_group != Some(&vote.group()));
         let ignored: Vec<_> = others
             .map(|vote| IgnoredStatement {
                 bundle: vote.bundle_digest,

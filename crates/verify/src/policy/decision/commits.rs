@@ -55,21 +55,25 @@ pub(super) fn judge_commits<'a>(
     }
 
     let mut under_all_names: BTreeMap<_, JudgedGroup<'a>> = BTreeMap::new();
-    for group in groups.keys() {
-        under_all_names.entry(group.without_addresses()).or_insert_with(|| {
-            let of_commit = by_commit.get(&(group.sequence, &group.commit)).into_iter().flatten().copied();
-            let of_release: Vec<_> = of_commit.filter(|vote| group.is_same_release(vote.statement)).collect();
-            judge(&of_release, provenances_of(&group.commit))
-        });
-    }
-
     let mut commits = JudgedCommits::new();
     for (group, votes) in &groups {
         let mut provenances = provenances_of(&group.commit).to_vec();
         provenances.retain(|provenance| provenance.statement.matches_group(group));
 
         let mut judged = judge(votes, &provenances);
-        if let Some(under_all_names) = under_all_names.get(&group.without_addresses()) {
+
+        // If the commit has no statements outside this group, they were all judged just now.
+        let of_commit =
+            by_commit.get(&(group.sequence, &group.commit)).map(Vec::as_slice).unwrap_or_default();
+        let is_whole_commit = of_commit.len() == votes.len()
+            && votes.iter().all(is_about_index)
+            && provenances_of(&group.commit).is_empty();
+        if !is_whole_commit {
+            let under_all_names = under_all_names.entry(group.without_addresses()).or_insert_with(|| {
+                let of_release =
+                    of_commit.iter().copied().filter(|vote| group.is_same_release(vote.statement));
+                judge(&of_release.collect::<Vec<_>>(), provenances_of(&group.commit))
+            });
             judged.add_dissents(under_all_names, collected.rule);
         }
 

@@ -304,12 +304,19 @@ impl<'a> VoteSet<'a> {
 
     /// The versions that `quorum` operators state, in ascending order.
     fn confirmed_versions(&self, quorum: usize) -> Vec<ReleaseVersion> {
+        // Usually, all builders state the same refs.
+        let confirmed_refs = self.confirmed_values(quorum, |vote| vote.git_ref);
+        let spellings = parse_versions(self.rule, &confirmed_refs);
+        if self.iter().filter_map(|vote| vote.git_ref).all(|git_ref| confirmed_refs.contains(git_ref)) {
+            return spellings;
+        }
+
         let confirmed = self.confirmed_values(quorum, |vote| self.rule.git_tags.parse_version(vote.git_ref?));
         let mut versions = self.stated_versions();
         versions.retain(|version| confirmed.contains(version));
 
         // One builder must not rename 1.4 to 1.4.0, which is equal.
-        for spelling in parse_versions(self.rule, &self.confirmed_values(quorum, |vote| vote.git_ref)) {
+        for spelling in spellings {
             if let Some(version) = versions.binary_search(&spelling).ok().and_then(|at| versions.get_mut(at))
             {
                 *version = spelling;
@@ -338,6 +345,13 @@ impl<'a> VoteSet<'a> {
         quorum: usize,
         value_of: impl Fn(&CountedVote<'a>) -> Option<T>,
     ) -> BTreeSet<T> {
+        // Most commits have one value, which needs no groups.
+        let mut values = self.iter().map(&value_of);
+        let Some(first) = values.next() else { return BTreeSet::new() };
+        if values.all(|value| value == first) {
+            return first.into_iter().filter(|_| self.has_quorum(quorum, |_| true)).collect();
+        }
+
         let no_votes = || Self { rule: self.rule, by_platform: vec![Vec::new(); self.by_platform.len()] };
         let mut by_value: BTreeMap<T, Self> = BTreeMap::new();
         for (platform, votes) in self.by_platform.iter().enumerate() {
