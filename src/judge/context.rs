@@ -73,6 +73,18 @@ pub(crate) struct JudgedImage {
     pub(crate) unread_origin: Option<UnreadVotes>,
 }
 
+/// The votes of a [`JudgedImage`], without its verdict.
+pub(crate) struct ReadVotes {
+    pub(crate) gathered: GatheredImage,
+    pub(crate) unread_origin: Option<UnreadVotes>,
+}
+
+impl From<JudgedImage> for ReadVotes {
+    fn from(JudgedImage { gathered, unread_origin, .. }: JudgedImage) -> Self {
+        Self { gathered, unread_origin }
+    }
+}
+
 impl<'a> From<&'a Repository> for ImageRepositories<'a> {
     fn from(repository: &'a Repository) -> Self {
         Self { stored_in: repository, judged_as: repository }
@@ -174,7 +186,30 @@ impl<'a> JudgingContext<'a> {
         expected: &ReleaseExpectations,
     ) -> Result<GatheredImage, Error> {
         let context = Self { are_names_optional: true, ..self.clone() };
-        Ok(context.fetch_and_judge(repository.into(), image, expected).await?.gathered)
+        Ok(context.fetch_votes(repository, image, expected).await?.gathered)
+    }
+
+    /// The votes of [`Self::fetch_and_judge`], for a caller that decides by itself. Only an unreadable repository in `names`
+    /// needs a verdict here.
+    pub(crate) async fn fetch_votes(
+        &self,
+        repository: &Repository,
+        image: RawManifest,
+        expected: &ReleaseExpectations,
+    ) -> Result<ReadVotes, Error> {
+        let location = repository.into();
+        let (mut parts, skipped) = self.fetch_image_parts(location, image).await?;
+        if !self.origin_repositories(location).is_empty() {
+            let judged = self.judge_parts(location, &mut parts, &skipped, BTreeMap::new(), expected).await?;
+            return Ok(judged.into());
+        }
+
+        match find_withheld_vote_error(self.policy, repository, &skipped) {
+            Some(error) => Err(error),
+            None => {
+                Ok(ReadVotes { gathered: self.verify_votes(location, &parts, &skipped), unread_origin: None })
+            }
+        }
     }
 
     /// The votes on an image that `tag` could name as its release, without their bundles.
@@ -187,7 +222,7 @@ impl<'a> JudgingContext<'a> {
         let digest = image.digest;
         let expected = ReleaseExpectations::for_tagged_release(tag);
         let gather = Box::pin(async {
-            self.fetch_and_judge(repository.into(), image, &expected).await.map(|judged| judged.gathered)
+            self.fetch_votes(repository, image, &expected).await.map(|votes| votes.gathered)
         });
 
         let (candidate, evidence) = match self.shared_checks {
@@ -333,14 +368,22 @@ impl<'a> JudgingContext<'a> {
         skipped: &[BundleRejection],
         expected: &ReleaseExpectations,
     ) -> JudgedImage {
+        let gathered = self.verify_votes(location, parts, skipped);
+        let verdict = self.decide(&gathered, expected);
+        JudgedImage { gathered, verdict, unread_origin: None }
+    }
+
+    fn verify_votes(
+        &self,
+        location: ImageRepositories<'_>,
+        parts: &ImageParts,
+        skipped: &[BundleRejection],
+    ) -> GatheredImage {
         let verify = |bundle: &[u8]| {
             let verify = || verify_bundle_signer(bundle, self.policy, self.trusts);
             self.shared_checks.map_or_else(verify, |checks| checks.verify_once(bundle, verify))
         };
-        let gathered =
-            verify_image_parts_with(location.judged_as, parts, skipped.to_vec(), self.policy, verify);
-        let verdict = self.decide(&gathered, expected);
-        JudgedImage { gathered, verdict, unread_origin: None }
+        verify_image_parts_with(location.judged_as, parts, skipped.to_vec(), self.policy, verify)
     }
 
     /// Decides on votes that are verified already.

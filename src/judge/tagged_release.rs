@@ -83,7 +83,7 @@ impl TagReader<'_> {
         let mut gathered = if version_tags.source == repository {
             Box::pin(context.fetch_readable_votes(repository, image, expected)).await?
         } else {
-            Box::pin(context.fetch_and_judge(repository.into(), image, expected)).await?.gathered
+            Box::pin(context.fetch_votes(repository, image, expected)).await?.gathered
         };
         version_tags.read(&gathered).await?.add_to(&mut gathered.candidate);
         Ok(PositionVotes(gathered))

@@ -22,7 +22,7 @@ use serde_json::json;
 
 use super::current_tags::EarlyTags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
-use crate::judge::context::{ImageRepositories, JudgedImage, JudgingContext};
+use crate::judge::context::{ImageRepositories, JudgedImage, JudgingContext, ReadVotes};
 use crate::judge::image_parts::fetch_required_manifest;
 use crate::judge::requirements::refuse_quorum_below_policy;
 use crate::judge::version_tags::VersionTags;
@@ -63,9 +63,9 @@ impl PromotionRun<'_> {
     }
 
     async fn judge_with_version_tags(&self, image: &RawManifest) -> Result<Judgement, Error> {
-        let judged = self.judge_at_source(image).await?;
-        let version_tags = self.version_tag_reader().read(&judged.gathered).await?;
-        let judged = self.decide_with_version_tags(judged, &version_tags)?;
+        let votes = self.fetch_votes_at_source(image).await?;
+        let version_tags = self.version_tag_reader().read(&votes.gathered).await?;
+        let judged = self.decide_with_version_tags(votes, &version_tags)?;
 
         let mut remarks = Vec::new();
         if judged.is_approved_without_origin() {
@@ -97,7 +97,7 @@ impl PromotionRun<'_> {
 
         let (at_destination, named_tags) =
             join(self.judge_at_destination(image), self.read_named_tags_early(image)).await;
-        judgement.judged = self.decide_with_version_tags(at_destination?, &judgement.version_tags)?;
+        judgement.judged = self.decide_with_version_tags(at_destination?.into(), &judgement.version_tags)?;
         Ok((judgement, named_tags))
     }
 
@@ -178,15 +178,19 @@ impl PromotionRun<'_> {
     }
 
     /// If the source has lost votes, an earlier copy at the destination may still have them.
-    async fn judge_at_source(&self, image: &RawManifest) -> Result<JudgedImage, Error> {
+    async fn fetch_votes_at_source(&self, image: &RawManifest) -> Result<ReadVotes, Error> {
         let source = &self.request.image.repository;
         let destination = self.request.destination();
         let location = ImageRepositories { stored_in: source, judged_as: destination };
 
         let mut context = self.release_context();
+        if source == destination {
+            return context.fetch_votes(source, image.clone(), &self.expected).await;
+        }
+
         let judged = context.fetch_and_judge(location, image.clone(), &self.expected).await?;
-        if source == destination || !lacks_votes(&judged.verdict) {
-            return Ok(judged);
+        if !lacks_votes(&judged.verdict) {
+            return Ok(judged.into());
         }
 
         // Votes are attached to the image of a platform, which the copy of another release can share.
@@ -195,13 +199,13 @@ impl PromotionRun<'_> {
         match context.registry.has_manifest(&destination.at_digest(voted_image)).await {
             Ok(true) => {}
             // Many registries deny access to a repository that does not exist yet.
-            Ok(false) | Err(RegistryError::Denied { .. }) => return Ok(judged),
+            Ok(false) | Err(RegistryError::Denied { .. }) => return Ok(judged.into()),
             Err(error) => return Err(error.into()),
         }
 
         let repositories = [context.evidence_from, std::slice::from_ref(destination)].concat();
         context.evidence_from = &repositories;
-        Box::pin(context.fetch_and_judge(location, image.clone(), &self.expected)).await
+        Ok(Box::pin(context.fetch_and_judge(location, image.clone(), &self.expected)).await?.into())
     }
 
     /// The context in which the promoted image is judged.
@@ -209,21 +213,21 @@ impl PromotionRun<'_> {
         self.step_context().with_commit_hints(&self.commit_hints)
     }
 
-    /// Decides again. Only the votes show which version tags must be read, and these can select another release.
+    /// Decides on the votes. Only the votes show which version tags must be read, and these can select another release.
     fn decide_with_version_tags(
         &self,
-        mut judged: JudgedImage,
+        ReadVotes { mut gathered, unread_origin }: ReadVotes,
         tags: &VersionTags,
     ) -> Result<JudgedImage, Error> {
-        tags.add_to(&mut judged.gathered.candidate);
-        let verdict = self.release_context().decide(&judged.gathered, &self.expected);
+        tags.add_to(&mut gathered.candidate);
+        let verdict = self.release_context().decide(&gathered, &self.expected);
 
         let source = &self.request.image.repository;
-        match judged.unread_origin {
+        match unread_origin {
             Some(unread) if !is_valid_without_unread_votes(&verdict, &verdict, source, &unread) => {
                 Err(unread.into_error())
             }
-            _ => Ok(JudgedImage { verdict, ..judged }),
+            unread_origin => Ok(JudgedImage { gathered, verdict, unread_origin }),
         }
     }
 
