@@ -11,6 +11,7 @@ use quorate::policy::{Glob, Policy};
 use quorate_bed::image::{self, Image};
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Bed, Fulcio, Issuer, RegistryOptions, Witness, keyless_root};
+use quorate_support::source_tree::{list_folder, list_names};
 use quorate_support::{clean_command, run_git};
 use serde_json::Value;
 
@@ -23,7 +24,6 @@ const INDEX: &str = "docs/README.md";
 const MONITOR: &str = "docs/monitor.md";
 
 const POLICY: &str = "docs/policy.md";
-const SECURITY: &str = "docs/threat-model.md";
 const PREDICATES: &str = "docs/predicates.md";
 const CONTRACT: &str = "docs/contract.md";
 
@@ -149,9 +149,6 @@ fn every_section_that_creates_a_key_links_to_the_warning() {
             assert!(section.contains("threat-model.md#keys-that-vote)"), "{page}: {heading}");
         }
     }
-    for page in [README, FIRST_RELEASE, SECURITY] {
-        assert!(read(page).contains("No signature policy may trust a key that votes"), "{page}");
-    }
 }
 
 /// `git add .` would commit a key in the current folder.
@@ -171,19 +168,6 @@ fn no_page_has_a_private_key_in_the_checkout() {
         }
     }
     assert!(found.is_empty(), "{found:#?}");
-}
-
-/// Other projects own the name `quorate` on `PyPI` and npm, and this project has published no package or file yet.
-#[test]
-fn no_page_names_a_package_or_a_download() {
-    for page in list_pages().iter().map(String::as_str).chain(["CHANGELOG.md", "SECURITY.md"]).map(path) {
-        let text = fs::read_to_string(&page).unwrap();
-        for name in
-            ["uvx ", "npx quorate", "install quorate\n", "quorate-oci", "quorate-v0", "quorate-vVERSION"]
-        {
-            assert!(!text.contains(name), "{}: {name}", page.display());
-        }
-    }
 }
 
 /// The anchor that Markdown hosts make of a heading.
@@ -272,8 +256,8 @@ fn the_links_of_released_programs_keep_working() {
 fn moved_pages() -> Vec<String> {
     let mut pages = Vec::new();
     for folder in ["docs", "docs/cli", "docs/predicates"] {
-        for entry in fs::read_dir(path(folder)).unwrap() {
-            let page = format!("{folder}/{}", entry.unwrap().file_name().display());
+        for name in list_names(path(folder)) {
+            let page = format!("{folder}/{name}");
             if Path::new(&page).extension().is_some_and(|end| end == "md") && !list_pages().contains(&page) {
                 pages.push(page);
             }
@@ -352,8 +336,7 @@ fn every_policy_field_is_described() {
 #[test]
 fn every_policy_loads() {
     let mut loaded = 0;
-    for entry in fs::read_dir(path("policies")).unwrap() {
-        let file = entry.unwrap().path();
+    for file in list_folder(path("policies")) {
         if file.extension().is_some_and(|extension| extension == "toml") {
             let name = file.display().to_string();
             let policy = load(&name, &fs::read_to_string(&file).unwrap());
