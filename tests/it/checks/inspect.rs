@@ -222,11 +222,12 @@ fn an_index_may_list_an_sbom() {
         .exits(1)
         .fails_with("index-nested")
         .fails_with("quorate assemble NEW_TAG IMAGE");
-    // An entry with a platform is never left out.
+
+    // `assemble` also leaves out an artifact that states a platform, and `verify` refuses it too.
     with(json!({"os": "linux", "architecture": "riscv64"}));
-    let refused = env.quorate(&["assemble", &env.reference("whole"), &mixed, "-o", "json"]).exits(1).json();
-    assert_eq!(refused["reason"], "source-not-an-image");
-    assert!(refused["detail"].as_str().unwrap().contains(&sbom), "{refused}");
+    env.quorate(&["verify", &mixed]).exits(1);
+    let whole = env.quorate(&["assemble", &env.reference("whole"), &mixed, "-o", "json"]).exits(0).json();
+    assert_eq!(whole["leftOut"], json!([sbom]));
 }
 
 #[test]

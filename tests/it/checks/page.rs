@@ -10,7 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use quorate::oci::Digest;
 use quorate::oci::pack::ImageParts;
 use quorate_bed::Tuf;
-use quorate_support::{AMD64, COMMIT, ProgramOutput, Release, SOURCE, TestEnv};
+use quorate_support::{AMD64, COMMIT, ProgramOutput, Release, SOURCE, TestEnv, describe_cell};
 use serde_json::{Value, json};
 
 use crate::released::clock::divide_by_clock;
@@ -179,18 +179,26 @@ fn a_page_approves_only_the_unchanged_release() {
 fn stored_bundles_with_certificates_have_the_verdict_of_verify() {
     let env = TestEnv::start();
     let releases = divide_by_clock(release_folders(), "the page and `verify` agree on `time-in-future`");
-    let approved = releases.past.iter().map(|folder| (folder, ["✓ Approved", "Certificate"]));
-    let refused = releases.future.iter().map(|folder| (folder, ["✗ Not approved", "Check the clock"]));
-
-    for (folder, texts) in approved.chain(refused) {
+    let view_and_verify = |folder: &PathBuf| {
         let file = |name| folder.join(name).display().to_string();
         env.write("root.json", fs::read(file("trusted_root.json")).unwrap());
         let case =
             page_data_for(&env, "registry.example/acme/app@", &file("pack.json"), &file("quorate.toml"))
                 .unwrap();
-        let view = compute_view(&case["data"], Timestamp::now());
-        assert_eq!(view["result"], case["result"]);
-        assert_shows(&view, &texts);
+        (compute_view(&case["data"], Timestamp::now()), case["result"].clone())
+    };
+
+    for (view, result) in releases.past.iter().map(view_and_verify) {
+        assert_eq!(view["result"], result);
+        assert_shows(&view, &["✓ Approved", "Certificate"]);
+    }
+
+    // The details of these results differ, because they have the time of each check.
+    for (view, result) in releases.future.iter().map(view_and_verify) {
+        for document in [&view["result"], &result] {
+            assert_eq!(describe_cell(document, "linux/amd64", "github"), "rejected time-in-future");
+        }
+        assert_shows(&view, &["✗ Not approved", "Check the clock"]);
     }
 }
 

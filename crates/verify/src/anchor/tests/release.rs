@@ -100,7 +100,9 @@ fn generated_vectors_are_current() {
         })
         .collect();
     let text = serde_json::to_string_pretty(&vectors).unwrap() + "\n";
-    if std::env::var("UPDATE_GENERATED").is_ok_and(|value| value == "1") {
+    // Other tests read the file meanwhile.
+    let is_stale = read_vectors() != vectors;
+    if is_stale && std::env::var("UPDATE_GENERATED").is_ok_and(|value| value == "1") {
         fs::write(VECTORS_FILE, text).unwrap();
     }
     assert_eq!(read_vectors(), vectors, "run `UPDATE_GENERATED=1 cargo test --lib generated`");
