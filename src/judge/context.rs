@@ -379,9 +379,10 @@ impl<'a> JudgingContext<'a> {
         parts: &ImageParts,
         skipped: &[BundleRejection],
     ) -> GatheredImage {
+        let checks = self.shared_checks.filter(|_| SharedChecks::can_keep_bundles(parts));
         let verify = |bundle: &[u8]| {
             let verify = || verify_bundle_signer(bundle, self.policy, self.trusts);
-            self.shared_checks.map_or_else(verify, |checks| checks.verify_once(bundle, verify))
+            checks.map_or_else(verify, |checks| checks.verify_once(bundle, verify))
         };
         verify_image_parts_with(location.judged_as, parts, skipped.to_vec(), self.policy, verify)
     }

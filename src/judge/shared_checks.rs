@@ -7,6 +7,7 @@ use quorate_clients::registry::Registry;
 use quorate_system::recently_used::RecentlyUsed;
 use quorate_system::sync::lock;
 use quorate_types::error::Error;
+use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Reference};
 use quorate_verify::anchor::log::ReleaseLog;
 use quorate_verify::attestation::BundleRejection;
@@ -48,6 +49,11 @@ impl SharedChecks {
             tagged_images: Mutex::new(RecentlyUsed::new(GENERATION_BYTES)),
             logs: RunLogCache::default(),
         }
+    }
+
+    /// Whether the results for all bundles of an image fit. Otherwise most would be dropped before their next use.
+    pub(super) fn can_keep_bundles(parts: &ImageParts) -> bool {
+        parts.bundles.values().map(|bundle| bundle.len()).sum::<usize>() <= GENERATION_BYTES
     }
 
     /// The earlier result for a bundle, or else the result of `verify`.

@@ -12,6 +12,8 @@ use super::{CollectedBundles, Registry, RegistryError, UnlistedVotes, VoteSearch
 
 /// After this many bytes of other votes were used, the votes of an image may be parsed again. Larger results are not kept.
 const GENERATION_BYTES: usize = 4 << 20;
+/// A client that has read more keeps no results. A vote with its manifest has up to twice the size of its bundle.
+const MAX_READ_BYTES: usize = 2 * GENERATION_BYTES;
 
 /// The results of searches for votes, by the hash of the search.
 pub(super) struct ParsedVotes(Mutex<RecentlyUsed<Digest, Arc<SearchResult>>>);
@@ -68,8 +70,9 @@ impl ParsedVotes {
         let votes = Box::pin(reader.search_votes(search, unlisted)).await?;
         let read_bytes = reader.read_bytes();
 
+        // If the platforms of an image do not fit together, each would displace another before its next use.
         let size = estimate_memory(&votes);
-        if size <= GENERATION_BYTES {
+        if size <= GENERATION_BYTES && registry.read_bytes() <= MAX_READ_BYTES {
             lock(&self.0).insert(key, Arc::new(SearchResult { votes: votes.clone(), read_bytes }), size);
         }
         Ok(votes)

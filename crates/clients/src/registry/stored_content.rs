@@ -77,7 +77,9 @@ impl Registry {
     /// A client that asks each question once, and keeps manifests in `folder`. It waits for a short rate limit, and leaves
     /// the reserved pulls unused. Clients that are derived from it share the answers.
     pub fn with_snapshot(&self, folder: Option<PathBuf>) -> Self {
-        let store = ContentStore::new(RUN_GENERATION_BYTES, folder);
+        // A manifest that was dropped from memory is read from the folder again.
+        let generation_bytes = if folder.is_some() { RUN_GENERATION_BYTES / 3 } else { RUN_GENERATION_BYTES };
+        let store = ContentStore::new(generation_bytes, folder);
         let snapshot = Arc::new(RegistrySnapshot::new(store.clone()));
         self.with_stored_content(store, Confirmation::Snapshot(snapshot))
     }
