@@ -22,7 +22,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("rebuild_check::the_printed_fix_gives_equal_builds", [Peer::Bwrap], |_| fix_a_build()),
         peers.trial("rebuild_check::an_applied_fix_is_not_advised_again", [Peer::Bwrap], |_| {
-            apply_fixes_in_vain()
+            apply_fixes_in_vain();
         }),
         peers.trial("rebuild_check::drifting_inputs_are_warnings", [Peer::Bwrap], |_| warn_about_drift()),
         peers.trial("rebuild_check::a_failure_names_the_next_step", [Peer::Bwrap], |_| fail_to_build()),
