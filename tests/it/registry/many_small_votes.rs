@@ -168,7 +168,7 @@ fn slow_16_mib_of_small_votes_are_judged_in_bounded_memory() {
 
     let image = serve_votes(&env, limit - 100_000);
     assert_bounded(&env, "verify", &["verify", &image, "--timeout=900"], 0, "approved");
-    assert_bounded(&env, "status", &["status", "--timeout=900"], 0, "released");
+    assert_bounded(&env, "status", &["status", "--timeout=900"], 0, "ready to promote");
 
     let image = serve_votes(&env, limit + 100_000);
     assert_bounded(&env, "too many", &["verify", &image, "--timeout=900"], 3, "registry-too-many");
