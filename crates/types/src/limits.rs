@@ -35,6 +35,7 @@ limits! {
     MAX_BYTES_IN_MEMORY: u64 = 16 << 20, "manifests and votes in one run";
     /// The most tags in a repository that are listed. `quorate` itself adds some for each release.
     MAX_LISTED_TAGS: usize = 100_000, "tags of a repository, for `promote` and `status`";
+    MAX_OFFERED_VERSIONS: usize = 20, "versions that `publish` offers without `--all`";
     MAX_STATUS_RELEASES: usize = 20, "released images that `status` reads without `--all`";
     MAX_STATUS_CANDIDATES: usize = 50, "candidates that `status` reads without `--all`";
     MAX_STATUS_TAGS: usize = 5_000, "tags that `status` resolves without `--all`";

@@ -28,6 +28,7 @@ use quorate_report::publish::{OfferReport, OfferResult, PublishReport};
 use quorate_system::files;
 use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
+use quorate_types::limits::MAX_OFFERED_VERSIONS;
 use quorate_types::oci::{Digest, Repository};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::plan::offers::{ListedNames, Offers, list_versions};
@@ -41,9 +42,6 @@ use crate::judge::context::{JudgingContext, VotePurpose};
 use crate::judge::shared_checks::SharedChecks;
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::record::PromotionRecordSigner;
-
-/// The most versions that a run without `--all` offers.
-const MAX_OFFERED_VERSIONS: usize = 20;
 
 /// The settings of a run.
 pub(crate) struct PublishRequest<'a> {
