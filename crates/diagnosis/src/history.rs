@@ -70,6 +70,13 @@ impl<'a> BuiltImage<'a> {
         self.history().last().and_then(find_tool_of_step).or(has_label.then_some(BuildTool::Buildah))
     }
 
+    /// The number of layers that are older than the first step of BuildKit, and so belong to the base image.
+    pub(super) fn count_layers_before_buildkit(&self) -> usize {
+        let history = self.history();
+        let first = history.iter().position(|step| find_tool_of_step(step) == Some(BuildTool::BuildKit));
+        history[..first.unwrap_or(0)].iter().filter(|step| has_layer(step)).count().min(self.diff_ids.len())
+    }
+
     /// The instruction of each layer. It is empty if the history does not match the layers.
     fn describe_layer_steps(&self) -> Vec<String> {
         let steps = self.history().iter().filter(|step| has_layer(step));

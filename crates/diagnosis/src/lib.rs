@@ -115,5 +115,7 @@ impl<'a> DifferenceDiagnosis<'a> {
 
 /// The layers of an image that its own build has added to the base image, as far as the history shows them.
 pub fn find_own_layers(image: BuiltImage<'_>) -> Range<usize> {
-    ImagePair::new([image, image]).base_layer_count(0)..image.diff_ids.len()
+    let by_time = ImagePair::new([image, image]).base_layer_count(0);
+    // If a step of the base image has no time, BuildKit gives it the time of the build.
+    by_time.max(image.count_layers_before_buildkit())..image.diff_ids.len()
 }

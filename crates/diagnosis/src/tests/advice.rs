@@ -158,6 +158,18 @@ fn the_build_date_of_maven_is_a_warning() {
 }
 
 #[test]
+fn a_base_image_with_the_time_of_the_build_is_not_searched_for_new_users() {
+    const BUILT: &str = "2025-11-21T04:40:00Z";
+    let diff_ids = [Digest::of(b"base"), Digest::of(b"own")];
+    for (comment, expected) in [("buildkit.dockerfile.v0", 1..2), ("", 0..2)] {
+        let history = json!([{ "created": BUILT }, { "created": BUILT, "comment": comment }]);
+        let config = json!({ "created": BUILT, "history": history });
+        let image = BuiltImage { config: &config, diff_ids: &diff_ids, manifest: None };
+        assert_eq!(find_own_layers(image), expected, "{comment}");
+    }
+}
+
+#[test]
 fn both_values_of_an_entry_show_their_difference() {
     const COMMIT: &str = "2025-11-21T04:40:00Z";
     let [ours, theirs] = ["1", "2"].map(|value| {
