@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use quorate_diagnosis::DifferenceCause;
+use quorate_diagnosis::{DifferenceCause, DriftWarning};
 use quorate_types::reason::{CodeExplanation, CodeTopic, list_topics};
 use serde_json::Value;
 
@@ -103,9 +103,9 @@ impl RenderReport for ExplainReport {
     }
 }
 
-/// All topics: those of the table of reason codes, and the causes of differences.
+/// All topics: those of the table of reason codes, the causes of differences, and the warnings of `rebuild --check`.
 pub fn all_topics() -> impl Iterator<Item = &'static CodeTopic> {
-    list_topics().chain([&DifferenceCause::TOPIC])
+    list_topics().chain([&DifferenceCause::TOPIC, &DriftWarning::TOPIC])
 }
 
 #[cfg(test)]
@@ -118,6 +118,13 @@ mod tests {
         for topic in all_topics() {
             let codes: std::collections::BTreeSet<&str> = topic.codes.iter().map(|one| one.code).collect();
             assert_eq!(codes.len(), topic.codes.len(), "{}", topic.title);
+        }
+    }
+
+    #[test]
+    fn every_warning_of_the_check_has_an_explanation() {
+        for code in DriftWarning::CODES {
+            assert!(ExplainReport::find(code).is_some(), "{code}");
         }
     }
 
