@@ -174,11 +174,7 @@ fn slow_each_released_script_finds_a_late_version() {
 #[ignore = "with UPDATE_GENERATED=1, it replaces the data"]
 fn write_what_is_offered() {
     update_if_requested("the lists of a release", || {
-        let about = |what: &str| {
-            format!(
-                "{what} of {LAST_RELEASE}; `cargo test --test it released -- --ignored write` wrote it there."
-            )
-        };
+        let about = |what: &str| format!("{what} of {LAST_RELEASE}; `write_what_is_offered` wrote it there.");
         facts::write_facts(
             "command-line.txt",
             &about("The command line"),
@@ -204,7 +200,8 @@ fn write_what_is_offered() {
 #[ignore = "with UPDATE_GENERATED=1, it replaces the data"]
 fn write_what_is_stored() {
     update_if_requested("stored files", || {
-        generate::generate_stored_files(&workspace::stored_folder().join(RELEASES[RELEASES.len() - 1]));
+        assert!(RELEASES.contains(&LAST_RELEASE), "{LAST_RELEASE} has no folder: add it to `RELEASES` first");
+        generate::generate_stored_files(&workspace::stored_folder().join(LAST_RELEASE));
     });
 }
 
