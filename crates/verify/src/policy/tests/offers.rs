@@ -175,6 +175,21 @@ fn the_limit_keeps_the_highest_versions_with_all_their_tags() {
 }
 
 #[test]
+fn each_variant_is_offered_and_counts_with_its_version() {
+    let rules = "quorum = 2\ntargets = ['plain', 'cuda']\n\
+                 tag = [{ name = '{version}', rule = 'immutable', targets = ['plain'] }, \
+                 { name = '{version}-cuda', rule = 'immutable', targets = ['cuda'] }]";
+    let (git, build) = ("1:v1.0.0 2:v1.1.0", "1.0.0 1.0.0-cuda 1.1.0 1.1.0-cuda");
+
+    let offers = list_offers(rules, git, build, "1.1.0", 20);
+    assert_eq!(join_versions(&offers), "1.1.0-cuda 1.0.0 1.0.0-cuda");
+    assert_eq!(offers.versions[0].commits, [sample_commit('2')]);
+
+    let limited = list_offers(rules, git, build, "", 1);
+    assert_eq!((join_versions(&limited).as_str(), limited.deferred), ("1.1.0 1.1.0-cuda", 1));
+}
+
+#[test]
 fn a_version_needs_the_git_tag_of_its_votes() {
     let all = "1.5 1.5.0 latest stable";
     for (git, votes, expected) in [
