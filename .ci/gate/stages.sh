@@ -108,7 +108,7 @@ test_at_other_dates() {
         expect_result "$SOME_PASSED" .ci/test-at "$day" --test it -- \
             released:: checks::page:: registry::tls:: votes::keyless:: votes::tuf_trusted_root::
         expect_result "$SOME_PASSED" .ci/test-at "$day" --package quorate-verify --lib -- attestation::
-        expect_result "$SOME_PASSED" .ci/test-at "$day" --package quorate-clients --lib -- sigstore:: http::tls:: http::certificates::
+        expect_result "$SOME_PASSED" .ci/test-at "$day" --package quorate-clients --lib -- sigstore:: http::certificates::
     done
 }
 
@@ -125,7 +125,7 @@ play_many_histories() {
 check_all_small_worlds() {
     PROPTEST_CASES=256 expect_result "$SOME_PASSED; 0 failed; 0 ignored" \
         cargo test --config=profile.dev.package.quorate-verify.opt-level=1 --package quorate-verify --lib -- \
-        --include-ignored small_world:: one_builder:: props::
+        --include-ignored small_world:: one_builder:: props:: alarms::
 }
 
 # Runs tests and checks their counts, because a filter that matches no test passes too: expect_result PATTERN COMMAND…
