@@ -86,7 +86,7 @@ pub enum Promise {
     JobHidesNothing,
     /// `publish` only writes to the public repository, and only tags that `verify` approves (invariant 49).
     PublishWritesApprovedTags,
-    /// `publish` only creates the tag of a version that the build repository and git have (invariant 49).
+    /// `publish` only creates the tag of a version whose git tag points to its commit (invariant 49).
     PublishFollowsGit,
     /// After exit code 0 of `publish --all`, `status` marks nothing in the public repository (invariant 49).
     PublishHidesNothing,

@@ -147,7 +147,7 @@ fn play_eleven_steps(project: &mut PublishedProject) {
     assert_prints(&project.publish_nothing(1, &late), "withdraw 1.5.0");
 }
 
-/// Releases and publishes versions in lines of three, until there are `count`.
+/// Releases and publishes one version for each number, in lines of three.
 fn publish_releases(project: &PublishedProject, numbers: Range<usize>) {
     let releases: Vec<_> =
         numbers.map(|number| project.release(&format!("1.{}.{}", number / 3, number % 3))).collect();
