@@ -94,11 +94,15 @@ run_group_default() {
     beside slow slow_tests
     run_lints
     joined slow
-    stage clock test_at_other_dates
 
+    # The first and the last day on which all tests must pass. Each run mostly uses one core.
+    beside early-clock test_at 2026-01-01
+    beside late-clock test_at 2035-12-31
     finish_installing
     stage find-peers find_peers
     stage release run_peer_tests --test-threads "$PEER_TEST_THREADS"
+    joined early-clock
+    joined late-clock
 }
 
 run_group_lints() {

@@ -98,18 +98,16 @@ slow_tests() {
     expect_result "$SOME_PASSED" cargo test --test it -- --ignored slow_ --skip histories:: --skip signed_vectors::
 }
 
-# Repeats the tests that read stored files or certificates, on the first and the last day on which all tests must pass.
-test_at_other_dates() {
-    local day obstacle
+# Repeats the tests that read stored files or certificates, with the clock on another day: test_at DATE
+test_at() {
+    local obstacle
     if ! obstacle="$(unshare --mount --map-root-user mount -t overlay overlay -o "lowerdir=$scratch:/etc" /etc 2>&1)"; then
         skip_stage "no mount namespace with an overlay: $obstacle"
     fi
-    for day in 2026-01-01 2035-12-31; do
-        expect_result "$SOME_PASSED" .ci/test-at "$day" --test it -- \
-            released:: checks::page:: registry::tls:: votes::keyless:: votes::tuf_trusted_root::
-        expect_result "$SOME_PASSED" .ci/test-at "$day" --package quorate-verify --lib -- attestation::
-        expect_result "$SOME_PASSED" .ci/test-at "$day" --package quorate-clients --lib -- sigstore:: http::certificates::
-    done
+    expect_result "$SOME_PASSED" .ci/test-at "$1" --test it -- \
+        released:: checks::page:: registry::tls:: votes::keyless:: votes::tuf_trusted_root::
+    expect_result "$SOME_PASSED" .ci/test-at "$1" --package quorate-verify --lib -- attestation::
+    expect_result "$SOME_PASSED" .ci/test-at "$1" --package quorate-clients --lib -- sigstore:: http::certificates::
 }
 
 # Plays the histories of `HISTORY_SEEDS`, or else those of the slow test.
