@@ -9,7 +9,7 @@ use quorate_types::oci::Digest;
 use quorate_types::oci::pack::{ImageParts, MAX_PARTS};
 use quorate_verify::attestation::predicate::DISSENT_V1;
 use quorate_verify::attestation::{BuildContent, Signer};
-use quorate_verify::policy::{Verdict, VoteStatus};
+use quorate_verify::policy::Verdict;
 
 use crate::judge::image_parts::{AnyAttestation, VerifiedBundle};
 
@@ -69,11 +69,7 @@ pub(super) fn select_votes_to_keep(
 
 /// Whether a builder dissents or has conflicting votes. A waived statement counts, because its waiver can end.
 pub(super) fn has_dissent_or_conflict(verdict: &Verdict, proven: &[VerifiedBundle]) -> bool {
-    let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
-    cells.any(|cell| matches!(cell.status, VoteStatus::Dissent | VoteStatus::Equivocation))
-        || !verdict.other_dissents.is_empty()
-        || !verdict.waived.is_empty()
-        || proven.iter().any(|vote| is_dissent(&vote.attestation))
+    verdict.has_any_dispute() || proven.iter().any(|vote| is_dissent(&vote.attestation))
 }
 
 /// The first and last bundle with each statement, by signer: dissents, one vote for each result, then the others, newest first.

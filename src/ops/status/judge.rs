@@ -9,7 +9,7 @@ use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository, Tag};
 use quorate_verify::policy::alarms::CheckedTag;
 use quorate_verify::policy::decision::ended_disputes::{EndedDispute, list_ended_disputes};
 use quorate_verify::policy::decision::promotion::CommitHints;
-use quorate_verify::policy::model::tag_role::has_whole_version;
+use quorate_verify::policy::model::tag_role::find_whole_version;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::withdrawn_images::is_withdrawn_by_digest;
 use quorate_verify::policy::{ImageEvidence, Policy, ReleaseExpectations, TagKind, Verdict, VoteStatus};
@@ -221,8 +221,7 @@ fn has_statements(policy: &Policy, evidence: &ImageEvidence, verdict: &Verdict) 
 /// A check reports the highest version of a commit, also for the tag `1.4.3` if the votes state 1.43.0 too.
 fn find_version_of_tag(policy: &Policy, tag: &ListedTag, verdict: &Verdict) -> Option<ReleaseVersion> {
     let rules = policy.rules_for_repository(&verdict.repository);
-    // The versions ascend, so `1.5.0-rc.1` is not read as 1.5.0 with a suffix.
-    let named = verdict.commit_versions.iter().find(|version| has_whole_version(&tag.name, version, &rules));
+    let named = find_whole_version(&tag.name, &verdict.commit_versions, &rules);
     named.filter(|_| tag.kind.is_some()).or(verdict.version.as_ref()).cloned()
 }
 

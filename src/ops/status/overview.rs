@@ -8,8 +8,9 @@ use quorate_types::limits::MAX_STATUS_CANDIDATES;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::ImageRule;
 use quorate_verify::policy::alarms::{CheckedRepository, Excuse, find_excuses};
+use quorate_verify::policy::model::version::ReleaseVersion;
 
-use super::tags::{find_version_in_tag, is_candidate_tag};
+use super::tags::is_candidate_tag;
 
 /// Marks the refused tags that need no alarm, and the images that are neither releases nor candidates. `listed` has all tags
 /// of the repository.
@@ -91,12 +92,13 @@ fn sort_newest_first(rows: &mut [ReleaseRow]) {
         let assumed_time = match row.state {
             ReleaseState::Unreadable => u64::MAX,
             // An image under a tag such as `latest`.
-            _ if row.release_tags().any(|tag| find_version_in_tag(&tag.name).is_none()) => u64::MAX,
+            _ if row.release_tags().any(|tag| ReleaseVersion::find_in_tag(&tag.name).is_none()) => u64::MAX,
             // A candidate without votes is most likely new.
             _ if row.release_tags().next().is_none() => after_releases,
             _ => 0,
         };
-        let version = row.version.clone().or_else(|| find_version_in_tag(&row.release_tags().next()?.name));
+        let version =
+            row.version.clone().or_else(|| ReleaseVersion::find_in_tag(&row.release_tags().next()?.name));
         Reverse((row.state != ReleaseState::Other, row.sequence.unwrap_or(assumed_time), version, row.digest))
     });
 }

@@ -9,7 +9,7 @@ use quorate_types::oci::{Digest, Repository};
 use quorate_verify::policy::TagKind;
 use quorate_verify::policy::model::version::ReleaseVersion;
 
-use super::tags::{RepositoryTags, TaggedImage, find_version_in_tag};
+use super::tags::{RepositoryTags, TaggedImage};
 use super::{MAX_CONCURRENT_IMAGES, StatusRun, read_concurrently};
 use crate::judge::context::ImageRepositories;
 use crate::judge::image_parts::fetch_required_manifest;
@@ -74,7 +74,8 @@ impl StatusRun<'_> {
     ) {
         let refused_tags =
             status.rows.iter().flat_map(ReleaseRow::release_tags).filter(|tag| tag.refusal.is_some());
-        let mut refused: Vec<_> = refused_tags.filter_map(|tag| find_version_in_tag(&tag.name)).collect();
+        let mut refused: Vec<_> =
+            refused_tags.filter_map(|tag| ReleaseVersion::find_in_tag(&tag.name)).collect();
         refused.extend(wanted.refused_versions.iter().cloned());
 
         // The first lower version is usually approved.
@@ -86,7 +87,9 @@ impl StatusRun<'_> {
 
             let is_lower = |image: &mut TaggedImage| {
                 let version_tags = image.tags.iter().filter(|tag| tag.kind == Some(TagKind::Immutable));
-                version_tags.filter_map(|tag| find_version_in_tag(&tag.name)).any(|version| version <= *limit)
+                version_tags
+                    .filter_map(|tag| ReleaseVersion::find_in_tag(&tag.name))
+                    .any(|version| version <= *limit)
             };
             let batch: Vec<_> = unread.extract_if(.., is_lower).take(batch_size).collect();
             if batch.is_empty() {

@@ -10,10 +10,9 @@ use quorate_types::limits::{MAX_STATUS_CANDIDATES, MAX_STATUS_OTHER_IMAGES, MAX_
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::policy::Candidate;
+use quorate_verify::policy::model::version::ReleaseVersion;
 
-use super::tags::{
-    ListedTag, RepositoryTags, TaggedImage, find_version_in_tag, is_candidate_tag, is_usual_version,
-};
+use super::tags::{ListedTag, RepositoryTags, TaggedImage, is_candidate_tag};
 use super::{StatusRun, read_concurrently};
 use crate::judge::context::VotePurpose;
 use crate::judge::image_parts::{fetch_required_manifest, list_child_manifests};
@@ -110,7 +109,9 @@ fn first_word(tag: &Tag) -> &str {
 pub(super) fn has_untagged_version(image: &TaggedImage) -> bool {
     let list_versions = |is_selected: fn(&ListedTag) -> bool| -> BTreeSet<_> {
         let tags = image.tags.iter().filter(|tag| is_selected(tag));
-        tags.filter_map(|tag| find_version_in_tag(&tag.name)).filter(is_usual_version).collect()
+        tags.filter_map(|tag| ReleaseVersion::find_in_tag(&tag.name))
+            .filter(ReleaseVersion::is_usual)
+            .collect()
     };
 
     let of_candidates = list_versions(|tag| is_candidate_tag(&tag.name) && tag.name.as_str().contains('.'));

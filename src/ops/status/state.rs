@@ -7,7 +7,7 @@ use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
-use quorate_verify::policy::{Policy, TagKind, Verdict, VerdictOutcome, VoteStatus};
+use quorate_verify::policy::{Policy, TagKind, Verdict, VerdictOutcome};
 
 use super::judge::{FoundRelease, ImageReleases};
 use super::tags::ListedTag;
@@ -71,7 +71,7 @@ fn to_row(
         commit: verdict.group.as_ref().map(|group| group.commit.clone()),
         sequence: verdict.group.as_ref().map(|group| group.sequence),
         can_reach_quorum: verdict.can_still_reach_quorum(),
-        has_dissent: has_dissent(&verdict),
+        has_dissent: verdict.has_any_dispute(),
         ending_waiver: find_ending_waiver(&verdict, policy),
         version: verdict.version,
         environment: verdict.environment,
@@ -84,14 +84,6 @@ fn to_row(
         ended_disputes,
         ..ReleaseRow::default()
     }
-}
-
-/// Whether a builder disputes any commit of the image. A waived dissent counts, because its waiver ends.
-fn has_dissent(verdict: &Verdict) -> bool {
-    let mut cells = verdict.platforms.iter().flat_map(|platform| &platform.cells);
-    cells.any(|cell| matches!(cell.status, VoteStatus::Dissent | VoteStatus::Equivocation))
-        || !verdict.other_dissents.is_empty()
-        || !verdict.waived.is_empty()
 }
 
 /// Whether `promote` gives a tag to the release, although `verify` requires more votes, as for `staging`.

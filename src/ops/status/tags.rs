@@ -65,16 +65,6 @@ pub(super) fn is_candidate_tag(tag: &Tag) -> bool {
     tag.as_str().starts_with("git-")
 }
 
-/// The version in the name of a tag, such as `1.4.2` in `web-1.4.2`.
-pub(super) fn find_version_in_tag(tag: &Tag) -> Option<ReleaseVersion> {
-    ReleaseVersion::from_tag(tag).or_else(|| Some(ReleaseVersion::find_in_name(tag.as_str())?.1))
-}
-
-/// Whether a version is neither a build number nor the date of a nightly build.
-pub(super) fn is_usual_version(version: &ReleaseVersion) -> bool {
-    !version.is_single_number() && !version.is_dashed_date()
-}
-
 impl ListedTag {
     fn new(name: &Tag, rules: &[&ImageRule]) -> Self {
         let mut platforms = rules.iter().filter(|rule| !rule.single).flat_map(|rule| rule.platforms());
@@ -88,17 +78,18 @@ impl ListedTag {
 
     /// Whether it is a release tag such as `latest`, which moves and has no version.
     pub(super) fn follows_releases(&self) -> bool {
-        self.kind.is_some_and(|kind| kind != TagKind::Immutable) && find_version_in_tag(&self.name).is_none()
+        self.kind.is_some_and(|kind| kind != TagKind::Immutable)
+            && ReleaseVersion::find_in_tag(&self.name).is_none()
     }
 
     pub(super) fn priority(&self) -> TagPriority {
-        let version = find_version_in_tag(&self.name);
+        let version = ReleaseVersion::find_in_tag(&self.name);
         TagPriority {
             is_of_index: !self.is_of_platform,
             is_release_tag: self.kind.is_some(),
             follows_releases: self.follows_releases(),
             is_candidate_tag: is_candidate_tag(&self.name),
-            has_usual_version: version.as_ref().is_some_and(is_usual_version),
+            has_usual_version: version.as_ref().is_some_and(ReleaseVersion::is_usual),
             version,
         }
     }

@@ -32,7 +32,7 @@ pub(super) fn render_publish_text(report: &PublishReport, style: TextStyle) -> S
     sections.extend(list_remedies(report).iter().map(format_remedy));
 
     let mut summary = String::new();
-    for line in summarize(report) {
+    for line in list_summary_lines(report) {
         push_wrapped_line(&mut summary, "", 2, &line);
     }
     sections.push(summary);
@@ -63,7 +63,7 @@ pub(super) fn render_publish_markdown(report: &PublishReport) -> String {
     for remedy in list_remedies(report) {
         push_remedy(&mut text, remedy);
     }
-    for line in summarize(report) {
+    for line in list_summary_lines(report) {
         let _ = writeln!(text, "\n{}", escape_markdown(&line));
     }
     text
@@ -108,7 +108,7 @@ fn format_remedy(Remedy { detail, command }: &Remedy) -> String {
 }
 
 /// The lines that each run prints.
-fn summarize(report: &PublishReport) -> Vec<String> {
+fn list_summary_lines(report: &PublishReport) -> Vec<String> {
     let PublishReport { git_versions, built_versions, build, public, .. } = report;
     let mut lines = vec![format!("versions: {git_versions} in git, {built_versions} in {build}")];
 

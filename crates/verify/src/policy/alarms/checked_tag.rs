@@ -8,10 +8,12 @@ use quorate_types::reason::Reason;
 
 use crate::attestation::StatementClaim;
 use crate::policy::decision::candidate::Candidate;
-use crate::policy::decision::verdict::{Approval, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
+use crate::policy::decision::verdict::{Approval, Verdict, VerdictOutcome};
 use crate::policy::decision::vote::{ProvenanceVote, Vote};
 use crate::policy::model::tag::TagKind;
-use crate::policy::model::tag_role::{has_whole_version, is_tag_for_version, is_tag_named_after};
+use crate::policy::model::tag_role::{
+    find_whole_version, has_whole_version, is_tag_for_version, is_tag_named_after,
+};
 use crate::policy::model::version::{ReleaseVersion, list_versions_in_tag};
 use crate::policy::model::{ImageRule, Policy};
 use crate::policy::question::ImageEvidence;
@@ -121,7 +123,8 @@ struct TagCheck<'a> {
 
 impl TagCheck<'_> {
     fn describe_approval(&self, approval: &Approval) -> ApprovedRelease {
-        let confirmed = self.find_named_version(approval.approved_versions()).or(approval.version());
+        let confirmed =
+            find_whole_version(self.name, approval.approved_versions(), self.rules).or(approval.version());
         ApprovedRelease {
             sequence: approval.sequence(),
             is_sequence_confirmed: approval.is_sequence_confirmed(),
@@ -145,7 +148,7 @@ impl TagCheck<'_> {
             VerdictOutcome::Short => true,
             VerdictOutcome::Refused => {
                 verdict.refusals.iter().all(|refusal| is_harmless(refusal.reason))
-                    && (is_withdrawn_by_digest || !verdict.platforms.iter().any(has_dispute))
+                    && (is_withdrawn_by_digest || !verdict.has_disputed_platform())
             }
             _ => false,
         };
@@ -160,34 +163,24 @@ impl TagCheck<'_> {
 
     /// The release whose version tag this is, if it has a vote on each platform.
     fn find_short_release(&self, withdrawn_refs: &[VotedRef]) -> Option<(u64, ReleaseVersion)> {
+        let Self { name, rules, .. } = *self;
         let Verdict { group, platforms, commit_versions, version, .. } = self.verdict;
         let (sequence, stated) = match group {
             Some(group) if platforms.iter().all(|platform| platform.have > 0) => {
-                (group.sequence, self.find_named_version(commit_versions).or(version.as_ref()))
+                (group.sequence, find_whole_version(name, commit_versions, rules).or(version.as_ref()))
             }
             // No vote below `min_sequence` is counted. Such a release precedes each approved one.
             _ if !is_withdrawn_by_digest(self.policy, self.candidate) && !withdrawn_refs.is_empty() => {
                 let mut versions = withdrawn_refs.iter().filter_map(|voted| voted.version.as_ref());
-                (0, self.find_named_version(versions.clone()).or(versions.next()))
+                (0, find_whole_version(name, versions.clone(), rules).or(versions.next()))
             }
             _ => return None,
         };
 
         // The version 1.4 gets its tag from the rule for lines, which is not immutable.
         let version = stated.or(self.version_of_tag)?;
-        let is_version_tag =
-            self.version_of_tag.is_some() || has_whole_version(self.name, version, self.rules);
-        (is_version_tag && is_tag_named_after(self.name, version, self.rules))
-            .then(|| (sequence, version.clone()))
-    }
-
-    /// The version of a commit that the tag has in its name. The versions ascend, so `1.5.0-rc.1` is not read as 1.5.0 with a
-    /// suffix.
-    fn find_named_version<'v>(
-        &self,
-        versions: impl IntoIterator<Item = &'v ReleaseVersion>,
-    ) -> Option<&'v ReleaseVersion> {
-        versions.into_iter().find(|version| has_whole_version(self.name, version, self.rules))
+        let is_version_tag = self.version_of_tag.is_some() || has_whole_version(name, version, rules);
+        (is_version_tag && is_tag_named_after(name, version, rules)).then(|| (sequence, version.clone()))
     }
 
     /// The git refs in the valid votes, whatever their age is. Unless the image is withdrawn by digest, only the votes below
@@ -229,8 +222,4 @@ impl TagCheck<'_> {
         });
         refs.collect()
     }
-}
-
-fn has_dispute(platform: &PlatformRow) -> bool {
-    platform.cells.iter().any(|cell| matches!(cell.status, VoteStatus::Dissent | VoteStatus::Equivocation))
 }

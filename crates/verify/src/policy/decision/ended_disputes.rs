@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_types::oci::{Digest, Platform};
 
-use super::verdict::{Verdict, VoteStatus};
+use super::verdict::Verdict;
 
 /// A builder that dissents or has conflicting votes under one policy, and not under another.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -34,10 +34,7 @@ pub fn list_ended_disputes(current: &Verdict, new: &Verdict) -> BTreeSet<EndedDi
 /// The disputes about the release of a verdict, each with the statements of its builder.
 fn list_disputes(verdict: &Verdict) -> impl Iterator<Item = (EndedDispute, BTreeSet<&Digest>)> {
     verdict.platforms.iter().flat_map(|row| {
-        let cells = row
-            .cells
-            .iter()
-            .filter(|cell| matches!(cell.status, VoteStatus::Dissent | VoteStatus::Equivocation));
+        let cells = row.cells.iter().filter(|cell| cell.status.is_dispute());
         cells.map(|cell| {
             let dispute = EndedDispute { builder: cell.builder.clone(), platform: row.platform.clone() };
             (dispute, cell.statements.keys().collect())

@@ -43,6 +43,11 @@ impl VoteStatus {
             Self::Equivocation => "equivocation",
         }
     }
+
+    /// Whether the builder dissents, or contradicts itself.
+    pub(crate) fn is_dispute(self) -> bool {
+        matches!(self, Self::Dissent | Self::Equivocation)
+    }
 }
 
 /// How the statements of one builder count for one platform.
@@ -59,7 +64,7 @@ pub(super) struct BuilderVoteResult {
 impl BuilderVoteResult {
     /// Whether the builder dissents, or has conflicting votes.
     pub(super) fn is_dissent_or_conflict(&self) -> bool {
-        matches!(self.status, VoteStatus::Dissent | VoteStatus::Equivocation)
+        self.status.is_dispute()
     }
 }
 

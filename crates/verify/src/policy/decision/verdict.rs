@@ -180,6 +180,17 @@ impl BuilderCell {
 }
 
 impl Verdict {
+    /// Whether a builder disputes any commit of the image. A waived dissent counts, because its waiver ends.
+    #[doc(hidden)]
+    pub fn has_any_dispute(&self) -> bool {
+        self.has_disputed_platform() || !self.other_dissents.is_empty() || !self.waived.is_empty()
+    }
+
+    /// Whether a builder disputes the judged release.
+    pub(crate) fn has_disputed_platform(&self) -> bool {
+        self.platforms.iter().flat_map(|platform| &platform.cells).any(|cell| cell.status.is_dispute())
+    }
+
     /// Refuses the release for a reason outside the votes. The outcome never improves.
     #[must_use]
     pub fn with_refusal(mut self, refusal: Refusal) -> Self {

@@ -60,6 +60,16 @@ pub fn has_whole_version(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRul
     guess_versions(tag, rules).iter().any(|in_name| in_name.is_whole_name_of(version))
 }
 
+/// The version of a commit that a tag has in its name. The versions ascend, so `1.5.0-rc.1` is not read as 1.5.0 with a
+/// suffix.
+pub fn find_whole_version<'v>(
+    tag: &Tag,
+    versions: impl IntoIterator<Item = &'v ReleaseVersion>,
+    rules: &[&ImageRule],
+) -> Option<&'v ReleaseVersion> {
+    versions.into_iter().find(|version| has_whole_version(tag, version, rules))
+}
+
 /// Whether a tag is named after this version or one of its lines, and its rule accepts the version.
 pub fn is_tag_for_version(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRule]) -> bool {
     let accepts_version =
