@@ -22,7 +22,7 @@ fn a_failed_read_is_no_result() {
         (public, Fault::status(403).path("/blobs/")),
     ] {
         registry.add_fault(fault.clone());
-        assert_eq!(project.run(&["--timeout", "5s"]).code, 3, "{fault:?}");
+        assert_eq!(project.run(&[]).code, 3, "{fault:?}");
         assert!(public.writes().is_empty());
         registry.clear_faults();
     }
@@ -50,7 +50,7 @@ fn a_run_outlasts_an_outage_between_two_tags() {
     let next = project.release("1.0.1");
     project.registry.add_fault(Fault::status(503).method("PUT").path("/manifests/latest"));
     std::thread::scope(|scope| {
-        let run = scope.spawn(|| project.run(&["--wait", "40s", "--timeout", "5s"]));
+        let run = scope.spawn(|| project.run(&[]));
         // The first attempt has ended once it moves `1.0` back.
         let count_writes = || {
             project

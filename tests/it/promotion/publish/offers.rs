@@ -8,6 +8,32 @@ tag = [
   { name = "latest", rule = "newest" },
   { name = "staging", rule = "forward", environment = "staging" },
 ]"#;
+const VARIANTS: &str = r#"quorum = 2
+targets = ["plain", "cuda"]
+tag = [
+  { name = "{version}", rule = "immutable", targets = ["plain"] },
+  { name = "latest", rule = "newest", targets = ["plain"] },
+  { name = "{version}-cuda", rule = "immutable", targets = ["cuda"] },
+  { name = "cuda", rule = "newest", targets = ["cuda"] },
+]"#;
+
+#[test]
+fn each_variant_gets_its_own_tags() {
+    let project = Project::start(VARIANTS);
+    let plain = project.build("refs/tags/v1.0.0");
+    let cuda = project.build_variant(&plain, "cuda");
+    for (build, target) in [(&plain, "plain"), (&cuda, "cuda")] {
+        let options = [&build.list_options()[..], &["--target", target]].concat();
+        for builder in ["github", "garnix"] {
+            project.env.attest_platforms(&build.release, builder, &options).exits(0);
+        }
+        project.promote_in_ci(build);
+    }
+
+    assert_eq!(list_offers(&project.publish(0, &[])), ["1.0.0 published", "1.0.0-cuda published"]);
+    project.assert_public(&[("1.0.0", Some(&plain)), ("latest", Some(&plain))]);
+    project.assert_public(&[("1.0.0-cuda", Some(&cuda)), ("cuda", Some(&cuda))]);
+}
 
 #[test]
 fn the_policy_gives_the_versions_and_tags() {

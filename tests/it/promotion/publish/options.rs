@@ -115,6 +115,30 @@ fn each_promotion_gets_the_options_of_the_run() {
 }
 
 #[test]
+fn an_environment_raises_the_quorum() {
+    let project =
+        Project::start(&VERSION_RULES.replace("quorum = 2", "quorum = 2\nenvironments = { audited = 3 }"));
+    let release = project.release("1.0.0");
+
+    assert_eq!(project.publish_nothing(1, &["--environment", "audited"])["offers"][0]["verdict"], "short");
+    project.vote(&release, "basement");
+    assert_eq!(list_offers(&project.publish(0, &["--environment", "audited"])), ["1.0.0 published"]);
+}
+
+#[test]
+fn a_run_can_leave_out_attachments() {
+    let project = Project::start(VERSION_RULES);
+    for (version, options, looks_for_signatures) in
+        [("1.0.0", &["--no-attachments"][..], false), ("1.1.0", &[], true)]
+    {
+        project.release(version);
+        assert_eq!(list_offers(&project.publish(0, options)), [format!("{version} published")]);
+        let requests = project.env.bed.registry.requests();
+        assert_eq!(requests.iter().any(|request| request.path.contains(".sig")), looks_for_signatures);
+    }
+}
+
+#[test]
 fn a_release_log_needs_its_key() {
     let project = Project::start(VERSION_RULES);
     let witness = Witness::start("witness.test");

@@ -80,6 +80,13 @@ impl Project {
         }
     }
 
+    /// Assembles another image of the same commit.
+    pub(super) fn build_variant(&self, build: &Build, name: &str) -> Build {
+        let Build { commit, sequence, git_ref, .. } = build;
+        let release = self.env.assemble_candidate(&format!("git-{commit}-{name}"), name);
+        Build { release, commit: commit.clone(), sequence: sequence.clone(), git_ref: git_ref.clone() }
+    }
+
     pub(super) fn vote(&self, build: &Build, builder: &str) {
         self.env.attest_platforms(&build.release, builder, &build.list_options()).exits(0);
     }
