@@ -41,13 +41,21 @@ fn some_histories_keep_all_promises() {
 #[test]
 #[ignore = "slow"]
 fn slow_many_histories_keep_all_promises() {
-    check_seeds(8..208);
+    // A publisher that always refuses would keep its promises too.
+    let publications = check_seeds(8..208);
+    println!("{publications} runs of `publish --all` wrote tags and succeeded");
+    assert!(publications > 0);
 }
 
-fn check_seeds(seeds: Range<u64>) {
+/// Returns the sum of [`Playback::publications`].
+fn check_seeds(seeds: Range<u64>) -> usize {
     let fixtures = Fixtures::new(find_program());
-    let failures = play_seeds(&fixtures, seeds.clone());
-    let Some((selection, playback)) = failures.first() else { return };
+    let (passed, failures): (Vec<_>, Vec<_>) = play_seeds(&fixtures, seeds.clone())
+        .into_iter()
+        .partition(|(_, playback)| playback.violations.is_empty());
+    let Some((selection, playback)) = failures.first() else {
+        return passed.iter().map(|(_, playback)| playback.publications).sum();
+    };
     for (selection, playback) in &failures {
         for (step, violation) in &playback.violations {
             println!("seed {}, step {step}: {:?}: {}", selection.seed, violation.promise, violation.detail);
@@ -70,18 +78,16 @@ fn reduce_failure(fixtures: &Fixtures, seed: u64, playback: &Playback) -> Option
     playback.breaks(promise).then_some((reduced, playback))
 }
 
-/// Returns the histories that broke a promise, sorted by seed.
+/// The results are sorted by seed.
 fn play_seeds(fixtures: &Fixtures, seeds: Range<u64>) -> Vec<(Selection, Playback)> {
-    let (seeds, failures) = (Mutex::new(seeds), Mutex::new(Vec::new()));
+    let (seeds, played) = (Mutex::new(seeds), Mutex::new(Vec::new()));
     let take_seed = || seeds.lock().unwrap().next();
     let play_remaining = || {
         while let Some(seed) = take_seed() {
             let selection = read_selection(seed);
             let playback = catch_unwind(AssertUnwindSafe(|| play_history(fixtures, &selection.to_history())));
             let playback = playback.unwrap_or_else(|_| panic!("the test itself failed at seed {seed}"));
-            if !playback.violations.is_empty() {
-                failures.lock().unwrap().push((selection, playback));
-            }
+            played.lock().unwrap().push((selection, playback));
         }
     };
     thread::scope(|scope| {
@@ -89,9 +95,9 @@ fn play_seeds(fixtures: &Fixtures, seeds: Range<u64>) -> Vec<(Selection, Playbac
             scope.spawn(play_remaining);
         }
     });
-    let mut failures = failures.into_inner().unwrap();
-    failures.sort_by_key(|(selection, _)| selection.seed);
-    failures
+    let mut played = played.into_inner().unwrap();
+    played.sort_by_key(|(selection, _)| selection.seed);
+    played
 }
 
 fn print_history(selection: &Selection, playback: &Playback) {

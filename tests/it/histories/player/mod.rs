@@ -45,6 +45,8 @@ pub struct Playback {
     pub transcript: Vec<String>,
     /// Each violation, with the index of its step.
     pub violations: Vec<(usize, Violation)>,
+    /// The successful runs of `publish --all` that wrote a tag.
+    pub publications: usize,
     /// Whether a time limit may be the cause of a violation.
     needs_more_time: bool,
 }

@@ -40,6 +40,7 @@ impl Player<'_> {
         }
 
         if covers_all && outcome.is_success() {
+            self.playback.publications += usize::from(!outcome.tag_writes.is_empty());
             let advice_count = self.advice.len();
             let status = self.run(&split_arguments(&format!("status {public} --all"), &[]), None);
             // The promises about the commands of `status` need its JSON document.

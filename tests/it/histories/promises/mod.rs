@@ -78,7 +78,7 @@ pub enum Promise {
     HigherQuorumApprovesNothing,
     /// A clean-up by a complete list of `status` changes no verdict (invariant 37).
     CleanUpLosesNothing,
-    /// The scheduled job only releases a version whose git tag points to its commit.
+    /// The scheduled job only releases a version that the origin has, at the commit of its git tag.
     JobFollowsGit,
     /// The scheduled job moves no tag to a version that was released before, and none to another image than its own.
     JobUndoesNoRollback,

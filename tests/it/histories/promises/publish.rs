@@ -37,6 +37,8 @@ pub fn check_write(model: &Model, write: &TagWrite, earlier: &[TagWrite], git_ta
     );
 
     let Some(version) = Version::parse(tag) else { return Ok(()) };
+    let is_offered = write.store_before.repository(RepositoryRole::Origin.path()).tags.contains_key(tag);
+    require!(is_offered, PublishFollowsGit, "`{tag}` was written, but the origin lacks it");
     let is_at_git_tag = image.commits.iter().any(|approved| {
         git_tags.get(&version) == Some(&approved.commit) && approved.list_versions().any(|own| own == version)
     });
