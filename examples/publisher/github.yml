@@ -24,5 +24,5 @@ jobs:
       - run: ./quorate publish "$BUILD" --to "$PUBLIC" --source "$SOURCE"
         env:
           GITHUB_TOKEN: ${{ github.token }}
-          # The weekly run, and each run that you start by hand, has `--all`.
+          # The weekly run, and each run that you start by hand, has `--all`. Keep this time equal to the hourly `cron`.
           QUORATE_PUBLISH_ALL: ${{ github.event.schedule != '23 * * * *' }}

@@ -7,6 +7,7 @@ use libtest_mimic::Trial;
 use quorate_bed::RegistryOptions;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::quorate_program;
+use serde_json::json;
 
 use super::project::EXAMPLE;
 use crate::jobs::actions::Checkout;
@@ -37,8 +38,9 @@ fn publish_on_schedule(act: &Path) {
 
     let release = env.assemble_candidate("git-1", "hello");
     let commit = checkout.git(&["rev-parse", "HEAD"]);
+    let source = ["--commit", &commit, "--ref", "refs/tags/v1.5.0"];
     for builder in ["github", "garnix"] {
-        env.attest_platforms(&release, builder, &["--commit", &commit, "--ref", "refs/tags/v1.5.0"]).exits(0);
+        env.attest_platforms(&release, builder, &source).exits(0);
     }
     env.quorate(&["promote", &release.reference]).exits(0);
 
@@ -46,9 +48,34 @@ fn publish_on_schedule(act: &Path) {
         .replace("https://github.com/acme/app", checkout.path("repository").to_str().unwrap())
         .replace("ghcr.io/acme/app-build", &build)
         .replace("ghcr.io/acme/app", &public);
+    let times = workflow.lines().filter_map(|line| Some(line.split_once("- cron: ")?.1.to_owned()));
+    let [hourly, weekly] = <[String; 2]>::try_from(times.collect::<Vec<_>>()).unwrap();
     env.write("publish.yml", workflow);
     let file = checkout.path("publish.yml");
-    checkout.run_for(&["schedule"], file.to_str().unwrap()).exits(0).logs("versions: 1 in git, 1 in");
-
+    let run_at = |cron: &str| {
+        env.write("event.json", json!({ "schedule": cron }).to_string());
+        let event = checkout.path("event.json");
+        checkout
+            .run_for(&["schedule", "--eventpath", event.to_str().unwrap()], file.to_str().unwrap())
+            .exits(0)
+    };
+    run_at(&hourly).logs("versions: 1 in git, 1 in");
     assert_eq!(env.quorate(&["resolve", &format!("{public}:latest")]).exits(0).stdout.trim(), release.digest);
+
+    // Only the weekly run copies a later vote.
+    env.attest_platforms(&release, "basement", &source).exits(0);
+    let verify_all_votes = || {
+        env.quorate(&[
+            "verify",
+            &format!("{public}:latest"),
+            "--policy",
+            "repository/quorate.toml",
+            "--quorum",
+            "3",
+        ])
+    };
+    run_at(&hourly);
+    verify_all_votes().exits(1);
+    run_at(&weekly);
+    verify_all_votes().exits(0);
 }
