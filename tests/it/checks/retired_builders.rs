@@ -105,6 +105,7 @@ fn a_builder_with_a_new_key_is_waited_for_after_a_vote_of_its_revoked_key() {
             fs::copy(env.path("next.key"), env.path("garnix.key")).unwrap();
             env.attest_all(&release, &["garnix"]);
         }
-        ProgramOutput::wait_for(waiting).exits(i32::from(!can_vote));
+        let output = ProgramOutput::wait_for(waiting).exits(i32::from(!can_vote));
+        assert!(can_vote || !output.stderr.contains("waiting"), "{}", output.stderr);
     }
 }

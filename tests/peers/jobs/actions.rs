@@ -393,9 +393,9 @@ pub(crate) fn files_below(folder: &Path) -> Vec<PathBuf> {
 /// The pin of each third-party action that we use. Asserts that each pin is a commit, with its tag in a comment.
 pub(crate) fn pinned_actions() -> Vec<String> {
     let root = Path::new(ROOT);
-    let ours = [".github", ".forgejo", "examples/forgejo"].map(|folder| list_files_below(&root.join(folder)));
+    let ours = [".github", ".forgejo", "examples"].map(|folder| list_files_below(&root.join(folder)));
     let mut pins = Vec::new();
-    for file in ours.iter().flatten() {
+    for file in ours.iter().flatten().filter(|file| file.extension().is_some_and(|ending| ending == "yml")) {
         let text = fs::read_to_string(file).unwrap();
         let lines = text.lines().map(|line| line.trim_start().trim_start_matches("- "));
         let used = lines.filter_map(|line| line.strip_prefix("uses: "));
