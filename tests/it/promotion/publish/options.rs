@@ -116,8 +116,11 @@ fn each_promotion_gets_the_options_of_the_run() {
 
 #[test]
 fn an_environment_raises_the_quorum() {
-    let project =
-        Project::start(&VERSION_RULES.replace("quorum = 2", "quorum = 2\nenvironments = { audited = 3 }"));
+    let project = Project::start(
+        r#"environments = { usual = 2, audited = 3 }
+verify = "usual"
+tag = [{ name = "{version}", rule = "immutable", environment = "usual" }]"#,
+    );
     let release = project.release("1.0.0");
 
     assert_eq!(project.publish_nothing(1, &["--environment", "audited"])["offers"][0]["verdict"], "short");
