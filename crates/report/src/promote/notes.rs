@@ -23,6 +23,13 @@ pub const RELEASE_LINE_RULES_HINT: &str = "without tag rules, a version tag neve
 impl PromoteReport {
     /// Advice on the tags, attachments and release logs of an approved release. Empty without an approval.
     pub fn notes(&self) -> Vec<String> {
+        let mut notes = self.list_release_notes();
+        notes.extend(self.advise_on_omitted_tags());
+        notes
+    }
+
+    /// The notes that also apply to `publish`, which chooses the tags itself.
+    pub(crate) fn list_release_notes(&self) -> Vec<String> {
         let Some(approval) = self.verdict.approval() else { return Vec::new() };
 
         let mut notes = self.remarks.clone();
@@ -74,10 +81,12 @@ impl PromoteReport {
         notes.extend(self.advise_on_missing_version());
         notes.extend(self.advise_on_rollbacks());
         notes.extend(self.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
-        if self.anchored.is_empty() {
-            return notes;
-        }
+        notes
+    }
 
+    /// With a release log, a mutable tag must follow the newest release.
+    fn advise_on_omitted_tags(&self) -> Option<String> {
+        let approval = self.verdict.approval().filter(|_| !self.anchored.is_empty())?;
         let is_mutable =
             |tag: &Tag| !matches!(approval.permitted_tag_kind(tag), None | Some(TagKind::Immutable));
         let mutable_tags = approval.release_tags().into_iter().filter(is_mutable);
@@ -85,15 +94,13 @@ impl PromoteReport {
             .filter(|tag| !self.tags.iter().any(|requested| requested.tag == *tag))
             .map(|tag| format!("`{tag}`"))
             .collect();
-        if !omitted_tags.is_empty() {
-            notes.push(format!(
+        (!omitted_tags.is_empty()).then(|| {
+            format!(
                 "the policy also gives this release {}: if it is the newest release, `verify` refuses these tags in ten \
                  minutes; promote it without `--tag`",
                 omitted_tags.join(", ")
-            ));
-        }
-
-        notes
+            )
+        })
     }
 
     /// One note for each reason why `--untag` has left tags.

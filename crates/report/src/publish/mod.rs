@@ -181,7 +181,7 @@ impl PublishReport {
         for offer in &self.offers {
             match &offer.result {
                 OfferResult::Skipped(cause) => skipped.entry(*cause).or_default().push(&offer.tag),
-                OfferResult::Published(promotion) => notes.extend(promotion.notes()),
+                OfferResult::Published(promotion) => notes.extend(promotion.list_release_notes()),
                 OfferResult::Refused(_) | OfferResult::Undecided(..) => {}
             }
         }

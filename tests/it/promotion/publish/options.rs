@@ -159,7 +159,9 @@ fn a_release_log_needs_its_key() {
     assert!(output.code != 0 && output.stdout.contains("--release-log-key"), "{}", output.stdout);
     project.assert_public(&[("1.1.0", None)]);
 
-    project.publish(0, &["--release-log-key", "releases.key"]);
+    // The older version rightly gets no `latest`.
+    let output = project.run(&["--release-log-key", "releases.key"]).exits(0);
+    assert!(!output.stderr.contains("--tag"), "{}", output.stderr);
     project.assert_public(&[("1.0.0", Some(&older)), ("latest", Some(&newest))]);
     project.publish_nothing(0, &["--all", "--release-log-key", "releases.key"]);
 }
