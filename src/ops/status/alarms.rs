@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::TagAction;
 use quorate_report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus, RowTag};
-use quorate_types::oci::{Digest, Tag};
+use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::TagKind;
 use quorate_verify::policy::model::version::ReleaseVersion;
@@ -35,7 +35,11 @@ enum AlarmEnd {
 type Alarm<'a> = (&'a ReleaseRow, &'a Tag);
 
 impl StatusRun<'_> {
-    pub(super) fn list_ends_of_alarms(&self, status: &RepositoryStatus) -> Vec<Remedy> {
+    pub(super) fn list_ends_of_alarms(
+        &self,
+        status: &RepositoryStatus,
+        build: Option<&Repository>,
+    ) -> Vec<Remedy> {
         let mut remedies = Vec::new();
         let mut rollbacks: BTreeMap<String, Vec<Tag>> = BTreeMap::new();
         let mut by_end: BTreeMap<AlarmEnd, Vec<Alarm<'_>>> = BTreeMap::new();
@@ -64,13 +68,20 @@ impl StatusRun<'_> {
         }
 
         remedies.extend(rollbacks.into_iter().map(|(command, tags)| move_tags_back(&tags, command)));
-        remedies
-            .extend(by_end.into_iter().filter_map(|(end, alarms)| self.describe_end(status, end, &alarms)));
+        remedies.extend(
+            by_end.into_iter().filter_map(|(end, alarms)| self.describe_end(status, build, end, &alarms)),
+        );
         remedies
     }
 
     /// One remedy for all alarms that end in the same way. Its command is for one of them, if possible a version tag.
-    fn describe_end(&self, status: &RepositoryStatus, end: AlarmEnd, alarms: &[Alarm<'_>]) -> Option<Remedy> {
+    fn describe_end(
+        &self,
+        status: &RepositoryStatus,
+        build: Option<&Repository>,
+        end: AlarmEnd,
+        alarms: &[Alarm<'_>],
+    ) -> Option<Remedy> {
         let is_version_tag = |(row, name): &&Alarm<'_>| {
             row.tags.iter().any(|tag| tag.name == **name && tag.kind == Some(TagKind::Immutable))
         };
@@ -122,10 +133,7 @@ impl StatusRun<'_> {
                     "{subject} {has} no approved release to return to. Get the votes for a candidate, and plan its \
                      promotion"
                 ),
-                format(
-                    PrintedCommand::new("promote", format!("{}:CANDIDATE", status.repository))
-                        .with_switch("--dry-run"),
-                ),
+                format(to_planning_command(&status.repository, build)),
             ),
             AlarmEnd::KeepImage => {
                 let digest = row.digest?;
@@ -220,6 +228,12 @@ fn list_plans_for_tag<'s>(status: &'s RepositoryStatus, tag: &'s Tag) -> impl It
         let planned = promotion.tags.iter().find(|planned| planned.name == *tag);
         planned.is_some_and(|planned| matches!(planned.action, TagAction::Moved | TagAction::Refused))
     })
+}
+
+fn to_planning_command(repository: &Repository, build: Option<&Repository>) -> PrintedCommand {
+    PrintedCommand::new("promote", format!("{}:CANDIDATE", build.unwrap_or(repository)))
+        .with_options("--to", build.map(|_| repository))
+        .with_switch("--dry-run")
 }
 
 fn restore_immutable_tag(tag: &Tag, promotion: &Promotion) -> Remedy {

@@ -133,7 +133,7 @@ impl<'a> StatusRun<'a> {
         } else if self.new_context.is_none() {
             Box::pin(self.withhold_commands_for_further_versions(&mut status)).await;
         }
-        status.remedies = self.list_remedies(&status);
+        status.remedies = self.list_remedies(&status, public.map(|public| public.build));
         ReadRepository { status, tags }
     }
 

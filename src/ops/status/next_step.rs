@@ -85,8 +85,8 @@ pub(super) fn to_verify_command(status: &RepositoryStatus, row: &ReleaseRow, tag
 }
 
 impl StatusRun<'_> {
-    /// The choices for tags that are behind a release, and the remedies for alarms.
-    pub(super) fn list_remedies(&self, status: &RepositoryStatus) -> Vec<Remedy> {
+    /// The choices for tags that are behind a release, and the remedies for alarms. For `publish`, the candidates are in `build`.
+    pub(super) fn list_remedies(&self, status: &RepositoryStatus, build: Option<&Repository>) -> Vec<Remedy> {
         let mut remedies = Vec::new();
         for row in &status.rows {
             let behind = row.list_tags_behind();
@@ -100,7 +100,7 @@ impl StatusRun<'_> {
             }
         }
 
-        remedies.extend(self.list_ends_of_alarms(status));
+        remedies.extend(self.list_ends_of_alarms(status, build));
         remedies
     }
 

@@ -4,7 +4,7 @@ use std::fs;
 
 use quorate_bed::Witness;
 
-use super::project::{MAIN, Project, VERSION_RULES, list_offers};
+use super::project::{MAIN, Project, VERSION_RULES, find_remedy, list_offers};
 
 #[test]
 fn an_invalid_request_reads_nothing() {
@@ -101,6 +101,9 @@ fn each_promotion_gets_the_options_of_the_run() {
             .unwrap()
             .ends_with(&format!("--adopt {}", old.release.digest))
     );
+
+    let planning = format!("{}:CANDIDATE --to {}", project.env.repository(), project.public);
+    find_remedy(&report, &planning);
 
     let options = ["--adopt", &old.release.digest, "--quorum", "3"];
     assert_eq!(project.publish_nothing(1, &options)["offers"][0]["verdict"], "short");
