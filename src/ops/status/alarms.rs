@@ -148,7 +148,8 @@ impl StatusRun<'_> {
             }
             AlarmEnd::RemoveTag => (
                 format!(
-                    "if `{tag}` is no release, remove only this tag. Other tools may delete the image with all its tags"
+                    "if `{tag}` is no release, remove only this tag. The registry must permit deletions. Other tools may \
+                     delete the image with all its tags"
                 ),
                 format!("regctl tag delete {image}"),
             ),
