@@ -101,8 +101,10 @@ impl<'a> ReleaseLogQuery<'a> {
     /// The refusal of an image that neither the log nor a proof has.
     pub fn refusal_for_missing_entry(&self, log: &ReleaseLog) -> Refusal {
         let key = self.log_rule.key();
-        let count = log.releases().len();
-        let detail = format!("the log `{key}` has {count} releases, but not this one");
+        let detail = match log.releases().len() {
+            1 => format!("the log `{key}` has one release, but not this one"),
+            count => format!("the log `{key}` has {count} releases, but not this one"),
+        };
         Refusal { reason: Reason::AnchorMissing, detail }
     }
 
