@@ -260,9 +260,7 @@ impl<'a> Release<'a> {
             "--source {} --source-uri git+https://github.com/acme/app",
             machines.forge.url("acme/app")
         );
-        machines
-            .run(CHECKOUT, &format!("{} {source}", rebuild.replace("basement.key", "../basement.key")))
-            .exits(0);
+        machines.run(CHECKOUT, &format!("{rebuild} {source}")).exits(0);
         machines.run(CHECKOUT, &verify).exits(0);
     }
 }
