@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_clients::registry::are_pulls_reserved;
 use quorate_report::status::{ApprovalChange, Promotion, RefusalSummary, RowTag};
 use quorate_system::clock;
 use quorate_types::error::Error;
@@ -281,6 +282,21 @@ impl ImageReleases {
         let row_tag = RowTag::new(tag.name.clone(), tag.kind, RefusalSummary::of(verdict));
         release.tags.push(RowTag { version: find_version_of_tag(policy, tag, verdict), check, ..row_tag });
         Some(release)
+    }
+
+    /// A plan also reads the releases that its tags leave. If only reserved pulls are left for that, a released image
+    /// counts as unread, unless its verdicts have something to report.
+    pub(super) fn require_pulls_for_plans(self) -> Result<Self, Error> {
+        let is_quiet = |release: &FoundRelease| {
+            release.tags.iter().any(RowTag::is_approved_release_tag)
+                && release.change.is_none()
+                && release.ended_disputes.is_empty()
+                && release.tags.iter().all(|tag| tag.refusal.is_none())
+        };
+        match self.find_plan_error() {
+            Some(error) if are_pulls_reserved(&error) && self.releases.iter().all(is_quiet) => Err(error),
+            _ => Ok(self),
+        }
     }
 
     /// A failed read that has prevented a plan.

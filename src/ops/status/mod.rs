@@ -47,6 +47,7 @@ use quorate_types::oci::Repository;
 use quorate_verify::policy::ImageRule;
 
 pub(crate) use self::job::JobOptions;
+use self::judge::ImageReleases;
 pub(crate) use self::public_images::PublicImages;
 use self::selection::ImageSelection;
 pub(crate) use self::state::ends_soon;
@@ -159,7 +160,7 @@ impl<'a> StatusRun<'a> {
             for (image, verified) in self.verify_images(repository, batch).await {
                 // The plans need no further requests, so one runs at a time, with all the memory.
                 let planned = async { Box::pin(self.plan_promotions(repository, image, verified?)).await };
-                match planned.await {
+                match planned.await.and_then(ImageReleases::require_pulls_for_plans) {
                     Ok(judged) => {
                         status.error = status.error.take().or(judged.find_plan_error());
                         status.rows.extend(judged.into_rows(self.context.policy));

@@ -112,6 +112,27 @@ fn a_run_has_limits_but_misses_no_tag_that_differs() {
 }
 
 #[test]
+fn the_pulls_can_end_at_any_read() {
+    let project = Project::start(VERSION_RULES);
+    // The plan for 1.0.0 reads 1.0.1, which has the tag `1.0`.
+    let _ = ["1.0.0", "1.0.1", "1.1.0"].map(|version| project.release(version));
+    project.publish(0, &[]);
+
+    let counts_unread = |spare: usize| {
+        for (registry, remaining) in [(&project.registry, 50 + spare), (&project.env.bed.registry, 50)] {
+            registry.clear_faults();
+            let quota = FaultAction::PullQuota { limit: 100, remaining: Arc::new(remaining.into()) };
+            registry.add_fault(Fault::new(quota).path("/manifests/"));
+        }
+        let cache = project.env.path(&format!("cache-{spare}"));
+        let output = project.run_with(&["-o", "json"], &[("XDG_CACHE_HOME", cache.to_str().unwrap())]);
+        output.exits(0).json()["check"]["unreadReleases"] != 0
+    };
+    let enough = (0..50).step_by(2).find(|spare| !counts_unread(*spare));
+    assert!(enough.is_some_and(|spare| spare > 0), "{enough:?}");
+}
+
+#[test]
 fn reserved_pulls_only_shorten_the_newest_releases() {
     let project = Project::start(VERSION_RULES);
     let [_, newest] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
