@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use quorate_bed::{Fault, FaultAction, Registry};
+use quorate_bed::{Fault, FaultAction, Registry, client};
 
 use super::project::{Project, VERSION_RULES, find_remedy, list_marks, list_offers};
 
@@ -112,24 +112,21 @@ fn a_run_has_limits_but_misses_no_tag_that_differs() {
 }
 
 #[test]
-fn the_pulls_can_end_at_any_read() {
+fn a_plan_that_needs_a_reserved_pull_is_no_failure() {
     let project = Project::start(VERSION_RULES);
-    // The plan for 1.0.0 reads 1.0.1, which has the tag `1.0`.
-    let _ = ["1.0.0", "1.0.1", "1.1.0"].map(|version| project.release(version));
+    let [_, patch, _] = ["1.0.0", "1.0.1", "1.1.0"].map(|version| project.release(version));
     project.publish(0, &[]);
 
-    let counts_unread = |spare: usize| {
-        for (registry, remaining) in [(&project.registry, 50 + spare), (&project.env.bed.registry, 50)] {
-            registry.clear_faults();
-            let quota = FaultAction::PullQuota { limit: 100, remaining: Arc::new(remaining.into()) };
-            registry.add_fault(Fault::new(quota).path("/manifests/"));
-        }
-        let cache = project.env.path(&format!("cache-{spare}"));
-        let output = project.run_with(&["-o", "json"], &[("XDG_CACHE_HOME", cache.to_str().unwrap())]);
-        output.exits(0).json()["check"]["unreadReleases"] != 0
-    };
-    let enough = (0..50).step_by(2).find(|spare| !counts_unread(*spare));
-    assert!(enough.is_some_and(|spare| spare > 0), "{enough:?}");
+    // Only 1.0.1 needs a pull. It has the tag `1.0`, so the plan for 1.0.0 reads it too.
+    let index = format!("/v2/acme/app/manifests/{}", patch.release.digest);
+    assert_eq!(client::send(&project.env.host(), "DELETE", &index, &[], &[]).unwrap().status, 202);
+    let quota = FaultAction::PullQuota { limit: 100, remaining: Arc::new(50.into()) };
+    project.registry.add_fault(Fault::new(quota).path("/manifests/"));
+
+    let cache = project.env.path("empty-cache");
+    let output = project.run_with(&["-o", "json"], &[("XDG_CACHE_HOME", cache.to_str().unwrap())]);
+    let check = &output.exits(0).json()["check"];
+    assert_eq!((&check["judgedReleases"], &check["unreadReleases"]), (&1.into(), &2.into()));
 }
 
 #[test]
