@@ -7,6 +7,7 @@ use quorate_report::status::{ReleaseRow, RepositoryStatus};
 use quorate_types::limits::MAX_STATUS_RELEASES;
 use quorate_types::oci::{Digest, Repository};
 use quorate_verify::policy::TagKind;
+use quorate_verify::policy::alarms::find_highest_old_version;
 use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::tags::{RepositoryTags, TaggedImage};
@@ -49,41 +50,41 @@ impl StatusRun<'_> {
         };
         let further: BTreeSet<_> = releases.iter().take(further_count).map(|image| image.digest).collect();
 
+        let registry = &self.context.registry;
         let (required, mut unread): (Vec<_>, Vec<_>) =
             releases.into_iter().partition(|image| wanted.required.contains(&image.digest));
-        let add_required = async {
-            self.add_copied_rows(wanted.build, status, &required).await;
-            self.add_lower_versions(wanted, status, &mut unread).await;
-        };
-        self.context.registry.use_reserved_pulls(add_required).await;
+        registry.use_reserved_pulls(self.add_copied_rows(wanted.build, status, &required)).await;
+        let refused: Vec<_> =
+            list_refused_versions(status).chain(wanted.refused_versions.iter().cloned()).collect();
 
-        let (further, older): (Vec<_>, Vec<_>) =
-            unread.into_iter().partition(|image| further.contains(&image.digest));
+        let further: Vec<_> =
+            unread.iter().filter(|image| further.contains(&image.digest)).cloned().collect();
         self.add_copied_rows(wanted.build, status, &further).await;
-        status.left_out.releases += older.len();
+        let read: BTreeSet<_> = status.rows.iter().filter_map(|row| row.digest).collect();
+        unread.retain(|image| !read.contains(&image.digest));
+
+        // This comes last, because each further release can change the earliest approved version.
+        registry
+            .use_reserved_pulls(self.add_lower_versions(wanted.build, &refused, status, &mut unread))
+            .await;
+        status.left_out.releases = unread.len();
         status.left_out.tags = tags.left_out;
     }
 
-    /// A refused version needs no alarm if it is lower than all approved ones. Among the newest releases, an old tag that a
-    /// client has overwritten would look like that. So lower versions are read until one of them is approved.
+    /// A refused version needs no alarm if it is older than the quorum. Among the newest releases, an old tag that a client
+    /// has overwritten would look like that. So lower versions are read until none of the `refused` versions does.
     async fn add_lower_versions(
         &self,
-        wanted: &PublicImages<'_>,
+        build: &Repository,
+        refused: &[ReleaseVersion],
         status: &mut RepositoryStatus,
         unread: &mut Vec<TaggedImage>,
     ) {
-        let refused_tags =
-            status.rows.iter().flat_map(ReleaseRow::release_tags).filter(|tag| tag.refusal.is_some());
-        let mut refused: Vec<_> =
-            refused_tags.filter_map(|tag| ReleaseVersion::find_in_tag(&tag.name)).collect();
-        refused.extend(wanted.refused_versions.iter().cloned());
-
         // The first lower version is usually approved.
         let mut batch_size = 1;
         loop {
-            let lowest_approved = status.list_approved_versions().into_iter().min();
-            refused.retain(|version| lowest_approved.as_ref().is_none_or(|approved| version < approved));
-            let Some(limit) = refused.iter().max() else { return };
+            let checks = status.rows.iter().flat_map(|row| &row.tags).filter_map(|tag| tag.check.as_ref());
+            let Some(limit) = find_highest_old_version(checks, refused) else { return };
 
             let is_lower = |image: &mut TaggedImage| {
                 let version_tags = image.tags.iter().filter(|tag| tag.kind == Some(TagKind::Immutable));
@@ -95,7 +96,7 @@ impl StatusRun<'_> {
             if batch.is_empty() {
                 return;
             }
-            self.add_copied_rows(wanted.build, status, &batch).await;
+            self.add_copied_rows(build, status, &batch).await;
             batch_size = (batch_size * 2).min(MAX_CONCURRENT_IMAGES);
         }
     }
@@ -125,4 +126,9 @@ impl StatusRun<'_> {
             Box::pin(self.add_rows(status, batch)).await;
         }
     }
+}
+
+fn list_refused_versions(status: &RepositoryStatus) -> impl Iterator<Item = ReleaseVersion> {
+    let tags = status.rows.iter().flat_map(ReleaseRow::release_tags);
+    tags.filter(|tag| tag.refusal.is_some()).filter_map(|tag| ReleaseVersion::find_in_tag(&tag.name))
 }

@@ -112,6 +112,26 @@ fn a_run_has_limits_but_misses_no_tag_that_differs() {
 }
 
 #[test]
+fn a_late_backport_makes_no_overwritten_version_look_old() {
+    let project = Project::start(VERSION_RULES);
+    for version in ["1.0.0", "1.1.0", "2.0.0", "1.0.1"] {
+        project.release(version);
+    }
+    project.publish(0, &[]);
+    project.delete_public_tag("1.1");
+    project.force_public_tag(&project.build(super::project::MAIN), "1.1.0");
+
+    // Without spare pulls, a run reads no release that it does not need.
+    for registry in [&project.registry, &project.env.bed.registry] {
+        let quota = FaultAction::PullQuota { limit: 200, remaining: Arc::new(100.into()) };
+        registry.add_fault(Fault::new(quota).path("/manifests/"));
+    }
+    let cache = project.env.path("empty-cache");
+    let output = project.run_with(&["-o", "json"], &[("XDG_CACHE_HOME", cache.to_str().unwrap())]);
+    assert_eq!(list_marks(&output.exits(1).json()), ["1.1.0 unapproved"]);
+}
+
+#[test]
 fn a_plan_that_needs_a_reserved_pull_is_no_failure() {
     let project = Project::start(VERSION_RULES);
     let [_, patch, _] = ["1.0.0", "1.0.1", "1.1.0"].map(|version| project.release(version));

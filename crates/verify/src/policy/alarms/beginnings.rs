@@ -43,8 +43,18 @@ impl<'a> FirstApprovals<'a> {
 
     /// Whether a version is approved, and the earliest one is higher.
     pub(super) fn are_after_version(&self, version: &ReleaseVersion) -> bool {
-        let earliest = if version.is_date() { self.date.or(self.other) } else { self.other.or(self.date) };
-        earliest.into_iter().chain(self.lowest_unconfirmed).min().is_some_and(|limit| version < limit)
+        self.find_earliest_version(version).is_some_and(|earliest| version < earliest)
+    }
+
+    /// Whether a version is approved, and the earliest one is not higher.
+    pub(super) fn cover_version(&self, version: &ReleaseVersion) -> bool {
+        self.find_earliest_version(version).is_some_and(|earliest| earliest <= version)
+    }
+
+    /// The earliest approved version, if possible with the form of `compared`.
+    fn find_earliest_version(&self, compared: &ReleaseVersion) -> Option<&ReleaseVersion> {
+        let earliest = if compared.is_date() { self.date.or(self.other) } else { self.other.or(self.date) };
+        earliest.into_iter().chain(self.lowest_unconfirmed).min()
     }
 
     /// Whether no quorum states a build number or a dashed date as the version of its release.

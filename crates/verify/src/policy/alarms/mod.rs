@@ -87,6 +87,16 @@ pub fn find_excuses(repository: &CheckedRepository<'_>) -> TagExcuses {
     excuses
 }
 
+/// The highest of `versions` that looks older than the quorum beside these tags. An unread lower version can disprove that.
+pub fn find_highest_old_version<'t, 'v>(
+    tags: impl Iterator<Item = &'t CheckedTag>,
+    versions: &'v [ReleaseVersion],
+) -> Option<&'v ReleaseVersion> {
+    let approvals: Vec<_> = tags.filter_map(|tag| tag.result.as_ref().ok()).collect();
+    let first_approvals = FirstApprovals::find(&approvals);
+    versions.iter().filter(|version| !first_approvals.cover_version(version)).max()
+}
+
 /// The facts of a repository with which each refused tag is compared.
 struct ExcuseJudge<'a> {
     repository: &'a CheckedRepository<'a>,
@@ -185,8 +195,8 @@ impl<'a> ExcuseJudge<'a> {
         let Some((version, _)) = tag.to_versioned_refusal() else { return false };
 
         // One builder can move the first vote, so the approved versions set the limit too.
-        let is_older = self.first_votes.are_after_version(version)
-            && (self.approved.is_empty() || self.first_approvals.are_after_version(version));
+        let is_older =
+            self.first_votes.are_after_version(version) && !self.first_approvals.cover_version(version);
         let is_of_other_job = !version.is_usual()
             && self.first_votes.have_usual_version()
             && self.first_approvals.have_only_usual_versions();

@@ -10,7 +10,7 @@ use quorate_types::oci::Tag;
 use super::sample_changes::WITH_PROVENANCES;
 use super::samples::{SampleImage, sample_policy, sample_time};
 use super::vectors::{SamplePlatformImage, sample_commit};
-use crate::policy::alarms::{CheckedRepository, CheckedTag, find_excuses};
+use crate::policy::alarms::{CheckedRepository, CheckedTag, find_excuses, find_highest_old_version};
 use crate::policy::model::tag_role::find_tag_role;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::{Policy, ReleaseExpectations, Verdict};
@@ -21,6 +21,7 @@ const LINES: &str = "tag = [{ name = '{version}', rule = 'immutable' }, { name =
 /// The result of `status` for one tag.
 struct TagResult {
     verdict: Verdict,
+    check: CheckedTag,
     is_excused: bool,
 }
 
@@ -54,8 +55,8 @@ fn judge_tags(
         unread_tags: unread.iter().collect(),
         has_unreadable_release: false,
     });
-    let to_result = |(tag, _, verdict): (Tag, _, _)| {
-        (tag.to_string(), TagResult { verdict, is_excused: excuses.by_tag.contains_key(&tag) })
+    let to_result = |(tag, check, verdict): (Tag, _, _)| {
+        (tag.to_string(), TagResult { verdict, check, is_excused: excuses.by_tag.contains_key(&tag) })
     };
     checks.into_iter().map(to_result).collect()
 }
@@ -258,6 +259,24 @@ fn only_a_quorum_raises_the_earliest_approved_version() {
     let images = [APPROVED, "new: 3.0.0 = 2 v3.0.0 v3.0.0", forged];
     let with_provenance = |image: SampleImage| image.with_provenances_of("garnix");
     assert_eq!(list_alarms_with(WITH_PROVENANCES, &images, &[], with_provenance), "2.0.0");
+}
+
+#[test]
+fn a_version_looks_old_until_a_lower_one_is_the_earliest_release() {
+    let policy = sample_policy("quorum = 2", "");
+    let refused = ["1.1.0", "1.2.0"].map(|version| ReleaseVersion::parse(version).unwrap());
+    let releases = [(5, "1.5.0"), (6, "1.0.1"), (3, "1.1.1"), (1, "1.0.0")].map(|(sequence, version)| {
+        (version, SampleImage::new(version, &[&format!("{sequence} v{version} v{version}")]))
+    });
+
+    for (read, expected) in
+        [Some("1.2.0"), Some("1.2.0"), Some("1.2.0"), Some("1.1.0"), None].into_iter().enumerate()
+    {
+        let images: Vec<_> = releases.iter().take(read).map(|(tag, image)| (*tag, image)).collect();
+        let results = judge_tags(&policy, &images, &[]);
+        let found = find_highest_old_version(results.values().map(|tag| &tag.check), &refused);
+        assert_eq!(found.map(ToString::to_string).as_deref(), expected, "{read} releases");
+    }
 }
 
 const VERSIONS: [&str; 12] = [
