@@ -192,6 +192,7 @@ fn may_be_secret(option: &str, value: &str) -> bool {
             !value.strip_prefix("env:").is_some_and(is_variable) && !Path::new(path).exists()
         }
         "--creds-env" => !is_variable(value.split_once('=').map_or(value, |(_, variable)| variable)),
+        "--notify-url" => true,
         _ => value.contains("-----BEGIN") || url::Url::parse(value).is_ok_and(|url| has_login(&url)),
     }
 }
@@ -256,6 +257,7 @@ mod tests {
             "--identity-token=eyJ.eyJ.c2ln",
             "--creds-env user:password",
             "--tsa-url https://user:password@a",
+            "--notify-url https://a/hooks/c2VjcmV0",
         ] {
             assert!(!is_printed(option), "{option}");
         }
