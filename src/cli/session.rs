@@ -232,8 +232,13 @@ impl CommandSession {
 
 /// Whether a value of `--creds-env` is `user:password`, which no error may repeat. Only the port of a host has a colon too.
 fn is_login(value: &str) -> bool {
-    let has_port = |host: &str| host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-    let variable =
-        value.split_once('=').filter(|(host, _)| has_port(host)).map_or(value, |(_, variable)| variable);
+    let has_port = |address: &str| {
+        let host = address.split_once('/').map_or(address, |(host, _)| host);
+        host.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok())
+    };
+    let variable = value
+        .split_once('=')
+        .filter(|(address, _)| has_port(address))
+        .map_or(value, |(_, variable)| variable);
     variable.contains(':')
 }

@@ -318,6 +318,7 @@ fn malformed_sources_are_refused_before_any_request() {
         (["--creds", "s3cret"], "it is `gcp`, `op://VAULT/ITEM`, or `op://USER,op://PASSWORD`"),
         (["--creds", "user:s3cret"], "`--creds-env VAR`"),
         (["--creds", "user:s3cret=="], "`--creds-env VAR`"),
+        (["--creds-env", "r.example:5000/team=LOGIN"], "`skopeo login HOST/PROJECT`"),
         (["--creds-env", "user:s3cret"], "the value is a login"),
         (["--creds-env", "r.example:5000=user:s3cret=="], "the value is a login"),
     ] {
