@@ -59,10 +59,16 @@ impl AssembleArgs {
             None => return Ok(()),
         };
 
-        // If it is unclear, TARGET is taken for an image, so that the printed command overwrites none.
-        let may_be_image = self.target.has_digest || self.target.tag.is_some() && !self.sources.is_empty();
-        if may_be_image || self.has_platform_tag_as_target() {
+        if self.target.has_digest || self.has_platform_tag_as_target() {
             return Err(error.hint(self.advise_on_order(rules, session)));
+        }
+        // If it is unclear, TARGET is taken for an image, so that the printed command overwrites none.
+        if self.target.tag.is_some() && !self.sources.is_empty() {
+            return Err(error.hint(format!(
+                "if `{}` is the new index, leave the repository out in `--tag`. Otherwise, {}",
+                self.target.typed,
+                self.advise_on_order(rules, session)
+            )));
         }
 
         let options: Vec<&str> = tags.iter().flat_map(|named| ["--tag", named.tag.as_str()]).collect();

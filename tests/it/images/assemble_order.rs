@@ -50,6 +50,16 @@ fn a_request_in_the_wrong_order_writes_nothing_and_prints_the_command_that_works
 }
 
 #[test]
+fn a_target_that_may_be_the_index_gets_both_corrections() {
+    let env = start_with_images();
+    assemble(&env, "APP:git-a --tag APP:extra APP:git-a-amd64 APP:git-a-arm64")
+        .exits(2)
+        .notes("leave the repository out in `--tag`")
+        .notes("name the index first");
+    assemble(&env, "APP:git-a --tag extra APP:git-a-amd64 APP:git-a-arm64").exits(0);
+}
+
+#[test]
 fn the_image_of_a_platform_is_kept_under_each_form_of_its_tag() {
     let env = start_with_images();
     for tag in ["amd64", "b-x86_64", "b_amd64", "b-x86_64-linux"] {
