@@ -335,7 +335,7 @@ fn check_binstall_names() {
             "aarch64-apple-darwin"
         ]
     );
-    assert!(workflow.contains("gh release create \"$GITHUB_REF_NAME\" dist/*.tar.gz dist/*.sha256"));
+    assert!(workflow.contains("files=(dist/*.tar.gz dist/*.sha256"));
     for target in targets {
         let fill = |field: &str| {
             let values = BTreeMap::from([

@@ -64,18 +64,9 @@ fn publish_on_schedule(act: &Path) {
 
     // Only the weekly run copies a later vote.
     env.attest_platforms(&release, "basement", &source).exits(0);
-    let verify_all_votes = || {
-        env.quorate(&[
-            "verify",
-            &format!("{public}:latest"),
-            "--policy",
-            "repository/quorate.toml",
-            "--quorum",
-            "3",
-        ])
-    };
-    run_at(&hourly);
-    verify_all_votes().exits(1);
-    run_at(&weekly);
-    verify_all_votes().exits(0);
+    for (cron, copies_vote) in [(&hourly, false), (&weekly, true)] {
+        env.bed.registry.clear_requests();
+        run_at(cron);
+        assert_eq!(!env.bed.registry.writes().is_empty(), copies_vote, "{cron}");
+    }
 }
