@@ -1,7 +1,7 @@
 //! One read of a registry, which all steps of a command share. It is for commands that write nothing.
 //!
 //! Each list, tag and manifest is requested once, and later reads get the same answer, also if it is an error. A read is
-//! repeated if its caller ran out of memory or time.
+//! repeated if its caller ran out of memory, time or spare pulls.
 //!
 //! Only the content of manifests outlives the run. The next run asks for their presence again, with HEAD requests.
 
@@ -262,9 +262,11 @@ impl RegistrySnapshot {
             };
 
             match &result {
-                // The next caller may have more memory or time.
+                // The next caller may have more memory or time, or may use the reserved pulls.
                 Err(
-                    error @ (RegistryError::TooMany { .. } | RegistryError::Timeout { whole_run: true, .. }),
+                    error @ (RegistryError::TooMany { .. }
+                    | RegistryError::Timeout { whole_run: true, .. }
+                    | RegistryError::PullsReserved { .. }),
                 ) => return Err(error.duplicate()),
                 Err(error @ RegistryError::Throttled { .. }) => {
                     lock(&self.lasting_rate_limits).insert(host.to_owned(), error.duplicate());
