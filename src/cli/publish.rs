@@ -169,15 +169,20 @@ impl PublishArgs {
         if rules.is_empty() {
             return Err(Error::invalid_request(format!("the policy has no rule for `{public}`")).hint(
                 format!(
-                    "check the name, or set these lines in the `[[image]]` of the publisher's policy:\n\
-                 repository = \"{public}\"\nnames = [\"{public}\", \"{build}\"]"
+                    "check the name, or set these lines in the `[[image]]` of the publisher's policy. Keep any other \
+                     `names`:\nrepository = \"{public}\"\nnames = [\"{public}\", \"{build}\"]"
                 ),
             ));
         }
-        if !rules.iter().any(|rule| rule.accepted_names().contains(build)) {
+        let mut names: BTreeSet<_> = rules.iter().flat_map(|rule| rule.accepted_names()).collect();
+        if !names.contains(build) {
+            // Without `names`, a rule accepts the votes for its own repository.
+            names.extend(names.is_empty().then_some(public));
+            let names: Vec<_> = names.into_iter().chain([build]).map(|name| format!("\"{name}\"")).collect();
             return Err(Error::invalid_request(format!("`{build}` is not in the `names` of `{public}`"))
                 .hint(format!(
-                    "check the name, or add it to that `[[image]]`:\nnames = [\"{public}\", \"{build}\"]"
+                    "check the name, or add it to that `[[image]]`:\nnames = [{}]",
+                    names.join(", ")
                 )));
         }
         Ok(())

@@ -5,7 +5,10 @@ use quorate_report::promote::PromoteReport;
 use quorate_report::publish::{OfferRefusal, OfferResult};
 use quorate_report::status::Remedy;
 use quorate_report::vote_command::VoteCommandSettings;
+use quorate_types::error::Error;
 use quorate_types::oci::Tag;
+use quorate_types::reason::Reason;
+use quorate_verify::policy::{Verdict, VerdictOutcome};
 
 use super::PublishRun;
 
@@ -15,7 +18,11 @@ impl PublishRun<'_> {
         let user_options = request.user_options.clone();
         report.vote_commands = VoteCommandSettings { user_options, ..report.vote_commands };
 
-        let error = report.to_refusal_error(request.policy).with_user_options(&request.user_options);
+        let error = if has_only_votes_for_other_commits(&report.verdict) {
+            other_commit_error(offered)
+        } else {
+            report.to_refusal_error(request.policy).with_user_options(&request.user_options)
+        };
         let remedy = report.verdict.approval().is_none().then(|| self.advise_giving_up(offered, &report));
         OfferResult::Refused(Box::new(OfferRefusal { promotion: report, error, remedy }))
     }
@@ -43,4 +50,21 @@ impl PublishRun<'_> {
         };
         Remedy { detail, command: request.user_options.format(command) }
     }
+}
+
+fn has_only_votes_for_other_commits(verdict: &Verdict) -> bool {
+    let mut cells = verdict.platforms.iter().flat_map(|platform| &platform.cells);
+    matches!(verdict.outcome, VerdictOutcome::Short)
+        && verdict.platforms.iter().all(|platform| platform.have == 0)
+        && cells.any(|cell| cell.reason == Some(Reason::CommitUnexpected))
+}
+
+/// `promote` would report missing votes, because it does not know that its commit is from a git tag.
+fn other_commit_error(offered: &Tag) -> Error {
+    let message =
+        format!("its git tag points to another commit than the votes state ({})", Reason::CommitUnexpected);
+    Error::refusal(message).hint(format!(
+        "if the git tag was moved by mistake, move it back. Otherwise, get the votes for its commit, and point `{offered}` \
+         in the build repository to that image"
+    ))
 }

@@ -146,13 +146,7 @@ impl StatusRun<'_> {
                     format!("crane tag {} kept-{:.12}", status.repository.at_digest(digest), digest.to_hex()),
                 )
             }
-            AlarmEnd::RemoveTag => (
-                format!(
-                    "if `{tag}` is no release, remove only this tag. The registry must permit deletions. Other tools may \
-                     delete the image with all its tags"
-                ),
-                format!("regctl tag delete {image}"),
-            ),
+            AlarmEnd::RemoveTag => (advise_removal(tag, build), format!("regctl tag delete {image}")),
         };
         Some(Remedy { detail, command })
     }
@@ -229,6 +223,16 @@ fn list_plans_for_tag<'s>(status: &'s RepositoryStatus, tag: &'s Tag) -> impl It
         let planned = promotion.tags.iter().find(|planned| planned.name == *tag);
         planned.is_some_and(|planned| matches!(planned.action, TagAction::Moved | TagAction::Refused))
     })
+}
+
+fn advise_removal(tag: &Tag, build: Option<&Repository>) -> String {
+    let step = match build {
+        Some(_) => format!(
+            "if `publish` has not written `{tag}`, remove only this tag, so that a run can publish the real release"
+        ),
+        None => format!("if `{tag}` is no release, remove only this tag"),
+    };
+    format!("{step}. The registry must permit deletions. Other tools may delete the image with all its tags")
 }
 
 fn to_planning_command(repository: &Repository, build: Option<&Repository>) -> PrintedCommand {

@@ -236,3 +236,16 @@ fn a_lower_environment_gets_only_its_own_tag() {
     assert_eq!(list_offers(&report), ["staging skipped may-undo-rollback"]);
     assert_eq!(list_marks(&report), ["staging behind"]);
 }
+
+#[test]
+fn a_moved_git_tag_is_reported_as_the_cause() {
+    let project = Project::start(VERSION_RULES);
+    let release = project.release("1.0.0");
+    project.build("refs/tags/v1.0.0");
+
+    let offer = project.publish_nothing(1, &[])["offers"][0].to_string();
+    assert!(offer.contains("its git tag points to another commit"), "{offer}");
+
+    project.git(&["tag", "--force", "v1.0.0", &release.commit]);
+    assert_eq!(list_offers(&project.publish(0, &[])), ["1.0.0 published"]);
+}

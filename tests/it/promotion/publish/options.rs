@@ -15,6 +15,7 @@ fn an_invalid_request_reads_nothing() {
     for (arguments, cause) in [
         (&[build, "--to", public][..], "has no `sources`"),
         (&[other, "--to", public, "--source", "source"], "is not in the `names`"),
+        (&[other, "--to", public, "--source", "source"], &format!("\"{build}\", ")),
         (&[build, "--to", other, "--source", "source"], "has no rule"),
         (&[public, "--to", public, "--source", "source"], "the build repository itself"),
         (&[build, "--to", public, "--source", "source", "--quorum", "1"], "is lower than"),
