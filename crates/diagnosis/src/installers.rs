@@ -78,7 +78,9 @@ impl<'a> InstallCommand<'a> {
         let mut operands = (start + 1..)
             .zip(words.windows(2))
             .take_while(|(_, pair)| !pair[1].trim_start_matches(['1', '2']).starts_with(['>', '<']))
-            .filter(|(_, pair)| !has_value(pair[0]) && !pair[1].starts_with('-') && pair[1] != "global")
+            .filter(|(_, pair)| {
+                !has_value(pair[0]) && !pair[1].starts_with(['-', '+']) && pair[1] != "global"
+            })
             .map(|(at, pair)| (at, pair[1]));
 
         let (verb_at, verb) = operands.next()?;
@@ -120,9 +122,18 @@ impl<'a> InstallCommand<'a> {
             ("composer", "require" | "update") => {
                 Some(self.use_lock_file("composer.lock", "composer install"))
             }
+            ("cargo", "build" | "zigbuild") if !self.is_locked_for_cargo(context) => {
+                let fix = self.replace_verb(&format!("{verb} --locked"));
+                Some((self.advise_lock_file("and copy Cargo.lock"), fix))
+            }
             ("cargo", "install") if !self.has_option(&["--locked", "--frozen"]) => {
-                let fix = self.replace_verb("install --locked");
-                Some(("cargo ignores the lock file of the program".to_owned(), fix))
+                // Unlike `build --locked`, `install --locked` succeeds without a lock file.
+                let detail = if self.has_option(&["--path"]) && !self.is_locked_for_cargo(context) {
+                    self.advise_lock_file("and copy Cargo.lock")
+                } else {
+                    "cargo ignores the lock file of the program".to_owned()
+                };
+                Some((detail, self.replace_verb("install --locked")))
             }
             ("cargo" | "go", "install" | "get") if !self.has_option(&["--version", "--path", "--rev"]) => {
                 self.pin_versions()
@@ -203,6 +214,10 @@ impl<'a> InstallCommand<'a> {
         is_locked && !self.verb.starts_with("up")
     }
 
+    fn is_locked_for_cargo(&self, context: &DriftContext<'_>) -> bool {
+        context.files.contains_key("Cargo.lock") || self.has_option(&["--locked", "--frozen"])
+    }
+
     fn lock_for_pip(&self) -> (String, SuggestedFix) {
         const COMPILED: &str = "the output of `pip-compile --generate-hashes`";
         if self.program == "pipx" {
@@ -247,7 +262,11 @@ impl<'a> InstallCommand<'a> {
         if line.len() <= MAX_LINE_BYTES && self.command.iter().all(|word| is_plain_argument(word)) {
             SuggestedFix::new(FixAction::ChangeCommand, line)
         } else {
-            SuggestedFix::new(FixAction::BeginCommandWith, format!("{} {replacement}", self.program))
+            // rustup only reads a toolchain, such as `+nightly`, directly after the program.
+            let toolchain =
+                self.words.first().copied().filter(|word| word.starts_with('+') && is_safe_word(word));
+            let start: Vec<&str> = [self.program].into_iter().chain(toolchain).chain([replacement]).collect();
+            SuggestedFix::new(FixAction::BeginCommandWith, start.join(" "))
         }
     }
 

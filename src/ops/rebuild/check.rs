@@ -38,6 +38,7 @@ const DIGEST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(10);
 const DOCKERFILE_NAMES: [&str; 4] = ["Dockerfile*", "Containerfile*", "*.Dockerfile", "*.dockerfile"];
 /// The other files that can have a fix.
 const BUILD_FILE_NAMES: [&str; 4] = ["pom.xml", "build.gradle*", "Makefile", "*.dockerignore"];
+const LOCK_FILE_NAMES: [&str; 4] = ["Cargo.lock", "package-lock.json", "pnpm-lock.yaml", "yarn.lock"];
 /// The most files of each kind that are read.
 const MAX_READ_FILES: usize = 20;
 
@@ -215,7 +216,7 @@ async fn find_dockerfiles(words: &[String]) -> Result<Vec<String>, Error> {
 /// The files that fix the versions of packages, by their names. The content of a lock file is not needed.
 async fn read_dependency_files() -> Result<BTreeMap<String, String>, Error> {
     let name_of = |path: &str| path.rsplit('/').next().unwrap_or(path).to_owned();
-    let lock_files = list_tracked_files(&["package-lock.json", "pnpm-lock.yaml", "yarn.lock"]).await?;
+    let lock_files = list_tracked_files(&LOCK_FILE_NAMES).await?;
     let mut files: BTreeMap<_, _> = lock_files.iter().map(|path| (name_of(path), String::new())).collect();
 
     let mut requirements = list_tracked_files(&["*requirements*.txt", "requirements/*.txt"]).await?;

@@ -138,6 +138,28 @@ fn constraints_do_not_pin_the_build_backend() {
 }
 
 #[test]
+fn cargo_needs_a_committed_lock_file() {
+    let without_lock = DriftContext::default();
+    let files = [("Cargo.lock".to_owned(), String::new())].into();
+    let with_lock = DriftContext { files, ..DriftContext::default() };
+
+    for (command, fixed) in [
+        ("cargo build --release", "cargo build --locked --release"),
+        ("cargo +1.90.0 zigbuild", "cargo +1.90.0 zigbuild --locked"),
+        ("cargo +1.90.0 build --target $TARGET", "cargo +1.90.0 build --locked"),
+    ] {
+        let warning = warn_about(command, &without_lock).remove(0);
+        assert!(warning.detail.ends_with("commit and copy Cargo.lock"), "{warning:?}");
+        assert_eq!(warning.fix.line, fixed);
+        assert_eq!(warn_about(fixed, &without_lock), []);
+        assert_eq!(warn_about(command, &with_lock), []);
+    }
+
+    assert!(warn_about("cargo install --path .", &without_lock)[0].detail.ends_with("Cargo.lock"));
+    assert!(warn_about("cargo install --path .", &with_lock)[0].detail.contains("ignores the lock file"));
+}
+
+#[test]
 fn the_warning_about_apk_begins_with_the_cheapest_choice() {
     let warning = warn_about("apk add ca-certificates=20250911-r0", &DriftContext::default()).remove(0);
     assert!(warning.detail.ends_with("release again if a package has changed"), "{warning:?}");
