@@ -31,7 +31,9 @@ impl BuildSources {
             let copy = group.step.as_deref().filter(|step| copies_files(step));
             let stage = copy.and_then(|copy| dockerfiles.iter().find_map(|all| read_source_stage(all, copy)));
             let stage = stage.unwrap_or_default();
-            KnownLines { step: "", stage: &stage, script: &script, other_files: &other_files }.skip_in(group);
+            let step = group.step.clone().unwrap_or_default();
+            KnownLines { step: &step, stage: &stage, script: &script, other_files: &other_files }
+                .skip_in(group);
         }
     }
 }
@@ -74,8 +76,11 @@ impl KnownLines<'_> {
             AddBeforeStep | AddToBuildStage | AppendToStep | RemoveBeforeCopy | PinVersion => {
                 &[self.step, self.stage]
             }
+            // `gzip -n` in a Makefile does not help a step that runs gzip itself.
+            BeginCommandWith if self.runs_program_of(fix) => &[self.step, self.stage],
             BeginCommandWith => &[self.step, self.stage, self.script, self.other_files],
-            AddToPom | UpdateMavenPlugins | AddToGradle | AddToDockerignore => &[self.other_files],
+            UpdateMavenPlugins => return has_maven_plugin(self.other_files, &fix.line),
+            AddToPom | AddToGradle | AddToDockerignore => &[self.other_files],
             AddBuildOption | AddBuildkitOption | AddBuildahOption | StartBuildkitWith | RunBeforeBuild
             | BuildWith => &[self.script],
             _ => &[],
@@ -83,16 +88,41 @@ impl KnownLines<'_> {
         places.iter().any(|text| contains_words(text, find_essential_part(fix)))
     }
 
-    /// A removal does not help if a later command of the step writes the files.
+    fn runs_program_of(&self, fix: &SuggestedFix) -> bool {
+        let program = fix.line.split(' ').next().unwrap_or_default();
+        [self.step, self.stage].iter().any(|text| contains_words(text, program))
+    }
+
+    /// A removal does not help if a later command writes the files.
     fn find_better_place(&self, fix: &SuggestedFix) -> Option<SuggestedFix> {
-        let (_, later) = self.step.rsplit_once(find_essential_part(fix))?;
+        let (commands, better_action) = match fix.action {
+            FixAction::AppendToStep => (self.step, FixAction::MoveToEndOfStep),
+            FixAction::RemoveBeforeCopy => (self.stage, FixAction::MoveToEndOfStage),
+            _ => return None,
+        };
+
+        let (_, later) = commands.rsplit_once(find_essential_part(fix))?;
         let has_later_work = later
             .split(['&', ';'])
             .skip(1)
             .any(|command| command.split_whitespace().next().is_some_and(|program| program != "rm"));
-        (fix.action == FixAction::AppendToStep && has_later_work)
-            .then(|| SuggestedFix::new(FixAction::MoveToEndOfStep, &fix.line))
+        has_later_work.then(|| SuggestedFix::new(better_action, &fix.line))
     }
+}
+
+/// Whether a `pom.xml` has the plugin of the `advised` element, in that version or a later one.
+fn has_maven_plugin(pom: &str, advised: &str) -> bool {
+    let Some((name, version)) = parse_maven_plugin(advised) else { return false };
+    let mut plugins = pom.split("<plugin>").skip(1).filter_map(parse_maven_plugin);
+    plugins.any(|(own_name, own_version)| own_name == name && own_version >= version)
+}
+
+/// The name of a plugin, and the numbers of its version.
+fn parse_maven_plugin(text: &str) -> Option<(&str, Vec<u32>)> {
+    let (plugin, _) = text.split_once("</plugin>")?;
+    let find_value = |start| Some(plugin.split_once(start)?.1.split_once('<')?.0.trim());
+    let numbers = find_value("<version>")?.split(['.', '-']).map_while(|number| number.parse().ok());
+    Some((find_value("<artifactId>")?, numbers.collect()))
 }
 
 /// The part of a line that a project has in any case, however the user has applied the fix.
@@ -146,7 +176,7 @@ fn read_source_stage(instructions: &[DockerfileInstruction], step: &str) -> Opti
     let last_run = used.iter().rposition(|instruction| instruction.keyword == "RUN")?;
     let texts =
         used[..=last_run].iter().flat_map(|used| [&used.arguments].into_iter().chain(&used.here_documents));
-    Some(join_lines(&texts.map(String::as_str).collect::<Vec<_>>().join("\n")))
+    Some(join_lines(&texts.map(String::as_str).collect::<Vec<_>>().join("\n;\n")))
 }
 
 /// Whether the history can have this instruction as `step`. It has no `--from`, and the values of the variables.

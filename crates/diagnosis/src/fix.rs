@@ -76,6 +76,7 @@ actions! {
     UpdateMavenPlugins = "update-maven-plugins", "with Maven, update each plugin that writes the archive, such as";
     ReplaceInPom = "replace-in-pom", "in pom.xml, replace it with";
     UseOwnBaseImage = "use-own-base-image", "to rule out a change, move this step to a base image that you push once";
+    MoveToEndOfStage = "move-to-end-of-stage", "move it to the end of the stage from which the files are copied";
 }
 
 /// Whether text from an image may appear in a line that a user pastes into a shell or a Dockerfile.

@@ -92,6 +92,46 @@ fn a_pom_with_the_timestamp_needs_newer_plugins() {
 }
 
 #[test]
+fn a_maven_plugin_counts_in_any_layout_and_in_later_versions() {
+    for (version, is_advised) in [("2.4", true), ("3.4.2", false), ("3.10.0", false)] {
+        let pom = format!(
+            "<project.build.outputTimestamp>10</project.build.outputTimestamp>\n<plugin>\n<groupId>a</groupId>\n\
+             <artifactId>maven-jar-plugin</artifactId>\n<version>{version}</version>\n</plugin>"
+        );
+        let group =
+            diagnose_steps(&["COPY a.jar /"], |time| file_entry("a.jar", write_zip(time, b"a", true)));
+        let group = with_sources(group, &BuildSources { other_files: vec![pom], ..BuildSources::default() });
+        assert_eq!(
+            group.fixes.iter().any(|fix| fix.action == FixAction::UpdateMavenPlugins),
+            is_advised,
+            "{version}"
+        );
+    }
+}
+
+#[test]
+fn a_fix_in_a_makefile_does_not_count_for_a_step_that_runs_the_program_itself() {
+    let sources =
+        BuildSources { other_files: vec!["dist:\n\tgzip -n a".to_owned()], ..BuildSources::default() };
+    for (step, is_advised) in [("RUN /bin/sh -c gzip a", true), ("RUN /bin/sh -c make dist", false)] {
+        let fixes = vec![SuggestedFix::new(FixAction::BeginCommandWith, "gzip -n")];
+        let group = CauseGroup { fixes, ..diagnose_steps(&[step], write_pyc) };
+        assert_eq!(with_sources(group, &sources).applied_fixes.is_empty(), is_advised, "{step}");
+    }
+}
+
+#[test]
+fn a_removal_before_a_copy_must_be_the_end_of_its_stage() {
+    for (later, expected) in [("RUN npm prune", Some(FixAction::MoveToEndOfStage)), ("", None)] {
+        let dockerfile =
+            format!("FROM a\nRUN npm ci && rm -rf /root/.npm\n{later}\nFROM a\nCOPY --from=0 /root /root");
+        let sources = BuildSources { dockerfiles: vec![dockerfile], ..BuildSources::default() };
+        let group = diagnose_steps(&["COPY /root /root"], |time| file_entry("root/.npm/a", [time]));
+        assert_eq!(with_sources(group, &sources).fixes.first().map(|fix| fix.action), expected, "{later}");
+    }
+}
+
+#[test]
 fn an_option_of_the_build_only_counts_in_its_script() {
     let group = diagnose_steps(&["RUN /bin/sh -c apk add --no-cache a"], |time| {
         write_entry("a", b'0', 0o644, time.into(), b"")
