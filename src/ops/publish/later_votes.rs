@@ -11,7 +11,6 @@ use quorate_verify::policy::ReleaseExpectations;
 
 use super::PublishRun;
 use crate::judge::context::{JudgingContext, VotePurpose};
-use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes, list_missing_votes};
 
 impl PublishRun<'_> {
@@ -61,12 +60,15 @@ impl PublishRun<'_> {
         Ok(count)
     }
 
-    /// The check has read these votes, so this needs no further requests.
+    /// The check has read the votes of each tagged index, so these need no further requests.
     async fn find_missing_votes(&self, index: Digest) -> Result<Vec<VerifiedBundle>, Error> {
         let public = self.request.public;
         let vote_repositories = self.list_vote_repositories();
         let everywhere = self.context(&vote_repositories, self.request.step_timeout);
-        let root = fetch_required_manifest(&everywhere.registry, &public.at_digest(index)).await?;
+        // Gitea deletes an index if this run has moved its only tag.
+        let Some(root) = everywhere.registry.fetch_manifest(&public.at_digest(index)).await? else {
+            return Ok(Vec::new());
+        };
 
         let all =
             everywhere.fetch_and_judge(public.into(), root.clone(), &ReleaseExpectations::default()).await?;

@@ -133,7 +133,7 @@ impl StatusRun<'_> {
                     "{subject} {has} no approved release to return to. Get the votes for a candidate, and plan its \
                      promotion"
                 ),
-                format(to_planning_command(&status.repository, build)),
+                self.format_planning_command(&status.repository, build),
             ),
             AlarmEnd::KeepImage => {
                 let digest = row.digest?;
@@ -149,6 +149,12 @@ impl StatusRun<'_> {
             AlarmEnd::RemoveTag => (advise_removal(tag, build), format!("regctl tag delete {image}")),
         };
         Some(Remedy { detail, command })
+    }
+
+    fn format_planning_command(&self, repository: &Repository, build: Option<&Repository>) -> String {
+        let promote = PrintedCommand::new("promote", format!("{}:CANDIDATE", build.unwrap_or(repository)))
+            .with_options("--to", build.map(|_| repository));
+        self.advisor(repository).advise_dry_run(promote).to_string()
     }
 }
 
@@ -233,12 +239,6 @@ fn advise_removal(tag: &Tag, build: Option<&Repository>) -> String {
         None => format!("if `{tag}` is no release, remove only this tag"),
     };
     format!("{step}. The registry must permit deletions. Other tools may delete the image with all its tags")
-}
-
-fn to_planning_command(repository: &Repository, build: Option<&Repository>) -> PrintedCommand {
-    PrintedCommand::new("promote", format!("{}:CANDIDATE", build.unwrap_or(repository)))
-        .with_options("--to", build.map(|_| repository))
-        .with_switch("--dry-run")
 }
 
 fn restore_immutable_tag(tag: &Tag, promotion: &Promotion) -> Remedy {

@@ -529,3 +529,23 @@ fn the_scheduled_job_moves_no_deleted_tag_through_old_releases() {
     let setup = Setup { tag_rules: TagRules::Environments, quorum: 2, ..simple_setup() };
     assert_keeps_all_promises(&History { setup, steps });
 }
+
+#[test]
+fn the_advice_to_plan_a_promotion_has_the_key_of_the_log() {
+    let build = build_of(0, "v1.4.2", 'A');
+    let raise = Action::EditPolicy(PolicyEdit::RaiseQuorum);
+    let status = Action::Status(AfterStatus::RunNextCommand);
+    let steps = run_jobs(build, [vote_by(0, build), promote_candidate(build), raise, status]);
+    assert_keeps_all_promises(&History { setup: Setup { has_release_log: true, ..simple_setup() }, steps });
+}
+
+#[test]
+fn publish_succeeds_if_the_registry_deletes_the_index_that_latest_leaves() {
+    let release = |(commit, content)| {
+        let build =
+            Build { commit: Commit(commit), git_ref: GitRef::Main, content, has_optional_platforms: false };
+        run_jobs(build, [vote_by(0, build), promote_candidate(build), Action::Publish { covers_all: true }])
+    };
+    let setup = Setup { tag_rules: TagRules::InitOnlyBranch, registry: StoreKind::Gitea, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps: [(0, 'A'), (1, 'B')].map(release).concat() });
+}
