@@ -541,11 +541,12 @@ fn the_advice_to_plan_a_promotion_has_the_key_of_the_log() {
 
 #[test]
 fn publish_succeeds_if_the_registry_deletes_the_index_that_latest_leaves() {
-    let release = |(commit, content)| {
-        let build =
-            Build { commit: Commit(commit), git_ref: GitRef::Main, content, has_optional_platforms: false };
-        run_jobs(build, [vote_by(0, build), promote_candidate(build), Action::Publish { covers_all: true }])
-    };
+    let release = |build, copy| run_jobs(build, [vote_by(0, build), promote_candidate(build), copy]);
+    let by_hand = Action::EditRegistry(RegistryEdit::CopyToMirror("latest".to_owned()));
+    let steps = [
+        release(build_of(0, "main", 'A'), by_hand),
+        release(build_of(1, "main", 'B'), Action::Publish { covers_all: true }),
+    ];
     let setup = Setup { tag_rules: TagRules::InitOnlyBranch, registry: StoreKind::Gitea, ..simple_setup() };
-    assert_keeps_all_promises(&History { setup, steps: [(0, 'A'), (1, 'B')].map(release).concat() });
+    assert_keeps_all_promises(&History { setup, steps: steps.concat() });
 }
