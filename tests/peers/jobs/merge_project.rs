@@ -48,7 +48,7 @@ impl<'a> MergeProject<'a> {
         checkout.git(&["rm", "--quiet", "-r", "quorate.toml", "trusted_root.json", "signing_config.json"]);
         checkout.git(&["rm", "--quiet", "-r", ".github/workflows", ".forgejo"]);
         fs::create_dir(checkout.path("repository/.github/workflows")).unwrap();
-        for file in ["github.key", "github.key.pub"] {
+        for file in ["github.key", "github.key.pub", "basement.key", "basement.key.pub"] {
             fs::remove_file(checkout.path(file)).unwrap();
         }
 
