@@ -10,10 +10,11 @@ use std::hash::Hash;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use futures_util::future::OptionFuture;
 use quorate_system::sync::lock;
 use quorate_types::limits::{MAX_BYTES_IN_MEMORY, MAX_MANIFEST_BYTES};
 use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest};
-use tokio::sync::OnceCell;
+use tokio::sync::{Mutex as AsyncMutex, OnceCell};
 
 use super::content_store::ContentStore;
 use super::manifest::FetchedManifest;
@@ -32,6 +33,8 @@ pub(super) struct RegistrySnapshot {
     heads: Answers<Reference, Option<ManifestHead>>,
     /// The `Content-Type` of each manifest that the repository has.
     manifests: Answers<Reference, Option<ContentType>>,
+    /// A lock for each manifest, so that two repositories do not send it at the same time.
+    downloads: Mutex<HashMap<Digest, Arc<AsyncMutex<()>>>>,
     /// Whether the repository has a blob.
     blobs: Answers<BlobRequest, bool>,
     content: ContentStore,
@@ -110,6 +113,7 @@ impl RegistrySnapshot {
             referrer_bytes: AtomicU64::default(),
             heads: Answers::new(),
             manifests: Answers::new(),
+            downloads: Mutex::default(),
             blobs: Answers::new(),
             content,
             parsed_votes: ParsedVotes::new(),
@@ -229,6 +233,11 @@ impl RegistrySnapshot {
         reference: &Reference,
         digest: Digest,
     ) -> Result<Option<ContentType>, RegistryError> {
+        // Waiting for another repository only saves a request if this one has confirmed the manifest already.
+        let download =
+            self.heads.peek(reference).map(|_| lock(&self.downloads).entry(digest).or_default().clone());
+        let _turn = OptionFuture::from(download.map(AsyncMutex::lock_owned)).await;
+
         if self.content.find(digest).is_some() {
             match self.fetch_manifest_head(registry, reference).await? {
                 None => return Ok(None),

@@ -3,6 +3,7 @@
 mod project;
 pub(crate) mod workflow;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::ops::Range;
 use std::path::Path;
@@ -169,6 +170,9 @@ fn check_idle_run(project: &PublishedProject, releases: usize, max_requests: usi
     let (requests, pulls) = project.count_requests();
     eprintln!("{releases} releases: {requests} requests, {pulls} manifests from the public registry");
     assert!(requests <= max_requests, "{requests} requests for {releases} releases");
+
+    let downloads = project.list_downloads();
+    assert_eq!(BTreeSet::from_iter(&downloads).len(), downloads.len(), "a manifest was downloaded twice");
 }
 
 fn count_idle_requests(project: &mut PublishedProject) {

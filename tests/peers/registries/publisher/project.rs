@@ -159,6 +159,14 @@ impl PublishedProject {
         (build.len() + public.len() + self.tokens.request_count(), pulls.count())
     }
 
+    /// The digest of each manifest that the last run has downloaded, from either registry.
+    pub(super) fn list_downloads(&self) -> Vec<String> {
+        let requests =
+            [&self.build_registry, &self.public_registry].into_iter().flat_map(|it| it.front.requests());
+        let downloads = requests.filter(|it| it.method == "GET" && it.status == Some(200));
+        downloads.filter_map(|it| Some(it.path.split_once("/manifests/")?.1.to_owned())).collect()
+    }
+
     /// Commits, and pushes the images and their index. `git_ref` is created if it is a git tag.
     pub(super) fn build_commit(&self, git_ref: &str) -> Candidate {
         self.git(&["commit", "--quiet", "--allow-empty", "--message", git_ref]);
