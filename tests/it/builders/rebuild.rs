@@ -621,7 +621,8 @@ fn a_build_inherits_no_open_file() {
     project.env.write("hook", "cat /dev/fd/3 /dev/fd/9 >~/seen || true");
     let line = "quorate rebuild --key basement.key 3<login 9<login";
     ProgramOutput::from_command(&mut project.rebuilder_command("sh".as_ref(), &["-c", line])).exits(0);
-    assert_eq!((count_builds(&project), project.read("seen")), (1, String::new()));
+    // A preloaded library, such as that of `.ci/test-at`, can open a file of its own as number 3.
+    assert_eq!((count_builds(&project), project.read("seen").contains("secret")), (1, false));
 }
 
 #[test]
