@@ -26,9 +26,9 @@ install_debian_packages() {
         "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive \
             apt-get install -y -qq --no-install-recommends "${absent[@]}"
         # These packages start what they bring; the tests start their own.
-        for package in docker-registry etcd-server; do
+        for package in docker-registry etcd-server redis-server; do
             if [[ -d /run/systemd/system && " ${absent[*]} " == *" $package "* ]]; then
-                "${sudo[@]}" systemctl disable --now "${package%-server}"
+                "${sudo[@]}" systemctl disable --now "${package/etcd-server/etcd}"
             fi
         done
         hash -r
@@ -215,10 +215,11 @@ install_node_modules() {
 install_peer() {
     case $1 in
     olareg | regctl | oras | manifest-tool | nix2container | cosign | fulcio | timestamp-server | ct-log | image-spec | \
-        log-entries | containerd | containerd-shim-runc-v2)
+        log-entries | trillian | containerd | containerd-shim-runc-v2)
         install_go_peer "$1" "$1"
         ;;
     rekor-server) install_go_peer "$1" posix ;;
+    rekor-v1) install_go_peer "$1" rekor-server ;;
     distribution) install_go_peer "$1" registry ;;
     gitea-runner) install_go_peer "$1" runner ;;
     buildkit) install_buildkit ;;
