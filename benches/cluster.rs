@@ -1,8 +1,8 @@
-//! What a cluster waits for when it asks the webhook: `cargo bench --bench cluster`. With `-- start`, only the
-//! start of a replica is measured.
+//! Measures the latency of the webhook: `cargo bench --bench cluster`. With `-- start`, it only measures the start of a
+//! replica.
 //!
-//! The API server of a cluster takes part if the file that `QUORATE_BED` names says where it is, as for the
-//! tests in `tests/peers`. Times are of one run, those with and without the webhook one after the other.
+//! The measurements with a Kubernetes API server need its path in the file `QUORATE_BED`, as the tests in `tests/peers`
+//! do. The times with and without the webhook are from the same run.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the table is its result")]
@@ -35,9 +35,9 @@ use serde_json::{Value, json};
 use voters::Voters;
 
 const BUILDERS: [&str; 2] = ["github", "garnix"];
-/// Reviews that are timed one by one.
+/// The number of reviews in the latency sample.
 const REVIEWS: u32 = 20_000;
-/// Pods of one image at once, and images of a day.
+/// The number of concurrent Pods with one image, and the number of distinct images in the memory test.
 const PODS: usize = 500;
 const IMAGES: u32 = 10_000;
 /// Images in the Kubernetes API when a replica starts.
@@ -46,7 +46,7 @@ const KEPT_IMAGES: u32 = 10_000;
 const BATCH: usize = 100;
 
 fn main() {
-    // `cargo test --all-targets` runs benchmarks too, without this.
+    // `cargo test --all-targets` also starts benchmarks, but without `--bench`.
     if !std::env::args().any(|argument| argument == "--bench") {
         return;
     }
@@ -91,14 +91,14 @@ fn review_body(image: &str) -> String {
     .to_string()
 }
 
-/// The median, and what one in a hundred takes longer than.
+/// The median and the 99th percentile.
 fn format_percentiles(mut times: Vec<Duration>) -> String {
     times.sort();
     let at = |part: usize| times[times.len() * part / 100].as_secs_f64() * 1e3;
     format!("{:.3} ms; 99 of 100 within {:.3} ms", at(50), at(99))
 }
 
-/// In this very program, on one core: from the bytes of a review to those of its answer.
+/// Times a cached review from request bytes to response bytes, in this process and on one core.
 fn measure_cached_review(env: &TestEnv, image: &str) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
@@ -139,7 +139,7 @@ fn measure_cold_review(env: &TestEnv, image: &str) {
         env.write("cluster.toml", "version = 1");
         let hook = WebhookClient::start_with(env, &["--keep", &format!("cold-{pods}")]);
         tokio::runtime::Runtime::new().unwrap().block_on(async {
-            // The connection, which an API server keeps.
+            // Opens the connection first, because an API server reuses it.
             hook.review("/validate", "shop", &pod_with_image("nginx")).await;
             env.bed.registry.clear_requests();
             let begun = Instant::now();
@@ -158,7 +158,7 @@ fn measure_cold_review(env: &TestEnv, image: &str) {
     ask(&format!("the same by {PODS} Pods at once"), PODS);
 }
 
-/// Many images, each of which two builders signed, one after the other.
+/// Measures the memory of the webhook after it has admitted many distinct images.
 fn measure_many_images() {
     let env = TestEnv::start();
     env.write("cluster.toml", "version = 1");
@@ -187,7 +187,7 @@ fn measure_many_images() {
     println!("| {IMAGES} images in turn | {before} MiB of memory before | {} MiB after |", memory());
 }
 
-/// A Pod that is created as `kubectl` does it, with the whole way to the API server and back.
+/// Times the round trip of a request that creates a Pod, with and without the webhook.
 fn measure_through_api_server(peers: [&Path; 3]) {
     println!("| a Pod that the API server creates | |\n|---|---|");
     let cluster = api_server::ApiServer::start(peers);
@@ -212,7 +212,7 @@ fn measure_through_api_server(peers: [&Path; 3]) {
                 times.push(begun.elapsed());
                 assert_eq!(status, 201, "{text}");
             }
-            // The first of them open connections.
+            // The first requests are a warm-up, which opens the connections.
             times.split_off(50)
         })
     };

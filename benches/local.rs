@@ -1,5 +1,5 @@
-//! What needs no network, beside the cryptography that it cannot do without, in one run:
-//! `cargo bench --bench local`. With `-- decision`, it only measures the decision.
+//! Measures local work, and compares it with the time of its cryptography: `cargo bench --bench local`. With `--
+//! decision`, it only measures the decision.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the table is its result")]
@@ -30,12 +30,12 @@ use ring::digest::{Context, SHA256};
 use sigstore_crypto::{CryptoProvider, HashContext, SigningScheme};
 use sigstore_types::HashAlgorithm;
 
-/// Bytes of the file whose narHash is computed, and bytes read of it at once.
+/// The size of the file whose narHash is computed, and the size of each read.
 const FILE_BYTES: usize = 256 << 20;
 const READ_BYTES: usize = 256 << 10;
 
 fn main() {
-    // `cargo test --all-targets` runs benchmarks too, without this.
+    // `cargo test --all-targets` also starts benchmarks, but without `--bench`.
     if !std::env::args().any(|argument| argument == "--bench") {
         return;
     }
@@ -76,7 +76,7 @@ impl Repetition {
     }
 }
 
-/// Every signature that is checked, once it is asked for.
+/// A crypto provider that records each distinct signature check, while its list is `Some`.
 #[derive(Debug)]
 struct SignatureRecorder(Mutex<Option<Vec<SignatureCheck>>>);
 
@@ -116,7 +116,7 @@ impl CryptoProvider for SignatureRecorder {
     }
 }
 
-/// A vote: its bundle parsed and verified, beside each of its signatures checked once.
+/// Compares the verification of a vote with one check of each of its signatures.
 fn measure_bundle() {
     assert!(sigstore_crypto::install_default_provider(&RECORDER).is_ok());
     let fuzz = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz");
@@ -146,7 +146,7 @@ fn measure_bundle() {
     print_row("the same, parsed first", 200, || drop(black_box(whole())), alone);
 }
 
-/// The narHash of a large file, beside its SHA-256 alone. The file is read before.
+/// Compares the narHash of a large file with its plain SHA-256. The file is in the page cache.
 fn measure_nar_hash() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("file");
@@ -173,8 +173,8 @@ fn measure_nar_hash() {
     );
 }
 
-/// The decision over this many votes, each really signed and proven: ten builders that agree on one
-/// image, again and again. Medians of 11 runs.
+/// Times the decision for this number of signed and verified votes, from ten builders that agree on one image. Prints
+/// the median of 11 runs.
 fn measure_decision(votes: u32, repetition: Repetition) {
     const BUILDERS: u32 = 10;
     const REPOSITORY: &str = "ghcr.io/acme/app";
@@ -260,7 +260,7 @@ fn measure_decision(votes: u32, repetition: Repetition) {
     );
 }
 
-/// Medians of 11 runs, one of each after the other.
+/// Times `all` and its baseline `alone` alternately, and prints their medians of 11 runs.
 fn print_row(what: &str, times: u32, all: impl Fn(), alone: impl Fn()) {
     let time = |work: &dyn Fn()| {
         let start = Instant::now();

@@ -1,5 +1,5 @@
-//! Releases that a contract must have counted, on a chain of its own: anvil, which runs the machine of revm. Where
-//! `QUORATE_CONTRACT_TOOLS` names no `node_modules` with it and solc, the trials are reported as ignored.
+//! Releases that need the approval of a contract, on a local anvil chain. The tests are ignored unless
+//! `QUORATE_CONTRACT_TOOLS` is a `node_modules` folder with anvil and solc.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test ends where it fails")]
 
@@ -34,13 +34,13 @@ fn main() -> ExitCode {
         Trial::test(name, run).with_ignored_flag(!is_there)
     };
     let trials = vec![
-        trial("the_compiled_contract_is_that_of_the_source", check_compiled_contract),
-        trial("a_release_runs_once_the_contract_has_counted_it", require_counted_release),
-        trial("the_contract_counts_each_operator_once_and_nothing_else", count_random_votes),
-        trial("no_other_proof_holds", refuse_altered_proofs),
-        trial("endpoints_must_agree_and_a_block_must_stand", require_agreeing_endpoints),
+        trial("the_committed_bytecode_matches_the_source", check_compiled_contract),
+        trial("a_release_is_only_approved_after_the_contract_has_accepted_it", require_counted_release),
+        trial("the_contract_only_counts_valid_votes_of_distinct_operators", count_random_votes),
+        trial("altered_storage_proofs_are_rejected", refuse_altered_proofs),
+        trial("endpoints_must_agree_on_a_recent_block", require_agreeing_endpoints),
         trial("an_endpoint_that_proves_only_the_latest_block_is_named", latest_only),
-        trial("a_chain_that_cannot_verify_votes_takes_no_contract", without_p256),
+        trial("deployment_fails_on_a_chain_without_p256", without_p256),
     ];
     libtest_mimic::run(&Arguments::from_args(), trials).exit_code()
 }
@@ -74,7 +74,7 @@ impl Chain {
         }
     }
 
-    /// Sends it from an account that the chain knows; the receipt.
+    /// Sends a transaction from a prefunded account, and returns its receipt.
     fn send_transaction(&self, to: Option<&str>, data: &str) -> Result<Value, String> {
         let accounts = self.call_rpc("eth_accounts", &json!([])).unwrap();
         let mut transaction = json!({ "from": accounts[0], "data": data });
@@ -89,12 +89,12 @@ impl Chain {
         if receipt["status"] == "0x1" { Ok(receipt) } else { Err(receipt.to_string()) }
     }
 
-    /// Makes a contract; its address.
+    /// Deploys a contract, and returns its address.
     fn deploy(&self, data: &str) -> Result<String, String> {
         Ok(self.send_transaction(None, data)?["contractAddress"].as_str().unwrap().to_owned())
     }
 
-    /// Makes one as `quorate anchor contract` prints it; its address.
+    /// Deploys the contract that `quorate anchor contract` prints, and returns its address.
     fn deploy_from_policy(&self, env: &TestEnv) -> Result<String, String> {
         let made = env.quorate(&["anchor", "contract", "--of", "2", "-o", "json"]).exits(0).json();
         let call = &made["calls"][0];
@@ -102,7 +102,7 @@ impl Chain {
         Ok(made["address"].as_str().unwrap().to_owned())
     }
 
-    /// Has so many blocks follow, so that what is before them stands.
+    /// Mines 16 blocks. With [`SHORT_EPOCH_OPTIONS`], all earlier blocks are then `safe`.
     fn mine_until_safe(&self) {
         self.call_rpc("anvil_mine", &json!(["0x10"])).unwrap();
     }
@@ -119,10 +119,11 @@ fn architecture() -> &'static str {
     if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" }
 }
 
-/// Blocks stand after eight others.
+/// A block is `safe` after eight further blocks.
 const SHORT_EPOCH_OPTIONS: [&str; 2] = ["--slots-in-an-epoch", "8"];
 
-/// A test environment whose releases a contract must have counted, as these endpoints tell.
+/// A test environment whose policy requires a new contract, which it reads from the endpoints `rpc`. Also returns the
+/// address of the contract.
 fn start_env(chain: &Chain, rpc: &[String], more: &str) -> (TestEnv, String) {
     let env = TestEnv::start();
     let address = chain.deploy_from_policy(&env).unwrap();
@@ -140,7 +141,7 @@ fn refusal_reason(env: &TestEnv, image: &str) -> Value {
     found["refusals"][0]["reason"].clone()
 }
 
-/// What is to be sent for a release.
+/// The call data of the transaction that submits a release.
 fn call_data(env: &TestEnv, release: &Release) -> String {
     let printed = env.quorate(&["anchor", "transaction", &release.reference]).exits(0).stdout;
     printed.split_whitespace().nth(1).unwrap().to_owned()
@@ -156,7 +157,7 @@ fn require_counted_release(tools: &Path) {
     env.quorate(&["promote", &release.reference]).exits(2).fails_with("has not counted");
     let data = call_data(&env, &release);
     chain.send_transaction(Some(&address), &data).unwrap();
-    // What the chain may take back counts for nobody; here it does.
+    // A transaction does not count before its block is safe. Here, a reorganisation removes it.
     assert_eq!(refusal_reason(&env, &release.reference), "anchor-missing");
     chain.call_rpc("anvil_reorg", &json!([2, []])).unwrap();
     chain.mine_until_safe();
@@ -168,13 +169,13 @@ fn require_counted_release(tools: &Path) {
     assert_eq!(
         refusal_reason(&env, &other.reference),
         "anchor-missing",
-        "votes for one are none for another"
+        "the transaction only counts for its own release"
     );
-    // The same again changes nothing, whoever sends it.
+    // A repeated transaction changes nothing.
     chain.send_transaction(Some(&address), &data).unwrap();
     env.quorate(&["verify", &env.reference("latest")]).exits(0);
 
-    // Whoever waits for the contract judges again after it: somebody may disagree by then.
+    // `promote --wait` judges the release again after the wait, because a builder may have dissented meanwhile.
     let late = env.assemble_candidate("git-3", "3");
     env.attest_all(&late, &["github", "garnix"]);
     let mut waiting = env.command(&["promote", &late.reference, "--wait", "10m"]);
@@ -187,7 +188,7 @@ fn require_counted_release(tools: &Path) {
     chain.mine_until_safe();
     quorate_support::ProgramOutput::wait_for(waiting).exits(1);
 
-    // Attested for a later commit as well, it is still what was counted.
+    // Votes for a later commit with the same image do not affect the release in the contract.
     for builder in ["github", "garnix"] {
         let more = ["--commit", quorate_support::OTHER_COMMIT, "--sequence", "1763800000"];
         env.attest_platforms(&release, builder, &more).exits(0);
@@ -195,8 +196,7 @@ fn require_counted_release(tools: &Path) {
     env.quorate(&["verify", &release.reference]).exits(0);
 }
 
-/// What endpoints answer is held to the state of the chain: no byte of a proof can be another, and none that the policy
-/// pins.
+/// A storage proof is verified against the state root of the block, so each altered byte is detected.
 fn refuse_altered_proofs(tools: &Path) {
     let chain = Chain::start(tools, &[]);
     let (env, address) = start_env(&chain, &[format!("http://{}", chain.host)], "");
@@ -224,10 +224,10 @@ fn refuse_altered_proofs(tools: &Path) {
         contract::verify_state_proof(pinned, &at, &[other], &proof(&other)),
         Ok(ProvenContractState::Nothing)
     );
-    // The proof of one is none of another, and neither is a time that is not there.
+    // The proof for one release is invalid for another release, and for a list of both.
     assert!(contract::verify_state_proof(pinned, &at, &[other], &there).is_err());
     assert!(contract::verify_state_proof(pinned, &at, &[root, other], &there).is_err());
-    // Endpoints that lie about the state as well may lead further than any path.
+    // Endpoints that also forge the state root can return a trie path that is longer than any key.
     let far = |child: &[u8]| {
         let key = [&[0][..], &[7; 20]].concat();
         let child = B256::from_slice(child);
@@ -250,7 +250,7 @@ fn refuse_altered_proofs(tools: &Path) {
         let mut changed = text.clone().into_bytes();
         changed[at_byte] = if changed[at_byte] == b'0' { b'1' } else { b'0' };
         let Ok(changed) = serde_json::from_slice::<Value>(&changed) else { continue };
-        // The key that is repeated there, and the address, say nothing.
+        // The verifier ignores the address and the storage key that the response repeats.
         let [was, is] = [&there, &changed].map(|proof| [&proof["address"], &proof["storageProof"][0]["key"]]);
         if was == is {
             assert!(contract::verify_state_proof(pinned, &at, &[root], &changed).is_err(), "{at_byte}");
@@ -264,7 +264,7 @@ fn to_prefixed_hex(bytes: &[u8]) -> String {
     format!("0x{}", HEXLOWER.encode(bytes))
 }
 
-/// Numbers that look random, the same in each run.
+/// A pseudo-random generator with a fixed seed.
 struct SeededRandom(u64);
 
 impl SeededRandom {
@@ -274,8 +274,8 @@ impl SeededRandom {
     }
 }
 
-/// Random votes of random operators, on parts that they are for and others, in random order: the contract takes what
-/// two operators signed for each part, and stores the root that is computed here.
+/// Submits random votes in random order. The contract must accept a release only if two distinct operators have signed
+/// each part, and must return the expected Merkle root.
 fn count_random_votes(tools: &Path) {
     use quorate::attestation::PublicKey;
     use quorate_verify::anchor::vote;
@@ -285,7 +285,7 @@ fn count_random_votes(tools: &Path) {
 
     let chain = Chain::start(tools, &[]);
     let random = SystemRandom::new();
-    // Three operators, of whom one has two keys; and a stranger.
+    // Three operators, one of them with two keys, and an unknown signer.
     let operators_of = ["Acme", "Acme", "Garnix", "GitHub", "nobody"];
     let keys: Vec<(EcdsaKeyPair, PublicKey)> = operators_of
         .iter()
@@ -321,7 +321,7 @@ fn count_random_votes(tools: &Path) {
                 let odd = dice.below(12) == 0;
                 let mut who = [dice.below(if odd { 5 } else { 4 }), dice.below(if odd { 5 } else { 4 })];
                 if !odd {
-                    // Two that differ, in the order of the contract.
+                    // Two distinct operators, in the order that the contract requires.
                     while operators_of[who[0]] == operators_of[who[1]] {
                         who[1] = dice.below(4);
                     }
@@ -347,7 +347,7 @@ fn count_random_votes(tools: &Path) {
             assert_eq!(root, to_prefixed_hex(merkle::tree_hash(&leaves).as_bytes()), "{round}");
         }
         *seen.entry((good, count)).or_insert(0) += 1;
-        // Less than whole votes, and a part without any.
+        // A part with fewer votes than the quorum.
         let cut =
             to_prefixed_hex(&contract::encode_release_call(&head, &[(parts[0], vec![vote(0, &parts[0])])]));
         assert!(chain.call_rpc("eth_call", &json!([{ "to": address, "data": cut }, "latest"])).is_err());
@@ -375,11 +375,11 @@ fn count_random_votes(tools: &Path) {
             )
             .unwrap();
         let gas = u64::from_str_radix(&receipt["gasUsed"].as_str().unwrap()[2..], 16).unwrap();
-        // Zeros in signatures cost less.
+        // Zero bytes in the call data cost less gas, so the cost varies with the signatures.
         assert!(gas.abs_diff(output) * 100 < output, "{systems} systems, {operators} operators: {gas}");
     }
 
-    // Quorums that could never be met, keys that are there twice, and an order that is none.
+    // The constructor rejects a quorum of 0, an unreachable quorum, a repeated key, and an empty list of keys.
     for (quorum, keys) in [(0, &known[..]), (4, &known), (1, &[known[0], known[0]]), (1, &[])] {
         assert!(
             chain.deploy(&to_prefixed_hex(&contract::encode_creation_code(quorum, keys).unwrap())).is_err(),
@@ -392,7 +392,7 @@ fn require_agreeing_endpoints(tools: &Path) {
     let (chain, other) =
         (Chain::start(tools, &SHORT_EPOCH_OPTIONS), Chain::start(tools, &SHORT_EPOCH_OPTIONS));
     let [ours, theirs] = [&chain, &other].map(|chain| format!("http://{}", chain.host));
-    // One endpoint by two names, and one that tells of another chain of the same number.
+    // One endpoint under two host names, and an endpoint of another chain with the same chain ID.
     let rpc = [ours.clone(), ours.replace("127.0.0.1", "localhost"), theirs.clone()];
     let (env, address) = start_env(&chain, &rpc, "");
     let release = env.assemble_candidate("git-1", "1");
@@ -419,7 +419,7 @@ fn require_agreeing_endpoints(tools: &Path) {
         env.write("quorate.toml", policy.replacen(from, to, 1));
         env.quorate(&["verify", &release.reference]).exits(2).fails_with(says);
     }
-    // The way to an endpoint may have a key in it, which nobody is to read.
+    // The URL of an endpoint may contain an API key, which no message may show.
     let plain = format!("[\"http://chain.example/KEY\", \"{theirs}/KEY\"]");
     env.write("quorate.toml", policy.replace(&format!("{rpc:?}"), &plain));
     let failed =
@@ -440,7 +440,7 @@ fn require_agreeing_endpoints(tools: &Path) {
     with(&format!("{rpc:?}"), &only_down).exits(3).fails_with("service-server-error");
     with(&format!("{rpc:?}"), &format!("{only_down}\nunreachable = \"pass\"")).exits(0);
     with("chain = 31337", "chain = 1").exits(3).fails_with("endpoints agree");
-    // Another contract, and none: that is no silence.
+    // A contract with another quorum, or a missing contract, causes a refusal. Neither is an outage.
     let pass = "unreachable = \"pass\"\nmax_age";
     with("quorum = 2\nrpc", "quorum = 1\nrpc").exits(1);
     assert_eq!(refusal_reason(&env, &release.reference), "anchor-invalid");
@@ -448,7 +448,7 @@ fn require_agreeing_endpoints(tools: &Path) {
     env.write("quorate.toml", elsewhere);
     assert_eq!(refusal_reason(&env, &release.reference), "anchor-missing");
 
-    // A chain that stands still, by the clock of its blocks.
+    // A stalled chain: its last block is older than `max_age`.
     with("max_age = \"1h\"", "max_age = \"1s\"");
     poll_until("the last block is too old", || env.quorate(&["verify", &release.reference]).code == 3);
     env.quorate(&["verify", &release.reference]).exits(3).fails_with("the policy allows");

@@ -8,7 +8,7 @@ ended=()
 skipped=()
 table=()
 
-# Has tests print how long they took. The option is unstable, so the harness must take itself for a nightly one.
+# Makes tests print their duration. The option is unstable, so it needs `RUSTC_BOOTSTRAP`.
 make_runner() {
     cat >"$scratch/runner" <<'RUNNER'
 #!/bin/sh
@@ -55,7 +55,7 @@ skip_stage() {
     exit 0
 }
 
-# Takes a stage that has ended into the table.
+# Adds the result of a stage to the summary.
 note() {
     local status seconds processor_seconds result=ok
     read -r status seconds processor_seconds <"$scratch/$1.end"
@@ -71,14 +71,14 @@ note() {
     table+=("$(printf '%-20s %5d s %7d s  %s' "$1" "$seconds" "$processor_seconds" "$result")")
 }
 
-# stage NAME COMMAND…: runs it, and shows what it prints.
+# Runs a stage, and shows its output: stage NAME COMMAND…
 stage() {
     printf '\n=== %s\n' "$1"
     run_stage "$@" 2>&1 | tee "$scratch/$1.log"
     note "$1"
 }
 
-# The same beside what follows, until `joined NAME`.
+# Starts a stage in the background. `joined NAME` waits for it, and shows its output: beside NAME COMMAND…
 beside() {
     run_stage "$@" >"$scratch/$1.log" 2>&1 &
     besides[$1]=$!

@@ -1,4 +1,4 @@
-//! The API server of Kubernetes with etcd, and `kubectl` for it. No node runs what is created here.
+//! The Kubernetes API server with etcd, and `kubectl` for it. The cluster has no nodes, so no Pod runs.
 
 use std::fs;
 use std::io::Write as _;
@@ -24,7 +24,7 @@ pub const CLUSTER_TOML: &str = "version = 1\n\n[[namespace]]\nname = \"shop\"\nm
 pub const DENIED_MESSAGE: &str = "Error from server (Forbidden): admission webhook \"validate.quorate.dev\" denied the \
                        request: ";
 
-/// The API server, and what it keeps its objects in, until this is dropped.
+/// An API server and its etcd. They stop when this is dropped.
 pub struct ApiServer {
     kubectl: PathBuf,
     pub address: SocketAddr,
@@ -49,7 +49,7 @@ impl ApiServer {
             printed.contains("ready to serve client requests").then_some(())
         });
 
-        // Tokens of its own accounts are signed with a key, as all builders have one.
+        // The API server signs the tokens of service accounts with this P-256 key.
         let key = crate::peers::project::quorate_command()
             .args(["key", "generate"])
             .arg(file("accounts.key"))
@@ -69,7 +69,7 @@ impl ApiServer {
             .args(["--service-account-issuer=https://127.0.0.1", "--service-cluster-ip-range=10.0.0.0/24"]);
         command.arg("--service-account-signing-key-file").arg(file("accounts.key"));
         command.arg("--service-account-key-file").arg(file("accounts.key.pub"));
-        // Nothing runs that would give a namespace its account, or this machine its endpoints.
+        // No controller creates default service accounts, and loopback is not a valid endpoint address.
         command.args(["--endpoint-reconciler-type=none", "--disable-admission-plugins=ServiceAccount"]);
         let ready = || {
             new_kubectl_command(kubectl, address, folder.path()).args(["get", "--raw", "/readyz"]).output()
@@ -87,12 +87,12 @@ impl ApiServer {
         command
     }
 
-    /// Everything that `kubectl` says.
+    /// Runs `kubectl`, and returns its stdout and stderr.
     pub fn kubectl_output(&self, arguments: &[&str]) -> String {
         combined_output(&self.kubectl_command(arguments).stdin(Stdio::null()).output().unwrap())
     }
 
-    /// The same where it has to succeed.
+    /// Runs `kubectl`, asserts its success, and returns its output.
     #[track_caller]
     pub fn kubectl(&self, arguments: &[&str]) -> String {
         let output = self.kubectl_command(arguments).stdin(Stdio::null()).output().unwrap();
@@ -100,7 +100,7 @@ impl ApiServer {
         combined_output(&output)
     }
 
-    /// The same with an object on stdin.
+    /// Runs `kubectl` with an object on stdin.
     pub fn kubectl_with_stdin(&self, arguments: &[&str], object: &[u8]) -> Output {
         let mut command = self.kubectl_command(arguments);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
@@ -109,7 +109,7 @@ impl ApiServer {
         child.wait_with_output().unwrap()
     }
 
-    /// Installs the webhook as the manual says, and leads its Service to the one that serves here.
+    /// Installs the webhook as in the manual, and routes its Service to a local process.
     pub fn install_webhook(&self, env: &TestEnv) -> WebhookProcess {
         env.write("cluster.toml", CLUSTER_TOML);
         env.quorate(&["webhook", "certificate", "hook"]).exits(0);
@@ -122,10 +122,10 @@ impl ApiServer {
         let file = file.to_str().unwrap();
         let namespace = self.kubectl(&["create", "namespace", "quorate", "--dry-run=client", "-o=yaml"]);
         assert!(self.kubectl_with_stdin(&["apply", "-f", "-"], namespace.as_bytes()).status.success());
-        // Each without a warning; and then again, for what is kept in git must not differ from it for ever.
+        // The second apply must change nothing. Otherwise, a GitOps tool would always report a difference.
         for outcome in [" created", " unchanged"] {
             let applied = self.kubectl(&["apply", "--validate=strict", "-f", file]);
-            // The namespace was there, and `kubectl` sends the selector of a budget every time.
+            // The namespace exists already, and `kubectl` always sends the selector of a `PodDisruptionBudget` again.
             let is_taken = |line: &str| {
                 line.ends_with(outcome) || line.starts_with("namespace/") || line.contains("budget")
             };
@@ -146,7 +146,7 @@ impl ApiServer {
         }
     }
 
-    /// Has the API server ask this one, and not the Pods of the Service.
+    /// Routes the webhook's Service to this process instead of the Pods.
     pub fn route_service_to(&self, webhook: &WebhookProcess) {
         self.kubectl(&["delete", "service", "quorate", "--namespace=quorate"]);
         let external =
@@ -155,7 +155,7 @@ impl ApiServer {
         self.route_reviews_to(webhook);
     }
 
-    /// Has the API server ask this one.
+    /// Sets the port in both webhook configurations to the port of this process.
     pub fn route_reviews_to(&self, webhook: &WebhookProcess) {
         let path = "/webhooks/0/clientConfig/service/port";
         let patch =
@@ -165,7 +165,7 @@ impl ApiServer {
         }
     }
 
-    /// The images of a Pod in the namespace that refuses.
+    /// The images of a Pod in the namespace `shop`, which has the mode `enforce`.
     pub fn pod_images(&self, pod: &str) -> String {
         self.kubectl(&[
             "get",
@@ -177,7 +177,7 @@ impl ApiServer {
     }
 }
 
-/// `kubectl`, with the server that has its files in `folder`.
+/// `kubectl` for the API server whose files are in `folder`.
 fn new_kubectl_command(kubectl: &Path, server: SocketAddr, folder: &Path) -> Command {
     let mut command = clean_command(kubectl);
     command.args(["--server", &format!("https://{server}"), "--token", ADMIN_TOKEN]);

@@ -1,4 +1,4 @@
-//! Clients of registries that nobody here wrote, with no settings of this machine.
+//! Commands for the registry clients of other projects. They ignore the settings of this machine.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
@@ -10,22 +10,22 @@ use crate::peers::Peer;
 use crate::peers::project::{PeerProject, run_successfully};
 use crate::peers::registries::RealRegistry;
 
-/// The clients that put an index together.
+/// The clients that can assemble an index.
 pub const ASSEMBLERS: [Peer; 7] =
     [Peer::Crane, Peer::Regctl, Peer::Oras, Peer::ManifestTool, Peer::Buildah, Peer::Buildx, Peer::Docker];
 /// The clients that copy a release with all its platforms.
 pub const COPIERS: [Peer; 5] = [Peer::Crane, Peer::Regctl, Peer::Oras, Peer::Skopeo, Peer::Buildah];
 
-/// Where an image is, or is to be.
+/// The source or the destination of an image.
 #[derive(Clone, Copy)]
 pub enum ImageLocation<'a> {
     /// `host/repository:tag`.
     Registry(&'a str),
-    /// Under the name `app` in an OCI layout, where the client gives names.
+    /// An OCI layout. If the client supports names, the image is called `app`.
     Layout(&'a Path),
 }
 
-/// A client, for registries that speak plain http unless it is told otherwise.
+/// A registry client. It uses plain HTTP by default.
 pub struct RegistryTool {
     peer: Peer,
     program: PathBuf,
@@ -34,28 +34,28 @@ pub struct RegistryTool {
 }
 
 impl RegistryTool {
-    /// The client keeps what it keeps in the folder `home`, where the login is, in `config.json`.
+    /// The folder `home` has the state of the client, and the login in `config.json`.
     pub fn new(peer: Peer, program: &Path, home: &Path) -> Self {
         Self { peer, program: program.to_owned(), home: home.to_owned(), tls: false }
     }
 
-    /// The same for registries that speak TLS. Whom to trust is for the environment to say.
+    /// Makes the client use TLS. The caller sets the variable with the certificate authority.
     pub fn over_tls(self) -> Self {
         Self { tls: true, ..self }
     }
 
-    /// What skopeo and buildah are told.
+    /// The TLS option of skopeo and buildah.
     fn tls_verify_flag(&self, flag_prefix: &str) -> String {
         format!("--{flag_prefix}tls-verify={}", self.tls)
     }
 
-    /// What oras is told.
+    /// The TLS option of oras.
     fn plain_http_flag(&self, flag_prefix: &str) -> String {
         format!("--{flag_prefix}plain-http={}", !self.tls)
     }
 
-    /// Runs that end with an index of `images` at `target`. An image is a platform
-    /// (`linux/arm/v7`) and a reference whose tag ends in its architecture and variant (`-armv7`).
+    /// The commands that push an index of `images` to `target`. Each image is a platform (`linux/arm/v7`), and a
+    /// reference whose tag ends in its architecture and variant (`-armv7`).
     pub fn assemble_commands(&self, target: &str, images: &[(&str, &str)]) -> Vec<Command> {
         let sources = images.iter().map(|(_, source)| *source);
         let Some((repository, tag)) = target.rsplit_once(':') else { return Vec::new() };
@@ -99,7 +99,7 @@ impl RegistryTool {
         vec![command]
     }
 
-    /// Runs that end with the image or index of one place at another.
+    /// The commands that copy an image or an index.
     pub fn copy_commands(&self, from: ImageLocation, to: ImageLocation) -> Vec<Command> {
         let both = [from, to];
         let registries = both.iter().filter_map(|location| match location {
@@ -107,7 +107,7 @@ impl RegistryTool {
             ImageLocation::Layout(_) => None,
         });
         let mut command = self.command(&registries.collect::<Vec<_>>());
-        // As containers/image writes them.
+        // The transport syntax of containers/image, for skopeo and buildah.
         let [source, target] = both.map(|location| match location {
             ImageLocation::Registry(reference) => format!("docker://{reference}"),
             ImageLocation::Layout(folder) => format!("oci:{}:app", folder.display()),
@@ -156,8 +156,7 @@ impl RegistryTool {
         vec![command]
     }
 
-    /// Runs of buildah that make an index of images, or of those in an index, and push it with
-    /// them.
+    /// The buildah commands that create an index, and push it with its images. A source is an image or another index.
     fn buildah_index_commands(&self, name: &str, sources: &[String], target: &str) -> Vec<Command> {
         let run = |arguments: &[&str]| {
             let mut command = self.command(&[]);
@@ -170,7 +169,7 @@ impl RegistryTool {
         [run(&["create", name])].into_iter().chain(sources.iter().map(add)).chain([push]).collect()
     }
 
-    /// A run that prints the bytes of a manifest or index, perhaps with space after them.
+    /// The command that prints the bytes of a manifest or index. Some clients append whitespace.
     pub fn read_manifest_command(&self, location: ImageLocation) -> Option<Command> {
         let reference = match location {
             ImageLocation::Registry(reference) => reference,
@@ -206,7 +205,7 @@ impl RegistryTool {
         Some(command)
     }
 
-    /// A run that pushes a docker-archive, its layers compressed as the client does it by itself.
+    /// The command that pushes a docker-archive, with the default compression of the client.
     pub fn push_command(&self, archive: &Path, target: &str) -> Command {
         let mut command = self.command(&[target]);
         let (source, verify) =
@@ -218,8 +217,8 @@ impl RegistryTool {
         command
     }
 
-    /// A run of skopeo that unpacks the layers of an image into a folder, as a node does before it starts
-    /// a container.
+    /// The skopeo command that downloads and decompresses the layers of an image, as a node does before it starts a
+    /// container.
     pub fn unpack_command(&self, source: &str, folder: &Path) -> Command {
         let mut command = self.command(&[source]);
         command.args([
@@ -232,7 +231,7 @@ impl RegistryTool {
         command
     }
 
-    /// Runs that end with each of the tags at what a reference by digest names, whatever it is.
+    /// The commands that point each tag to `reference`, which is an image or an index by its digest.
     pub fn tag_commands(&self, reference: &str, tags: &[&str]) -> Vec<Command> {
         let Some((repository, _)) = reference.split_once('@') else { return Vec::new() };
         let targets: Vec<_> = tags.iter().map(|tag| format!("{repository}:{tag}")).collect();
@@ -267,7 +266,7 @@ impl RegistryTool {
         }
     }
 
-    /// A run that prints the referrers of a manifest, each with its digest, as JSON.
+    /// The command that prints the referrers of a manifest as JSON, with their digests.
     pub fn list_referrers_command(&self, reference: &str) -> Option<Command> {
         let mut command = self.command(&[reference]);
         match self.peer {
@@ -280,7 +279,7 @@ impl RegistryTool {
         Some(command)
     }
 
-    /// The program, and what comes before its verbs where they are about these repositories.
+    /// The client with its global options for the registries in `references`.
     pub fn command(&self, references: &[&str]) -> Command {
         let mut command = clean_command(&self.program);
         command
@@ -311,7 +310,7 @@ impl RegistryTool {
     }
 }
 
-/// The client that images are pushed with, and that sees what a registry holds.
+/// skopeo, with which tests push images and inspect a registry.
 pub struct Skopeo {
     program: PathBuf,
     auth_file: PathBuf,
@@ -320,7 +319,7 @@ pub struct Skopeo {
 }
 
 impl Skopeo {
-    /// The client as the project has it on that registry.
+    /// skopeo with the login of the project, and the certificate authority and proxy of the registry.
     pub fn new(program: &Path, registry: &RealRegistry, project: &PeerProject) -> Self {
         Self {
             program: program.to_owned(),

@@ -1,4 +1,4 @@
-//! Real registries, clients and services, and which of these peers are on this machine.
+//! The peers: real registries, clients and services of other projects, and how tests find them on this machine.
 
 pub mod api_server;
 pub mod clients;
@@ -19,48 +19,48 @@ use libtest_mimic::Trial;
 /// A program, or a set of files, that a test needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Peer {
-    /// The registry of the distribution project, 2.8: no referrers API.
+    /// The distribution registry 2.8. It has no referrers API.
     DockerRegistry,
-    /// The same of today, 3: neither.
+    /// The distribution registry 3. It has no referrers API.
     Distribution,
-    /// A forge with a registry: no referrers API.
+    /// A forge. Its registry has no referrers API.
     Gitea,
     /// Runs the jobs of Gitea Actions.
     GiteaRunner,
-    /// Registries with the referrers API.
+    /// A registry with the referrers API.
     Olareg,
     Zot,
-    /// Clients of registries.
+    /// The registry client of the containers project.
     Skopeo,
-    /// That of go-containerregistry.
+    /// The registry client of go-containerregistry.
     Crane,
-    /// That of regclient.
+    /// The registry client of regclient.
     Regctl,
-    /// That of the ORAS project.
+    /// The registry client of the ORAS project.
     Oras,
-    /// A client that does nothing but indexes.
+    /// A registry client that only creates indexes.
     ManifestTool,
-    /// A builder of images, with indexes in a store of its own.
+    /// An image builder. It assembles indexes in its local store.
     Buildah,
     /// A folder with `buildkitd` and `buildctl`, in the version that `init` requires.
     Buildkit,
     /// A folder with the OCI layouts `debian`, `python`, `node` and `golang`.
     BaseImages,
     GitLfs,
-    /// The plugin of docker, without docker.
+    /// Docker's `buildx` plugin, which also runs without Docker.
     Buildx,
-    /// The client of docker, without its daemon.
+    /// The Docker client. Tests need no daemon.
     Docker,
     /// Nix 2.8 or later.
     Nix,
-    /// The program that makes images of store paths.
+    /// Builds images from Nix store paths.
     Nix2container,
     /// The command runner whose recipes the flake module writes.
     Just,
     Bwrap,
-    /// A client of Sigstore: signs and verifies attestations.
+    /// The Sigstore client that signs and verifies attestations.
     Cosign,
-    /// The command line of the admission controller.
+    /// The command-line tool of the admission controller Kyverno.
     Kyverno,
     /// The certificate authority of the Sigstore project.
     Fulcio,
@@ -68,11 +68,11 @@ pub enum Peer {
     CtLog,
     /// The Rekor v2 log of the Sigstore project.
     RekorServer,
-    /// Its RFC 3161 timestamp authority.
+    /// The RFC 3161 timestamp authority of the Sigstore project.
     TimestampServer,
     /// A witness of logs (C2SP `tlog-witness`).
     AicsWitness,
-    /// A verifier of what logs and witnesses sign.
+    /// Verifies the signatures of logs and witnesses.
     AicsTlog,
     /// The schemas of the image specification, from `tools/image-spec`.
     ImageSpec,
@@ -86,23 +86,23 @@ pub enum Peer {
     Node,
     /// Python 3.11 or later.
     Python,
-    /// Signs with keys in files, as other tools do with keys elsewhere.
+    /// Signs with key files, as a stand-in for the tools of a KMS or an HSM.
     Openssl,
-    /// The shell that most completions are for.
+    /// Runs the shell completions.
     Bash,
-    /// A formatter of manual pages that says what is wrong with them.
+    /// Formats and lints manual pages.
     Mandoc,
-    /// Runs workflows of GitHub Actions here.
+    /// Runs GitHub Actions workflows locally.
     Act,
-    /// Looks for weak places in workflows.
+    /// A security linter for workflows.
     Zizmor,
-    /// Has the schemas of CI files.
+    /// Validates CI files against their JSON schemas.
     CheckJsonschema,
     /// A `node_modules` folder that has GitHub's own parser of workflows.
     WorkflowParser,
     /// A `node_modules` folder that has the packages of `forge/package.json`.
     ForgeModules,
-    /// Builds programs.
+    /// The Go toolchain.
     Go,
     /// A second version of Go, 1.21 or later.
     OtherGo,
@@ -111,7 +111,7 @@ pub enum Peer {
     Goreleaser,
     /// Prints the instructions that BuildKit's parser finds, from `dockerfile-parser`.
     DockerfileParser,
-    /// Keeps a key, and signs with it.
+    /// A key management service, which signs without revealing its key.
     Vault,
     /// The package manager of Debian. Its tests also use the base programs of Debian, `ar` and `zip`.
     Dpkg,
@@ -126,9 +126,9 @@ pub enum Peer {
     Gpg,
     /// Generates machine IDs.
     DbusUuidgen,
-    /// What a cluster keeps its objects in.
+    /// The database of the Kubernetes API server.
     Etcd,
-    /// The server of a cluster that is asked for everything, and asks webhooks.
+    /// The Kubernetes API server, which calls admission webhooks.
     KubeApiserver,
     KubeControllerManager,
     KubeScheduler,
@@ -140,11 +140,11 @@ pub enum Peer {
     Helm,
     /// Evaluates the alerts of the Helm chart.
     Prometheus,
-    /// What pulls images on a node, 2.1 or later.
+    /// The container runtime of a node, 2.1 or later.
     Containerd,
     /// Starts the containers of containerd.
     ContainerdShim,
-    /// Speaks to containerd as the kubelet does.
+    /// A client of containerd's CRI API, which the kubelet uses too.
     Crictl,
     /// Gatekeeper's engine, without a cluster: `kubernetes/gatekeeper`.
     Gatekeeper,
@@ -154,9 +154,9 @@ pub enum Peer {
     ConformanceCases,
     /// Images, layers and hashes that nix2container and Nix have written: `tools/nix2container-data`.
     Nix2containerData,
-    /// The vectors of transparency-dev/merkle, which the crate `sigstore-merkle` carries along.
+    /// The test vectors of transparency-dev/merkle, from the crate `sigstore-merkle`.
     MerkleVectors,
-    /// The crate's own unit tests, as cargo built them.
+    /// The executable with the unit tests of `quorate-verify`.
     UnitTests,
 }
 
@@ -320,8 +320,8 @@ impl Peer {
         }
     }
 
-    /// Whether finding the program on `PATH` is enough. The others need packages from a registry,
-    /// which no test fetches unasked, or are files that only cargo can find.
+    /// Whether a program of this name on `PATH` is enough. Other peers need further packages or a certain version, or
+    /// are files that only cargo can find.
     fn is_usable_from_path(self) -> bool {
         !matches!(
             self,
@@ -337,9 +337,9 @@ impl Peer {
                 | Self::MerkleVectors
                 | Self::UnitTests
                 | Self::Gatekeeper
-                // That of a distribution may be too old.
+                // The package of a Linux distribution may be too old.
                 | Self::Containerd
-                // An old version ignores the variables that lead it away from AWS.
+                // An old version ignores the variables that redirect its requests from AWS to the test server.
                 | Self::EcrLogin
         )
     }
@@ -354,7 +354,7 @@ impl Peer {
         self != Self::Docker && self.golden_folder().is_none()
     }
 
-    /// The peers that a name in `QUORATE_BED_REQUIRE` stands for.
+    /// The peers that a name in `QUORATE_BED_REQUIRE` selects.
     fn find_required(name: &str) -> Vec<Self> {
         let all = Self::ALL.iter().copied();
         if name == "installable" {
@@ -369,17 +369,17 @@ impl Peer {
 
 /// The peers that were found.
 ///
-/// `QUORATE_BED` names a JSON file `{"skopeo": "/usr/bin/skopeo", …}`, and then only what it names
-/// is there; without it, the programs that need nothing more are looked for on `PATH`.
-/// `QUORATE_VECTORS` names the folder of golden data. With `QUORATE_BED_REQUIRE=nix,skopeo,…`, a test fails if it lacks
-/// one of these peers. The name `installable` stands for all peers except Docker and the golden data.
+/// If `QUORATE_BED` is the path of a JSON file such as `{"skopeo": "/usr/bin/skopeo"}`, only its entries are used.
+/// Otherwise, programs are searched on `PATH`. `QUORATE_VECTORS` is the folder of golden data. With
+/// `QUORATE_BED_REQUIRE=nix,skopeo,…`, a test fails if it lacks one of these peers. The name `installable` selects all
+/// peers except Docker and the golden data.
 pub struct Peers {
     found: BTreeMap<Peer, PathBuf>,
     required: Vec<Peer>,
 }
 
 impl Peers {
-    /// Looks for all of them.
+    /// Finds the peers on this machine.
     pub fn discover() -> Self {
         let bed = env::var_os("QUORATE_BED").map(|file| {
             let text = fs::read(&file).expect("the file that QUORATE_BED names is there");
@@ -395,7 +395,7 @@ impl Peers {
                 (None, None) if peer.is_usable_from_path() => find_on_path(peer.name()),
                 (None, None) => None,
             };
-            // Tests change into folders of their own.
+            // Tests run programs in other working directories.
             if let Some(path) = path.and_then(|path| std::path::absolute(path).ok())
                 && path.exists()
             {
@@ -412,13 +412,13 @@ impl Peers {
         Self { found, required }
     }
 
-    /// Where a peer is, if it is there.
+    /// The path of a peer, if it was found.
     pub fn path_of(&self, peer: Peer) -> Option<&Path> {
         self.found.get(&peer).map(PathBuf::as_path)
     }
 
-    /// A trial that needs some peers: their paths are given to it in the same order. Without them
-    /// it is ignored, or fails if they are required. It prints how long it took.
+    /// A test that gets the paths of the peers in `needs`, and prints its duration. If a peer is missing, the test is
+    /// ignored, or fails if that peer is required.
     pub fn trial<const N: usize>(
         &self,
         name: &str,

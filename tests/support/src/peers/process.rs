@@ -1,4 +1,4 @@
-//! Servers that nobody here wrote, each in a process of its own.
+//! Runs the server of a peer as a child process.
 
 use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -11,10 +11,10 @@ use std::{env, fs, io};
 
 use crate::clean_command;
 
-/// After this, a server is not going to start, even on a busy machine.
+/// The time limit for the start of a server. It is enough for a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Linux gives away ports from 32768 on.
+/// The ports of the tests are below the ephemeral ports of Linux, which begin at 32768.
 const FIRST_PORT: u32 = 12_000;
 const PORT_COUNT: u32 = 20_000;
 /// The distance between the ports of test programs with consecutive process IDs. Without it, one program takes the port
@@ -27,13 +27,13 @@ const LOG_LINES: usize = 15;
 /// A program that runs until this is dropped.
 pub struct ServerProcess {
     child: Child,
-    /// It is open, because its folder may be removed first.
+    /// The log stays open, because its folder may be removed first.
     log: fs::File,
 }
 
 impl ServerProcess {
-    /// Starts the program and waits until `ready` finds what it looks for, in what the program has
-    /// printed so far or elsewhere. Its output goes to the file `log`.
+    /// Starts the program, and waits until `ready` returns a value. `ready` gets the output so far, which is also in
+    /// the file `log`.
     pub fn start<T>(command: &mut Command, log: &Path, ready: impl Fn(&str) -> Option<T>) -> (Self, T) {
         let file = fs::File::create(log).unwrap();
         command.stdin(Stdio::null()).stdout(file.try_clone().unwrap()).stderr(file);
@@ -53,7 +53,7 @@ impl ServerProcess {
         }
     }
 
-    /// Sends it a signal: `STOP` freezes it, `CONT` lets it go on.
+    /// Sends a signal to the process: `STOP` suspends it, and `CONT` resumes it.
     pub fn send_signal(&self, name: &str) {
         let sent = clean_command("kill").arg(format!("-{name}")).arg(self.child.id().to_string()).status();
         assert!(sent.unwrap().success(), "kill -{name}");
@@ -84,8 +84,8 @@ pub fn path_with_programs(folder: &Path, programs: &[&Path]) -> OsString {
     env::join_paths([folder.to_owned()].into_iter().chain(env::split_paths(&path))).unwrap()
 }
 
-/// An address that was free just now, for a program that has to be told one. Its port is none that the system gives
-/// away by itself, and is given once: whatever else starts meanwhile takes another.
+/// A free loopback address, for a program that cannot listen on port 0. The port is not ephemeral, and each call
+/// returns another one, so no other server of the tests takes it first.
 pub fn free_address() -> SocketAddr {
     static PORTS_TRIED: AtomicU32 = AtomicU32::new(0);
     let first = std::process::id() % PORT_COUNT * PORTS_PER_PROCESS;

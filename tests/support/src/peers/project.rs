@@ -18,7 +18,7 @@ use crate::peers::registries::RealRegistry;
 pub const COMMIT: &str = "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392";
 /// The committer time of that commit.
 pub const SEQUENCE: &str = "1763700000";
-/// Whose images they are.
+/// The namespace of the images in the registry.
 pub const OWNER: &str = "acme";
 /// The repository within the registry.
 pub const REPOSITORY: &str = "acme/app";
@@ -27,21 +27,20 @@ pub const ARCHITECTURES: [(&str, &str); 2] = [("amd64", "x86_64-linux"), ("arm64
 /// The builders of the policy and their operators.
 pub const BUILDERS: [(&str, &str); 3] = [("github", "GitHub"), ("garnix", "Garnix"), ("basement", "Acme")];
 
-/// A project in a scratch folder, with a log and a timestamp authority of its own.
+/// A project in a temporary folder, with its own transparency log and timestamp authority.
 pub struct PeerProject {
     folder: TempDir,
     registry: String,
-    /// What `quorate` is told beyond what holds for every project.
+    /// Additional environment variables for `quorate`.
     pub environment: Vec<(&'static str, OsString)>,
-    /// Its log.
+    /// The transparency log for the votes.
     pub log: RekorV2,
-    /// Its timestamp authority.
+    /// The timestamp authority for the votes.
     pub tsa: Tsa,
 }
 
 impl PeerProject {
-    /// A project whose images lie in the registry at `host`, with keys for all builders and a
-    /// policy that wants two of them.
+    /// A project for the registry at `host`, with keys for all builders, and a policy with a quorum of two.
     pub fn new(host: &str) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let project = Self {
@@ -69,7 +68,7 @@ impl PeerProject {
         project
     }
 
-    /// The same, logged in to that registry, and trusting its certificate.
+    /// Like [`Self::new`], with the login, the certificate authority and the proxy of the registry.
     pub fn logged_in_to(registry: &RealRegistry) -> Self {
         let mut project = Self::new(registry.host());
         fs::write(project.auth_file(), registry.auth_json()).unwrap();
@@ -94,8 +93,8 @@ impl PeerProject {
         format!("{}:{}", self.repository(), candidate_tag())
     }
 
-    /// Pushes an image of one architecture under `name`, and an index around it; what was built, and
-    /// the name of the index.
+    /// Pushes an image of one architecture, and assembles its index under the tag `name`. Returns the build, and the
+    /// reference of the index.
     pub fn push_and_assemble(&self, name: &str) -> (BuiltImage, String) {
         let (architecture, _) = ARCHITECTURES[0];
         let build = BuiltImage::new(&self.path(""), architecture, name);
@@ -115,7 +114,7 @@ impl PeerProject {
         parse_json(&run_expecting_code(code, self.command(arguments).args(["-o", "json"])))
     }
 
-    /// One builder attests what it built for one system.
+    /// Runs `quorate attest` for one builder and system, checks the exit code, and returns the JSON document.
     pub fn attest(
         &self,
         code: i32,
@@ -129,7 +128,7 @@ impl PeerProject {
         parse_json(&run_expecting_code(code, command.args(more).args(["-o", "json"])))
     }
 
-    /// The command of that.
+    /// The command that [`Self::attest`] runs.
     pub fn attest_command(&self, image: &str, builder: &str, system: &str, built: &BuiltImage) -> Command {
         let mut command = self.command(&["attest", image, "--builder", builder]);
         command
@@ -182,7 +181,7 @@ pub fn candidate_tag() -> String {
     format!("git-{}", &COMMIT[..12])
 }
 
-/// The binary, with nothing of this process's settings.
+/// `quorate`, without the environment variables of this process.
 pub fn quorate_command() -> Command {
     let mut command = crate::clean_command(crate::quorate_program());
     command.stdin(Stdio::null());
@@ -205,7 +204,7 @@ fn to_text(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes).into_owned()
 }
 
-/// What a builder has after a build: the image, and the store path it came from.
+/// The result of a build: the image, and the store path that it was made from.
 pub struct BuiltImage {
     /// The image.
     pub image: Image,
@@ -226,14 +225,14 @@ impl BuiltImage {
         Self { image: Image::build("linux", architecture, None, &files), result }
     }
 
-    /// Writes the image as an OCI image layout, with `app` as its name in there.
+    /// Writes the image as an OCI image layout, under the name `app`.
     pub fn write_layout(&self, folder: &Path) {
         let Image { layer, config, manifest, .. } = &self.image;
         write_oci_layout(folder, &[layer, config, manifest], image::MANIFEST, manifest);
     }
 }
 
-/// Writes an OCI image layout of these blobs, one of which gets the name `app`.
+/// Writes an OCI image layout with these blobs. The manifest `named` gets the name `app`.
 pub fn write_oci_layout(folder: &Path, blobs: &[&[u8]], media_type: &str, named: &[u8]) {
     let blobs_folder = folder.join("blobs/sha256");
     fs::create_dir_all(&blobs_folder).unwrap();

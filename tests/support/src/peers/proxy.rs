@@ -1,18 +1,17 @@
-//! A proxy that leads names to servers on loopback, so that these have names; and a wire on which
-//! bytes take their time, or are lost.
+//! An HTTP proxy that gives host names to servers on loopback, and a TCP relay that delays or drops data.
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::{Ipv4Addr, Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
 use std::thread;
 
-/// Starts an HTTP proxy for TLS (RFC 9110, section 9.3.6) that leads every name to one server, and
-/// returns its address. It lasts as long as the process.
+/// Starts a `CONNECT` proxy (RFC 9110, section 9.3.6) that forwards each host name to one server, and returns its
+/// address. It runs until the process ends.
 pub fn start_tls_proxy(server: SocketAddr) -> SocketAddr {
     start_tls_proxy_by_name(move |_| Some(server))
 }
 
-/// The same, to the server that a name stands for, if any.
+/// Like [`start_tls_proxy`], but `server` resolves each host name. The proxy refuses unknown names.
 pub fn start_tls_proxy_by_name(
     server: impl Fn(&str) -> Option<SocketAddr> + Clone + Send + Sync + 'static,
 ) -> SocketAddr {
@@ -21,7 +20,7 @@ pub fn start_tls_proxy_by_name(
     thread::spawn(move || {
         for client in listener.incoming() {
             let server = server.clone();
-            // A client that leaves in the middle is none of the proxy's business.
+            // The proxy ignores the error of a client that disconnects early.
             thread::spawn(move || client.and_then(|client| serve_tunnel(client, server)));
         }
     });
@@ -37,7 +36,7 @@ fn serve_tunnel(mut client: TcpStream, server: impl Fn(&str) -> Option<SocketAdd
         return client.write_all(b"HTTP/1.1 405 Method Not Allowed\r\n\r\n");
     };
     let server = TcpStream::connect(server)?;
-    // A message in several pieces must not wait for an acknowledgement of the first.
+    // Nagle's algorithm would delay a message that is written in several parts.
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
     client.write_all(b"HTTP/1.1 200 OK\r\n\r\n")?;
@@ -52,12 +51,11 @@ fn serve_tunnel(mut client: TcpStream, server: impl Fn(&str) -> Option<SocketAdd
     copied.map(drop)
 }
 
-/// The most bytes that go along a wire as one piece.
+/// The size of the relay's buffer.
 const MAX_PIECE_BYTES: usize = 16 << 10;
 
-/// Starts a wire to a server and returns its address. `should_deliver` is asked of each piece, in both
-/// directions: it goes on when that returns `true`, and is lost with its connection otherwise. The
-/// wire lasts as long as the process.
+/// Starts a TCP relay to a server, and returns its address. It calls `should_deliver` before it forwards each chunk, in
+/// both directions, and closes the connection if the result is `false`. It runs until the process ends.
 pub fn start_lossy_relay(
     server: SocketAddr,
     should_deliver: impl Fn() -> bool + Send + Sync + 'static,
@@ -68,7 +66,7 @@ pub fn start_lossy_relay(
     thread::spawn(move || {
         for client in listener.incoming() {
             let should_deliver = should_deliver.clone();
-            // Where there is no server, the client is left alone, too.
+            // If the server is down, the connection of the client is closed.
             thread::spawn(move || {
                 let (client, server) = (client?, TcpStream::connect(server)?);
                 client.set_nodelay(true)?;

@@ -1,4 +1,4 @@
-//! Registries that nobody here wrote, each in a process of its own.
+//! Starts real registries, each in its own process.
 
 use std::fmt::Write as _;
 use std::fs;
@@ -17,37 +17,37 @@ use crate::peers::process::{ServerProcess, free_address};
 use crate::peers::project::{OWNER, run_successfully};
 use crate::peers::proxy;
 
-/// The name of the registry that has one.
+/// The host name of a registry that is only reachable through a proxy.
 const REGISTRY_NAME: &str = "registry.example";
-/// The name of every machine for itself.
+/// The host name in the certificate of a registry on loopback.
 const LOOPBACK: &str = "localhost";
 pub const USER: &str = OWNER;
 pub const PASSWORD: &str = "secret";
 /// The password as `htpasswd -B` writes it.
 const PASSWORD_HASH: &str = "$2y$05$hIiYYRJt2SkUmIJv/lOVJevbiJj3b2QkaE7AnWDQFh5xt2MdUFw66";
 
-/// A running registry, empty at first, that ends when this is dropped.
+/// A registry that starts empty, and stops when it is dropped.
 pub struct RealRegistry {
     host: String,
     folder: TempDir,
     /// Whether it has the referrers API.
     pub has_referrers_api: bool,
-    /// The proxy that it is reached through by its name, over TLS.
+    /// The URL for `HTTPS_PROXY`, if the registry is only reachable through a proxy.
     pub proxy: Option<String>,
-    /// Whether it asks who is there.
+    /// Whether requests need authentication.
     pub requires_login: bool,
     _process: ServerProcess,
 }
 
-/// Who may do what with a registry.
+/// The transport and the authentication of a registry.
 pub enum RegistryAccess<'a> {
-    /// Anyone, over plain http.
+    /// Anonymous access over plain HTTP.
     Open,
-    /// Anyone, over TLS, on loopback.
+    /// Anonymous access over TLS, on loopback.
     Tls,
-    /// One user with a password, over TLS, by a name that only a proxy knows.
+    /// Basic authentication over TLS, with a host name that only a proxy resolves.
     TlsPassword,
-    /// Who has a token, over plain http.
+    /// Bearer tokens of this service, over plain HTTP.
     Token(&'a TokenService),
 }
 
@@ -122,7 +122,7 @@ impl RealRegistry {
 
     /// olareg, which has the referrers API.
     pub fn start_olareg(program: &Path) -> Self {
-        // It does not say which port it was given.
+        // olareg does not log its port, so it cannot use port 0.
         let address = free_address();
         let mut command = clean_command(program);
         command.args(["serve", "--store-type", "mem", "--api-delete", "--addr", "127.0.0.1", "--port"]);
@@ -151,7 +151,7 @@ impl RealRegistry {
         })
     }
 
-    /// That of Gitea, which has no referrers API. Only its one user, the administrator, may write to it.
+    /// Gitea's registry, which has no referrers API. Only its one user, the administrator, may push.
     pub fn start_gitea(program: &Path) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let address = free_address();
@@ -188,40 +188,40 @@ impl RealRegistry {
         registry
     }
 
-    /// Starts the program and waits until its address can be told, from its log or otherwise.
+    /// Starts the program, and waits until `host` returns its address. `host` gets the log of the program.
     fn start_process(folder: TempDir, command: &mut Command, host: impl Fn(&str) -> Option<String>) -> Self {
         let (process, host) = ServerProcess::start(command, &folder.path().join("log"), host);
         Self { host, folder, has_referrers_api: true, proxy: None, requires_login: false, _process: process }
     }
 
-    /// Where it is reached: `127.0.0.1:PORT`, or a name.
+    /// The host in image references, such as `127.0.0.1:PORT`.
     pub fn host(&self) -> &str {
         &self.host
     }
 
-    /// What `docker login` writes, for a registry that asks for it.
+    /// The content of Docker's `config.json`. It has a login if the registry requires one.
     pub fn auth_json(&self) -> String {
         self.auth_json_with_password(PASSWORD)
     }
 
-    /// The same with another password.
+    /// Like [`Self::auth_json`], with another password.
     pub fn auth_json_with_password(&self, password: &str) -> String {
         let auth = json!({"auth": STANDARD.encode(format!("{USER}:{password}"))});
         json!({"auths": if self.requires_login { json!({&self.host: auth}) } else { json!({}) }}).to_string()
     }
 
-    /// The `Authorization` value of the user, for a registry that asks for one.
+    /// The value of the `Authorization` header, if the registry requires a login.
     pub fn authorization(&self) -> Option<String> {
         self.requires_login.then(|| format!("Basic {}", STANDARD.encode(format!("{USER}:{PASSWORD}"))))
     }
 
-    /// The folder of the certificate to trust, `ca.crt`, where there is one.
+    /// The folder with the authority's certificate `ca.crt`, if the registry uses TLS.
     pub fn ca_folder(&self) -> Option<PathBuf> {
         Some(self.folder.path().join("trusted")).filter(|folder| folder.exists())
     }
 }
 
-/// A token service for the one user.
+/// A token service that accepts [`USER`] with [`PASSWORD`].
 pub fn start_token_service() -> TokenService {
     TokenService::start(USER, PASSWORD)
 }

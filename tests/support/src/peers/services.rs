@@ -19,34 +19,34 @@ use crate::peers::process::{ServerProcess, free_address};
 use crate::peers::project::{PeerProject, run_successfully};
 use crate::peers::registries::RealRegistry;
 
-/// The name in the log's checkpoints, which need not be where it is reached.
+/// The origin in the log's checkpoints. It differs from the address of the log.
 pub const LOG_ORIGIN: &str = "rekor.test";
-/// Before anything that is signed here.
+/// The start of the services' validity, before any signature of the tests.
 pub const START_TIME_OPTION: &str = "start-time=2025-01-01T00:00:00Z";
-/// An Ed25519 public key as `SubjectPublicKeyInfo` (RFC 8410), up to the key.
+/// The bytes before an Ed25519 public key in its `SubjectPublicKeyInfo` (RFC 8410).
 const ED25519_SPKI_PREFIX: [u8; 12] =
     [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
 
-/// A Rekor v2 and a timestamp authority, with keys of their own, that end when this is dropped.
+/// A Rekor v2 log and a timestamp authority, with new keys. They stop when this is dropped.
 pub struct SigstoreServices {
     folder: TempDir,
     rekor: SocketAddr,
     tsa: SocketAddr,
-    /// When they began to start.
+    /// The time before the start of both servers.
     pub started_at: Instant,
     command: Command,
     /// The log, while it runs.
     log: Option<ServerProcess>,
     _authority: ServerProcess,
-    // Dropped last: the next ones start when these have ended.
+    // The lock is the last field, so it is released after both servers have stopped.
     _turn: fs::File,
 }
 
 impl SigstoreServices {
-    /// Starts both, and has cosign write down whom to trust and where to sign.
+    /// Starts both servers, and writes their trusted root and signing configuration with cosign.
     pub fn start(rekor: &Path, tsa: &Path, cosign: &Path) -> Self {
-        // The authority serves its metrics on port 2112 of every interface and no other, and ends
-        // where that is taken: there can be one of it on a machine at a time.
+        // The authority always serves its metrics on port 2112, and exits if that port is in use. So only one can run
+        // on a machine at a time.
         let turn = fs::File::create(env::temp_dir().join("quorate-port-2112.lock")).unwrap();
         turn.lock().unwrap();
         let began = Instant::now();
@@ -65,7 +65,7 @@ impl SigstoreServices {
             command.arg(format!("--{flag}={}", address.port()));
         }
         command.arg("--storage-dir").arg(file("log")).arg("--signer-filepath").arg(file("log.key"));
-        // The shortest that there is; ten seconds by default.
+        // This is the minimum interval. The default is ten seconds.
         command.args(["--checkpoint-interval=100ms", "--batch-max-age=50ms"]);
 
         let stamps = free_address();
@@ -98,7 +98,7 @@ impl SigstoreServices {
         services
     }
 
-    /// Starts the log, or starts it again with what it holds.
+    /// Starts the log. After a restart, it has its earlier entries.
     pub fn start_log(&mut self) {
         let output = self.path("rekor.txt");
         let (log, ()) = ServerProcess::start(&mut self.command, &output, |_| {
@@ -109,7 +109,7 @@ impl SigstoreServices {
         self.log = Some(log);
     }
 
-    /// Starts the log anew, with what it holds, so that it asks the witnesses of this policy.
+    /// Restarts the log with a witness policy. It keeps its entries.
     pub fn restart_with_witnesses(&mut self, policy: &str) {
         self.stop_log();
         let file = self.path("witnesses.txt");
@@ -130,8 +130,8 @@ impl SigstoreServices {
         self.log.as_ref().unwrap()
     }
 
-    /// Has cosign write the trusted root and the signing configuration, with `trusted` and `named`
-    /// in them besides the log and the authority.
+    /// Writes the trusted root and the signing configuration with cosign. `trusted` and `named` are additional
+    /// arguments for these two commands.
     pub fn configure(&self, cosign: &Path, trusted: &[String], named: &[String]) {
         let file = |name: &str| self.folder.path().join(name).display().to_string();
         let (rekor, tsa) = (self.rekor_url(), self.tsa_url());
@@ -148,14 +148,14 @@ impl SigstoreServices {
         run_successfully(config.args(named).arg("--out").arg(self.signing_config()));
     }
 
-    /// A project that signs with them.
+    /// A project that uses this log and this timestamp authority.
     pub fn project(&self, registry: &RealRegistry) -> PeerProject {
         let mut project = PeerProject::logged_in_to(registry);
         project.environment.extend(self.environment());
         project
     }
 
-    /// What `quorate` must be told to sign with them.
+    /// The environment variables that make `quorate` use these services.
     pub fn environment(&self) -> [(&'static str, OsString); 3] {
         [
             ("QUORATE_TRUSTED_ROOT", self.trusted_root().into()),
@@ -164,7 +164,7 @@ impl SigstoreServices {
         ]
     }
 
-    /// The log's verifier key (C2SP `signed-note`), of what the trusted root says of it.
+    /// The log's verifier key (C2SP `signed-note`), derived from the trusted root.
     pub fn log_key(&self) -> String {
         let root: Value = serde_json::from_slice(&fs::read(self.trusted_root()).unwrap()).unwrap();
         let bytes = |pointer: &str| {
@@ -172,19 +172,19 @@ impl SigstoreServices {
         };
         let (id, key) = (bytes("/logId/keyId"), bytes("/publicKey/rawBytes"));
         let id = u32::from_be_bytes(id[..4].try_into().unwrap());
-        // 1 is Ed25519.
+        // The signature type 1 is Ed25519.
         format!(
             "{LOG_ORIGIN}+{id:08x}+{}",
             STANDARD.encode([&[1], &key[ED25519_SPKI_PREFIX.len()..]].concat())
         )
     }
 
-    /// A file of theirs.
+    /// A file in the folder of the services.
     pub fn path(&self, name: &str) -> PathBuf {
         self.folder.path().join(name)
     }
 
-    /// Where the log listens.
+    /// The HTTP address of the log.
     pub fn rekor_address(&self) -> SocketAddr {
         self.rekor
     }
@@ -194,23 +194,23 @@ impl SigstoreServices {
         format!("http://{}", self.rekor)
     }
 
-    /// Where the authority takes requests.
+    /// The URL for timestamp requests.
     fn tsa_url(&self) -> String {
         format!("http://{}/api/v1/timestamp", self.tsa)
     }
 
-    /// The trusted root for both.
+    /// The trusted root with the log and the timestamp authority.
     pub fn trusted_root(&self) -> PathBuf {
         self.path("trusted_root.json")
     }
 
-    /// Where they are, for cosign.
+    /// The signing configuration, from which cosign reads the URLs of the services.
     pub fn signing_config(&self) -> PathBuf {
         self.path("signing_config.json")
     }
 }
 
-/// cosign without any setting of this machine: what it keeps is in `home`.
+/// cosign without the settings of this machine. Its state is in `home`.
 pub fn cosign_command(program: &Path, home: &Path) -> Command {
     let mut command = crate::clean_command(program);
     command.env("HOME", home).env("DOCKER_CONFIG", home).env("COSIGN_PASSWORD", "").current_dir(home);

@@ -1,4 +1,4 @@
-//! The entries in which replicas of the webhook keep votes, in a real API server.
+//! The `CacheEntry` objects in which replicas of the webhook store votes, in a real API server.
 
 use std::fs;
 use std::process::Command;
