@@ -31,6 +31,7 @@ declare -rA GROUP_TOOLS=(
     [packages]='act crane npm zip musl-gcc'
     [contract]='npm'
     [static]='musl-gcc arm64-gcc arm64-libc qemu'
+    [macos]='oldest-rust'
 )
 
 # Prints the tools of the current group, one a line.
@@ -182,4 +183,9 @@ run_group_static() {
     install_tools
     stage static release_with_static_program
     stage arm64 release_on_arm64
+}
+
+run_group_macos() {
+    install_tools
+    stage macos check_for_macos
 }

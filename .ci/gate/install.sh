@@ -25,7 +25,7 @@ install_debian_packages() {
         "${sudo[@]}" apt-get update -qq
         "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive \
             apt-get install -y -qq --no-install-recommends "${absent[@]}"
-        # These packages start what they bring; the tests start their own.
+        # These packages start a systemd service, which the tests do not need.
         for package in docker-registry etcd-server redis-server; do
             if [[ -d /run/systemd/system && " ${absent[*]} " == *" $package "* ]]; then
                 "${sudo[@]}" systemctl disable --now "${package/etcd-server/etcd}"
@@ -40,8 +40,8 @@ install_debian_packages() {
     fi
 }
 
-# A folder in the cache that is named for what is in it, and made again if that was interrupted:
-# made NAME FILE… -- COMMAND… (which finds the folder in $made)
+# Fills the cache folder $made with a command, unless an earlier run has completed it. The hash of the files is the cache key:
+# made NAME FILE… -- COMMAND…
 made() {
     local name=$1 files=()
     shift
@@ -52,7 +52,7 @@ made() {
     shift
     made="$cache/made/$name/$(cat "${files[@]}" | sha256sum | cut -c1-16)"
     if [[ ! -e $made/.complete ]]; then
-        # Those of earlier versions are not needed any more.
+        # This also removes the folders of other cache keys.
         rm -rf "$cache/made/$name"
         mkdir -p "$made"
         "$@"
@@ -60,7 +60,7 @@ made() {
     fi
 }
 
-# Notes where a peer is, for `write_bed`: provide_peer NAME PLACE
+# Records the path of a peer, for `write_bed`: provide_peer NAME PLACE
 provide_peer() {
     test -e "$2"
     mkdir -p "$scratch/peers"
@@ -95,7 +95,7 @@ make_cargo_deny() {
     [[ $("$made/bin/cargo-deny" --version) == "cargo-deny $CARGO_DENY" ]]
 }
 
-# make_conda_package PACKAGE
+# make_conda_package PACKAGE…
 make_conda_package() {
     local installer
     if ! installer="$(type -P micromamba || type -P conda)"; then
@@ -103,7 +103,7 @@ make_conda_package() {
         echo "hint: install micromamba: https://mamba.readthedocs.io/en/latest/installation/micromamba-installation.html"
         return 1
     fi
-    "$installer" create --yes --quiet --prefix "$made/env" --override-channels --channel conda-forge "$1"
+    "$installer" create --yes --quiet --prefix "$made/env" --override-channels --channel conda-forge "$@"
 }
 
 # Compiles packages of a Go module. All builds have the same options, so each finds the dependencies that another has
@@ -200,6 +200,17 @@ install_nix() {
     provide_peer "$1" "$made/programs/nix"
 }
 
+print_oldest_rust() {
+    sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml
+}
+
+# The Rust version of `Cargo.toml`, with the standard library for macOS.
+install_oldest_rust() {
+    local packages=({rust,rust-std-aarch64-apple-darwin}"=$(print_oldest_rust)")
+    made oldest-rust <(echo "${packages[@]}") -- make_conda_package "${packages[@]}"
+    provide_peer oldest-rust "$made/env/bin"
+}
+
 # install_python_packages NAME FILE [OPTION…]
 install_python_packages() {
     made "$1" "$2" <(python3 --version) -- make_python_packages "${@:2}"
@@ -244,6 +255,7 @@ install_peer() {
         provide_peer "$1" "$made/$1"
         ;;
     base-images) install_base_images ;;
+    oldest-rust) install_oldest_rust ;;
     nix2container-data)
         made "$1" "$TOOLS"/go.{mod,sum} "$TOOLS/$1"/* -- make_nix2container_data
         provide_peer "$1" "$made/data"

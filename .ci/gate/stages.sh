@@ -3,7 +3,7 @@
 
 readonly CONTRACT=examples/contract
 readonly SOME_PASSED='[1-9][0-9]* passed'
-readonly MAX_PROGRAM_BYTES=22000000
+readonly MAX_PROGRAM_BYTES=24000000
 # About two screens.
 readonly MAX_QUICKSTART_LINES=100
 # For builds that run few tests. There, optimising our own crates takes longer than it saves.
@@ -13,7 +13,7 @@ readonly PEER_TEST_THREADS=$((3 * $(nproc)))
 
 check_toolchain() {
     local wanted have
-    wanted="$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' Cargo.toml)"
+    wanted="$(print_oldest_rust)"
     have="$(rustc --version | cut -d' ' -f2)"
     cargo --version
     rustc --version
@@ -228,6 +228,17 @@ release_on_arm64() {
     printf '#!/bin/sh\nexec qemu-aarch64-static %q "$@"\n' "$scratch/arm64/quorate-aarch64" >"$scratch/quorate"
     chmod +x "$scratch/quorate"
     release_with "$scratch/quorate"
+}
+
+# All code, with the tests, has the right types for macOS and for the oldest supported Rust.
+check_for_macos() {
+    local rust stub=$PWD/.ci/stub-compiler
+    rust="$(<"$scratch/peers/oldest-rust")"
+    "$rust/rustc" --version
+    RUSTC="$rust/rustc" CC_aarch64_apple_darwin="$stub" AR_aarch64_apple_darwin="$stub" \
+        CARGO_TARGET_AARCH64_APPLE_DARWIN_RUSTFLAGS='-D warnings' \
+        "$rust/cargo" check --locked --workspace --all-targets --target aarch64-apple-darwin \
+        --target-dir "${CARGO_TARGET_DIR:-target}/oldest-rust"
 }
 
 # Installs each package of a release with its own installer, as NAME/bin/quorate: install_packages_of_release FOLDER

@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [default, histories, peers, forge, dockerfiles, cluster, page, packages, contract, static]
+        group: [default, histories, peers, forge, dockerfiles, cluster, page, packages, contract, static, macos]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     env:
@@ -63,10 +63,14 @@ jobs:
       - name: Keep only dependencies
         run: if [ -d target ]; then find target -maxdepth 4 -name '*quorate*' -prune -exec rm -r {} +; fi
 
-  # If the program does not compile for macOS, a release lacks these archives, but does not fail.
+  # The group `macos` only checks the types. A release does not fail if the program does not build for macOS.
   macos:
+    name: tests on macOS
     runs-on: macos-15
-    timeout-minutes: 45
+    timeout-minutes: 90
+    env:
+      CARGO_INCREMENTAL: "0"
+      CARGO_PROFILE_DEV_DEBUG: "0"
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
@@ -75,10 +79,14 @@ jobs:
         run: |
           rustup toolchain install stable --profile minimal --target x86_64-apple-darwin
           rustup default stable
-      - name: The program compiles for both processors, and starts
+      - name: The program compiles for Intel processors too
+        run: cargo build --locked --bin quorate --target x86_64-apple-darwin
+      # A terminal has this limit of open files.
+      - name: The commands of the README
         run: |
-          cargo build --locked --bin quorate --target x86_64-apple-darwin
-          cargo run --locked --bin quorate -- --version
+          ulimit -Sn 256
+          cargo quickstart
+          cargo test --locked --no-fail-fast
 
   # The gate cannot fetch nixpkgs, so it uses stand-ins.
   flakes:
