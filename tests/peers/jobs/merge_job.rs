@@ -125,7 +125,8 @@ fn follow_guide_with_flake(
     set_up_builder_job(&project, &gitea);
     run_builder_job(&project, &gitea);
 
-    let setting = read_block("QUORATE_VOTES_FROM").replace("ghcr.io", gitea.host());
+    let setting =
+        read_printed_block("vote-repository.md", "QUORATE_VOTES_FROM").replace("ghcr.io", gitea.host());
     let workflow = replace_printed(&workflow, "      CANDIDATE:", &format!("{setting}      CANDIDATE:"));
     let with_votes = |script: &str| format!("export {}\n{script}", setting.trim().replace(": ", "="));
     project.edit_policy("quorum = 1", "quorum = 2");
