@@ -137,10 +137,13 @@ async fn open_built_image_for(
     system: Option<NixSystem>,
 ) -> Result<ComparedImage, Error> {
     let how = PrepareOptions { store_root: PathBuf::from("/"), gzip: false, run: false, system };
-    let outgoing = Arc::new(OutgoingImage::from_build_output(registry, built, &how).await?);
+    to_compared_image(OutgoingImage::from_build_output(registry, built, &how).await?, built)
+}
+
+fn to_compared_image(outgoing: OutgoingImage, built: &BuildOutput) -> Result<ComparedImage, Error> {
     let manifest = outgoing.manifest.clone();
     let config = outgoing.config_bytes()?;
-    ComparedImage::new(Some(manifest), &config, LayerLocation::Built(outgoing))
+    ComparedImage::new(Some(manifest), &config, LayerLocation::Built(Arc::new(outgoing)))
         .ok_or_else(|| no_readable_image_error(&built.to_string()))
 }
 
@@ -149,12 +152,27 @@ async fn read_platform_images(
     source: &CompareSource,
 ) -> Result<ImagesByPlatform, Error> {
     match source {
-        CompareSource::Built(built) => {
-            let image = open_built_image(registry, built).await?;
-            Ok([(image.config.platform.clone(), vec![image])].into())
-        }
+        CompareSource::Built(built) => read_built_images(registry, built).await,
         CompareSource::Place(place) => read_stored_images(registry, place).await,
     }
+}
+
+async fn read_built_images(registry: &Registry, built: &BuildOutput) -> Result<ImagesByPlatform, Error> {
+    let mut images = ImagesByPlatform::new();
+    for outgoing in Box::pin(OutgoingImage::list_in_build_output(registry, built)).await? {
+        let image = to_compared_image(outgoing, built)?;
+        let platform = image.config.platform.clone();
+        let others = images.entry(platform.clone()).or_default();
+
+        // Unlike the images of an index, the images of an archive need not belong together.
+        if others.iter().any(|other| other.config.digest != image.config.digest) {
+            return Err(Error::invalid_request(format!("`{built}` has several images for {platform}")).hint(
+                "name one of them: `docker-archive:PATH:NAME`, `oci-archive:PATH:NAME` or `oci:PATH:NAME`",
+            ));
+        }
+        others.push(image);
+    }
+    Ok(images)
 }
 
 async fn read_stored_images(registry: &Registry, place: &ImageLocation) -> Result<ImagesByPlatform, Error> {

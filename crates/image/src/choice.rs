@@ -111,6 +111,19 @@ pub fn select_image(
     }
 }
 
+/// All images in `listed`, and in the indexes that it contains. It ignores what [`select_image`] ignores.
+///
+/// # Errors
+/// If an image or index is invalid.
+pub fn list_images(
+    listed: &[Descriptor],
+    read_document: ReadDocument<'_>,
+) -> Result<Vec<Manifest>, ImageSelectionError> {
+    let mut search = LayoutImageSearch::default();
+    search.collect_images(listed, read_document, MAX_INDEX_DEPTH)?;
+    Ok(search.images.into_values().map(|(_, manifest)| manifest).collect())
+}
+
 #[derive(Default)]
 struct LayoutImageSearch {
     images: BTreeMap<Digest, (Option<Platform>, Manifest)>,

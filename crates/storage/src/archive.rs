@@ -25,13 +25,12 @@ pub(crate) type ImageReadError = Box<dyn std::error::Error + Send + Sync>;
 /// Reads an archive completely, and copies the uncompressed content to `copy`.
 ///
 /// # Errors
-/// When the archive is malformed, or does not contain the wanted image.
+/// When the archive is malformed.
 pub(crate) fn read_image_archive(
     mut input: impl Read,
     packing: CompressionFormat,
-    wanted: &ArchiveSelection,
     copy: &mut dyn Write,
-) -> Result<ArchivedImage, ImageReadError> {
+) -> Result<ArchiveReader, ImageReadError> {
     let sink = ArchiveSink { reader: ArchiveReader::default(), length: 0, copy };
     let mut unpacker = Decompressor::new(packing, sink);
 
@@ -44,18 +43,15 @@ pub(crate) fn read_image_archive(
         unpacker.write_all(buffer.get(..read).unwrap_or_default())?;
     }
 
-    select_archived_image(unpacker.finish()?.reader, wanted)
+    Ok(unpacker.finish()?.reader)
 }
 
 /// Reads an uncompressed archive, and skips uncompressed layers. The caller must check these when it reads
 /// them.
 ///
 /// # Errors
-/// When the archive is malformed, or does not contain the wanted image.
-pub(crate) fn scan_uncompressed_archive(
-    path: &Path,
-    wanted: &ArchiveSelection,
-) -> Result<ArchivedImage, ImageReadError> {
+/// When the archive is malformed.
+pub(crate) fn scan_uncompressed_archive(path: &Path) -> Result<ArchiveReader, ImageReadError> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
     if length > MAX_ARCHIVE_BYTES {
@@ -68,7 +64,7 @@ pub(crate) fn scan_uncompressed_archive(
     loop {
         let read = file.read(&mut buffer)?;
         if read == 0 {
-            return select_archived_image(reader, wanted);
+            return Ok(reader);
         }
 
         reader.feed(buffer.get(..read).unwrap_or_default())?;
@@ -81,20 +77,34 @@ pub(crate) fn scan_uncompressed_archive(
     }
 }
 
-fn select_archived_image(
+/// The wanted image of an archive that was read.
+pub(crate) fn select_archived_image(
     reader: ArchiveReader,
     wanted: &ArchiveSelection,
 ) -> Result<ArchivedImage, ImageReadError> {
     let archived = reader.finish_with_selection(wanted)?;
+    check_layer_descriptors(&archived)?;
+    Ok(archived)
+}
 
+/// The wanted images of an archive that was read, for all systems.
+pub(crate) fn list_archived_images(
+    reader: ArchiveReader,
+    wanted: &ArchiveSelection,
+) -> Result<Vec<ArchivedImage>, ImageReadError> {
+    let images = reader.finish_with_all_images(wanted)?;
+    images.iter().try_for_each(check_layer_descriptors)?;
+    Ok(images)
+}
+
+fn check_layer_descriptors(archived: &ArchivedImage) -> Result<(), ImageReadError> {
     // A docker-archive has no manifest, so there is nothing to check.
     let manifest_layers = archived.manifest.iter().flat_map(|manifest| &manifest.layers);
     for (layer, diff_id) in manifest_layers.zip(&archived.config.diff_ids) {
         layers::check_layer_descriptor(layer, *diff_id)
             .map_err(|mismatch| format!("{} ({})", mismatch.detail, mismatch.reason))?;
     }
-
-    Ok(archived)
+    Ok(())
 }
 
 struct ArchiveSink<'a> {

@@ -9,13 +9,16 @@ use std::str::FromStr;
 use quorate_clients::registry::Registry;
 use quorate_image::choice::ImageSelectionError;
 use quorate_image::decompress::CompressionFormat;
-use quorate_image::nix::archive::ArchiveSelection;
-use quorate_image::nix::image;
+use quorate_image::nix::archive::{ArchiveError, ArchiveSelection};
+use quorate_image::nix::image::{self, NixImageError};
 use quorate_image::place::{ArchiveFormat, ArchiveReference, ImageSelector, LAYOUT_SCHEME, LayoutReference};
 use quorate_image::{ImageStore, choice};
 use quorate_system::files;
 use quorate_types::error::Error;
+use quorate_types::oci::manifest::ManifestError;
 use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest, NixSystem};
+use quorate_types::printed_command::quote_for_shell;
+use quorate_types::reason::ImageFaultCode;
 
 use crate::archive::{self, ImageReadError};
 use crate::layers::{self, LayerCheck, LayerCheckDepth};
@@ -147,9 +150,12 @@ impl BuildOutput {
         system: Option<NixSystem>,
     ) -> Result<Option<ImageConfig>, Error> {
         let malformed = |error: ImageReadError| {
+            let hint = self
+                .advise_on_read_error(&error)
+                .unwrap_or_else(|| format!("it must be {SUPPORTED_FORMATS}"));
             Error::invalid_request(format!("the image in `{self}` cannot be used"))
                 .caused_by(error)
-                .hint(format!("it must be {SUPPORTED_FORMATS}"))
+                .hint(hint)
         };
 
         let selector = self.image_selector(system);
@@ -160,7 +166,8 @@ impl BuildOutput {
                 .map_err(malformed)?,
             BuildOutputFormat::Archive(packing) => {
                 let archived = open_buffered(self.path())
-                    .and_then(|file| archive::read_image_archive(file, packing, &selector, &mut io::sink()));
+                    .and_then(|file| archive::read_image_archive(file, packing, &mut io::sink()))
+                    .and_then(|reader| archive::select_archived_image(reader, &selector));
                 archived.map_err(malformed)?.config
             }
             BuildOutputFormat::Layout => read_image_in_layout(registry, self.path(), &selector).await?.1,
@@ -200,10 +207,47 @@ impl BuildOutput {
         ))
     }
 
+    /// The next step, if the error has a more likely cause than an unknown format.
+    pub(crate) fn advise_on_read_error(&self, error: &ImageReadError) -> Option<String> {
+        if files::is_absent(self.path()) {
+            return Some(advise_on_missing_path(&self.path().to_string_lossy()));
+        }
+
+        let has_invalid_platform =
+            matches!(error.downcast_ref(), Some(ArchiveError::Config(ManifestError::Platform(_))))
+                || matches!(error.downcast_ref(), Some(NixImageError::Config(ManifestError::Platform(_))));
+        if has_invalid_platform {
+            return Some(ImageFaultCode::PlatformUnknown.hint().to_owned());
+        }
+        if matches!(error.downcast_ref(), Some(ArchiveError::Images(2..))) {
+            return Some("select one with `--platform`, or name it: `docker-archive:PATH:NAME`".to_owned());
+        }
+        skopeo_dir_hint(self.path())
+    }
+
     pub(crate) fn pipe_error(&self) -> Error {
         Error::invalid_request(format!("cannot read an image from `{self}`: it is a pipe"))
             .hint("write the archive to a file, and name that file")
     }
+}
+
+/// People also type the names that other tools accept in this place.
+fn advise_on_missing_path(typed: &str) -> String {
+    if let Some(path) = typed.strip_prefix("nix:") {
+        return format!("leave out `nix:`, and name the path: `{path}`");
+    }
+    if typed.contains(',') {
+        return "name one path, not a list. For several platforms, repeat the option or the command"
+            .to_owned();
+    }
+    if typed.starts_with(['.', '/']) || typed.contains(".tar") {
+        return "check the path, and that the build has written its image there".to_owned();
+    }
+
+    let name = quote_for_shell(typed.strip_prefix("docker-daemon:").unwrap_or(typed));
+    format!(
+        "check the path. If this is the name of an image in Docker, `docker save -o image.tar {name}` writes it to a file"
+    )
 }
 
 fn detect_path_format(path: &Path) -> io::Result<BuildOutputFormat> {
@@ -255,10 +299,7 @@ pub(crate) async fn read_image_in_layout(
         return Err(malformed(&"the layout does not have it").hint(layout.naming_hint()?));
     }
 
-    let read_manifest = |named: &Descriptor| match layout.read_manifest(named.digest) {
-        Ok(found) => Ok(found.map(|raw| raw.bytes)),
-        Err(error) => Err(error.to_string_with_causes()),
-    };
+    let read_manifest = |named: &Descriptor| read_manifest_bytes(&layout, named);
     let manifest = choice::select_image(&listed, selector.system, &read_manifest).map_err(|error| {
         let is_ambiguous = matches!(error, ImageSelectionError::Several(_));
         let error = malformed(&error);
@@ -283,4 +324,20 @@ pub(crate) async fn read_image_in_layout(
             Err(malformed(&format!("{} ({})", mismatch.detail, mismatch.reason)))
         }
     }
+}
+
+/// The digests of the wanted images in a layout, for all systems.
+pub(crate) fn list_images_in_layout(folder: &Path, entry: &ImageSelector) -> Result<Vec<Digest>, Error> {
+    let layout = ImageLayout::open(folder)?;
+    let listed = layout.matching_entries(entry)?;
+    let manifests =
+        choice::list_images(&listed, &|named| read_manifest_bytes(&layout, named)).map_err(|error| {
+            Error::invalid_request(format!("the image `{layout}{entry}` cannot be used: {error}"))
+        })?;
+    Ok(manifests.iter().map(Manifest::digest).collect())
+}
+
+fn read_manifest_bytes(layout: &ImageLayout, named: &Descriptor) -> Result<Option<Vec<u8>>, String> {
+    let found = layout.read_manifest(named.digest).map_err(|error| error.to_string_with_causes())?;
+    Ok(found.map(|raw| raw.bytes))
 }

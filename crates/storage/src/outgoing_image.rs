@@ -6,9 +6,10 @@ use std::sync::Arc;
 
 use quorate_clients::registry::Registry;
 use quorate_image::decompress::CompressionFormat;
-use quorate_image::nix::archive::{ArchiveSelection, ArchivedImage};
+use quorate_image::nix::archive::{ArchiveReader, ArchiveSelection, ArchivedImage};
 use quorate_image::nix::image;
 use quorate_image::nix::image::NixLayerSource;
+use quorate_image::place::ImageSelector;
 use quorate_system::files;
 use quorate_system::process::{keep_only_variables, new_command, start_program};
 use quorate_types::error::Error;
@@ -19,7 +20,7 @@ use tokio::process::Child;
 use crate::archive::ImageReadError;
 use crate::blob_source::{BlobSource, OutgoingBlob, StoredBlobs};
 use crate::build_output::{self, BuildOutput, BuildOutputFormat};
-use crate::layout::{ImageLayout, skopeo_dir_hint};
+use crate::layout::ImageLayout;
 use crate::scratch_file::fill_scratch_file;
 use crate::{archive, store_layer};
 
@@ -99,9 +100,8 @@ impl OutgoingImage {
         let from = source.clone();
         let read_task = tokio::task::spawn_blocking(move || {
             let outgoing = match program_output {
-                Some(printed) => {
-                    from_unpacked_archive(&from, printed, CompressionFormat::Uncompressed, &selector)
-                }
+                Some(printed) => OpenArchive::unpack(&from, printed, CompressionFormat::Uncompressed)?
+                    .select_image(&selector),
                 None => from_file(&from, &output_format, &selector, &settings.store_root),
             }?;
             if settings.gzip && !outgoing.made { Err(not_compressible_error(&from)) } else { Ok(outgoing) }
@@ -116,6 +116,40 @@ impl OutgoingImage {
         }
 
         if options.gzip { outgoing.compress_with_gzip(None).await } else { Ok(outgoing) }
+    }
+
+    /// Reads the images of a build result, for all systems. There is at least one.
+    ///
+    /// # Errors
+    /// The errors of [`Self::from_build_output`].
+    #[doc(hidden)]
+    pub async fn list_in_build_output(registry: &Registry, source: &BuildOutput) -> Result<Vec<Self>, Error> {
+        let selector = source.image_selector(None);
+        let mut images = Vec::new();
+        match source.detect_format() {
+            Ok(BuildOutputFormat::Archive(packing)) => {
+                let from = source.clone();
+                let read = move || OpenArchive::open(&from, packing)?.list_images(&selector);
+                images = tokio::task::spawn_blocking(read)
+                    .await
+                    .map_err(|_| Error::undecided("interrupted"))??;
+            }
+            Ok(BuildOutputFormat::Layout) => {
+                for digest in build_output::list_images_in_layout(source.path(), &selector.entry)? {
+                    let by_digest =
+                        ArchiveSelection { entry: ImageSelector::Digest(digest), ..selector.clone() };
+                    images.push(Self::from_layout(registry, source.path(), &by_digest).await?);
+                }
+            }
+            _ => {}
+        }
+
+        // Other formats have one image, or this reports why there is none.
+        if images.is_empty() {
+            let options = PrepareOptions { store_root: "/".into(), gzip: false, run: false, system: None };
+            images.push(Self::from_build_output(registry, source, &options).await?);
+        }
+        Ok(images)
     }
 
     async fn from_layout(
@@ -178,14 +212,7 @@ fn from_file(
 
     match format {
         BuildOutputFormat::ImageJson => from_nix2container(path, store_root).map_err(unusable),
-        BuildOutputFormat::Archive(CompressionFormat::Uncompressed) => {
-            let archived = archive::scan_uncompressed_archive(path, selector).map_err(unusable)?;
-            from_archive(archived, path, None).map_err(unusable)
-        }
-        BuildOutputFormat::Archive(packing) => {
-            let file = build_output::open_buffered(path).map_err(unusable)?;
-            from_unpacked_archive(source, file, *packing, selector)
-        }
+        BuildOutputFormat::Archive(packing) => OpenArchive::open(source, *packing)?.select_image(selector),
         BuildOutputFormat::Pipe => Err(source.pipe_error()),
         BuildOutputFormat::Script | BuildOutputFormat::Layout | BuildOutputFormat::Other => {
             Err(unusable("it is not a known image format".into()))
@@ -263,27 +290,57 @@ impl<W: Write> Write for LimitedWriter<'_, W> {
     }
 }
 
-/// Unpacks an archive to a scratch file. This is for archives that are compressed or cannot be read twice.
-fn from_unpacked_archive(
-    source: &BuildOutput,
-    input: impl Read,
-    packing: CompressionFormat,
-    selector: &ArchiveSelection,
-) -> Result<OutgoingImage, Error> {
-    let unusable = |why| unusable_image_error(source, why);
-    let (scratch, found) = fill_scratch_file(NamedTempFile::new(), |file| {
-        archive::read_image_archive(input, packing, selector, file).map_err(unusable)
-    })?;
+/// An archive that was read, and the uncompressed file from which its layers can be read again.
+struct OpenArchive<'a> {
+    source: &'a BuildOutput,
+    reader: ArchiveReader,
+    path: PathBuf,
+    scratch: Option<Arc<TempPath>>,
+}
 
-    let archive_path = scratch.path().to_owned();
-    from_archive(found, &archive_path, Some(scratch.into_temp_path())).map_err(unusable)
+impl<'a> OpenArchive<'a> {
+    fn open(source: &'a BuildOutput, packing: CompressionFormat) -> Result<Self, Error> {
+        let unusable = |why| unusable_image_error(source, why);
+        let path = source.path().to_owned();
+        if packing != CompressionFormat::Uncompressed {
+            return Self::unpack(source, build_output::open_buffered(&path).map_err(unusable)?, packing);
+        }
+
+        let reader = archive::scan_uncompressed_archive(&path).map_err(unusable)?;
+        Ok(Self { source, reader, path, scratch: None })
+    }
+
+    /// Unpacks an archive to a scratch file. This is for archives that are compressed or cannot be read twice.
+    fn unpack(source: &'a BuildOutput, input: impl Read, packing: CompressionFormat) -> Result<Self, Error> {
+        let (scratch, reader) = fill_scratch_file(NamedTempFile::new(), |file| {
+            archive::read_image_archive(input, packing, file).map_err(|why| unusable_image_error(source, why))
+        })?;
+
+        let path = scratch.path().to_owned();
+        Ok(Self { source, reader, path, scratch: Some(Arc::new(scratch.into_temp_path())) })
+    }
+
+    fn select_image(self, selector: &ArchiveSelection) -> Result<OutgoingImage, Error> {
+        let Self { source, reader, path, scratch } = self;
+        archive::select_archived_image(reader, selector)
+            .and_then(|archived| from_archive(archived, &path, scratch))
+            .map_err(|why| unusable_image_error(source, why))
+    }
+
+    fn list_images(self, selector: &ArchiveSelection) -> Result<Vec<OutgoingImage>, Error> {
+        let Self { source, reader, path, scratch } = self;
+        let prepare = |archived| from_archive(archived, &path, scratch.clone());
+        archive::list_archived_images(reader, selector)
+            .and_then(|images| images.into_iter().map(prepare).collect())
+            .map_err(|why| unusable_image_error(source, why))
+    }
 }
 
 /// Prepares an image from an uncompressed archive at `archive_path`.
 fn from_archive(
     archived: ArchivedImage,
     archive_path: &Path,
-    scratch: Option<TempPath>,
+    scratch: Option<Arc<TempPath>>,
 ) -> Result<OutgoingImage, ImageReadError> {
     let blobs = archived.layers.into_iter().map(|layer| {
         let descriptor = Descriptor {
@@ -320,7 +377,7 @@ fn with_new_manifest(
     config: ImageConfig,
     config_bytes: Vec<u8>,
     mut blobs: Vec<OutgoingBlob>,
-    scratch: Option<TempPath>,
+    scratch: Option<Arc<TempPath>>,
 ) -> Result<OutgoingImage, ImageReadError> {
     let descriptor = Descriptor::from_content(media_type::CONFIG, &config_bytes);
     let layers = blobs.iter().map(|layer| layer.descriptor.clone()).collect();
@@ -334,7 +391,7 @@ fn with_new_manifest(
         uncompressed_blobs: Vec::new(),
         stored_blobs: None,
         made: true,
-        _scratch: scratch.map(Arc::new),
+        _scratch: scratch,
     })
 }
 
@@ -344,7 +401,7 @@ pub fn not_compressible_error(source: &BuildOutput) -> Error {
 }
 
 fn unusable_image_error(source: &BuildOutput, why: ImageReadError) -> Error {
-    let hint = skopeo_dir_hint(source.path()).unwrap_or_else(|| {
+    let hint = source.advise_on_read_error(&why).unwrap_or_else(|| {
         format!(
             "it must be {}; for a program that prints an image, use `--run`",
             build_output::SUPPORTED_FORMATS

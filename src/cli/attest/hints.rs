@@ -6,6 +6,7 @@ use quorate_clients::sigstore::signer::KeySource;
 use quorate_report::attest::BuildMismatch;
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::vote_command::{SigningOptions, name_result_file};
+use quorate_storage::pushed_config::PLAIN_BUILD_ADVICE;
 use quorate_system::{ci, clock};
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{NixSystem, Reference, TagOrDigest};
@@ -106,7 +107,17 @@ impl AttestArgs {
 
         let can_dissent = is_other_result(main.reason) && self.votes.is_none();
         let dissent = session.typed.with_options(&["--record-dissent"]).filter(|_| can_dissent);
-        Some(error.hint(append_command(main.hint, dissent)))
+        let hint = append_command(main.hint, dissent);
+
+        let has_only_image_id =
+            main.built_image.is_none() && !self.build.to_stated_build().build_metadata.is_empty();
+        if can_dissent && has_only_image_id {
+            return Some(error.hint(format!(
+                "with Docker's containerd image store, an `--iidfile` can have the digest of an index instead of the \
+                 configuration: {PLAIN_BUILD_ADVICE}. Otherwise, {hint}"
+            )));
+        }
+        Some(error.hint(hint))
     }
 
     /// How to sign a dissent that blocks the release.

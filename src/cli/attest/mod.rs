@@ -289,11 +289,20 @@ impl AttestArgs {
             pushed.check_same_platforms(&self.image, &image)?;
         }
 
+        // This check takes further requests, so it only precedes a dissent, or the advice to sign one.
+        let check_image_ids = || inputs.check_image_ids(registry, repository, &request.builds);
+        if self.record_dissent {
+            check_image_ids().await?;
+        }
+
         let signing = SigningSetup { hand: method, services: &services, service: &service, trust: &trust };
         let load_trusts =
             async |policy: &Policy| self.trust.load_policy_trusts(policy, registry, session).await;
         let mut reports =
             attest_fetched_image(registry, &signing, (&request, &image), policy, load_trusts, warn).await?;
+        if reports.iter().any(|report| matches!(report, AttestOutcome::Differs(_))) {
+            check_image_ids().await?;
+        }
         Box::pin(self.explain_mismatches(&mut reports, &inputs, registry, session)).await;
 
         let has_failed = |report: &AttestOutcome| {

@@ -107,6 +107,22 @@ impl<'a> VoteInputs<'a> {
         built.cloned().map(CompareSource::Built)
     }
 
+    /// Fails if a file of `--build-metadata` has the digest of a manifest or index in `repository`, and not of a configuration.
+    pub(crate) async fn check_image_ids(
+        &self,
+        registry: &Registry,
+        repository: &Repository,
+        builds: &[BuildPredicate],
+    ) -> Result<(), Error> {
+        for build in builds {
+            if let Some(path) = self.options_for_system(build.system)?.metadata {
+                let id = build.content.config_digest;
+                Box::pin(pushed_config::refuse_manifest_as_image_id(registry, repository, path, id)).await?;
+            }
+        }
+        Ok(())
+    }
+
     /// The build of each system, with computed values for missing options.
     pub(crate) async fn resolve_builds(
         &self,

@@ -141,10 +141,13 @@ fn add_platform_suffix(
         return Ok(tag.clone());
     }
     let Some(system) = system else {
-        let detail = format!(
-            "the platform `{}` of the image is ambiguous or not supported; add `--platform`",
-            config.platform
-        );
+        let platform = &config.platform;
+        let detail = match NixSystem::for_platform(platform) {
+            Some(_) => {
+                format!("the image states no variant of `{}`; add `--platform`", platform.architecture())
+            }
+            None => format!("the image states the platform `{platform}`, which is not supported"),
+        };
         return Err(AssemblyRefusal { fault: ImageFaultCode::PlatformUnknown, detail }.into());
     };
 

@@ -1,24 +1,22 @@
 //! Reads image archives: the docker-archives of `docker load`, and OCI layouts in a tar archive. An archive
 //! of `docker save` has both formats.
 
+mod selection;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write};
 
 use flate2::Crc;
 use quorate_types::oci::index::IndexError;
-use quorate_types::oci::json::{JsonError, JsonShape};
+use quorate_types::oci::json::JsonError;
 use quorate_types::oci::manifest::ManifestError;
 use quorate_types::oci::tar::{TarEntry, TarEntryKind, TarError, TarReader, Visit};
-use quorate_types::oci::{
-    Descriptor, Digest, ImageConfig, ImageIndex, Manifest, NixSystem, json, media_type,
-};
-use serde::Deserialize;
+use quorate_types::oci::{Digest, ImageConfig, Manifest, NixSystem};
 
 use crate::choice::ImageSelectionError;
 use crate::decompress::{CompressionFormat, Decompressor};
 use crate::hashing::HashingWriter;
-use crate::place::ArchiveFormat;
-use crate::{choice, place};
+use crate::place::{self, ArchiveFormat};
 
 /// The maximum size of all JSON documents in an archive.
 const MAX_JSON_BYTES: usize = 8 << 20;
@@ -26,15 +24,6 @@ const MAX_JSON_BYTES: usize = 8 << 20;
 const MAX_ENTRIES: usize = 10_000;
 /// The maximum length of a path or link target.
 const MAX_PATH_BYTES: usize = 4096;
-/// The file that identifies a docker-archive.
-const DOCKER_MANIFEST_FILE: &str = "manifest.json";
-/// The file that identifies an OCI layout.
-const LAYOUT_MARKER_FILE: &str = "oci-layout";
-const DOCKER_MANIFEST_SHAPE: JsonShape = JsonShape::List(&JsonShape::Open(&[
-    ("Config", JsonShape::Any),
-    ("RepoTags", JsonShape::Any),
-    ("Layers", JsonShape::Any),
-]));
 /// How much of an input a message repeats.
 const MAX_QUOTED_CHARS: usize = 200;
 
@@ -150,31 +139,6 @@ pub struct ArchivedLayer {
     pub crc: Option<u32>,
 }
 
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase", expecting = "an object with `Config` and `Layers`")]
-struct DockerManifestItem {
-    config: String,
-    repo_tags: Option<Vec<String>>,
-    /// Docker writes `null` if there are no layers.
-    layers: Option<Vec<String>>,
-}
-
-impl DockerManifestItem {
-    fn is_selected(&self, entry: &place::ImageSelector) -> bool {
-        let tags = self.repo_tags.iter().flatten();
-        match entry {
-            place::ImageSelector::Only => true,
-            place::ImageSelector::Called(name) => {
-                tags.clone().any(|tag| choice::is_same_image_name(tag, name))
-            }
-            place::ImageSelector::Named(name) => {
-                tags.clone().any(|tag| tag.rsplit_once(':').is_some_and(|(_, tag)| tag == name.as_str()))
-            }
-            place::ImageSelector::Digest(digest) => self.config.contains(&digest.to_hex()),
-        }
-    }
-}
-
 impl ArchiveReader {
     /// Reads the next piece.
     ///
@@ -224,14 +188,19 @@ impl ArchiveReader {
     /// # Errors
     /// The errors of [`ArchiveReader::finish`].
     pub fn finish_with_selection(self, selection: &ArchiveSelection) -> Result<ArchivedImage, ArchiveError> {
-        let content = self.0.finish()?;
-        let is_only_layout =
-            !content.paths.contains(DOCKER_MANIFEST_FILE) && content.paths.contains(LAYOUT_MARKER_FILE);
-        match selection.kind {
-            Some(ArchiveFormat::Layout) => content.select_layout_image(selection),
-            None if is_only_layout => content.select_layout_image(selection),
-            Some(ArchiveFormat::Docker) | None => content.select_docker_image(selection),
-        }
+        self.0.finish()?.select_image(selection)
+    }
+
+    /// All images of the archive that have the selected name, whatever their system is. All pieces must have been read.
+    ///
+    /// # Errors
+    /// If the archive is truncated, has no such image, or a layer differs from its configuration.
+    #[doc(hidden)]
+    pub fn finish_with_all_images(
+        self,
+        selection: &ArchiveSelection,
+    ) -> Result<Vec<ArchivedImage>, ArchiveError> {
+        self.0.finish()?.list_images(selection)
     }
 }
 
@@ -306,118 +275,6 @@ impl ArchiveContent {
         self.record_error(ArchiveError::TooMuch { what, limit });
     }
 
-    fn select_docker_image(&self, selection: &ArchiveSelection) -> Result<ArchivedImage, ArchiveError> {
-        let manifest = self.require_document(DOCKER_MANIFEST_FILE)?;
-        let mut items: Vec<DockerManifestItem> =
-            serde_json::from_value(json::parse_strict(manifest, &DOCKER_MANIFEST_SHAPE)?)
-                .map_err(|error| ArchiveError::Malformed(error.to_string()))?;
-
-        items.retain(|item| item.is_selected(&selection.entry));
-        if let Some(system) = selection.system
-            && items.len() > 1
-        {
-            let platform = system.platform();
-            let parse_config = |item: &DockerManifestItem| {
-                ImageConfig::parse(self.require_document(&item.config).ok()?).ok()
-            };
-            items.retain(|item| parse_config(item).is_some_and(|config| config.matches_platform(&platform)));
-        }
-
-        let [item] =
-            <[DockerManifestItem; 1]>::try_from(items).map_err(|all| ArchiveError::Images(all.len()))?;
-
-        let config_bytes = self.require_document(&item.config)?.to_vec();
-        let config = ImageConfig::parse(&config_bytes)?;
-        let layers = self.verify_layers(item.layers.as_deref().unwrap_or_default(), &config)?;
-        Ok(ArchivedImage { config, config_bytes, layers, manifest: None })
-    }
-
-    fn select_layout_image(&self, selection: &ArchiveSelection) -> Result<ArchivedImage, ArchiveError> {
-        self.require_document(LAYOUT_MARKER_FILE)?;
-        let index = ImageIndex::parse(self.require_document("index.json")?.to_vec())?;
-
-        let mut listed = index.manifests;
-        listed.retain(|listed| selection.entry.selects(listed));
-        // A digest can also select a document that `index.json` does not list.
-        if let (place::ImageSelector::Digest(digest), []) = (&selection.entry, listed.as_slice())
-            && let Ok(bytes) = self.require_document(&blob_path(*digest))
-            && let Ok(kind) = media_type::detect_media_type(bytes)
-        {
-            listed.push(Descriptor::from_content(&kind, bytes));
-        }
-
-        let read_document = |descriptor: &Descriptor| {
-            Ok(self.require_document(&blob_path(descriptor.digest)).ok().map(<[u8]>::to_vec))
-        };
-        let manifest = choice::select_image(&listed, selection.system, &read_document)?;
-
-        let config_bytes = self.require_document(&blob_path(manifest.config.digest))?.to_vec();
-        if !manifest.config.matches_content(&config_bytes) {
-            return Err(ImageSelectionError::Differs(manifest.config.digest).into());
-        }
-        let config = ImageConfig::parse(&config_bytes)?;
-
-        let paths: Vec<String> = manifest.layers.iter().map(|layer| blob_path(layer.digest)).collect();
-        let layers = self.verify_layers(&paths, &config)?;
-        for (named, found) in manifest.layers.iter().zip(&layers) {
-            if named.digest != found.digest || named.size != found.size {
-                return Err(ImageSelectionError::Differs(named.digest).into());
-            }
-        }
-
-        Ok(ArchivedImage { config, config_bytes, layers, manifest: Some(manifest) })
-    }
-
-    /// The layers at these paths. Each one must match the configuration.
-    fn verify_layers(
-        &self,
-        paths: &[String],
-        config: &ImageConfig,
-    ) -> Result<Vec<ArchivedLayer>, ArchiveError> {
-        if paths.len() != config.diff_ids.len() {
-            return Err(ArchiveError::Layers { layers: paths.len(), diff_ids: config.diff_ids.len() });
-        }
-
-        paths.iter().zip(&config.diff_ids).map(|(path, diff_id)| self.verify_layer(path, *diff_id)).collect()
-    }
-
-    fn verify_layer(&self, path: &str, diff_id: Digest) -> Result<ArchivedLayer, ArchiveError> {
-        let file = self.require_file(path)?;
-        let layer = |digest, media_type, crc| ArchivedLayer {
-            digest,
-            offset: file.offset,
-            size: file.size,
-            media_type,
-            crc,
-        };
-
-        let Some(ArchivedFileHashes { digest, crc, uncompressed_digest }) = &file.hashes else {
-            if file.digest_of_copies.is_some_and(|digest| digest != diff_id) {
-                return Err(ArchiveError::Twice(truncate_path(path)));
-            }
-            return Ok(layer(diff_id, media_type::LAYER, None));
-        };
-
-        // An uncompressed layer needs no unpacking.
-        if *digest == diff_id {
-            return Ok(layer(diff_id, media_type::LAYER, Some(*crc)));
-        }
-
-        match uncompressed_digest {
-            Ok(found) if *found == diff_id => {
-                Ok(layer(*digest, file.compression.layer_media_type(), Some(*crc)))
-            }
-            Ok(found) => {
-                Err(ArchiveError::Layer { path: truncate_path(path), found: *found, wanted: diff_id })
-            }
-            Err(why) => Err(ArchiveError::Packed {
-                path: truncate_path(path),
-                one: file.compression.name(),
-                why: why.clone(),
-            }),
-        }
-    }
-
     fn require_document(&self, path: &str) -> Result<&[u8], ArchiveError> {
         let found = self.documents.get(&normalize_path(path)).map(Vec::as_slice);
         found.ok_or_else(|| ArchiveError::Absent(truncate_path(path)))
@@ -429,11 +286,6 @@ impl ArchiveContent {
         let target = self.links.get(&normalized).unwrap_or(&normalized);
         self.files.get(target).ok_or_else(|| ArchiveError::Absent(truncate_path(path)))
     }
-}
-
-/// The path of a blob in an OCI layout.
-fn blob_path(digest: Digest) -> String {
-    format!("blobs/sha256/{}", digest.to_hex())
 }
 
 impl PartlyReadFile {
