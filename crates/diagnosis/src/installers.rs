@@ -109,7 +109,10 @@ impl<'a> InstallCommand<'a> {
                 self.pin_tools().or_else(|| Some(self.lock_for_pip()))
             }
             ("pip" | "pip3", "install" | "wheel") if self.downloads_build_backend() => {
-                pin_build_backend(context)
+                pin_build_backend("pip", context)
+            }
+            (python, "build") if python.starts_with("python") && self.builds_in_new_environment() => {
+                pin_build_backend("`python -m build`", context)
             }
             ("npm" | "pnpm" | "yarn", "install" | "i" | "add" | "update" | "upgrade")
                 if !self.is_locked_for_node(context) =>
@@ -175,6 +178,17 @@ impl<'a> InstallCommand<'a> {
         let is_folder = |package: &&str| package.starts_with(['.', '/']) && !is_pinned(package, "==");
         (self.packages.iter().any(is_folder) || self.has_option(&["-e", "--editable"]))
             && !self.has_option(&["--no-build-isolation", "--build-constraint", "--no-index"])
+    }
+
+    /// Whether Python runs its module `build`, which installs the backend into a new environment by default.
+    fn builds_in_new_environment(&self) -> bool {
+        let is_no_isolation = |word: &&str| {
+            *word == "--no-isolation"
+                || word.strip_prefix('-').is_some_and(|flags| {
+                    flags.contains('n') && flags.chars().all(|flag| "nsvwx".contains(flag))
+                })
+        };
+        self.has_option(&["-m"]) && !self.words.iter().any(is_no_isolation)
     }
 
     fn is_locked_for_pip(&self, context: &DriftContext<'_>) -> bool {
@@ -316,14 +330,16 @@ impl<'a> InstallCommand<'a> {
 }
 
 /// The backend writes its version into the installed file `WHEEL`.
-fn pin_build_backend(context: &DriftContext<'_>) -> Option<(String, SuggestedFix)> {
+fn pin_build_backend(tool: &str, context: &DriftContext<'_>) -> Option<(String, SuggestedFix)> {
     let requirements = context.build_requirements.iter().filter_map(|text| text.split(';').next());
     let unpinned = requirements.filter(|text| !is_pinned(text, "==")).filter_map(strip_version);
     let pins: Vec<String> =
         unpinned.take(MAX_NAMED_PACKAGES).map(|name| format!("{name}==VERSION")).collect();
 
-    let detail = "pip builds the project with the newest packages that `[build-system] requires` in pyproject.toml allows";
-    (!pins.is_empty()).then(|| (detail.to_owned(), SuggestedFix::new(FixAction::PinVersion, pins.join(" "))))
+    let detail = format!(
+        "{tool} builds the project with the newest packages that `[build-system] requires` in pyproject.toml allows"
+    );
+    (!pins.is_empty()).then(|| (detail, SuggestedFix::new(FixAction::PinVersion, pins.join(" "))))
 }
 
 /// The step fails if the image has no source of Debian, instead of changing nothing.

@@ -178,6 +178,29 @@ fn constraints_do_not_pin_the_build_backend() {
 }
 
 #[test]
+fn the_module_build_of_python_installs_the_newest_backend() {
+    let requiring = |backend: &str| DriftContext {
+        build_requirements: vec![backend.to_owned()],
+        ..DriftContext::default()
+    };
+
+    for command in ["python -m build", "python3 -m build --wheel", "/venv/bin/python3.13 -I -m build -w src"]
+    {
+        assert_eq!(
+            warn_about(command, &requiring("hatchling"))[0].fix.line,
+            "hatchling==VERSION",
+            "{command}"
+        );
+        assert_eq!(warn_about(command, &requiring("hatchling==1.27.0")), [], "{command}");
+    }
+    for command in
+        ["python -m build --no-isolation", "python -m build -wn", "python build", "python setup.py build"]
+    {
+        assert_eq!(warn_about(command, &requiring("hatchling")), [], "{command}");
+    }
+}
+
+#[test]
 fn cargo_needs_a_committed_lock_file() {
     let without_lock = DriftContext::default();
     let files = [("Cargo.lock".to_owned(), String::new())].into();
