@@ -331,6 +331,11 @@ impl CliCommand for AssembleArgs {
             Err(error) if error.kind() == ErrorKind::Request && has_ambiguous_platforms => {
                 return Err(error.hint(AMBIGUOUS_PLATFORMS_HINT));
             }
+            Err(error) if error.is_not_found() && self.has_suffix_with_dash() => {
+                return Err(
+                    error.hint("`--suffix` adds the dash itself: leave it out, as in `--suffix amd64,arm64`")
+                );
+            }
             Err(error) if error.is_not_found() => {
                 return Err(self.offer_pushed_images(error, &rules, session).await);
             }
@@ -376,6 +381,18 @@ impl AssembleArgs {
         replaced.is_some_and(|replaced| self.target.tag.as_ref() == Some(&replaced.tag))
     }
 
+    fn has_suffix_with_dash(&self) -> bool {
+        flatten_lists(&self.suffixes).iter().any(|TagSuffix(suffix)| suffix.starts_with('-'))
+    }
+
+    /// Whether TARGET is one of the sources, so that each run adds to its index.
+    fn appends_to_target(&self) -> bool {
+        let Some((repository, tag)) = self.target.repository().ok().zip(self.target.tag.clone()) else {
+            return false;
+        };
+        self.sources.contains(&ImageLocation::Registry(repository.at_tag(tag)))
+    }
+
     fn to_refusal_error(
         &self,
         refusal: &AssemblyRefusal,
@@ -389,6 +406,12 @@ impl AssembleArgs {
         let may_be_image = self.has_platform_tag_as_target() && !self.sources.is_empty();
         if refusal.fault == ImageFaultCode::PlatformMissing && may_be_image {
             return error.hint(self.advise_on_order(rules, session));
+        }
+
+        let is_duplicate =
+            matches!(refusal.fault, ImageFaultCode::DuplicateDigest | ImageFaultCode::DuplicatePlatform);
+        if is_duplicate && self.appends_to_target() {
+            return error.hint("TARGET has this platform already. Instead of TARGET, name the image of each platform as a source");
         }
         error.hint(refusal.fault.hint())
     }

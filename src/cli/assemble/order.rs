@@ -14,7 +14,7 @@ use crate::cli::pushed_tags::to_candidate_tag;
 use crate::cli::session::CommandSession;
 use crate::cli::typed_command::append_command;
 use crate::cli::value_parsers::{flatten_lists, parse_image_name};
-use crate::ops::assemble::platform_tags::split_platform_tag;
+use crate::ops::assemble::platform_tags::list_platforms_in_tag;
 
 const ORDER_ADVICE: &str = "name the index first, and then its images";
 
@@ -76,9 +76,9 @@ impl AssembleArgs {
         Err(error.hint(append_command("TARGET names the repository, so leave it out in `--tag`", command)))
     }
 
-    /// Whether the tag of TARGET ends in a platform, like the tags of the images.
+    /// Whether the tag of TARGET names a platform, like the tags of the images.
     pub(super) fn has_platform_tag_as_target(&self) -> bool {
-        self.target.tag.as_ref().and_then(split_platform_tag).is_some()
+        self.target.tag.as_ref().is_some_and(|tag| !list_platforms_in_tag(tag).is_empty())
     }
 
     /// The hint for a request whose TARGET is one of the images.
@@ -101,7 +101,7 @@ impl AssembleArgs {
             named.iter().filter(is_in_store).map(|named| named.tag.clone()).filter(is_writable).collect();
         if tags.is_empty() {
             let wanted =
-                named.first().map(|first| first.tag.clone()).or_else(|| self.find_tag_before_platform());
+                named.first().map(|first| first.tag.clone()).or_else(|| self.find_tag_without_platform());
             tags.extend(wanted.as_ref().map(to_candidate_tag).filter(is_writable));
         }
 
@@ -115,8 +115,7 @@ impl AssembleArgs {
     }
 
     /// `git-5f1c2d9`, if TARGET has the tag `git-5f1c2d9-amd64`.
-    fn find_tag_before_platform(&self) -> Option<Tag> {
-        let (start, _) = split_platform_tag(self.target.tag.as_ref()?)?;
-        start.parse().ok()
+    fn find_tag_without_platform(&self) -> Option<Tag> {
+        list_platforms_in_tag(self.target.tag.as_ref()?).pop()?.rest.parse().ok()
     }
 }

@@ -17,7 +17,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::annotation;
 use quorate_types::oci::{ImageIndex, Tag, media_type};
 
-use self::platform_tags::check_platform_tags;
+use self::platform_tags::{check_platform_tags, describe_dropped_platforms};
 use self::sources::{AssembleInputs, MAX_SOURCE_IMAGES, read_sources};
 use super::attachments::attach_index_artifacts;
 use super::early_stop::{RefusalOrError, join_in_order};
@@ -92,7 +92,8 @@ async fn build_and_write_index(
     let AssembleInputs { images, artifacts, recompressed } = read_sources(registry, &request.sources).await?;
     let (mut index, sources) =
         release::assemble_release_index(&images, &request.expected, &request.annotations)?;
-    Box::pin(check_platform_tags(registry, &request, &images)).await?;
+    let mut warnings = Box::pin(check_platform_tags(registry, &request, &images)).await?;
+    warnings.extend(Box::pin(describe_dropped_platforms(registry, &request, &images)).await);
     if request.check_content {
         join_in_order(images.iter().map(|image| check_layer_content(registry, image))).await?;
     }
@@ -132,27 +133,30 @@ async fn build_and_write_index(
         recompressed,
         attachments,
         new_versions: Vec::new(),
-        warnings: Vec::new(),
+        warnings,
     };
 
     if request.dry_run {
         preview_version_tags(registry, &mut assembled, &request.tags).await;
     } else {
-        assembled.warnings = store_by_digest(registry, &at_destination, &request.store).await;
+        assembled.warnings.extend(store_by_digest(registry, &at_destination, &request.store).await);
         write_index_with_fallback(registry, &mut assembled, &request).await?;
     }
     Ok(assembled)
 }
 
-/// Finds the version tags that a real run would create. A dry run needs no access to the target, so an error is a warning.
+/// Finds the version tags that a real run would create.
 async fn preview_version_tags(registry: &Registry, assembled: &mut AssembledIndex, tags: &[CandidateTag]) {
     let ImageStore::Repository(repository) = &assembled.store else { return };
     match tag_writer::fetch_unused_version_tags(registry, repository, tags, assembled.index.digest()).await {
         Ok(versions) => assembled.new_versions = versions,
-        Err(error) => {
-            assembled.warnings.push(format!("a real run may fail: {}", error.to_string_with_causes()));
-        }
+        Err(error) => assembled.warnings.push(describe_unread_target(&error)),
     }
+}
+
+/// A dry run needs no access to the target, so an error there is a warning.
+fn describe_unread_target(error: &Error) -> String {
+    format!("a real run may fail: {}", error.to_string_with_causes())
 }
 
 /// Stores the images that the target already has by digest, so that they outlast their tags. Returns a warning for each

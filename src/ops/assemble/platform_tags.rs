@@ -1,4 +1,4 @@
-//! Protects the image of one platform, under a tag such as `git-5f1c2d9-amd64`, from an index without that platform.
+//! Finds images of platforms that a tag would lose, if an index without these platforms replaces them.
 
 use quorate_clients::registry::Registry;
 use quorate_clients::registry::tag_writer::CandidateTag;
@@ -13,6 +13,17 @@ use super::AssembleRequest;
 use super::sources::read_sources;
 use crate::ops::early_stop::RefusalOrError;
 
+const WORD_SEPARATORS: [char; 3] = ['-', '_', '.'];
+/// Names of platforms that only tags have, such as those of Docker's official images.
+const TAG_NAMES: [(&str, &str); 6] = [
+    ("arm64v8", "arm64"),
+    ("arm32v7", "armv7"),
+    ("arm32v6", "armv6"),
+    ("armhf", "armv7"),
+    ("i386", "386"),
+    ("x64", "amd64"),
+];
+
 /// The cause of a refusal: the index would replace the image of a platform that it lacks.
 #[derive(Debug, thiserror::Error)]
 #[error("`{tag}` points to the image for {platform}, and the index has no image for this platform")]
@@ -21,38 +32,89 @@ pub(crate) struct PlatformImageReplaced {
     platform: Platform,
 }
 
-/// The start of a tag, and the platform at its end under any of its names: `git-5f1c2d9-amd64`, `1.4.2_x86_64` or `amd64`.
-pub(crate) fn split_platform_tag(tag: &Tag) -> Option<(&str, Platform)> {
-    let tag = tag.as_str();
-    let splits =
-        tag.match_indices(['-', '_', '.']).filter_map(|(at, _)| tag.get(..at).zip(tag.get(at + 1..)));
-    [("", tag)].into_iter().chain(splits).find_map(|(start, ending)| {
-        NixSystem::from_any_name(ending).ok().map(|system| (start, system.platform()))
-    })
+/// A platform that a tag names.
+pub(crate) struct PlatformInTag {
+    platform: Platform,
+    /// The tag without that name.
+    pub(crate) rest: String,
 }
 
-/// Fails if a tag of the request points to the image of its platform, and `images` have none for that platform.
+/// The platforms in a tag, under any of their names: `git-5f1c2d9-amd64`, `1.4.2_x86_64` or `arm64v8-slim`.
+pub(crate) fn list_platforms_in_tag(tag: &Tag) -> Vec<PlatformInTag> {
+    let tag = tag.as_str();
+    let separators: Vec<usize> = tag.match_indices(WORD_SEPARATORS).map(|(at, _)| at).collect();
+
+    let find_platform_at = |start: usize| {
+        // The longest name comes first, because `x86_64-linux` begins with `x86_64`.
+        let mut ends = separators.iter().copied().chain([tag.len()]).rev();
+        ends.find_map(|end| {
+            let platform = parse_platform_name(tag.get(start..end)?)?;
+            let rest = [tag.get(..start.saturating_sub(1))?, tag.get(end..)?].concat();
+            Some(PlatformInTag { platform, rest: rest.trim_start_matches(WORD_SEPARATORS).to_owned() })
+        })
+    };
+    [0].into_iter().chain(separators.iter().map(|at| at + 1)).filter_map(find_platform_at).collect()
+}
+
+fn parse_platform_name(name: &str) -> Option<Platform> {
+    let usual_name = TAG_NAMES.iter().find(|(in_tag, _)| *in_tag == name).map_or(name, |(_, usual)| usual);
+    NixSystem::from_any_name(usual_name).ok().map(|system| system.platform())
+}
+
+/// Fails if a tag of the request points to the image of its platform, and `images` have none for that platform. Returns warnings.
 pub(super) async fn check_platform_tags(
     registry: &Registry,
     request: &AssembleRequest,
     images: &[SourceImage],
-) -> Result<(), Error> {
+) -> Result<Vec<String>, Error> {
+    let mut warnings = Vec::new();
     for tag in request.tags.iter().map(CandidateTag::tag) {
-        let Some((_, platform)) = split_platform_tag(tag) else { continue };
-        if has_platform(images, &platform) {
+        let mut missing: Vec<Platform> =
+            list_platforms_in_tag(tag).into_iter().map(|named| named.platform).collect();
+        missing.retain(|platform| !has_platform(images, platform));
+        if missing.is_empty() {
             continue;
         }
 
+        let tagged = match read_tagged_images(registry, &request.store, tag).await {
+            Err(error) if request.dry_run => {
+                warnings.push(super::describe_unread_target(&error));
+                continue;
+            }
+            read => read?,
+        };
         // A tag such as `without-arm64` may be meant as it is.
-        if has_platform(&read_tagged_images(registry, &request.store, tag).await?, &platform) {
+        if let Some(platform) = missing.into_iter().find(|platform| has_platform(&tagged, platform)) {
             return Err(Error::refusal(
                 "nothing was written: the index would replace the image of a platform",
             )
             .caused_by(PlatformImageReplaced { tag: tag.clone(), platform })
-            .hint("give the index a tag without a platform at its end"));
+            .hint("give the index a tag without the name of a platform"));
         }
     }
-    Ok(())
+    Ok(warnings)
+}
+
+/// A note for a request that looks like `imagetools create --append`: one image of the target's repository replaces the images
+/// of other platforms. Other requests do not pay for reading the tag.
+pub(super) async fn describe_dropped_platforms(
+    registry: &Registry,
+    request: &AssembleRequest,
+    images: &[SourceImage],
+) -> Option<String> {
+    let ([image], None) = (images, &request.expected.platforms) else { return None };
+    let tag = request.tags.first().filter(|_| image.place.store() == request.store)?.tag();
+
+    let tagged = read_tagged_images(registry, &request.store, tag).await.ok()?;
+    let dropped: Vec<String> = (tagged.iter().filter(|old| old.platform() != image.platform()))
+        .map(|old| format!("{} ({}@{})", old.platform(), request.store, old.manifest.digest()))
+        .collect();
+    (!dropped.is_empty()).then(|| {
+        format!(
+            "the new index under `{tag}` lacks {}. `assemble` does not append: name the images of all platforms",
+            dropped.join(", ")
+        )
+    })
 }
 
 fn has_platform(images: &[SourceImage], platform: &Platform) -> bool {

@@ -1,5 +1,6 @@
 //! `assemble` in the form of `docker buildx imagetools create`, which names the index with `--tag`.
 
+use quorate_bed::{Fault, Registry, RegistryOptions};
 use quorate_support::{ProgramOutput, TestEnv};
 
 /// A registry with the images `git-a-amd64` and `git-a-arm64`.
@@ -62,7 +63,7 @@ fn a_target_that_may_be_the_index_gets_both_corrections() {
 #[test]
 fn the_image_of_a_platform_is_kept_under_each_form_of_its_tag() {
     let env = start_with_images();
-    for tag in ["amd64", "b-x86_64", "b_amd64", "b-x86_64-linux"] {
+    for tag in ["amd64", "b-x86_64", "b_amd64", "b-x86_64-linux", "amd64-b", "b-amd64-slim", "b-x64"] {
         let image = env.push(tag, "amd64", "hello");
         for arguments in ["APP:TAG APP:git-a-arm64", "APP:git-b APP:git-a-arm64 --tag TAG --dry-run"] {
             assemble(&env, &arguments.replace("TAG", tag)).exits(1).notes("the image for linux/amd64");
@@ -101,4 +102,50 @@ fn a_dry_run_warns_about_a_new_version_tag() {
     let repeated = assemble(&env, &format!("{version} --dry-run")).exits(0).stderr;
     assert!(!repeated.contains("quorum"), "{repeated}");
     assemble(&env, &format!("{version} --commit-time 5 --dry-run")).exits(0).notes("a real run may fail");
+}
+
+#[test]
+fn the_printed_command_has_the_tag_without_its_platform() {
+    let env = start_with_images();
+    for (tag, index) in [("arm64-b", "b"), ("c-arm64v8", "c"), ("d-aarch64-linux-slim", "d-slim")] {
+        let image = env.push(tag, "arm64", "hello");
+        assemble(&env, &format!("--tag all APP:{tag} APP:git-a-amd64")).exits(1);
+
+        let stop = assemble(&env, &format!("APP:{tag} APP:git-a-amd64")).exits(1).stderr;
+        assemble(&env, stop.lines().last().unwrap().strip_prefix("quorate assemble ").expect(&stop)).exits(0);
+        assert!(env.tag_digest(index).is_some(), "{stop}");
+        assert_eq!(env.tag_digest(tag), Some(image.manifest_digest));
+    }
+}
+
+#[test]
+fn a_dry_run_needs_no_access_to_its_target() {
+    let env = start_with_images();
+    let closed = Registry::start(RegistryOptions::default());
+    closed.add_fault(Fault::status(403));
+
+    let request = format!("{}/app:pr-386 APP:git-a-amd64 APP:git-a-arm64", closed.host());
+    assemble(&env, &format!("{request} --dry-run")).exits(0).notes("a real run may fail");
+    assert_ne!(assemble(&env, &request).code, 0);
+}
+
+#[test]
+fn an_attempt_to_append_names_the_platforms_that_are_lost() {
+    let env = start_with_images();
+    let first = assemble(&env, "APP:git-a APP:git-a-amd64").exits(0).stderr;
+    assert!(!first.contains("lacks"), "{first}");
+
+    let amd64 = env.tag_digest("git-a-amd64").unwrap();
+    assemble(&env, "APP:git-a APP:git-a-arm64").exits(0).notes("lacks linux/amd64").notes(&amd64);
+
+    let append = "APP:git-a APP:git-a APP:git-a-amd64";
+    assemble(&env, append).exits(0);
+    assemble(&env, append).exits(1).notes("duplicate-digest").notes("Instead of TARGET");
+}
+
+#[test]
+fn a_suffix_with_a_dash_is_explained() {
+    let env = start_with_images();
+    assemble(&env, "APP:git-a --suffix=-amd64,-arm64").exits(2).notes("adds the dash itself");
+    assemble(&env, "APP:git-a --suffix=amd64,arm64").exits(0);
 }
