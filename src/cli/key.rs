@@ -17,6 +17,8 @@ use super::session::CommandSession;
 use super::signing::DEFAULT_PASSPHRASE_VARIABLE;
 
 /// Create a builder's key, or print its public key
+///
+/// To revoke a stolen key, set `revoked = "compromised"` on it in the policy.
 #[derive(Args)]
 pub(super) struct KeyArgs {
     #[command(subcommand)]

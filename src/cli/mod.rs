@@ -42,6 +42,7 @@ mod status;
 pub(crate) mod timeouts;
 mod trust;
 mod typed_command;
+mod usage_tips;
 mod value_parsers;
 mod verify;
 mod vote_signer;

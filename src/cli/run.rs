@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::FromArgMatches as _;
-use clap::error::{ContextKind, ContextValue};
+use clap::error::ContextKind;
 use quorate_report::UndecidedReport;
 use quorate_system::ci;
 use quorate_system::ci::CiOutput;
@@ -18,24 +18,13 @@ use super::command::{CommandOutput, RunSettings};
 use super::output::ReportOutputs;
 use super::session::CommandSession;
 use super::typed_command::TypedCommand;
+use super::usage_tips::improve_tips;
 use super::{AnyCommand, Cli, former_names, node};
 use crate::terminal::progress::clear_progress;
 use crate::terminal::{ColorChoice, Printer, fit_reports_to_stdout};
 
 /// The process ends this long after its time limit. Requests end first, with a more precise error.
 const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(2);
-
-/// Tasks that have no command of their name, each with the command that does it, and what to know before running it.
-const COMMANDS_FOR_TASKS: [(&str, &str, Option<&str>); 4] = [
-    ("vote", "quorate attest IMAGE", None),
-    ("sign", "quorate attest IMAGE", None),
-    (
-        "rollback",
-        "quorate promote IMAGE:VERSION --allow-rollback",
-        Some("it also moves `latest`: try `--dry-run` first, and add `--tag 1.4` for an older line"),
-    ),
-    ("withdraw", "quorate policy withdraw IMAGE", None),
-];
 
 /// Runs the command line and returns the exit code.
 pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
@@ -118,7 +107,7 @@ fn parse_arguments(
             return error.print().map_or(to_exit_code(ErrorKind::Undecided), |()| ExitCode::SUCCESS);
         }
 
-        let error = hide_login(suggest_status(suggest_command_for_task(error)));
+        let error = hide_login(improve_tips(error));
         print_argument_error(&error);
         if is_from_containerd {
             // containerd only reads stdout.
@@ -127,34 +116,6 @@ fn parse_arguments(
         }
         to_exit_code(ErrorKind::Request)
     })
-}
-
-/// Adds a tip to the error about a command such as `quorate vote`.
-fn suggest_command_for_task(mut error: clap::Error) -> clap::Error {
-    let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand) else { return error };
-    let Some((task, command, caution)) = COMMANDS_FOR_TASKS.into_iter().find(|(task, ..)| task == word)
-    else {
-        return error;
-    };
-
-    error.remove(ContextKind::SuggestedSubcommand);
-    let mut tips = vec![format!("for '{task}', use: {command}").into()];
-    tips.extend(caution.map(Into::into));
-    error.insert(ContextKind::Suggested, ContextValue::StyledStrs(tips));
-    error
-}
-
-/// Adds a tip to the error about a `promote` without an image.
-fn suggest_status(mut error: clap::Error) -> clap::Error {
-    let mentions = |kind, text| error.get(kind).is_some_and(|value| value.to_string().contains(text));
-    if error.kind() == clap::error::ErrorKind::MissingRequiredArgument
-        && mentions(ContextKind::InvalidArg, "<IMAGE>")
-        && mentions(ContextKind::Usage, " promote")
-    {
-        let tip = "`quorate status` lists the candidates, and prints the command for the next one";
-        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
-    }
-    error
 }
 
 /// Replaces the error about a value of `--creds`, which repeats the value. Other tools take `user:password` there.

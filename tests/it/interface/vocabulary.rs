@@ -168,6 +168,26 @@ fn a_task_that_is_no_command_names_its_command() {
         env.quorate(&["-q", task, "registry.example/app:1"]).exits(2).notes(command);
     }
     env.quorate(&["verfy"]).exits(2).notes("'verify'");
+
+    let in_group = env.quorate(&["key", "create"]).exits(2).stderr;
+    assert!(!in_group.contains("assemble"), "{in_group}");
+    assert!(env.quorate(&["key", "--help"]).exits(0).stdout.contains("revoked = "));
+}
+
+#[test]
+fn an_unknown_option_is_not_offered_as_a_value() {
+    let env = TestEnv::start();
+    let image = env.reference("git-1");
+    for (arguments, tip) in [
+        (["assemble", "-t", &image], Some("name the index first")),
+        (["promote", &image, "--force"], Some("`--allow-rollback`")),
+        (["promote", &image, "--dry-rnu"], Some("'--dry-run'")),
+        (["promote", &image, "-x"], None),
+    ] {
+        let error = env.quorate(&arguments).exits(2).stderr;
+        assert_eq!(error.matches("tip:").count(), usize::from(tip.is_some()), "{error}");
+        assert!(tip.is_none_or(|tip| error.contains(tip)) && !error.contains("as a value"), "{error}");
+    }
 }
 
 #[test]
