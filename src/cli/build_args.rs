@@ -144,7 +144,7 @@ impl BuildArgs {
         let derived: Vec<String> =
             values.into_iter().filter_map(|(name, value)| Some(format!("{name} {}", value?))).collect();
         if !derived.is_empty() {
-            printer.print_message(&format!("note: using {}", to_printable_line(&derived.join(", "))));
+            printer.print_note(&format!("using {}", to_printable_line(&derived.join(", "))));
         }
     }
 }

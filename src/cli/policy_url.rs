@@ -21,7 +21,13 @@ pub(super) fn refuse_policy_url(path: &Path, typed: &TypedCommand) -> Result<(),
     }
 
     let file = format_path(&find_unused_file_name());
-    let download = format!("curl -fsSL -o {file} {}", quote_for_shell(to_download_url(url).as_str()));
+    let download_url = to_download_url(url.clone());
+    let download = format!("curl -fsSL -o {file} {}", quote_for_shell(download_url.as_str()));
+    let omission = if download_url.query_pairs().count() < url.query_pairs().count() {
+        ". If the server needs the rest of your query, such as a token, add it again"
+    } else {
+        ""
+    };
     let with_file = if typed.list_values(&["--policy"]).contains(&text) {
         typed.with_replaced_option("--policy", Some(&file))
     } else {
@@ -30,7 +36,7 @@ pub(super) fn refuse_policy_url(path: &Path, typed: &TypedCommand) -> Result<(),
 
     let commands = [download].into_iter().chain(with_file).collect::<Vec<_>>().join("\n");
     Err(Error::invalid_request("the policy must be a file, not a URL")
-        .hint(format!("download the policy, review it, and name the file instead:\n{commands}")))
+        .hint(format!("download the policy, review it, and name the file instead{omission}:\n{commands}")))
 }
 
 /// A name in the current folder under which a download overwrites nothing.
@@ -47,11 +53,16 @@ fn find_unused_file_name() -> PathBuf {
     file
 }
 
-/// The address of the file's content, without a login. People copy the address of the page on which a forge shows a file.
+/// The address of the file's content, without secrets. People copy the address of the page on which a forge shows a file.
 fn to_download_url(mut url: Url) -> Url {
     let _ = url.set_username("");
     let _ = url.set_password(None);
     url.set_fragment(None);
+
+    // A query can have a token under any name. In the APIs of forges, `ref` selects the branch.
+    let branch = url.query().and_then(|query| query.split('&').find(|pair| pair.starts_with("ref=")));
+    let branch = branch.map(str::to_owned);
+    url.set_query(branch.as_deref());
 
     let segments: Vec<&str> = url.path().split('/').collect();
     let path = match segments.as_slice() {
@@ -79,7 +90,8 @@ mod tests {
             ("https://github.com/a/b/blob/main/q.toml#L1", "https://github.com/a/b/raw/main/q.toml"),
             ("https://gitlab.com/a/b/c/-/blob/main/q.toml", "https://gitlab.com/a/b/c/-/raw/main/q.toml"),
             ("https://f.example/a/b/src/branch/main/q.toml", "https://f.example/a/b/raw/branch/main/q.toml"),
-            ("https://user:secret@f.example/a/b/blob/q.toml?v=1", "https://f.example/a/b/blob/q.toml?v=1"),
+            ("https://user:secret@f.example/a/b/blob/q.toml?v=1", "https://f.example/a/b/blob/q.toml"),
+            ("https://f.example/raw?private_token=secret&ref=main", "https://f.example/raw?ref=main"),
         ] {
             assert_eq!(to_download_url(typed.parse().unwrap()).as_str(), download);
         }

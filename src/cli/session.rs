@@ -21,6 +21,7 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::policy::Policy;
 use quorate_verify::policy::advice::list_load_warnings;
 
+use super::former_names::is_variable_set;
 use super::new_policy_hint::{find_key_file, format_new_policy_commands};
 use super::option_files::format_path;
 use super::policy_url::refuse_policy_url;
@@ -99,7 +100,7 @@ pub(super) struct CommandSession {
 impl CommandSession {
     /// Prints a note now. Notes on the result belong to [`CommandOutput`](super::command::CommandOutput).
     pub(super) fn print_note(&self, text: &str) {
-        self.printer.print_message(&format!("note: {text}"));
+        self.printer.print_note(text);
     }
 
     pub(super) fn warn(&self, text: &str) {
@@ -124,17 +125,9 @@ impl CommandSession {
     pub(super) fn read_policy(&self, path: &Path) -> Result<Policy, Error> {
         refuse_policy_url(path, &self.typed)?;
 
-        // `>` empties the file: after a `policy new` that fails, or if it was typed instead of `>>`.
         if path.metadata().is_ok_and(|file| file.is_file() && file.len() == 0) {
-            let commands = format_new_policy_commands(Some(path), self.repository.as_ref());
-            let file = quote_for_shell(&format_path(path));
-            let hint = format!(
-                "if `>` has overwritten a policy, restore it with `git restore {file}`, and add lines with `>>`. For a \
-                 first policy:\n{commands}"
-            );
-            return Err(
-                Error::invalid_request(format!("the policy `{}` is empty", path.display())).hint(hint)
-            );
+            let error = Error::invalid_request(format!("the policy `{}` is empty", path.display()));
+            return Err(error.hint(self.advise_on_empty_policy(path)));
         }
 
         let policy = files::read_policy(path)?;
@@ -142,6 +135,24 @@ impl CommandSession {
             self.warn(&to_printable_line(&warning));
         }
         Ok(policy)
+    }
+
+    /// `>` empties a file: after a download or a `policy new` that fails, or if it was typed instead of `>>`.
+    fn advise_on_empty_policy(&self, path: &Path) -> String {
+        let file = quote_for_shell(&format_path(path));
+        let restore = format!(
+            "`>` has overwritten a policy, restore it with `git restore {file}`, and add lines with `>>`"
+        );
+
+        // People who only check an image name its policy, and need no keys.
+        if is_variable_set("QUORATE_POLICY") || !self.typed.list_values(&["--policy"]).is_empty() {
+            return format!(
+                "if you have downloaded it, download the raw file again, with `curl -fsSL`. If {restore}. `quorate policy new` \
+                 prints a first policy"
+            );
+        }
+        let commands = format_new_policy_commands(Some(path), self.repository.as_ref());
+        format!("if {restore}. For a first policy:\n{commands}")
     }
 
     /// The hosts of `--plain-http`.
@@ -226,7 +237,7 @@ impl CommandSession {
         let http = self.http_client_with(default_timeout, ca_file)?;
         let registry = Registry::with_client(http, credentials, flatten_lists(&self.options.token_realm));
         let printer = self.printer;
-        Ok(registry.with_notes(move |note| printer.print_message(&format!("note: {note}"))))
+        Ok(registry.with_notes(move |note| printer.print_note(note)))
     }
 }
 

@@ -123,9 +123,14 @@ impl Printer {
         }
     }
 
+    /// Prints a note, unless the printer is quiet.
+    pub(crate) fn print_note(self, text: &str) {
+        self.print_message(&format!("note: {}", self.wrap_after("note: ", text)));
+    }
+
     /// Prints a warning, also if the printer is quiet: a job that hides its progress must still learn of a risk.
     pub(crate) fn print_warning(self, text: &str) {
-        write_stderr(&self.neutralize_in_ci(&format!("warning: {text}")));
+        write_stderr(&self.neutralize_in_ci(&format!("warning: {}", self.wrap_after("warning: ", text))));
     }
 
     /// Asks a question and waits for a line of input; `None` at the end of the input. Only call this if
@@ -154,15 +159,19 @@ impl Printer {
         if self.ci { None } else { width::terminal_columns(std::io::stderr()) }
     }
 
+    /// A message that follows `label`, broken between words to fit the terminal.
+    fn wrap_after(self, label: &str, message: &str) -> String {
+        match self.message_columns() {
+            Some(columns) => width::wrap_first_line(message, label.len(), columns),
+            None => message.to_owned(),
+        }
+    }
+
     /// Prints an error, its causes and the hint.
     pub fn print_error(&self, error: &Error) {
         let label =
             TextStyle { color: self.color_stderr }.apply(AnsiColor::Red.on_default().bold(), "error:");
-        let columns = self.message_columns();
-        let wrap_after = |label: &str, message: &str| {
-            let message = strip_hidden_chars(message);
-            columns.map(|columns| width::wrap_first_line(&message, label.len(), columns)).unwrap_or(message)
-        };
+        let wrap_after = |label: &str, message: &str| self.wrap_after(label, &strip_hidden_chars(message));
 
         let mut text = format!("{label} {}", wrap_after("error: ", &error.to_string()));
         for cause in error.causes() {

@@ -115,6 +115,29 @@ fn a_url_as_policy_leads_to_a_download_that_overwrites_nothing() {
     verify(&url).notes("-o quorate-2.toml ").notes("--policy quorate-2.toml");
     let with_login = verify(&url.replace("://", "://me:s3cret@")).notes(&url).stderr;
     assert!(!with_login.contains("s3cret"), "{with_login}");
+
+    let with_token = verify(&format!("'{url}?private_token=s3cret'")).notes("add it again").stderr;
+    assert!(with_token.contains(&format!("{url}\n")) && !with_token.contains("s3cret"), "{with_token}");
+}
+
+#[test]
+fn a_download_that_is_not_the_policy_is_named_in_a_few_lines() {
+    let env = TestEnv::start();
+    let long_line = "word ".repeat(40_000);
+    let page = format!("\n<!DOCTYPE html><html>{long_line}</html>");
+    for (content, name, advice) in [
+        (page.as_str(), "a web page", "the raw file"),
+        ("version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 9\n", "git-lfs", "git lfs pull"),
+        ("404: Not Found", "the error of a server", "the raw file"),
+        (r#"{"message":"404 Project Not Found"}"#, "JSON", "the raw file"),
+        ("", "is empty", "the raw file"),
+        (&long_line, "line 1", "correct the policy"),
+    ] {
+        env.write("download.toml", content);
+        let run = env.quorate(&["verify", &env.reference("1.4.2"), "--policy", "download.toml"]);
+        let error = run.exits(2).fails_with(name).notes(advice).stderr;
+        assert!(error.len() < 500 && !error.contains("key generate"), "{error}");
+    }
 }
 
 #[test]

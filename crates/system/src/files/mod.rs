@@ -9,8 +9,7 @@ mod unwritable;
 use std::fs::File;
 use std::io::ErrorKind::{NotFound, PermissionDenied, ReadOnlyFilesystem, ResourceBusy};
 use std::io::{Read as _, Write as _};
-#[cfg(unix)]
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -110,6 +109,11 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
             .caused_by(error)
             .hint("name the policy with `--policy FILE`, or with the variable QUORATE_POLICY")
     })?;
+    if let Some((content, hint)) = recognize_wrong_download(&bytes) {
+        return Err(
+            Error::invalid_request(format!("`{shown_path}` is not a policy, but {content}")).hint(hint)
+        );
+    }
     let text = String::from_utf8(bytes).map_err(|error| {
         Error::invalid_request(format!("the policy `{shown_path}` is not UTF-8")).caused_by(error)
     })?;
@@ -144,6 +148,25 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
             .caused_by(error)
             .hint(format!("{remedy}, then check it with `{check}`"))
     })
+}
+
+/// What a server has sent instead of a policy, and the next step. No policy begins like these files.
+fn recognize_wrong_download(bytes: &[u8]) -> Option<(&'static str, &'static str)> {
+    const USE_RAW_FILE: &str = "download the raw file, with `curl -fsSL`. On a forge, the button \"Raw\" has its address. \
+        A private project also needs a login";
+    const USE_LFS: &str =
+        "in a checkout, run `git lfs pull`. On a forge, use the button that downloads the file";
+
+    let start = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes).trim_ascii_start();
+    match start {
+        [b'<', b'!' | b'?' | b'h' | b'H', ..] => Some(("a web page", USE_RAW_FILE)),
+        [b'{', ..] => Some(("JSON, such as the response of an API", USE_RAW_FILE)),
+        [b'4' | b'5', b'0'..=b'9', b'0'..=b'9', b':' | b' ', ..] => {
+            Some(("the error of a server", USE_RAW_FILE))
+        }
+        _ if start.starts_with(b"version https://git-lfs.") => Some(("a pointer of git-lfs", USE_LFS)),
+        _ => None,
+    }
 }
 
 /// Reads the file of a cluster that uses `policy`.
@@ -277,17 +300,8 @@ pub fn read_pack(path: &Path) -> Result<ImageParts, Error> {
 /// # Errors
 /// When the file exists already, or cannot be written.
 pub fn write_new_file(path: &Path, bytes: &[u8], is_secret: bool) -> std::io::Result<()> {
-    let mut options = std::fs::OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    {
-        use std::os::unix::fs::OpenOptionsExt as _;
-        options.mode(if is_secret { 0o600 } else { 0o644 });
-    }
-    #[cfg(not(unix))]
-    let _ = is_secret;
-
-    let mut file = options.open(path)?;
+    let mode = if is_secret { 0o600 } else { 0o644 };
+    let mut file = File::options().write(true).create_new(true).mode(mode).open(path)?;
     file.write_all(bytes).and_then(|()| file.sync_all()).inspect_err(|_| {
         // A full disk leaves an incomplete file, which would stop the next run.
         let _ = std::fs::remove_file(path);
@@ -332,7 +346,6 @@ pub fn replace_atomically(
 ) -> std::io::Result<()> {
     let mut temporary = create_temporary_file_in(parent_folder(path))?;
     if let Ok(existing) = std::fs::metadata(path) {
-        #[cfg(unix)]
         std::os::unix::fs::fchown(temporary.as_file(), Some(existing.uid()), Some(existing.gid()))?;
         temporary.as_file().set_permissions(existing.permissions())?;
     }
@@ -346,12 +359,11 @@ pub fn replace_atomically(
 /// A temporary file with the permissions that the umask allows. It is deleted unless it is renamed.
 fn create_temporary_file_in(folder: &Path) -> std::io::Result<NamedTempFile> {
     let mut builder = tempfile::Builder::new();
-    #[cfg(unix)]
     builder.permissions(std::fs::Permissions::from_mode(0o666));
     builder.prefix(".part-").tempfile_in(folder)
 }
 
-#[cfg(all(test, unix))]
+#[cfg(test)]
 mod tests {
     use super::*;
 

@@ -34,17 +34,21 @@ pub fn line_at_offset(text: &str, offset: usize) -> Option<usize> {
 /// When the text is not TOML, or does not have the fields of `T`.
 pub fn parse_toml<T: serde::de::DeserializeOwned>(text: &str) -> Result<T, PolicyError> {
     toml::from_str(text).map_err(|error| {
-        let own_error = find_invisible_character(text).or_else(|| describe_without_url(text, &error));
+        let own_error = find_invisible_character(text).or_else(|| describe_without_line(text, &error));
         own_error.unwrap_or(PolicyError::Toml(error))
     })
 }
 
-/// The error for a line with a URL. The usual error quotes its line, and the address of an RPC endpoint may contain an API key.
-fn describe_without_url(text: &str, error: &toml::de::Error) -> Option<PolicyError> {
+/// The error for a long line, or a line with a URL. The usual error quotes its line, and the address of an RPC endpoint may
+/// contain an API key.
+fn describe_without_line(text: &str, error: &toml::de::Error) -> Option<PolicyError> {
+    const MAX_QUOTED_LINE_BYTES: usize = 500;
+
     // An error at the end of the file quotes the last line.
     let offset = error.span()?.start.min(text.trim_end_matches('\n').len());
     let number = line_at_offset(text, offset)?;
-    if !text.lines().nth(number - 1)?.contains("://") {
+    let line = text.lines().nth(number - 1)?;
+    if line.len() <= MAX_QUOTED_LINE_BYTES && !line.contains("://") {
         return None;
     }
 
@@ -139,6 +143,15 @@ mod tests {
                 "{error}"
             );
         }
+    }
+
+    #[test]
+    fn a_long_line_is_not_quoted() {
+        let is_quoted = |bytes: usize| {
+            let line = format!("a b {}", "c".repeat(bytes - 4));
+            parse_toml::<serde::de::IgnoredAny>(&line).unwrap_err().to_string().contains("ccc")
+        };
+        assert!(is_quoted(500) && !is_quoted(501));
     }
 
     #[test]
