@@ -494,8 +494,15 @@ fn to_audit_error(audit: &AuditResult, exempt: PrintedCommand, session: &Command
     let message = format!("{count} of {} images would not run", audit.images.len());
 
     Some(match (worst.answer, worst.judged_name()) {
-        (AdmissionDecision::Undecided(kind), _) => Error::new(kind, message)
-            .hint("the output has the error of each image; the other results are valid"),
+        (AdmissionDecision::Undecided(kind), _) => {
+            let remedy = audit.judged.iter().find_map(|(image, result)| {
+                Some(format!(". For `{image}`: {}", result.as_ref().err()?.hint_text()?))
+            });
+            Error::new(kind, message).hint(format!(
+                "the output has the error of each image; the other results are valid{}",
+                remedy.unwrap_or_default()
+            ))
+        }
         (AdmissionDecision::Uncovered, _) => Error::refusal(message).hint_with_command(
             "with the same input, this command prints an exemption for each repository without a rule:\n",
             exempt,

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem};
+use quorate_types::reason::BuildMismatchCode;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{CommitHash, Signer, Statement, StatementClaim};
 use serde::Serialize;
@@ -156,8 +157,15 @@ fn render_build_outcome(report: &AttestOutcome) -> String {
 
 fn render_mismatch(mismatch: &BuildMismatch) -> String {
     let mut text = String::new();
-    let line = format!("{}: {}", mismatch.reason, to_printable_line(&mismatch.detail));
-    push_wrapped_line(&mut text, "✗ ", 2, &shorten_digests(&line));
+    // The detail of conflicting votes has a line for each result. Other details may quote the registry.
+    let line_count = if mismatch.reason == BuildMismatchCode::Equivocation.code() { 3 } else { 1 };
+    let mut lines =
+        mismatch.detail.splitn(line_count, '\n').map(|line| shorten_digests(&to_printable_line(line)));
+    let headline = format!("{}: {}", mismatch.reason, lines.next().unwrap_or_default());
+    push_wrapped_line(&mut text, "✗ ", 2, &headline);
+    for line in lines {
+        push_wrapped_line(&mut text, "  ", 8, line.trim_start());
+    }
 
     let _ = writeln!(text, "  platform {}", mismatch.system.platform());
     let _ = writeln!(text, "  pushed {}", mismatch.manifest);

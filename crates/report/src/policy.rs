@@ -47,12 +47,9 @@ pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule], now: Timestamp)
     render_release_logs(&mut text, policy);
 
     for waiver in policy.waivers() {
-        let line = format!(
-            "waived until {}: {}: {}",
-            waiver.until,
-            format_short_digest(waiver.statement),
-            waiver.reason
-        );
+        let state = if now < waiver.until { "waived until" } else { "waiver expired on" };
+        let line =
+            format!("{state} {}: {}: {}", waiver.until, format_short_digest(waiver.statement), waiver.reason);
         push_wrapped_line(&mut text, "", 2, &to_printable_line(&line));
     }
 

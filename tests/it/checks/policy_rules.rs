@@ -51,8 +51,11 @@ fn a_dissent_is_waived_by_the_digest_that_verify_prints() {
     assert_eq!(verify(&env, &release.reference, 1)["verdict"], "dissent", "of another statement");
     write_policy(&env, "", ("basement", ""), &waiver(statement, "2020-01-01T00:00:00Z"));
     assert_eq!(verify(&env, &release.reference, 1)["verdict"], "dissent", "the waiver is over");
+    let list_rules = || env.quorate(&["policy", "check"]).exits(0).stdout;
+    assert!(list_rules().contains("\nwaiver expired on 2020"));
 
     write_policy(&env, "", ("basement", ""), &waiver(statement, "2100-01-01T00:00:00Z"));
+    assert!(list_rules().contains("\nwaived until 2100"));
     let moved = env.quorate(&promote).exits(0).json();
     assert_eq!(describe_cell(&moved, LINUX_AMD64, "basement"), "waived waived");
     assert_eq!(moved["waived"][0]["statement"], statement);

@@ -525,3 +525,13 @@ fn a_note_explains_images_that_only_replica_sets_use() {
     assert!(has_note(&["ReplicaSet"]));
     assert!(!has_note(&["ReplicaSet", "Deployment"]));
 }
+
+#[test]
+fn the_hint_for_an_unreadable_image_is_kept() {
+    let env = TestEnv::start();
+    let image = env.approved_release("git-1", "1").reference;
+    let pods = pod_list(&[pod("a", &image, "")]);
+
+    audit_stdin(&env, &pods, &["--tls", &env.host()]).exits(3).notes(&format!("--plain-http {}", env.host()));
+    audit_stdin(&env, &pods, &[]).exits(0);
+}

@@ -115,7 +115,9 @@ fn a_dissent_needs_no_target_and_no_listed_source() {
     assert!(explained.contains("image of basement") && !explained.contains("another release"), "{explained}");
 
     // A vote for one target would conflict with this dissent.
-    env.attest(&release, "basement", ARM64.1, &["--target", "app"]).exits(1).notes("(equivocation)");
+    let conflict = env.attest(&release, "basement", ARM64.1, &["--target", "app"]).exits(1);
+    let report = conflict.notes("(equivocation)").stdout;
+    assert!(report.contains("\n  then: narHash") && report.contains("\n  now:"), "{report}");
 }
 
 #[test]
