@@ -25,6 +25,9 @@ const VERSION_TAGS_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The digest of an index or image, and the configuration digest of each image in it.
 ///
+/// If an image is deleted, or has no configuration, the list has the digest of the reference instead. A policy accepts that
+/// digest too.
+///
 /// # Errors
 /// If the registry could not be read, or the reference is not an image.
 pub async fn fetch_config_digests(
@@ -36,10 +39,14 @@ pub async fn fetch_config_digests(
         |what: Digest| Error::invalid_request(format!("`{}@{what}` is not an image", image.repository));
     let digest = raw_manifest.digest;
 
-    if !media_type::is_index(&raw_manifest.media_type) {
+    if media_type::is_manifest(&raw_manifest.media_type) {
         let manifest =
             Manifest::parse(raw_manifest.bytes).map_err(|error| malformed(digest).caused_by(error))?;
         return Ok((digest, vec![(None, manifest.config.digest)]));
+    }
+    // Docker's schema 1 has no configuration.
+    if !media_type::is_index(&raw_manifest.media_type) {
+        return Ok((digest, vec![(None, digest)]));
     }
 
     let index = ImageIndex::parse(raw_manifest.bytes).map_err(|error| malformed(digest).caused_by(error))?;
@@ -48,14 +55,17 @@ pub async fn fetch_config_digests(
     let images = index.manifests.iter().filter(|child| child.platform.is_some()).take(MAX_INDEX_MANIFESTS);
 
     let reads = images.map(async |child: &Descriptor| {
-        let raw = images::fetch_stored_manifest(registry, &store, child.digest).await?;
-        let raw =
-            raw.ok_or_else(|| images::missing_image_error(&image.repository.at_digest(child.digest)))?;
+        let Some(raw) = images::fetch_stored_manifest(registry, &store, child.digest).await? else {
+            return Ok(None);
+        };
         let manifest =
             Manifest::parse(raw.bytes).map_err(|error| malformed(child.digest).caused_by(error))?;
-        Ok::<_, Error>((child.platform.clone(), manifest.config.digest))
+        Ok::<_, Error>(Some((child.platform.clone(), manifest.config.digest)))
     });
-    Ok((digest, try_join_all(reads).await?))
+
+    let configs = try_join_all(reads).await?;
+    let index_entry = configs.contains(&None).then_some((None, digest));
+    Ok((digest, configs.into_iter().flatten().chain(index_entry).collect()))
 }
 
 /// The highest version tags in `tags` that name one of the `images`. Tags that cannot be read are left out.

@@ -54,7 +54,7 @@ impl PromotionAdvisor<'_> {
 
     /// A release that is in the log can need a further entry, for another quorum or git ref. Without the key, `promote`
     /// would move its tags all the same, and the log would not protect them.
-    fn complete(&self, promote: PrintedCommand) -> PrintedCommand {
+    pub(crate) fn complete(&self, promote: PrintedCommand) -> PrintedCommand {
         let has_logs = !self.policy.release_logs_for(self.repository).is_empty();
         let keys = if has_logs { self.user_options.log_keys() } else { &[] };
         self.user_options.complete(promote.with_options("--release-log-key", keys))

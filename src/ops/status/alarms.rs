@@ -1,222 +1,263 @@
-//! How each alarm ends, unless the next command ends it.
+//! The remedies for alarms. `Alarm::choose_remedies` decides them: this file gives it the rows, and words its steps.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::TagAction;
-use quorate_report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus, RowTag};
-use quorate_types::oci::{Digest, Repository, Tag};
-use quorate_types::reason::Reason;
+use quorate_report::status::{Promotion, ReleaseRow, Remedy, RepositoryStatus, RowTag};
+use quorate_types::oci::{Repository, Tag};
 use quorate_verify::policy::TagKind;
-use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::alarms::{Alarm, AlarmRemedy, Successor};
 use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
 
 use super::StatusRun;
-use super::next_step::{format_tag_list, to_verify_command};
-
-/// The steps that can end an alarm, in the order of the report. A vote comes first, because it loses nothing.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum AlarmEnd {
-    Vote,
-    /// A vote that gives a withdrawn release the quorum for its version.
-    VoteForWithdrawn,
-    SettleDispute,
-    WithdrawByDigest,
-    /// The check has another reason, such as a missing entry in a release log.
-    ReadRefusal,
-    /// A tag such as `latest` has no approved release to return to.
-    NextRelease,
-    /// The image needs another tag before it loses this one.
-    KeepImage,
-    RemoveTag,
-}
+use super::next_step::{ApprovedReleases, format_tag_list, to_verify_command};
 
 /// A tag with an alarm, and its row.
-type Alarm<'a> = (&'a ReleaseRow, &'a Tag);
+type AlarmedTag<'a> = (&'a ReleaseRow, &'a RowTag);
+
+/// The alarms that share a remedy.
+struct RemedyText<'a, 'r> {
+    run: &'a StatusRun<'r>,
+    status: &'a RepositoryStatus,
+    approved: &'a ApprovedReleases,
+    /// The repository from which `publish` copies.
+    build: Option<&'a Repository>,
+    alarms: &'a [AlarmedTag<'a>],
+    /// The alarm that the command is for: if possible, a version tag.
+    row: &'a ReleaseRow,
+    tag: &'a RowTag,
+}
 
 impl StatusRun<'_> {
-    pub(super) fn list_ends_of_alarms(
+    pub(super) fn list_alarm_remedies(
         &self,
         status: &RepositoryStatus,
+        approved: &ApprovedReleases,
         build: Option<&Repository>,
     ) -> Vec<Remedy> {
-        let mut remedies = Vec::new();
-        let mut rollbacks: BTreeMap<String, Vec<Tag>> = BTreeMap::new();
-        let mut by_end: BTreeMap<AlarmEnd, Vec<Alarm<'_>>> = BTreeMap::new();
-        let endangered = list_endangered_images(status);
-
+        let mut by_remedy: BTreeMap<_, Vec<AlarmedTag<'_>>> = BTreeMap::new();
         for (row, tag) in list_alarms(status) {
+            let Some(check) = &tag.check else { continue };
             let plans: Vec<_> = list_plans_for_tag(status, &tag.name).collect();
-            let is_immutable = tag.kind == Some(TagKind::Immutable);
-            // A corrected git tag gives the version of a withdrawn commit to another image.
-            let is_replaced = row.state == ReleaseState::Withdrawn && !row.is_withdrawn_by_digest;
+            let rows_of_image = status.rows.iter().filter(|other| other.digest == row.digest);
+            let alarm = Alarm {
+                tag: check,
+                successor: find_successor(&plans),
+                has_votes: row.has_votes,
+                is_promotable: rows_of_image.clone().any(|row| row.promotion.is_some()),
+                has_other_tag: rows_of_image.flat_map(|row| &row.tags).any(|tag| !tag.is_alarm()),
+                withdrawal: approved.find_safe_withdrawal(row),
+                is_public_copy: build.is_some(),
+            };
 
-            if let Some(promotion) = plans.first().filter(|_| is_immutable && !is_replaced) {
-                remedies.push(restore_immutable_tag(&tag.name, promotion));
-            } else if is_immutable || plans.is_empty() {
-                let is_endangered = row.digest.is_some_and(|digest| endangered.contains(&digest));
-                for end in list_ends(row, tag, is_endangered) {
-                    by_end.entry(end).or_default().push((row, &tag.name));
-                }
-            } else if !plans.iter().any(|plan| plan.has_command() && plan.rollback_command.is_none()) {
-                let rollback = plans.iter().find_map(|plan| plan.rollback_command.as_ref());
-                if let Some(command) = rollback.filter(|_| self.job.is_none()) {
-                    rollbacks.entry(command.to_string()).or_default().push(tag.name.clone());
-                }
-                by_end.entry(find_end_of_refusal(row, tag)).or_default().push((row, &tag.name));
+            for remedy in alarm.choose_remedies() {
+                let move_command = format_move_command(remedy, &tag.name, &plans);
+                by_remedy.entry((remedy, move_command)).or_default().push((row, tag));
             }
         }
 
-        remedies.extend(rollbacks.into_iter().map(|(command, tags)| move_tags_back(&tags, command)));
-        remedies.extend(
-            by_end.into_iter().filter_map(|(end, alarms)| self.describe_end(status, build, end, &alarms)),
-        );
-        remedies
+        let remedies = by_remedy.into_iter().filter_map(|((remedy, move_command), alarms)| {
+            let &(row, tag) = alarms.iter().find(|(_, tag)| is_version_tag(tag)).or(alarms.first())?;
+            RemedyText { run: self, status, approved, build, alarms: &alarms, row, tag }
+                .describe(remedy, move_command)
+        });
+        remedies.collect()
     }
+}
 
-    /// One remedy for all alarms that end in the same way. Its command is for one of them, if possible a version tag.
-    fn describe_end(
-        &self,
-        status: &RepositoryStatus,
-        build: Option<&Repository>,
-        end: AlarmEnd,
-        alarms: &[Alarm<'_>],
-    ) -> Option<Remedy> {
-        let is_version_tag = |(row, name): &&Alarm<'_>| {
-            row.tags.iter().any(|tag| tag.name == **name && tag.kind == Some(TagKind::Immutable))
-        };
-        let &(row, tag) = alarms.iter().find(is_version_tag).or(alarms.first())?;
-        let (subject, has, points) = match alarms.len() - 1 {
-            0 => (format!("`{tag}`"), "has", "points"),
-            count => (format!("`{tag}` and {count} more"), "have", "point"),
-        };
+impl RemedyText<'_, '_> {
+    fn describe(&self, remedy: AlarmRemedy, move_command: Option<String>) -> Option<Remedy> {
+        let Self { run, status, approved, row, .. } = *self;
+        let tag = &self.tag.name;
+        let subject = self.name_tags();
+        let [has, points] = if self.alarms.len() == 1 { ["has", "points"] } else { ["have", "point"] };
 
         let image = status.repository.at_tag(tag.clone());
-        let format = |command| self.user_options.format(command);
-        let (detail, command) = match end {
-            AlarmEnd::Vote => (
+        let format = |command| run.user_options.format(command);
+        let verify = || to_verify_command(status, row, tag);
+        let (detail, command) = match remedy {
+            AlarmRemedy::UseTrustedRoot(reason) => (
                 format!(
-                    "{subject} {has} no quorum. If that is a release, have the missing builders run \
-                     `quorate rebuild --since any`, or restore its votes from an offline bundle"
+                    "{subject} {has} votes from a log or authority that the trusted root lacks ({reason}). Pass the \
+                     project's current trusted root to each command, as here"
                 ),
-                format(PrintedCommand::new("attest", image).with_option("--votes", "FILE")),
+                format(verify().with_option("--trusted-root", "FILE")),
             ),
-            AlarmEnd::VoteForWithdrawn => (
+            AlarmRemedy::CopyImage => (
+                format!("{subject} {points} to a release of which an image was deleted. Copy it again"),
+                self.format_copy_command()?,
+            ),
+            AlarmRemedy::RestoreTag => (
                 format!(
-                    "{subject} {points} to a withdrawn image, but no quorum states that version. If it was a release, \
-                     have the missing builders attest it, or restore its votes from an offline bundle"
+                    "another image is approved for `{tag}`, but `promote` never moves an immutable tag. If the tag was \
+                     moved by hand, move it back"
                 ),
-                format(PrintedCommand::new("attest", image).with_option("--votes", "FILE")),
+                move_command?,
             ),
-            AlarmEnd::SettleDispute => (
-                format!(
-                    "{subject} {has} a dissent. If the dissent is a mistake, waive it. Otherwise, withdraw the release. \
-                     This command shows the dissent"
+            // The plans of the rows ignore git. So with the scheduled job, only its tasks advise a promotion.
+            AlarmRemedy::MoveBack => (self.advise_moving_back(), move_command.filter(|_| run.job.is_none())?),
+            AlarmRemedy::FixVotes(reason) => (
+                format!("{subject} {has} rejected votes ({reason}). This command explains their cause and its fix"),
+                PrintedCommand::new("explain", reason).to_string(),
+            ),
+            AlarmRemedy::Vote => self.advise_votes(
+                &format!("{subject} {has} no quorum. If that is a release"),
+                "run `quorate rebuild --since any`",
+            ),
+            AlarmRemedy::VoteForWithdrawn => self.advise_votes(
+                &format!(
+                    "{subject} {points} to a withdrawn image, but no quorum states that version. If it was a release"
                 ),
-                format(to_verify_command(status, row, tag)),
+                "attest it",
             ),
-            AlarmEnd::WithdrawByDigest => (
-                format!(
-                    "{subject} {points} to an image that is not withdrawn by all its digests. This command prints the \
-                     lines for the policy"
-                ),
-                format(PrintedCommand::new("policy withdraw", image)),
+            AlarmRemedy::SettleDispute { can_withdraw } => {
+                let otherwise = if can_withdraw {
+                    "withdraw the release"
+                } else {
+                    "remove its tags, because an approved release shares its images"
+                };
+                let detail = format!(
+                    "{subject} {has} a dissent. If the dissent is a mistake, waive it. Otherwise, {otherwise}. This \
+                     command shows the dissent"
+                );
+                (detail, format(verify()))
+            }
+            AlarmRemedy::CompleteWithdrawal(withdrawal) => {
+                let lead = format!("{subject} {points} to an image that is only withdrawn in part. Withdraw it by digest{}", approved.advise_preview(withdrawal));
+                return Some(Remedy::withdrawal(&lead, withdrawal, &image, &run.user_options));
+            }
+            AlarmRemedy::ReadRefusal => (
+                format!("further votes would not approve {subject}. This command shows the cause and its remedy"),
+                format(verify()),
             ),
-            AlarmEnd::ReadRefusal => (
-                format!(
-                    "further votes would not approve {subject}. This command shows the cause and its remedy"
-                ),
-                format(to_verify_command(status, row, tag)),
-            ),
-            AlarmEnd::NextRelease => (
+            AlarmRemedy::NextRelease => (
                 format!(
                     "{subject} {has} no approved release to return to. Get the votes for a candidate, and plan its \
                      promotion"
                 ),
-                self.format_planning_command(&status.repository, build),
+                self.format_planning_command(),
             ),
-            AlarmEnd::KeepImage => {
-                let digest = row.digest?;
-                let detail = format!(
-                    "if `{tag}` is no release, first give its image another tag, so that a clean-up keeps the image and its \
-                     statements. Then run `status` again"
-                );
-                (
-                    detail,
-                    format!("crane tag {} kept-{:.12}", status.repository.at_digest(digest), digest.to_hex()),
-                )
+            AlarmRemedy::StopOffers(withdrawal) => {
+                let lead = format!("to give `{tag}` up, first withdraw it, so that no run offers it again");
+                return Some(Remedy::withdrawal(&lead, withdrawal, &image, &run.user_options));
             }
-            AlarmEnd::RemoveTag => (advise_removal(tag, build), format!("regctl tag delete {image}")),
+            AlarmRemedy::KeepImage => return self.advise_keeping_image(),
+            AlarmRemedy::RemoveTag => (self.advise_removal(), format!("regctl tag delete {image}")),
         };
         Some(Remedy { detail, command })
     }
 
-    fn format_planning_command(&self, repository: &Repository, build: Option<&Repository>) -> String {
-        let promote = PrintedCommand::new("promote", format!("{}:CANDIDATE", build.unwrap_or(repository)))
-            .with_options("--to", build.map(|_| repository));
-        self.advisor(repository).advise_dry_run(promote).to_string()
+    fn name_tags(&self) -> String {
+        match self.alarms.len() - 1 {
+            0 => format!("`{}`", self.tag.name),
+            count => format!("`{}` and {count} more", self.tag.name),
+        }
+    }
+
+    /// The owner of a copy may have no key that votes, and `publish` copies later votes by itself.
+    fn advise_votes(&self, lead: &str, builders_step: &str) -> (String, String) {
+        let tag = self.tag.name.clone();
+        let (detail, command) = match self.build {
+            Some(build) => (
+                format!(
+                    "{lead}, its builders can add the missing votes in `{build}`, and a run then copies them. This \
+                     command shows the votes there"
+                ),
+                PrintedCommand::new("inspect", build.at_tag(tag)),
+            ),
+            None => (
+                format!(
+                    "{lead}, have the missing builders {builders_step}, or restore its votes from an offline bundle"
+                ),
+                PrintedCommand::new("attest", self.status.repository.at_tag(tag))
+                    .with_option("--votes", "FILE"),
+            ),
+        };
+        (detail, self.run.user_options.format(command))
+    }
+
+    fn advise_moving_back(&self) -> String {
+        let tags: Vec<_> = self.alarms.iter().map(|(_, tag)| tag.name.clone()).collect();
+        let (verb, pronoun) = if tags.len() == 1 { ("was", "it") } else { ("were", "them") };
+        format!(
+            "if {} {verb} moved by hand, move {pronoun} back to the newest approved release",
+            format_tag_list(&tags)
+        )
+    }
+
+    fn advise_keeping_image(&self) -> Option<Remedy> {
+        let digest = self.row.digest?;
+        Some(Remedy {
+            detail: format!(
+                "if `{}` is no release, first give its image another tag, so that a clean-up keeps the image and its \
+                 statements. Then run `status` again",
+                self.tag.name
+            ),
+            command: format!(
+                "crane tag {} kept-{:.12}",
+                self.status.repository.at_digest(digest),
+                digest.to_hex()
+            ),
+        })
+    }
+
+    fn advise_removal(&self) -> String {
+        let tag = &self.tag.name;
+        let of_image =
+            self.alarms.iter().filter(|(row, other)| row.digest == self.row.digest && other.name != *tag);
+        let others: Vec<_> = of_image.map(|(_, other)| other.name.clone()).collect();
+
+        let step = match self.build {
+            Some(_) => format!("if `{tag}` cannot be approved, remove only this tag"),
+            None => format!("if `{tag}` is no release, or you give it up, remove only this tag"),
+        };
+        let further = if others.is_empty() {
+            String::new()
+        } else {
+            format!(", and likewise {}", format_tag_list(&others))
+        };
+        format!(
+            "{step}{further}. The registry must permit deletions. Other tools may delete the image with all its tags"
+        )
+    }
+
+    /// With a version tag that points to the image already, the promotion moves no tag. Without one, only a plan is advised.
+    fn format_copy_command(&self) -> Option<String> {
+        let public = &self.status.repository;
+        let advisor = self.run.advisor(public);
+        let promote = PrintedCommand::new("promote", self.build?.at_digest(self.row.digest?))
+            .with_option("--to", public)
+            .with_option("--tag", &self.tag.name);
+        let command = if is_version_tag(self.tag) {
+            advisor.complete(promote)
+        } else {
+            advisor.advise_dry_run(promote)
+        };
+        Some(command.to_string())
+    }
+
+    fn format_planning_command(&self) -> String {
+        let repository = &self.status.repository;
+        let promote =
+            PrintedCommand::new("promote", format!("{}:CANDIDATE", self.build.unwrap_or(repository)))
+                .with_options("--to", self.build.map(|_| repository));
+        self.run.advisor(repository).advise_dry_run(promote).to_string()
     }
 }
 
+fn is_version_tag(tag: &RowTag) -> bool {
+    tag.kind == Some(TagKind::Immutable)
+}
+
 /// The alarms that need a remedy. A version from before the first vote is excused once its image has lost its other tags.
-fn list_alarms(status: &RepositoryStatus) -> impl Iterator<Item = (&ReleaseRow, &RowTag)> {
+fn list_alarms(status: &RepositoryStatus) -> impl Iterator<Item = AlarmedTag<'_>> {
     let rows = status.rows.iter().filter(|row| !row.is_artifact);
     rows.flat_map(|row| row.tags.iter().map(move |tag| (row, tag))).filter(|(row, tag)| {
         let is_old = tag.is_from_before_votes && !row.has_votes && row.candidate_tag().is_none();
         let has_other_alarm = row.tags.iter().any(|other| other.is_alarm() && !other.is_from_before_votes);
         tag.is_alarm() && !(is_old && has_other_alarm)
     })
-}
-
-/// The images with an approved release or a dissent that only have tags with alarms. A clean-up deletes untagged images.
-fn list_endangered_images(status: &RepositoryStatus) -> BTreeSet<Digest> {
-    let list_images = |is_selected: fn(&ReleaseRow) -> bool| -> BTreeSet<Digest> {
-        status.rows.iter().filter(|row| is_selected(row)).filter_map(|row| row.digest).collect()
-    };
-
-    // The votes that refuse a tag of another version can still approve the image.
-    let needed = list_images(|row| {
-        let has_quorum =
-            !row.votes.is_empty() && row.votes.iter().all(|platform| platform.have >= platform.need);
-        row.has_dissent || row.promotion.is_some() || has_quorum && !row.is_withdrawn_by_digest
-    });
-    &needed - &list_images(|row| row.tags.iter().any(|tag| !tag.is_alarm()))
-}
-
-/// The ways to end the alarm about a tag that no approved release would take.
-fn list_ends(row: &ReleaseRow, tag: &RowTag, is_endangered: bool) -> Vec<AlarmEnd> {
-    let of_refusal = find_end_of_refusal(row, tag);
-    let has_version = tag.kind == Some(TagKind::Immutable) || ReleaseVersion::from_tag(&tag.name).is_some();
-    let removal = if is_endangered { AlarmEnd::KeepImage } else { AlarmEnd::RemoveTag };
-
-    // A tag that `verify` refuses for a missing log entry, for example, is no mistake.
-    let reason = tag.refusal.as_ref().and_then(|refusal| refusal.reason);
-    let is_misplaced = !row.has_votes || matches!(reason, Some(Reason::TagFeed | Reason::TagPrerelease));
-
-    match of_refusal {
-        AlarmEnd::SettleDispute | AlarmEnd::WithdrawByDigest => vec![of_refusal],
-        AlarmEnd::ReadRefusal if !is_misplaced => vec![of_refusal],
-        _ if has_version => vec![of_refusal, removal],
-        AlarmEnd::Vote if row.has_votes => vec![of_refusal, AlarmEnd::NextRelease],
-        _ => vec![AlarmEnd::NextRelease],
-    }
-}
-
-/// The step that addresses the reason for which `verify` refuses a tag.
-fn find_end_of_refusal(row: &ReleaseRow, tag: &RowTag) -> AlarmEnd {
-    let reason = tag.refusal.as_ref().and_then(|refusal| refusal.reason);
-    let lacks_votes = tag.refusal.as_ref().is_some_and(|refusal| refusal.lacks_votes);
-    let is_withdrawn_on_purpose = row.is_withdrawn_by_digest || reason == Some(Reason::SequenceTooLow);
-
-    match row.state {
-        ReleaseState::Withdrawn if tag.kind != Some(TagKind::Immutable) => AlarmEnd::NextRelease,
-        _ if is_withdrawn_on_purpose && tag.kind != Some(TagKind::Immutable) => AlarmEnd::NextRelease,
-        _ if is_withdrawn_on_purpose => AlarmEnd::VoteForWithdrawn,
-        ReleaseState::Withdrawn => AlarmEnd::WithdrawByDigest,
-        ReleaseState::Disputed => AlarmEnd::SettleDispute,
-        _ if lacks_votes || reason == Some(Reason::TagVersion) => AlarmEnd::Vote,
-        _ => AlarmEnd::ReadRefusal,
-    }
 }
 
 /// The plans that would give a tag to their release, if nothing blocked it. The newest release comes first.
@@ -231,31 +272,23 @@ fn list_plans_for_tag<'s>(status: &'s RepositoryStatus, tag: &'s Tag) -> impl It
     })
 }
 
-fn advise_removal(tag: &Tag, build: Option<&Repository>) -> String {
-    let step = match build {
-        Some(_) => format!(
-            "if `publish` has not written `{tag}`, remove only this tag, so that a run can publish the real release"
-        ),
-        None => format!("if `{tag}` is no release, remove only this tag"),
-    };
-    format!("{step}. The registry must permit deletions. Other tools may delete the image with all its tags")
-}
-
-fn restore_immutable_tag(tag: &Tag, promotion: &Promotion) -> Remedy {
-    Remedy {
-        detail: format!(
-            "another image is approved for `{tag}`, but `promote` never moves an immutable tag. If the tag was moved by \
-             hand, move it back"
-        ),
-        command: format!("crane tag {} {tag}", promotion.image),
+fn find_successor(plans: &[&Promotion]) -> Successor {
+    if plans.is_empty() {
+        Successor::None
+    } else if plans.iter().any(|plan| plan.has_command() && plan.rollback_command.is_none()) {
+        Successor::Ready
+    } else {
+        Successor::Blocked
     }
 }
 
-fn move_tags_back(tags: &[Tag], command: String) -> Remedy {
-    let (verb, pronoun) = if tags.len() == 1 { ("was", "it") } else { ("were", "them") };
-    let tags = format_tag_list(tags);
-    Remedy {
-        detail: format!("if {tags} {verb} moved by hand, move {pronoun} back to the newest approved release"),
-        command,
+/// The command that points a tag to its successor, if that is the remedy. Only tags with the same command share a remedy.
+fn format_move_command(remedy: AlarmRemedy, tag: &Tag, plans: &[&Promotion]) -> Option<String> {
+    match remedy {
+        AlarmRemedy::RestoreTag => Some(format!("crane tag {} {tag}", plans.first()?.image)),
+        AlarmRemedy::MoveBack => {
+            Some(plans.iter().find_map(|plan| plan.rollback_command.as_ref())?.to_string())
+        }
+        _ => None,
     }
 }

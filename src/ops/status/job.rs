@@ -14,10 +14,10 @@ use quorate_verify::policy::plan::scheduled_job::{
     FailureCause, JobRelease, JobReleaseState, JobStep, ScheduledJob, SkipCause,
 };
 use quorate_verify::policy::requested_quorum::RequestedQuorum;
-use quorate_verify::policy::{VerdictOutcome, VerdictPurpose};
+use quorate_verify::policy::{TagKind, VerdictOutcome, VerdictPurpose};
 
 use super::StatusRun;
-use super::next_step::{describe_tags_behind, format_tag_list};
+use super::next_step::{ApprovedReleases, describe_tags_behind, format_tag_list};
 use super::tags::RepositoryTags;
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 
@@ -62,6 +62,7 @@ impl StatusRun<'_> {
         job: &ScheduledJob,
         status: &mut RepositoryStatus,
     ) {
+        let approved = &ApprovedReleases::list(status);
         let repository = &status.repository;
         let mut releases = Vec::new();
         let mut rows = Vec::new();
@@ -78,7 +79,7 @@ impl StatusRun<'_> {
         }
 
         for ((step, release), (row, promotion)) in job.plan(&releases).into_iter().zip(&releases).zip(rows) {
-            row.job = Some(self.describe_step(step, release, row, &promotion));
+            row.job = Some(self.describe_step(step, release, row, approved, &promotion));
         }
     }
 
@@ -168,6 +169,7 @@ impl StatusRun<'_> {
         step: JobStep,
         JobRelease { version, commit, .. }: &JobRelease,
         row: &ReleaseRow,
+        approved: &ApprovedReleases,
         JobPromotion { arguments, refusal, command }: &JobPromotion,
     ) -> JobTask {
         let image = &arguments.image;
@@ -175,7 +177,6 @@ impl StatusRun<'_> {
             detail: detail.to_owned(),
             command: command.to_string(),
         };
-        let withdrawal = |condition| self.advise_withdrawal(condition, &image.repository, row);
         let problem = match refusal {
             Some(refusal) => format!("{version} is approved, but cannot be promoted ({refusal})"),
             None => format!("a builder dissents about {version}"),
@@ -208,8 +209,7 @@ impl StatusRun<'_> {
             JobStep::Fail(FailureCause::Dissent) => {
                 let verify = PrintedCommand::new("verify", image).with_option("--expect-commit", commit);
                 let verify = self.user_options.complete(verify);
-                let explanation = remedy("resolve the dissent. This command shows it", verify);
-                (problem, [explanation].into_iter().chain(withdrawal("to give up this version")).collect())
+                (problem, self.list_dissent_remedies(&image.repository, row, approved, &verify))
             }
             JobStep::Fail(FailureCause::Refused) => {
                 let dry_run = self.advisor(&image.repository).advise_dry_run(arguments.to_command());
@@ -217,10 +217,39 @@ impl StatusRun<'_> {
             }
             JobStep::Fail(FailureCause::TagsBehind(tags)) => (
                 describe_tags_behind(tags, row),
-                self.list_choices(tags, &image.repository, row, command.clone()),
+                self.list_choices(tags, &image.repository, row, approved, command.clone()),
             ),
         };
         JobTask { step, detail: Some(detail), remedies }
+    }
+
+    /// `verify` is the command that shows the dissent.
+    fn list_dissent_remedies(
+        &self,
+        repository: &Repository,
+        row: &ReleaseRow,
+        approved: &ApprovedReleases,
+        verify: &PrintedCommand,
+    ) -> Vec<Remedy> {
+        let (advice, giving_up) = if let Some(withdrawal) = approved.find_safe_withdrawal(row) {
+            let lead = format!("to give up this version, withdraw it{}", approved.advise_preview(withdrawal));
+            ("resolve the dissent", self.advise_withdrawal(&lead, repository, row, withdrawal))
+        } else {
+            let version_tag = row.tags.iter().find(|tag| tag.kind == Some(TagKind::Immutable));
+            let removal = version_tag.map(|tag| Remedy {
+                detail: "to give up this version, also remove only its tag".to_owned(),
+                command: format!("regctl tag delete {}", repository.at_tag(tag.name.clone())),
+            });
+            let advice = "resolve the dissent, or delete the git tag of this version. Do not withdraw its image, which \
+                          is also an approved release";
+            (advice, removal)
+        };
+
+        let explanation = Remedy {
+            detail: format!("{advice}. This command shows the dissent"),
+            command: verify.to_string(),
+        };
+        [explanation].into_iter().chain(giving_up).collect()
     }
 }
 

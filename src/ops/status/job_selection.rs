@@ -47,7 +47,7 @@ impl StatusRun<'_> {
         self.add_rows(status, &images.take_unread(first)).await;
 
         let open = images.list_other_candidates();
-        let ImageSelection { images: mut open, undecided } =
+        let ImageSelection { images: mut open, undecided, .. } =
             tags.select_among(open, false, &mut LeftOut::default());
         open.extend(self.find_newest_candidates(tags, undecided, &mut LeftOut::default()).await);
         self.add_rows(status, &images.take_unread(open.iter().map(|image| image.digest))).await;
@@ -62,7 +62,8 @@ impl StatusRun<'_> {
 
         // The release that has replaced a candidate may be under no moving tag.
         Box::pin(self.plan_job(options, job, status)).await;
-        self.add_rows(status, &images.take_unread(images.list_successors(&status.rows))).await;
+        let further = [images.list_successors(&status.rows), images.list_neighbours(&status.rows)].concat();
+        self.add_rows(status, &images.take_unread(further)).await;
 
         status.left_out.tags = tags.left_out;
         for image in tags.list_images().iter().filter(|image| !images.read.contains(&image.digest)) {
@@ -217,6 +218,22 @@ impl<'a> JobImages<'a> {
             higher.map(|(_, digest)| *digest)
         };
         rows.iter().filter(is_failing_candidate).filter_map(find_successor).collect()
+    }
+
+    /// The releases before and after each disputed version. They most likely share an image with it, which rules out its
+    /// withdrawal.
+    fn list_neighbours(&self, rows: &[ReleaseRow]) -> Vec<Digest> {
+        let is_disputed = |row: &&ReleaseRow| {
+            row.job.as_ref().is_some_and(|task| task.step == JobStep::Fail(FailureCause::Dissent))
+        };
+
+        let mut neighbours = Vec::new();
+        for version in rows.iter().filter(is_disputed).filter_map(|row| row.version.as_ref()) {
+            let lower = self.version_tags.iter().find(|(name, _)| name.version < *version);
+            let higher = self.version_tags.iter().rfind(|(name, _)| name.version > *version);
+            neighbours.extend(lower.into_iter().chain(higher).map(|(_, digest)| *digest));
+        }
+        neighbours
     }
 }
 

@@ -7,7 +7,7 @@ use quorate_report::status::{ApprovalChange, Promotion, RefusalSummary, RowTag};
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository, Tag};
-use quorate_verify::policy::alarms::CheckedTag;
+use quorate_verify::policy::alarms::{CheckedTag, find_voted_spelling};
 use quorate_verify::policy::decision::ended_disputes::{EndedDispute, list_ended_disputes};
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::model::tag_role::find_whole_version;
@@ -106,6 +106,12 @@ impl StatusRun<'_> {
         let policy = self.context.policy;
         let mut last_verdict = None;
         for tag in release_tags.into_iter().map(Some).chain(by_digest) {
+            let tag = match tag {
+                Some(tag) => Some(Box::pin(self.respell_tag(repository, image.digest, tag, shares)).await?),
+                None => None,
+            };
+            let tag = tag.as_ref();
+
             let mut verdicts = Vec::new();
             let mut check = None;
             for context in self.contexts() {
@@ -135,6 +141,30 @@ impl StatusRun<'_> {
             }
         }
         Ok(found)
+    }
+
+    /// A release tag as it was written. Gitea lists `1.5.0-RC1` as `1.5.0-rc1`, which would be another version.
+    async fn respell_tag(
+        &self,
+        repository: &Repository,
+        digest: Digest,
+        tag: &ListedTag,
+        shares: usize,
+    ) -> Result<ListedTag, Error> {
+        let context = self.context.with_memory_share(shares);
+        let has_letters = tag.name.as_str().contains(|c: char| c.is_ascii_lowercase());
+        if !has_letters || !context.registry.lists_tags_in_lower_case(repository) {
+            return Ok(tag.clone());
+        }
+
+        let judged = verify_tag(&context, repository, digest, Some(&tag.name)).await?;
+        if judged.verdict.approval().is_some() {
+            return Ok(tag.clone());
+        }
+        let GatheredImage { candidate, evidence, .. } = &judged.gathered;
+        let name = find_voted_spelling(context.policy, candidate, evidence, clock::now(), &tag.name);
+        let respelled = ListedTag::new(&name, &context.policy.rules_for_repository(repository));
+        Ok(if respelled.kind.is_some() { respelled } else { tag.clone() })
     }
 
     /// Adds the releases that the other tags of an image name, and the plan of `promote` for each release.

@@ -13,7 +13,7 @@
 //! | `overview` | the excused tags, the order of the rows, and the images that are no releases |
 //! | `further_versions` | the versions that get no command, because their commit is released |
 //! | `next_step` | the next command, and the choices after a rollback |
-//! | `alarms` | how each alarm ends |
+//! | `alarms` | the remedies for alarms |
 //! | `job_selection`, `job` | the images that the scheduled job needs, and its task for each row |
 //! | `public_images` | the images that `publish` judges |
 //! | `keep`, `keep_gaps` | the lists for a clean-up, and why they may be incomplete |
@@ -49,7 +49,6 @@ use quorate_verify::policy::ImageRule;
 pub(crate) use self::job::JobOptions;
 use self::judge::ImageReleases;
 pub(crate) use self::public_images::PublicImages;
-use self::selection::ImageSelection;
 pub(crate) use self::state::ends_soon;
 use self::tags::{RepositoryTags, TaggedImage};
 use crate::judge::context::JudgingContext;
@@ -136,14 +135,6 @@ impl<'a> StatusRun<'a> {
         }
         status.remedies = self.list_remedies(&status, public.map(|public| public.build));
         ReadRepository { status, tags }
-    }
-
-    async fn add_newest_rows(&self, tags: &RepositoryTags<'_>, status: &mut RepositoryStatus) {
-        let ImageSelection { images, undecided } =
-            tags.select_among(tags.list_images(), self.reads_all, &mut status.left_out);
-        self.add_rows(status, &images).await;
-        let candidates = self.find_newest_candidates(tags, undecided, &mut status.left_out).await;
-        self.add_rows(status, &candidates).await;
     }
 
     /// Judges the images in this order, several at a time.

@@ -3,8 +3,10 @@
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::status::{ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
 use quorate_report::style::join_with_conjunction;
-use quorate_types::oci::{Repository, Tag};
+use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::TagKind;
+use quorate_verify::policy::withdrawn_images::{ReleaseImages, SafeWithdrawal};
 
 use super::StatusRun;
 
@@ -87,6 +89,7 @@ pub(super) fn to_verify_command(status: &RepositoryStatus, row: &ReleaseRow, tag
 impl StatusRun<'_> {
     /// The choices for tags that are behind a release, and the remedies for alarms. For `publish`, the candidates are in `build`.
     pub(super) fn list_remedies(&self, status: &RepositoryStatus, build: Option<&Repository>) -> Vec<Remedy> {
+        let approved = &ApprovedReleases::list(status);
         let mut remedies = Vec::new();
         for row in &status.rows {
             let behind = row.list_tags_behind();
@@ -96,11 +99,11 @@ impl StatusRun<'_> {
             } else if !behind.is_empty() {
                 let command =
                     row.promotion.as_ref().and_then(|promotion| promotion.completing_command.clone());
-                remedies.extend(self.list_choices(&behind, &status.repository, row, command));
+                remedies.extend(self.list_choices(&behind, &status.repository, row, approved, command));
             }
         }
 
-        remedies.extend(self.list_ends_of_alarms(status, build));
+        remedies.extend(self.list_alarm_remedies(status, approved, build));
         remedies
     }
 
@@ -110,6 +113,7 @@ impl StatusRun<'_> {
         tags: &[Tag],
         repository: &Repository,
         row: &ReleaseRow,
+        approved: &ApprovedReleases,
         completing_command: Option<PrintedCommand>,
     ) -> Vec<Remedy> {
         let tags = format_tag_list(tags);
@@ -118,15 +122,18 @@ impl StatusRun<'_> {
             name_release(row)
         );
         let completion = completing_command.map(|command| Remedy { detail, command: command.to_string() });
-        let withdrawal = self.advise_withdrawal(&format!("if you have rolled back {tags}"), repository, row);
+        let lead = format!("if you have rolled back {tags}, withdraw {}", name_release(row));
+        let withdrawal = (approved.find_withdrawal_after_rollback(row))
+            .and_then(|withdrawal| self.advise_withdrawal(&lead, repository, row, withdrawal));
         completion.into_iter().chain(withdrawal).collect()
     }
 
     pub(super) fn advise_withdrawal(
         &self,
-        condition: &str,
+        lead: &str,
         repository: &Repository,
         row: &ReleaseRow,
+        withdrawal: SafeWithdrawal,
     ) -> Option<Remedy> {
         let version_tag =
             row.tags.iter().find(|tag| tag.kind == Some(TagKind::Immutable) && tag.refusal.is_none());
@@ -134,13 +141,43 @@ impl StatusRun<'_> {
             Some(tag) => repository.at_tag(tag.name.clone()),
             None => repository.at_digest(row.digest?),
         };
-        Some(Remedy {
-            detail: format!(
-                "{condition}, withdraw {}. This command prints the lines for the policy",
-                name_release(row)
-            ),
-            command: self.user_options.format(PrintedCommand::new("policy withdraw", image)),
-        })
+        Some(Remedy::withdrawal(lead, withdrawal, &image, &self.user_options))
+    }
+}
+
+/// The releases that no advised withdrawal may end.
+pub(super) struct ApprovedReleases {
+    releases: Vec<(Digest, Option<CommitHash>, ReleaseImages)>,
+    has_unread_releases: bool,
+}
+
+impl ApprovedReleases {
+    pub(super) fn list(status: &RepositoryStatus) -> Self {
+        let approved = status.rows.iter().filter(|row| row.has_approved_tag());
+        let releases =
+            approved.filter_map(|row| Some((row.digest?, row.commit.clone(), row.images.clone()?)));
+        Self { releases: releases.collect(), has_unread_releases: status.left_out.releases > 0 }
+    }
+
+    /// The withdrawal of a refused release.
+    pub(super) fn find_safe_withdrawal(&self, row: &ReleaseRow) -> Option<SafeWithdrawal> {
+        row.images.as_ref()?.find_safe_withdrawal(self.releases.iter().map(|(_, _, images)| images))
+    }
+
+    /// A rollback rejects an index under all its versions, and a commit in all its indexes.
+    fn find_withdrawal_after_rollback(&self, row: &ReleaseRow) -> Option<SafeWithdrawal> {
+        let others = (self.releases.iter())
+            .filter(|(digest, commit, _)| Some(*digest) != row.digest && *commit != row.commit);
+        row.images.as_ref()?.find_safe_withdrawal(others.map(|(_, _, images)| images))
+    }
+
+    /// The end of a sentence that advises this withdrawal. It is empty if no unread release can be affected.
+    pub(super) fn advise_preview(&self, withdrawal: SafeWithdrawal) -> &'static str {
+        if self.has_unread_releases && withdrawal == SafeWithdrawal::Images {
+            ". Older releases may share its images, so preview the change with `status --all --new-policy`"
+        } else {
+            ""
+        }
     }
 }
 

@@ -1,19 +1,21 @@
-//! Chooses the images that `status` reads without `--all`: the highest versions, and the newest candidates.
+//! Chooses the images that `status` reads without `--all`: the highest versions, the newest candidates, and the
+//! older images that can have or cause an alarm.
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
-use quorate_report::status::LeftOut;
+use quorate_report::status::{LeftOut, RepositoryStatus};
 use quorate_types::error::Error;
 use quorate_types::limits::{MAX_STATUS_CANDIDATES, MAX_STATUS_OTHER_IMAGES, MAX_STATUS_RELEASES};
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::policy::Candidate;
+use quorate_verify::policy::alarms::{find_highest_old_version, list_refused_versions};
 use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::tags::{ListedTag, RepositoryTags, TaggedImage, is_candidate_tag};
-use super::{StatusRun, read_concurrently};
+use super::{MAX_CONCURRENT_IMAGES, StatusRun, read_concurrently};
 use crate::judge::context::VotePurpose;
 use crate::judge::image_parts::{fetch_required_manifest, list_child_manifests};
 
@@ -22,9 +24,11 @@ pub(super) struct ImageSelection {
     pub(super) images: Vec<TaggedImage>,
     /// Images without a release tag, which are too many to judge them all.
     pub(super) undecided: Vec<TaggedImage>,
+    /// The releases that are left out, by the priority of their tags.
+    pub(super) older: Vec<TaggedImage>,
 }
 
-/// What the index and the lists of votes show about an image without a release tag.
+/// What the index and the lists of votes show about an image.
 enum ImageProbe {
     /// A candidate with the time of its commit.
     Dated(u64),
@@ -60,10 +64,12 @@ impl RepositoryTags<'_> {
             unreleased.into_iter().partition(|image| image.has_prefix_in(&prefixes));
 
         let mut undecided = Vec::new();
+        let mut older = Vec::new();
         if !reads_all {
-            let older = releases.split_off(releases.len().min(MAX_STATUS_RELEASES));
-            let (with_candidate, older): (Vec<_>, Vec<_>) = older.into_iter().partition(has_untagged_version);
-            releases.extend(with_candidate);
+            older = releases.split_off(releases.len().min(MAX_STATUS_RELEASES));
+            releases.extend(
+                older.extract_if(.., |image| has_untagged_version(image) || image.has_unexplained_tag()),
+            );
             left_out.releases = older.len();
             left_out.tags = self.left_out;
 
@@ -83,7 +89,7 @@ impl RepositoryTags<'_> {
         let (mut images, releases): (Vec<_>, Vec<_>) =
             releases.into_iter().partition(|image| image.tags.iter().any(ListedTag::follows_releases));
         images.extend(candidates.into_iter().chain(releases).chain(others));
-        ImageSelection { images, undecided }
+        ImageSelection { images, undecided, older }
     }
 
     /// The first words of candidate tags: `git`, and those of the other tags that released images have.
@@ -119,6 +125,47 @@ pub(super) fn has_untagged_version(image: &TaggedImage) -> bool {
 }
 
 impl StatusRun<'_> {
+    pub(super) async fn add_newest_rows(&self, tags: &RepositoryTags<'_>, status: &mut RepositoryStatus) {
+        let ImageSelection { images, undecided, older } =
+            tags.select_among(tags.list_images(), self.reads_all, &mut status.left_out);
+        self.add_rows(status, &images).await;
+        let candidates = self.find_newest_candidates(tags, undecided, &mut status.left_out).await;
+        self.add_rows(status, &candidates).await;
+        Box::pin(self.add_lower_voted_versions(tags.repository, older, status)).await;
+    }
+
+    /// Among the newest releases, a replaced version can look older than the quorum. So lower versions are read until no
+    /// refused version looks like that. An image without votes cannot change the limit, and stays left out.
+    async fn add_lower_voted_versions(
+        &self,
+        repository: &Repository,
+        mut unread: Vec<TaggedImage>,
+        status: &mut RepositoryStatus,
+    ) {
+        // The first lower version is often approved.
+        let mut batch_size = 1;
+        while status.pull_limit.is_none() {
+            let checks = status.rows.iter().flat_map(|row| &row.tags).filter_map(|tag| tag.check.as_ref());
+            let refused = list_refused_versions(checks.clone());
+            let Some(highest) = find_highest_old_version(checks, &refused) else { return };
+
+            let is_lower = |image: &mut TaggedImage| image.list_versions().any(|version| version <= highest);
+            let batch: Vec<_> = unread.extract_if(.., is_lower).take(batch_size).collect();
+            if batch.is_empty() {
+                return;
+            }
+
+            let probe = async |image, shares| self.probe_image(repository, image, shares).await;
+            let voted: Vec<_> = (read_concurrently(&batch, probe).await.into_iter())
+                .filter(|(_, probe)| !matches!(probe, Ok(ImageProbe::WithoutVotes)))
+                .map(|(image, _)| image.clone())
+                .collect();
+            status.left_out.releases = status.left_out.releases.saturating_sub(voted.len());
+            self.add_rows(status, &voted).await;
+            batch_size = (batch_size * 2).min(MAX_CONCURRENT_IMAGES);
+        }
+    }
+
     /// The images that can be among the newest candidates, newest first.
     pub(super) async fn find_newest_candidates(
         &self,

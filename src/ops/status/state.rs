@@ -73,6 +73,7 @@ fn to_row(
         can_reach_quorum: verdict.can_still_reach_quorum(),
         has_dissent: verdict.has_any_dispute(),
         ending_waiver: find_ending_waiver(&verdict, policy),
+        images: Some(verdict.images),
         version: verdict.version,
         environment: verdict.environment,
         votes: verdict.platforms,

@@ -10,7 +10,7 @@ use quorate_system::progress;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_STATUS_TAGS;
 use quorate_types::oci::{Digest, Repository, Tag};
-use quorate_verify::policy::model::tag_role::find_tag_role;
+use quorate_verify::policy::model::tag_role::{find_tag_role, find_version_in_name};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};
 
@@ -36,6 +36,8 @@ pub(super) struct ListedTag {
     pub(super) name: Tag,
     /// The rule of a release tag. `None` for other tags.
     pub(super) kind: Option<TagKind>,
+    /// The version or line in the name of a release tag.
+    pub(super) version: Option<ReleaseVersion>,
     /// Whether the tag is for the image of one platform, such as `git-5f1c2d9-amd64`.
     pub(super) is_of_platform: bool,
 }
@@ -66,11 +68,13 @@ pub(super) fn is_candidate_tag(tag: &Tag) -> bool {
 }
 
 impl ListedTag {
-    fn new(name: &Tag, rules: &[&ImageRule]) -> Self {
+    pub(super) fn new(name: &Tag, rules: &[&ImageRule]) -> Self {
         let mut platforms = rules.iter().filter(|rule| !rule.single).flat_map(|rule| rule.platforms());
+        let kind = find_tag_role(name, rules).kind_in_checks();
         Self {
             name: name.clone(),
-            kind: find_tag_role(name, rules).kind_in_checks(),
+            kind,
+            version: kind.and_then(|kind| find_version_in_name(name, kind, rules)),
             is_of_platform: platforms
                 .any(|(_, system)| name.as_str().ends_with(&format!("-{}", system.tag_suffix()))),
         }
@@ -83,7 +87,7 @@ impl ListedTag {
     }
 
     pub(super) fn priority(&self) -> TagPriority {
-        let version = ReleaseVersion::find_in_tag(&self.name);
+        let version = self.version.clone().or_else(|| ReleaseVersion::find_in_tag(&self.name));
         TagPriority {
             is_of_index: !self.is_of_platform,
             is_release_tag: self.kind.is_some(),
@@ -98,6 +102,22 @@ impl ListedTag {
 impl TaggedImage {
     pub(super) fn has_release_tag(&self) -> bool {
         self.tags.iter().any(|tag| tag.kind.is_some())
+    }
+
+    /// The versions of its immutable tags.
+    pub(super) fn list_versions(&self) -> impl Iterator<Item = &ReleaseVersion> {
+        let version_tags = self.tags.iter().filter(|tag| tag.kind == Some(TagKind::Immutable));
+        version_tags.filter_map(|tag| tag.version.as_ref())
+    }
+
+    /// Whether it has a moving release tag such as `2`, but no version tag that fits it. A client may have moved that tag.
+    pub(super) fn has_unexplained_tag(&self) -> bool {
+        let mut moving =
+            self.tags.iter().filter(|tag| tag.kind.is_some_and(|kind| kind != TagKind::Immutable));
+        moving.any(|tag| {
+            let fits = |version| tag.version.as_ref().is_some_and(|line| line.equals_or_is_line_of(version));
+            !self.list_versions().any(fits)
+        })
     }
 }
 

@@ -580,8 +580,8 @@ fn ambiguous_manifests_are_refused() {
             "schema1",
             json!({"schemaVersion": 1, "fsLayers": []}),
             "application/vnd.docker.distribution.manifest.v1+prettyjws",
-            3,
-            "registry-malformed",
+            1,
+            "source-malformed",
         ),
     ] {
         serve_unchecked(&env, &format!("bad-{name}"), content_type, &document);

@@ -9,6 +9,7 @@ use oci_client::errors::OciErrorCode;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::sync::lock;
 use quorate_types::limits::MAX_MANIFEST_BYTES;
+use quorate_types::oci::media_type::MediaTypeError;
 use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_type};
 use reqwest::Method;
 
@@ -19,12 +20,13 @@ use super::host::{Access, RegistryHost};
 use super::payload::RequestPayload;
 use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest, format_origin};
 use super::response::{AbsenceProof, Presence, RegistryResponse};
+use super::schema_1::{is_schema_1, remove_signatures};
 use super::transport::unexpected_status_error;
 
 /// A manifest or index with verified digest and media type.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RawManifest {
-    /// The content, unchanged.
+    /// The content, unchanged. A manifest in Docker's schema 1 lacks its signatures, which its digest does not cover.
     pub bytes: Vec<u8>,
     /// The digest, computed from the content.
     pub digest: Digest,
@@ -52,6 +54,11 @@ impl FetchedManifest {
         let Some(content_type) = self.content_type.clone() else {
             return Err(malformed("it has no Content-Type".to_owned()));
         };
+        let detected = media_type::detect_media_type(&self.bytes);
+        // Schema 1 has no `mediaType`. The comparison keeps a registry from passing off another document as schema 1.
+        if is_schema_1(&content_type) && detected == Err(MediaTypeError::Neither) {
+            return Ok(RawManifest { bytes: self.bytes, digest: self.digest, media_type: content_type });
+        }
         if !media_type::is_index(&content_type) && !media_type::is_manifest(&content_type) {
             return Err(malformed(format!(
                 "its Content-Type is `{}`, not the type of a manifest or index",
@@ -59,8 +66,7 @@ impl FetchedManifest {
             )));
         }
 
-        let media_type =
-            media_type::detect_media_type(&self.bytes).map_err(|unclear| malformed(unclear.to_string()))?;
+        let media_type = detected.map_err(|unclear| malformed(unclear.to_string()))?;
         if media_type != content_type {
             return Err(malformed(format!(
                 "Content-Type is `{content_type}`, the document is `{}`",
@@ -198,24 +204,23 @@ impl Registry {
             }
         }
 
-        let found = Digest::of(&response.body);
+        let stated_digest = parse_digest_header(&response, &request_line)?;
+        let content_type = response.content_type();
+        let is_signed = content_type.as_deref().is_some_and(is_schema_1);
+        let bytes = is_signed.then(|| remove_signatures(&response.body)).flatten().unwrap_or(response.body);
+
+        let found = Digest::of(&bytes);
         let requested_digest = match reference.target {
             TagOrDigest::Digest(digest) => Some(digest),
             TagOrDigest::Tag(_) => None,
         };
-        let stated_digest = parse_digest_header(&response, &request_line)?;
         if let Some(expected) =
             [requested_digest, stated_digest].into_iter().flatten().find(|expected| *expected != found)
         {
             return Err(RegistryError::DigestMismatch { asked: request_line, expected, found });
         }
 
-        let fetched = FetchedManifest {
-            content_type: response.content_type(),
-            bytes: response.body,
-            digest: found,
-            request_line,
-        };
+        let fetched = FetchedManifest { bytes, digest: found, content_type, request_line };
         self.store_manifest(reference, &fetched).await;
         Ok(Some(fetched))
     }

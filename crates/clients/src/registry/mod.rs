@@ -57,6 +57,7 @@ mod request;
 mod response;
 mod retention;
 mod run_error;
+mod schema_1;
 mod snapshot;
 mod stored_content;
 mod tag_list;

@@ -26,9 +26,19 @@ impl Registry {
         self.push_manifest(repository, media_type, bytes).await.map(drop)
     }
 
-    /// Whether the registry is known to delete a manifest with its last tag. Gitea and Forgejo are recognised by their
-    /// token service, after the first request. Their challenge is in `container.go`, in the folder of the source above.
+    /// Whether the registry is known to delete a manifest with its last tag.
     pub fn drops_untagged_manifests(&self, repository: &Repository) -> bool {
+        self.is_gitea(repository)
+    }
+
+    /// Whether the registry is known to list tags in lower case, and to find them in any spelling.
+    pub fn lists_tags_in_lower_case(&self, repository: &Repository) -> bool {
+        self.is_gitea(repository)
+    }
+
+    /// Gitea and Forgejo are recognised by their token service, after the first request. Their challenge is in
+    /// `container.go`, in the folder of the source above.
+    fn is_gitea(&self, repository: &Repository) -> bool {
         let authentication = self.host_for(repository).ok().and_then(|host| host.authentication());
         matches!(
             authentication,

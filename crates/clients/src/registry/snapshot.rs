@@ -158,8 +158,13 @@ impl RegistrySnapshot {
         reference: &Reference,
     ) -> Result<Option<ManifestHead>, RegistryError> {
         let Reference { repository, target } = reference;
+        let is_listed = |tag: &Tag, listed: &BTreeSet<Tag>| {
+            listed.contains(tag)
+                || registry.lists_tags_in_lower_case(repository)
+                    && tag.as_str().to_ascii_lowercase().parse::<Tag>().is_ok_and(|tag| listed.contains(&tag))
+        };
         let origin = match (target, self.tag_lists.peek(repository).flatten()) {
-            (TagOrDigest::Tag(tag), Some(listed)) if !listed.contains(tag) => return Ok(None),
+            (TagOrDigest::Tag(tag), Some(listed)) if !is_listed(tag, &listed) => return Ok(None),
             (TagOrDigest::Tag(_), None) => ReferenceOrigin::Guessed,
             _ => ReferenceOrigin::Named,
         };

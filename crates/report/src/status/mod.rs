@@ -6,7 +6,8 @@ mod row;
 
 use jiff::Timestamp;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Repository};
+use quorate_types::oci::{Digest, Reference, Repository};
+use quorate_verify::policy::withdrawn_images::SafeWithdrawal;
 use serde_json::Value;
 
 pub use self::row::{
@@ -14,7 +15,7 @@ pub use self::row::{
     ReleaseState, RowTag,
 };
 use crate::RenderReport;
-use crate::printed_command::PrintedCommand;
+use crate::printed_command::{PrintedCommand, UserOptions};
 use crate::style::TextStyle;
 
 /// The media type of `status`'s JSON document.
@@ -63,6 +64,25 @@ pub struct LeftOut {
 pub struct Remedy {
     pub detail: String,
     pub command: String,
+}
+
+impl Remedy {
+    /// The command that prints the lines of a withdrawal for the policy. `lead` states when to withdraw `image`.
+    pub fn withdrawal(
+        lead: &str,
+        withdrawal: SafeWithdrawal,
+        image: &Reference,
+        options: &UserOptions,
+    ) -> Self {
+        let (scope, command) = match withdrawal {
+            SafeWithdrawal::Images => ("", options.format(PrintedCommand::new("policy withdraw", image))),
+            SafeWithdrawal::Index(index) => (
+                ". They only list the index, so that other releases with its images stay approved",
+                format!(r#"printf '\n[[image.withdrawn]]\nconfigs = ["{index}"]\nreason = "withdrawn"\n'"#),
+            ),
+        };
+        Self { detail: format!("{lead}. This command prints the lines for the policy{scope}"), command }
+    }
 }
 
 impl StatusReport {

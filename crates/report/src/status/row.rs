@@ -12,6 +12,7 @@ use quorate_verify::policy::decision::ended_disputes::EndedDispute;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::release_tags::ReleaseTags;
 use quorate_verify::policy::plan::scheduled_job::JobStep;
+use quorate_verify::policy::withdrawn_images::ReleaseImages;
 use quorate_verify::policy::{PlatformRow, Refusal, TagKind, Verdict, VerdictOutcome};
 
 use super::Remedy;
@@ -26,6 +27,8 @@ pub struct ReleaseRow {
     /// `None` if the tag could not be resolved.
     pub digest: Option<Digest>,
     pub platform_images: Vec<Digest>,
+    /// `None` if the image was not judged.
+    pub images: Option<ReleaseImages>,
     pub state: ReleaseState,
     pub version: Option<ReleaseVersion>,
     pub commit: Option<CommitHash>,
@@ -40,7 +43,7 @@ pub struct ReleaseRow {
     pub can_reach_quorum: bool,
     /// Whether the manifest is no image, as that of a Helm chart.
     pub is_artifact: bool,
-    /// Whether the policy lists the configuration of every image of the index.
+    /// Whether the policy lists the index, or the configuration of every image in it.
     pub is_withdrawn_by_digest: bool,
     /// Whether a builder disputes any commit of the image.
     pub has_dissent: bool,

@@ -111,7 +111,7 @@ codes! {
             LogUnknown = "log-unknown",
                 meaning: "The log entry is from a log that is not in the trusted root.",
                 cause: "another log, an outdated trusted root, or a Rekor v1 if the policy accepts only Rekor v2",
-                fix: "use a log of the trusted root, or update the trusted root";
+                fix: "pass the project's trusted root with `--trusted-root`, update it, or use a log of the trusted root";
             LogProof = "log-proof",
                 meaning: "The inclusion proof or the checkpoint of the log entry is invalid.",
                 cause: "a changed bundle, a faulty log, or an entry without a proof",

@@ -1,9 +1,12 @@
-//! The images that the policy withdraws by digest. `rebuild` skips them, and `status` can excuse their tags.
+//! The images that the policy withdraws by digest. `rebuild` skips them, and `status` can excuse their tags. Reports also
+//! ask here which withdrawal they may advise.
 //!
-//! Only the configuration digests in the policy count here. A vote for a withdrawn commit also refuses an image, but a
+//! Only the digests in the policy count here. A vote for a withdrawn commit also refuses an image, but a
 //! builder could sign such a vote to end the alarm about its own image.
 
-use quorate_types::oci::NixSystem;
+use std::collections::BTreeSet;
+
+use quorate_types::oci::{Digest, NixSystem};
 
 use super::decision::candidate::Candidate;
 use super::model::{Policy, Withdrawal};
@@ -20,10 +23,56 @@ pub fn find_platform_withdrawal<'a>(
     })
 }
 
-/// Whether the policy lists the configuration of each manifest of the candidate.
+/// Whether the policy lists the candidate's index, or the configuration of each of its manifests.
 pub fn is_withdrawn_by_digest(policy: &Policy, candidate: &Candidate) -> bool {
     let configs = candidate.config_digests();
-    let is_listed = |config| policy.find_withdrawal(config).is_some();
+    let is_listed = |digest: &Digest| policy.find_withdrawal(digest).is_some();
     let images = candidate.manifest_descriptors();
-    !images.is_empty() && images.iter().all(|image| configs.get(&image.digest).is_some_and(is_listed))
+    is_listed(&candidate.digest())
+        || !images.is_empty() && images.iter().all(|image| configs.get(&image.digest).is_some_and(is_listed))
+}
+
+/// The digests by which a policy can withdraw a release.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReleaseImages {
+    index: Digest,
+    /// The manifests and configurations of the platforms.
+    parts: BTreeSet<Digest>,
+}
+
+/// A withdrawal that ends no other approved release.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SafeWithdrawal {
+    /// The configurations of all images, which `policy withdraw` prints.
+    Images,
+    /// Only this index. Another release can have its images, as 1.0.0 does if 1.0.1 only adds a platform.
+    Index(Digest),
+}
+
+impl ReleaseImages {
+    pub fn from_candidate(candidate: &Candidate) -> Self {
+        let manifests = candidate.manifest_descriptors().iter().map(|image| image.digest);
+        Self::from_manifests(candidate.digest(), manifests.chain(candidate.config_digests().into_values()))
+    }
+
+    pub fn from_manifests(index: Digest, manifests: impl IntoIterator<Item = Digest>) -> Self {
+        Self { index, parts: manifests.into_iter().collect() }
+    }
+
+    /// The widest withdrawal of this release that ends none of the `approved` releases. `None` if one of them has the same index.
+    pub fn find_safe_withdrawal<'a>(
+        &self,
+        approved: impl IntoIterator<Item = &'a Self>,
+    ) -> Option<SafeWithdrawal> {
+        let mut withdrawal = SafeWithdrawal::Images;
+        for other in approved {
+            if other.index == self.index {
+                return None;
+            }
+            if !other.parts.is_disjoint(&self.parts) {
+                withdrawal = SafeWithdrawal::Index(self.index);
+            }
+        }
+        Some(withdrawal)
+    }
 }

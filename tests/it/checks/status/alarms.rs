@@ -1,9 +1,13 @@
 //! One builder cannot hide an alarm, and the report states how each alarm ends.
 
 use quorate_support::TestEnv;
+use quorate_types::limits::MAX_STATUS_RELEASES;
 
 use super::history::assert_alarms;
-use super::{dissent, push_index_without_votes, release, run_status, start_with_quorum_of_two};
+use super::{
+    approve, dissent, push_index_without_votes, read_text, release, run_printed_command, run_status,
+    start_with_line_tags, start_with_quorum_of_two,
+};
 use crate::promotion::latest_tag::{move_tag_by_hand, vote, voted_build};
 
 fn list_commands(env: &TestEnv) -> Vec<String> {
@@ -76,4 +80,47 @@ fn the_tags_from_before_the_first_vote_get_no_advice_to_remove_them() {
     move_tag_by_hand(&env, "0.9.0", "latest", "");
     assert_alarms(&env, &["latest", "0.9.0"]);
     assert_eq!(list_remedies(&env), ["quorate promote"]);
+}
+
+#[test]
+fn an_overwritten_line_is_read_among_many_versions() {
+    let env = start_with_line_tags();
+    release(&env, "2.0.0", "10");
+    push_index_without_votes(&env, "2");
+    for minor in 0..MAX_STATUS_RELEASES {
+        move_tag_by_hand(&env, "2", &format!("1.{minor}.0"), &minor.to_string());
+    }
+    assert_alarms(&env, &["2"]);
+
+    // The version tag of another line does not explain the tag.
+    move_tag_by_hand(&env, "2", "0.0.1", "");
+    assert!(read_text(&env).contains("✗ `2` names"));
+}
+
+#[test]
+fn forged_versions_do_not_displace_the_approved_release() {
+    let env = start_with_quorum_of_two();
+    let only_version = ["promote", &approve(&env, "1.0.0", "10").reference, "--tag", "1.0.0"];
+    env.quorate(&only_version).exits(0);
+    push_index_without_votes(&env, "0.9.0");
+    for minor in 0..=MAX_STATUS_RELEASES {
+        move_tag_by_hand(&env, "0.9.0", &format!("2.{minor}.0"), &minor.to_string());
+    }
+
+    let text = read_text(&env);
+    assert_eq!(text.matches("names an unapproved image").count(), MAX_STATUS_RELEASES, "{text}");
+    assert!(text.contains("left out: 2 older releases"), "{text}");
+}
+
+#[test]
+fn a_missing_trusted_root_is_the_only_remedy() {
+    let env = start_with_quorum_of_two();
+    release(&env, "1.5.0", "10");
+    std::fs::rename(env.path("root.json"), env.path("FILE")).unwrap();
+    env.write("root.json", TestEnv::start().bed.trusted_root().to_string());
+
+    assert_alarms(&env, &["latest", "1.5.0"]);
+    let commands = list_commands(&env);
+    assert_eq!(commands, [format!("quorate verify {} --trusted-root FILE", env.reference("1.5.0"))]);
+    run_printed_command(&env, &commands[0].as_str().into()).exits(0);
 }

@@ -129,15 +129,22 @@ fn a_tag_that_does_not_belong_to_an_earlier_release_keeps_its_alarm() {
 }
 
 #[test]
-fn a_dispute_and_a_release_after_an_approved_one_keep_their_alarms() {
-    let (env, [first, second]) = start_with_history("", ["1.4.1", "1.4.2"]);
+fn a_release_after_the_first_one_of_the_quorum_keeps_its_alarm() {
+    let (env, [first, _]) = start_with_history("", ["1.4.1", "1.4.2"]);
     release(&env, "1.5.0", "30");
     vote(&env, &first, "garnix", "refs/tags/v1.4.1", "10");
     assert_alarms(&env, &["1.4.2"]);
     preview(&env, 2).exits(3);
 
+    // The quorum has still voted for 1.4.1, so one builder's dissent ends no alarm about 1.4.2.
     dissent(&env, &first, "1.4.1", "10");
-    assert_alarms(&env, &["1.4.1"]);
-    dissent(&env, &second, "1.4.2", "20");
     assert_alarms(&env, &["1.4.2", "1.4.1"]);
+}
+
+#[test]
+fn a_dispute_about_an_earlier_release_raises_an_alarm() {
+    let (env, [_, second]) = start_with_history("", ["1.4.1", "1.4.2"]);
+    release(&env, "1.5.0", "30");
+    dissent(&env, &second, "1.4.2", "20");
+    assert_alarms(&env, &["1.4.2"]);
 }

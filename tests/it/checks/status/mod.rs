@@ -7,6 +7,7 @@ mod ended_disputes;
 mod history;
 mod next_command;
 mod other_tags;
+mod registries;
 mod rollback;
 mod scheduled_job;
 mod withdrawn;

@@ -124,3 +124,18 @@ fn a_line_keeps_its_alarm_if_one_of_its_releases_cannot_be_read() {
     let text = env.quorate(&["status"]).exits(3).stdout;
     assert!(text.contains("✗ `1.4` names") && !text.contains("✗ `1.4.2`"), "{text}");
 }
+
+#[test]
+fn a_release_whose_image_is_deleted_is_withdrawn_by_its_index() {
+    let env = start_with_lines();
+    release(&env, "1.4.2", "10");
+    let lost = release(&env, "1.5.0", "20");
+    env.bed.registry.add_fault(Fault::manifest_unknown().path(&lost.images[0].manifest_digest));
+
+    let lines = env.quorate(&["policy", "withdraw", &lost.reference, "-o", "json"]).exits(0).json();
+    assert_eq!(lines["configs"], json!([lost.digest]));
+    withdraw(&env, &lost);
+    run_next_command(&env).exits(0);
+    assert_eq!(env.tag_digest("latest"), env.tag_digest("1.4.2"));
+    assert_eq!(list_remedies(&env), ["quorate promote", "regctl tag"]);
+}

@@ -1,20 +1,25 @@
-//! Decides which refused tags need no alarm in `status`.
+//! Decides which refused tags raise an alarm in `status`, and how each alarm can be resolved.
 //!
 //! `verify` refuses some tags for good, such as the version tag of a withdrawn release. An alarm for each of them would hide
 //! a moved tag. Two rules excuse such a tag, and both rest on a quorum (invariant 50):
 //!
 //! - The policy withdraws the release on purpose, and a quorum states its version.
-//! - The version is older than the quorum: it is lower than the earliest approved version.
+//! - The version is older than the quorum: it is below the limit of [`FirstApprovals`].
 
-mod beginnings;
 mod checked_tag;
+mod first_releases;
+mod remedy;
+mod voted_releases;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::oci::{Digest, Tag};
 
-use self::beginnings::{FirstApprovals, FirstVotes};
 pub use self::checked_tag::CheckedTag;
+pub use self::first_releases::FirstApprovals;
+use self::first_releases::FirstVotes;
+pub use self::remedy::{Alarm, AlarmRemedy, Successor};
+pub use self::voted_releases::find_voted_spelling;
 use super::model::ImageRule;
 use super::model::tag::TagKind;
 use super::model::tag_role::{
@@ -61,6 +66,16 @@ pub struct TagExcuses {
     pub before_votes: BTreeSet<Tag>,
 }
 
+impl TagExcuses {
+    /// Takes back each excuse that rests on the age of these tags, because a caller knows that they are not old.
+    pub fn remove_excuses_by_age(&mut self, tags: &BTreeSet<Tag>) {
+        self.before_votes.retain(|tag| !tags.contains(tag));
+        self.by_tag.retain(|tag, excuse| {
+            !tags.contains(tag) || !matches!(excuse, Excuse::BeforeVotes | Excuse::BelowQuorum(_))
+        });
+    }
+}
+
 /// Finds the refused tags that need no alarm.
 pub fn find_excuses(repository: &CheckedRepository<'_>) -> TagExcuses {
     let judge = ExcuseJudge::new(repository);
@@ -92,9 +107,14 @@ pub fn find_highest_old_version<'t, 'v>(
     tags: impl Iterator<Item = &'t CheckedTag>,
     versions: &'v [ReleaseVersion],
 ) -> Option<&'v ReleaseVersion> {
-    let approvals: Vec<_> = tags.filter_map(|tag| tag.result.as_ref().ok()).collect();
-    let first_approvals = FirstApprovals::find(&approvals);
-    versions.iter().filter(|version| !first_approvals.cover_version(version)).max()
+    let first_approvals = FirstApprovals::find(tags);
+    versions.iter().filter(|version| !first_approvals.protects(version)).max()
+}
+
+/// The versions in the names of the refused tags, unless a withdrawal explains the refusal.
+pub fn list_refused_versions<'t>(tags: impl Iterator<Item = &'t CheckedTag>) -> Vec<ReleaseVersion> {
+    let refused = tags.filter(|tag| !tag.is_withdrawn_release()).filter_map(CheckedTag::to_versioned_refusal);
+    refused.map(|(version, _)| version.clone()).collect()
 }
 
 /// The facts of a repository with which each refused tag is compared.
@@ -110,15 +130,15 @@ struct ExcuseJudge<'a> {
 
 impl<'a> ExcuseJudge<'a> {
     fn new(repository: &'a CheckedRepository<'a>) -> Self {
-        let approvals: Vec<_> = repository.tags.iter().filter_map(|tag| tag.result.as_ref().ok()).collect();
+        let tags = repository.tags.iter().copied();
         let unread =
             repository.unread_tags.iter().filter_map(|tag| VersionTagName::parse(repository.rules, tag));
 
         Self {
             repository,
-            approved: approvals.iter().filter_map(|release| release.version.as_ref()).collect(),
+            approved: tags.clone().filter_map(|tag| tag.approved_version.as_ref()).collect(),
             unread: unread.map(|name| name.version).collect(),
-            first_approvals: FirstApprovals::find(&approvals),
+            first_approvals: FirstApprovals::find(tags),
             first_votes: FirstVotes::find(&repository.tags),
         }
     }
@@ -154,10 +174,10 @@ impl<'a> ExcuseJudge<'a> {
             return BTreeSet::new();
         }
 
-        let releases = tags.iter().filter_map(|tag| tag.result.as_ref().err()?.short_release.as_ref());
+        let releases = tags.iter().filter_map(|tag| tag.refusal.as_ref()?.release_without_quorum.as_ref());
         let earlier = releases.filter(|(sequence, version)| {
             self.first_approvals.are_after_sequence(*sequence)
-                && self.first_approvals.are_after_version(version)
+                && self.first_approvals.is_older_than_quorum(version)
         });
         earlier.map(|(_, version)| version).collect()
     }
@@ -175,7 +195,7 @@ impl<'a> ExcuseJudge<'a> {
         let version = *earlier.iter().rfind(|version| is_in_name(version))?;
         // If a quorum has released the withdrawn version, its line may have a valid release that was not read.
         let lacks_quorum = image.only_lacks_votes && image.withdrawn_versions.is_empty();
-        if !lacks_quorum || !self.first_approvals.are_after_version(in_name) {
+        if !lacks_quorum || !self.first_approvals.is_older_than_quorum(in_name) {
             return None;
         }
 
@@ -194,12 +214,11 @@ impl<'a> ExcuseJudge<'a> {
         let rules = self.repository.rules;
         let Some((version, _)) = tag.to_versioned_refusal() else { return false };
 
-        // One builder can move the first vote, so the approved versions set the limit too.
-        let is_older =
-            self.first_votes.are_after_version(version) && !self.first_approvals.cover_version(version);
+        // One builder can move the first vote, so the releases of quorums set a limit too.
+        let is_older = self.first_votes.are_after_version(version) && !self.first_approvals.protects(version);
         let is_of_other_job = !version.is_usual()
-            && self.first_votes.have_usual_version()
-            && self.first_approvals.have_only_usual_versions();
+            && self.first_votes.begin_with_dotted_version()
+            && !self.first_approvals.include_build_numbers();
 
         // An immutable tag such as `1.5` cannot follow the releases of its line.
         let belongs_to = |approved: &&ReleaseVersion| {

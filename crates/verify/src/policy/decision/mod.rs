@@ -49,6 +49,7 @@ use super::model::tag::derive_version_tags;
 use super::model::version::ReleaseVersion;
 use super::model::{ImageDigests, ImageRule, Policy, ReleaseIdentity};
 use super::question::{CommitHints, ImageEvidence, ReleaseExpectations};
+use super::withdrawn_images::ReleaseImages;
 use crate::attestation::CommitHash;
 
 /// Judges `candidate` under `policy`.
@@ -410,5 +411,6 @@ fn new_verdict(
         other_dissents: Vec::new(),
         repairs: Vec::new(),
         is_withdrawal_disputed: false,
+        images: ReleaseImages::from_candidate(candidate),
     }
 }

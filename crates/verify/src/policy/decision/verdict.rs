@@ -13,6 +13,7 @@ use super::vote::VoteGroup;
 use crate::attestation::{BuildContent, CommitHash};
 use crate::policy::model::builder::IndependenceDomains;
 use crate::policy::model::version::ReleaseVersion;
+use crate::policy::withdrawn_images::ReleaseImages;
 
 /// The result of a decision, with the reason for each builder and platform.
 #[derive(Debug, Clone)]
@@ -56,6 +57,9 @@ pub struct Verdict {
     /// Whether the image is only withdrawn because too few operators state a withdrawn commit, and others another commit.
     #[doc(hidden)]
     pub is_withdrawal_disputed: bool,
+    /// The digests that a withdrawal of the image can list.
+    #[doc(hidden)]
+    pub images: ReleaseImages,
 }
 
 /// A builder that dissents about another release of the image. It does not block the judged release.

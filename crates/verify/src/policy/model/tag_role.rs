@@ -50,6 +50,41 @@ pub fn find_tag_role(tag: &Tag, rules: &[&ImageRule]) -> TagRole {
     }
 }
 
+/// The version or line in the name of a release tag. The number in a moving tag such as `latest-cuda12` is neither.
+pub fn find_version_in_name(tag: &Tag, kind: TagKind, rules: &[&ImageRule]) -> Option<ReleaseVersion> {
+    match rules.iter().find_map(|rule| rule.find_tag_rule(tag)) {
+        Some(rule) if rule.is_template() => rule.guess_version_in_tag(tag),
+        _ if kind == TagKind::Immutable => {
+            find_leading_version(tag).or_else(|| ReleaseVersion::find_in_tag(tag))
+        }
+        _ => list_versions_in_tag(tag).into_iter().next(),
+    }
+}
+
+/// The version with which `1.4.0-ubuntu22.04` or `1.7.0.post1` begins. The single number of `3proxy-1.7.0` is no version.
+fn find_leading_version(tag: &Tag) -> Option<ReleaseVersion> {
+    let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
+    let numbers = name.split(|c: char| !c.is_ascii_digit() && c != '.').next()?.trim_end_matches('.');
+    let version = list_versions_in_tag(tag).into_iter().next().or_else(|| ReleaseVersion::parse(numbers));
+    version.filter(|_| numbers.contains('.'))
+}
+
+/// A tag from a registry that lists tags in lower case, with the capitals of the longest spelling that it contains. The
+/// spelling `1.5.0-RC1` turns `1.5.0-rc1-alpine` into `1.5.0-RC1-alpine`, but leaves `1.5.0-rc10` alone.
+pub fn restore_capitals<'s>(listed: &Tag, spellings: impl IntoIterator<Item = &'s str>) -> Tag {
+    let respell = |spelling: &str| -> Option<(usize, Tag)> {
+        // A tag cannot contain the `+` of build metadata.
+        let spelling = spelling.replace('+', "-");
+        let (before, after) = listed.as_str().split_once(&spelling.to_ascii_lowercase())?;
+        let is_whole = !before.ends_with(|c: char| c.is_ascii_digit())
+            && !after.starts_with(|c: char| c.is_ascii_alphanumeric());
+        let tag = format!("{before}{spelling}{after}").parse().ok().filter(|_| is_whole)?;
+        Some((spelling.len(), tag))
+    };
+    // Of two equally long spellings, the one in lower case is the higher one.
+    spellings.into_iter().filter_map(respell).max().map_or_else(|| listed.clone(), |(_, tag)| tag)
+}
+
 /// Whether the name of a tag has this version or one of its lines, as `1.4.2` and `1.4` do for 1.4.2.
 pub fn is_tag_named_after(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRule]) -> bool {
     guess_versions(tag, rules).iter().any(|in_name| in_name.equals_or_is_line_of(version))
@@ -85,7 +120,10 @@ pub fn accepts_prereleases(tag: &Tag, rules: &[&ImageRule]) -> bool {
 
 /// The versions that the name of a tag may have, with and without its rule.
 fn guess_versions(tag: &Tag, rules: &[&ImageRule]) -> Vec<ReleaseVersion> {
-    let by_rule = rules.iter().find_map(|rule| rule.find_tag_rule(tag)?.guess_version_in_tag(tag));
+    let by_rule = rules.iter().find_map(|rule| {
+        let rule = rule.find_tag_rule(tag)?;
+        find_leading_version(tag).filter(|_| !rule.is_template()).or_else(|| rule.guess_version_in_tag(tag))
+    });
     by_rule.into_iter().chain(list_versions_in_tag(tag)).collect()
 }
 

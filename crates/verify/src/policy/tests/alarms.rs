@@ -1,17 +1,19 @@
-//! Which refused tags `status` excuses, in examples and in generated repositories (invariant 50).
+//! Which refused tags `status` excuses (invariant 50).
 
-use std::collections::{BTreeMap, BTreeSet};
+mod generated;
+mod remedies;
 
-use proptest::collection::vec;
-use proptest::prelude::*;
-use proptest::sample::select;
+use std::collections::BTreeMap;
+
 use quorate_types::oci::Tag;
 
 use super::sample_changes::WITH_PROVENANCES;
 use super::samples::{SampleImage, sample_policy, sample_time};
 use super::vectors::{SamplePlatformImage, sample_commit};
-use crate::policy::alarms::{CheckedRepository, CheckedTag, find_excuses, find_highest_old_version};
-use crate::policy::model::tag_role::find_tag_role;
+use crate::policy::alarms::{
+    CheckedRepository, CheckedTag, find_excuses, find_highest_old_version, find_voted_spelling,
+};
+use crate::policy::model::tag_role::{find_tag_role, restore_capitals};
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::{Policy, ReleaseExpectations, Verdict};
 
@@ -279,173 +281,90 @@ fn a_version_looks_old_until_a_lower_one_is_the_earliest_release() {
     }
 }
 
-const VERSIONS: [&str; 12] = [
-    "0.0.1",
-    "1.4.2",
-    "1.5.0-beta.1",
-    "1.5.0-rc.1",
-    "1.5.0",
-    "1.5.1",
-    "1.6.0",
-    "2.0.0",
-    "99.0.0",
-    "2026.01.05",
-    "2026.03.16",
-    "2026.04.01",
-];
-const MOVING_TAGS: [&str; 7] = ["latest", "latest-cuda12", "1", "1.4", "1.5", "2", "2.0"];
-const IMAGE_NAMES: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
-
-/// The name of an image, and the number of its push. A further push is a copy with the same configuration.
-type ImageId = (&'static str, u32);
-
-#[derive(Debug, Clone)]
-enum Event {
-    /// The quorum votes, and the version tag is written.
-    Release(ImageId, Build),
-    /// `github` votes, and perhaps writes the version tag.
-    Vote(ImageId, Build, bool),
-    Dissent(ImageId, Build),
-    WriteTag(&'static str, ImageId),
-    DeleteTag(&'static str),
-    DeleteVotes(ImageId),
-    WithdrawImage(&'static str),
-    /// Withdraws a commit, with the configuration of an unrelated image.
-    WithdrawCommit(u8),
-    SetMinSequence(u8),
+#[test]
+fn a_backport_protects_the_later_versions_of_its_own_line() {
+    let releases = ["first: 2.0.0 = 5 v2.0.0 v2.0.0", "fix: 1.9.1 = 6 v1.9.1 v1.9.1"];
+    let old = ["a: 1.9.0 = 1 v1.9.0", "b: 1.9.2 = 1 v1.9.2", "c: 1.10.0 = 1 v1.10.0"];
+    assert_eq!(list_alarms(LINES, &[&releases[..], &old].concat()), "1.9.2");
 }
 
-/// A sequence, which also gives the commit, and a version.
-type Build = (u8, &'static str);
-
-fn any_event() -> impl Strategy<Value = Event> {
-    let name = || select(&IMAGE_NAMES[..]);
-    let image = || (name(), prop_oneof![4 => Just(1), 1 => Just(2)]);
-    let sequence = || 1..=9_u8;
-    let build = || (sequence(), select(&VERSIONS[..]));
-    let tag = || prop_oneof![select(&VERSIONS[..]), select(&MOVING_TAGS[..])];
-
-    prop_oneof![
-        4 => (image(), build()).prop_map(|(image, build)| Event::Release(image, build)),
-        5 => (image(), build(), any::<bool>()).prop_map(|(image, build, tags)| Event::Vote(image, build, tags)),
-        1 => (image(), build()).prop_map(|(image, build)| Event::Dissent(image, build)),
-        6 => (tag(), image()).prop_map(|(tag, image)| Event::WriteTag(tag, image)),
-        1 => tag().prop_map(Event::DeleteTag),
-        1 => image().prop_map(Event::DeleteVotes),
-        2 => name().prop_map(Event::WithdrawImage),
-        1 => sequence().prop_map(Event::WithdrawCommit),
-        1 => (1..=5_u8).prop_map(Event::SetMinSequence),
-    ]
-}
-
-/// A registry and a policy.
-#[derive(Default)]
-struct World {
-    statements: BTreeMap<ImageId, Vec<String>>,
-    /// The builds for which `garnix` has voted. Only these can have a quorum.
-    releases: BTreeMap<ImageId, Vec<Build>>,
-    tags: BTreeMap<&'static str, ImageId>,
-    withdrawn_images: BTreeSet<&'static str>,
-    withdrawn_commit: Option<u8>,
-    min_sequence: u8,
-}
-
-impl World {
-    fn apply(&mut self, event: &Event) {
-        let mut state = |image, line| self.statements.entry(image).or_default().push(line);
-        match *event {
-            Event::Release(image, (sequence, version)) => {
-                state(image, format!("{sequence} v{version} v{version}"));
-                self.releases.entry(image).or_default().push((sequence, version));
-                self.tags.insert(version, image);
-            }
-            Event::Vote(image, (sequence, version), writes_tag) => {
-                state(image, format!("{sequence} v{version}"));
-                self.tags.extend(writes_tag.then_some((version, image)));
-            }
-            Event::Dissent(image, (sequence, version)) => state(image, format!("{sequence} !v{version}")),
-            Event::WriteTag(tag, image) => _ = self.tags.insert(tag, image),
-            Event::DeleteTag(tag) => _ = self.tags.remove(tag),
-            Event::DeleteVotes(image) => _ = (self.statements.remove(&image), self.releases.remove(&image)),
-            Event::WithdrawImage(name) => _ = self.withdrawn_images.insert(name),
-            Event::WithdrawCommit(sequence) => self.withdrawn_commit = Some(sequence),
-            Event::SetMinSequence(sequence) => self.min_sequence = sequence,
-        }
-    }
-
-    fn judge(&self, tag_rules: &str) -> BTreeMap<String, TagResult> {
-        let mut withdrawn = withdraw(self.withdrawn_images.iter().copied().chain(["unrelated"]));
-        if let Some(digit) = self.withdrawn_commit {
-            let commit = sample_commit(char::from(b'0' + digit));
-            withdrawn = withdrawn.replace("'bad' },]", &format!("'bad', commit = '{commit}' }}]"));
-        }
-        let lines = format!("quorum = 2\n{tag_rules}\nmin_sequence = {}\n{withdrawn}", self.min_sequence);
-
-        let to_image = |id: &ImageId| {
-            SampleImage::from_push(id.0, id.1, None, self.statements.get(id).map_or(&[][..], Vec::as_slice))
-        };
-        let images: BTreeMap<_, _> = self.tags.values().map(|id| (id, to_image(id))).collect();
-        let tagged: Vec<_> = self.tags.iter().map(|(tag, id)| (*tag, &images[id])).collect();
-        judge_tags(&sample_policy(&lines, ""), &tagged, &[])
-    }
-
-    /// Whether the tag is the version tag of a release that the policy withdraws on purpose.
-    fn is_withdrawn_release(&self, tag: &str) -> bool {
-        let image = &self.tags[tag];
-        let mut releases = self.releases.get(image).into_iter().flatten();
-        releases.any(|(sequence, version)| {
-            *version == tag && (self.withdrawn_images.contains(image.0) || *sequence < self.min_sequence)
-        })
+#[test]
+fn a_withdrawal_causes_no_alarm_about_a_version_from_before_the_votes() {
+    let images = [
+        "old: 2.0.0",
+        "first: 2.1.0 = 3 v2.1.0 v2.1.0",
+        "backport: 1.9.1 = 5 v1.9.1 v1.9.1",
+        "fix: 2.1.1 = 6 v2.1.1 v2.1.1",
+    ];
+    for withdrawal in [String::new(), withdraw(["first"]), "min_sequence = 5".to_owned()] {
+        assert_eq!(list_alarms(&withdrawal, &images), "", "{withdrawal}");
     }
 }
 
-/// The promise that a hidden tag breaks, if any. `approved` has the sequence and the version of each approved tag.
-fn find_broken_promise(world: &World, tag: &str, approved: &[(u64, ReleaseVersion)]) -> Option<&'static str> {
-    if tag.starts_with("latest") {
-        return Some("`latest` is never excused");
-    }
-    if MOVING_TAGS.contains(&tag) {
-        let fits = |version: &ReleaseVersion| {
-            !version.is_prerelease() && version.to_string().starts_with(&format!("{tag}."))
-        };
-        return approved
-            .iter()
-            .any(|(_, version)| fits(version))
-            .then_some("the line fits an approved release");
-    }
-
-    let is_date = |version: &str| version.starts_with("2026");
-    let of_form = approved.iter().filter(|(_, version)| is_date(&version.to_string()) == is_date(tag));
-    let (_, earliest) = of_form.min().or(approved.iter().min())?;
-    let is_lower = ReleaseVersion::parse(tag).unwrap() < *earliest;
-    (!is_lower && !world.is_withdrawn_release(tag))
-        .then_some("the version is not lower than the earliest approved one")
+#[test]
+fn a_withdrawn_first_release_with_a_mistyped_version_hides_nothing() {
+    let images = ["bad: 99.0.0 = 2 v99.0.0 v99.0.0", APPROVED, "forged: 2.0.0 = 1 v2.0.0"];
+    assert_eq!(list_alarms(&withdraw(["bad"]), &images), "2.0.0");
 }
 
-proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, failure_persistence: None, ..ProptestConfig::default() })]
+#[test]
+fn min_sequence_ends_the_alarm_about_a_release_that_lacked_a_vote() {
+    let images = ["first: 1.0.0 = 1 v1.0.0 v1.0.0", "missed: 1.1.0 = 2 v1.1.0", APPROVED];
+    assert_eq!(list_alarms("", &images), "1.1.0");
+    assert_eq!(list_alarms("min_sequence = 5", &images), "");
+}
 
-    #[test]
-    fn fewer_operators_than_the_quorum_hide_no_refused_tag(events in vec(any_event(), 8..20), has_lines: bool) {
-        let mut world = World::default();
-        for step in events.chunks(4) {
-            for event in step {
-                world.apply(event);
-            }
-            // Without rules for lines, `1.5` is immutable, and follows no release.
-            world.tags.retain(|tag, _| has_lines || *tag == "latest" || VERSIONS.contains(tag));
+#[test]
+fn a_builder_that_gets_the_first_release_refused_moves_no_limit() {
+    let config = SamplePlatformImage::new("other", 1, "linux/amd64").config_digest();
+    let commit = sample_commit('4');
+    let withdrawn =
+        format!("withdrawn = [{{ configs = ['{config}'], commit = '{commit}', reason = 'bad' }}]");
 
-            let results = world.judge(if has_lines { LINES } else { "" });
-            let to_approved = |(tag, result): (&String, &TagResult)| {
-                let approval = result.verdict.approval()?;
-                let in_name = VERSIONS.contains(&tag.as_str()).then(|| ReleaseVersion::parse(tag).unwrap());
-                Some((approval.sequence(), in_name.or(approval.version().cloned())?))
-            };
-            let approved: Vec<_> = results.iter().filter_map(to_approved).collect();
+    for first in ["first: 1.0.0 = 2 v1.0.0 v1.0.0, 4 main", "first: 1.0.0 = 2 v1.0.0 v1.0.0 !v1.0.0"] {
+        let images = [first, "forged: 1.2.1 = 1 v1.2.1", APPROVED];
+        assert_eq!(list_alarms(&withdrawn, &images), "1.0.0 1.2.1", "{first}");
 
-            for (tag, _) in results.iter().filter(|(_, result)| result.is_excused) {
-                prop_assert_eq!(find_broken_promise(&world, tag, &approved), None, "`{}` after {:?}", tag, step);
-            }
-        }
+        let with_provenance = |image: SampleImage| image.with_provenances_of("garnix");
+        let lines = format!("{withdrawn}\n{WITH_PROVENANCES}");
+        assert_eq!(list_alarms_with(&lines, &images, &[], with_provenance), "1.0.0 1.2.1", "{first}");
     }
+}
+
+#[test]
+fn releases_from_before_a_further_required_builder_are_older_than_the_quorum() {
+    let images = ["old: 1.4.0 = 4 v1.4.0 v1.4.0", "new: 1.5.0 = 5 v1.5.0 v1.5.0 v1.5.0"];
+    assert_eq!(list_alarms("hear_all = true", &images), "");
+}
+
+#[test]
+fn only_dotted_numbers_begin_a_version() {
+    let images = [APPROVED, "a: 1.7.0.post1", "b: 1.7.0_1", "c: 3proxy-1.7.0", "d: 1.4.0-ubuntu22.04"];
+    assert_eq!(list_alarms("", &images), "1.7.0.post1 1.7.0_1 3proxy-1.7.0");
+
+    let images = ["good: 2.0.0 = 5 v2.0.0 v2.0.0", "bad: 1.6.0 3.0.0_1 = 6 v1.6.0 v1.6.0"];
+    assert_eq!(list_alarms(&withdraw(["bad"]), &images), "3.0.0_1");
+}
+
+#[test]
+fn a_tag_in_lower_case_gets_the_capitals_of_its_release() {
+    for (listed, spellings, expected) in [
+        ("1.5.0-rc1-alpine", &["1.5.0", "1.5.0-RC1"][..], "1.5.0-RC1-alpine"),
+        ("v1.30.2-k3s1", &["v1.30.2+K3s1"], "v1.30.2-K3s1"),
+        ("1.5.0-rc1", &["1.5.0-RC1", "1.5.0-rc1"], "1.5.0-rc1"),
+        ("1.5.0-rc10", &["1.5.0-RC1"], "1.5.0-rc10"),
+        ("11.5.0-rc1", &["1.5.0-RC1", "", "a/b"], "11.5.0-rc1"),
+    ] {
+        assert_eq!(restore_capitals(&listed.parse().unwrap(), spellings.iter().copied()).as_str(), expected);
+    }
+
+    let rule = "tag = [{ name = '{version}-UBI', rule = 'immutable' }]";
+    let policy = sample_policy(&format!("quorum = 2\n{rule}"), "");
+    let SampleImage { candidate, evidence } =
+        SampleImage::new("app", &["5 v1.5.0-RC1 v1.5.0-RC1", "6 v1.5.0-rc1"]);
+    let listed = "1.5.0-rc1-ubi".parse().unwrap();
+    assert_eq!(
+        find_voted_spelling(&policy, &candidate, &evidence, sample_time(), &listed).as_str(),
+        "1.5.0-RC1-UBI"
+    );
 }

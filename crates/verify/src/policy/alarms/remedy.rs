@@ -1,0 +1,218 @@
+//! Chooses the steps that can resolve an alarm. No step may harm an approved release (invariant 36).
+
+use quorate_types::reason::Reason;
+
+use super::checked_tag::{CheckedTag, RefusedImage};
+use crate::policy::decision::verdict::{Verdict, VerdictOutcome, VoteStatus};
+use crate::policy::model::tag::TagKind;
+use crate::policy::model::version::ReleaseVersion;
+use crate::policy::question::ImageEvidence;
+use crate::policy::withdrawn_images::SafeWithdrawal;
+
+/// A refused release tag without an excuse, with the facts that its own check does not show.
+#[allow(clippy::struct_excessive_bools, reason = "each is an independent fact")]
+pub struct Alarm<'a> {
+    pub tag: &'a CheckedTag,
+    pub successor: Successor,
+    /// Whether a builder has signed anything about the image.
+    pub has_votes: bool,
+    /// Whether `promote` approves the image, perhaps only for a lower environment.
+    pub is_promotable: bool,
+    /// Whether the image also has a tag without an alarm. A clean-up deletes images without tags.
+    pub has_other_tag: bool,
+    /// `None` if each withdrawal of the image would end an approved release.
+    pub withdrawal: Option<SafeWithdrawal>,
+    /// Whether `publish` fills the repository. Its owner may have no key that votes, and a run offers a removed tag again.
+    pub is_public_copy: bool,
+}
+
+/// Whether an approved release would take the tag, if the refused image did not have it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Successor {
+    None,
+    /// The command of a promotion moves the tag.
+    Ready,
+    /// `promote` would not move the tag, or would move it back to an older release.
+    Blocked,
+}
+
+/// A step that can resolve an alarm, in the order of the report. Steps that lose nothing come first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum AlarmRemedy {
+    /// Votes are rejected for this reason, because the trusted root lacks their log or authority.
+    UseTrustedRoot(Reason),
+    /// Copies the deleted parts of an image from the build repository again.
+    CopyImage,
+    /// Points an immutable tag to its successor, without `promote`.
+    RestoreTag,
+    /// Moves a tag back to its successor.
+    MoveBack,
+    /// Votes are rejected for this reason.
+    FixVotes(Reason),
+    Vote,
+    /// A vote that gives a withdrawn release the quorum for its version.
+    VoteForWithdrawn,
+    SettleDispute {
+        can_withdraw: bool,
+    },
+    /// The policy only withdraws the commit, or some of the images.
+    CompleteWithdrawal(SafeWithdrawal),
+    /// The check has another reason, such as a missing entry in a release log.
+    ReadRefusal,
+    /// A tag such as `latest` has no approved release to return to.
+    NextRelease,
+    /// Keeps `publish` from offering the version again after its tag is removed.
+    StopOffers(SafeWithdrawal),
+    /// The image needs another tag before it loses this one.
+    KeepImage,
+    RemoveTag,
+}
+
+/// Why `verify` refuses a tag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RefusalCause {
+    /// By digest or by `min_sequence`.
+    Withdrawn {
+        can_get_votes: bool,
+    },
+    /// By its commit, or by the digests of only some images.
+    PartlyWithdrawn,
+    Dispute,
+    DeletedImage,
+    /// The trusted root lacks the log or the authority of a vote, which gives this reason.
+    UntrustedVotes(Reason),
+    /// With the reason of a builder's rejected vote, if there is one.
+    TooFewVotes(Option<Reason>),
+    /// The rule of the tag does not accept this kind of release.
+    WrongTag,
+    Other,
+}
+
+impl RefusalCause {
+    pub(super) fn find(verdict: &Verdict, evidence: &ImageEvidence, is_withdrawn_by_digest: bool) -> Self {
+        let has_refusal = |reason| verdict.refusals.iter().any(|refusal| refusal.reason == reason);
+        let cells = verdict.platforms.iter().flat_map(|platform| &platform.cells);
+        let rejection = cells.filter(|cell| cell.status == VoteStatus::Rejected).find_map(|cell| cell.reason);
+        let reason = verdict.refusals.first().map(|refusal| refusal.reason).or(rejection);
+
+        if is_withdrawn_by_digest || reason == Some(Reason::SequenceTooLow) {
+            let can_get_votes = !has_refusal(Reason::ChildAbsent) && !has_refusal(Reason::NotAnIndex);
+            return Self::Withdrawn { can_get_votes };
+        }
+
+        match (&verdict.outcome, reason) {
+            (VerdictOutcome::Dissent | VerdictOutcome::Equivocation, _) => Self::Dispute,
+            _ if verdict.is_withdrawal_disputed => Self::Dispute,
+            _ if verdict.is_withdrawn() => Self::PartlyWithdrawn,
+            _ if has_refusal(Reason::ChildAbsent) => Self::DeletedImage,
+            (VerdictOutcome::Short, _) | (_, Some(Reason::TagVersion)) => {
+                let mut unverified = evidence.rejections.iter().map(|rejection| rejection.reason);
+                unverified
+                    .find(|reason| depends_on_trusted_root(*reason))
+                    .map_or(Self::TooFewVotes(rejection), Self::UntrustedVotes)
+            }
+            (_, Some(Reason::TagFeed | Reason::TagPrerelease)) => Self::WrongTag,
+            _ => Self::Other,
+        }
+    }
+}
+
+fn depends_on_trusted_root(reason: Reason) -> bool {
+    matches!(
+        reason,
+        Reason::CertificateUntrusted
+            | Reason::CertificateSct
+            | Reason::LogUnknown
+            | Reason::LogTime
+            | Reason::TimestampInvalid
+    )
+}
+
+impl Alarm<'_> {
+    /// The steps that can resolve the alarm. The list is empty if the next promotion resolves it.
+    pub fn choose_remedies(&self) -> Vec<AlarmRemedy> {
+        let Some(image) = &self.tag.refusal else { return Vec::new() };
+        let has_successor = self.successor != Successor::None;
+
+        match image.cause {
+            // A corrected git tag gives the version of a withdrawn commit to another image.
+            cause if self.is_immutable() && has_successor && cause != RefusalCause::PartlyWithdrawn => {
+                vec![AlarmRemedy::RestoreTag]
+            }
+            // In both cases, the release itself may be good, so its tags should stay.
+            RefusalCause::UntrustedVotes(reason) => vec![AlarmRemedy::UseTrustedRoot(reason)],
+            RefusalCause::DeletedImage if self.is_public_copy && !self.is_immutable() => {
+                vec![AlarmRemedy::CopyImage]
+            }
+            _ if self.is_immutable() || !has_successor => self.choose_without_successor(image),
+            _ if self.successor == Successor::Ready => Vec::new(),
+            cause => [vec![AlarmRemedy::MoveBack], self.list_repairs(cause)].concat(),
+        }
+    }
+
+    fn is_immutable(&self) -> bool {
+        self.tag.kind == TagKind::Immutable
+    }
+
+    fn choose_without_successor(&self, image: &RefusedImage) -> Vec<AlarmRemedy> {
+        let repairs = self.list_repairs(image.cause);
+        let has_version = self.is_immutable() || ReleaseVersion::from_tag(&self.tag.name).is_some();
+
+        match image.cause {
+            RefusalCause::Dispute => repairs,
+            RefusalCause::PartlyWithdrawn if self.is_immutable() && self.withdrawal.is_some() => repairs,
+            // A tag that `verify` refuses for a missing log entry, for example, is no mistake.
+            RefusalCause::Other if self.has_votes => repairs,
+            RefusalCause::DeletedImage if self.has_votes && !self.is_public_copy => repairs,
+            _ if has_version => [repairs, self.list_removal_steps(image)].concat(),
+            RefusalCause::TooFewVotes(_) if self.has_votes => {
+                [repairs, vec![AlarmRemedy::NextRelease]].concat()
+            }
+            _ => vec![AlarmRemedy::NextRelease],
+        }
+    }
+
+    /// The steps that address the cause of the refusal, and leave the tag in place.
+    fn list_repairs(&self, cause: RefusalCause) -> Vec<AlarmRemedy> {
+        match cause {
+            RefusalCause::Withdrawn { .. } | RefusalCause::PartlyWithdrawn if !self.is_immutable() => {
+                vec![AlarmRemedy::NextRelease]
+            }
+            RefusalCause::Withdrawn { can_get_votes } => {
+                Vec::from_iter(can_get_votes.then_some(AlarmRemedy::VoteForWithdrawn))
+            }
+            RefusalCause::PartlyWithdrawn => {
+                Vec::from_iter(self.withdrawal.map(AlarmRemedy::CompleteWithdrawal))
+            }
+            RefusalCause::Dispute => {
+                let can_withdraw = self.withdrawal == Some(SafeWithdrawal::Images);
+                vec![AlarmRemedy::SettleDispute { can_withdraw }]
+            }
+            RefusalCause::UntrustedVotes(reason) => vec![AlarmRemedy::UseTrustedRoot(reason)],
+            RefusalCause::TooFewVotes(rejection) => {
+                rejection.map(AlarmRemedy::FixVotes).into_iter().chain([AlarmRemedy::Vote]).collect()
+            }
+            RefusalCause::DeletedImage if self.is_public_copy => vec![AlarmRemedy::CopyImage],
+            RefusalCause::DeletedImage | RefusalCause::WrongTag | RefusalCause::Other => {
+                vec![AlarmRemedy::ReadRefusal]
+            }
+        }
+    }
+
+    fn list_removal_steps(&self, image: &RefusedImage) -> Vec<AlarmRemedy> {
+        let is_needed = image.has_needed_statements || self.is_promotable;
+        if is_needed && !self.has_other_tag {
+            return vec![AlarmRemedy::KeepImage];
+        }
+
+        let may_be_offered = match image.cause {
+            RefusalCause::TooFewVotes(_) => self.has_votes,
+            cause => cause == RefusalCause::DeletedImage,
+        };
+        let stops_offers = self.is_public_copy && self.is_immutable() && may_be_offered;
+        // A forged index can contain images of the real release in the build repository, so only the index is withdrawn.
+        let withdrawal = (stops_offers && !is_needed && self.withdrawal.is_some())
+            .then_some(AlarmRemedy::StopOffers(SafeWithdrawal::Index(self.tag.image)));
+        withdrawal.into_iter().chain([AlarmRemedy::RemoveTag]).collect()
+    }
+}

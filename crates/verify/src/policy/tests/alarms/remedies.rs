@@ -1,0 +1,120 @@
+//! The steps that `status` advises for an alarm.
+
+use quorate_types::oci::Digest;
+use quorate_types::reason::Reason;
+
+use super::{LINES, judge_tags, withdraw};
+use crate::attestation::BundleRejection;
+use crate::policy::alarms::AlarmRemedy::{
+    CopyImage, FixVotes, KeepImage, MoveBack, NextRelease, ReadRefusal, RemoveTag, RestoreTag, SettleDispute,
+    StopOffers, UseTrustedRoot, Vote, VoteForWithdrawn,
+};
+use crate::policy::alarms::{Alarm, AlarmRemedy, Successor};
+use crate::policy::tests::samples::{SampleImage, sample_policy};
+use crate::policy::withdrawn_images::SafeWithdrawal;
+
+/// The remedies for the only tag of an image. `change` sets the facts that differ from a repository without other images.
+fn choose(lines: &str, tag: &str, image: &SampleImage, change: fn(&mut Alarm<'_>)) -> Vec<AlarmRemedy> {
+    let results =
+        judge_tags(&sample_policy(&format!("quorum = 2\n{LINES}\n{lines}"), ""), &[(tag, image)], &[]);
+    let mut alarm = Alarm {
+        tag: &results[tag].check,
+        successor: Successor::None,
+        has_votes: !image.evidence.attestations.is_empty(),
+        is_promotable: false,
+        has_other_tag: false,
+        withdrawal: Some(SafeWithdrawal::Images),
+        is_public_copy: false,
+    };
+    change(&mut alarm);
+    alarm.choose_remedies()
+}
+
+fn new_image(commits: &[&str]) -> SampleImage {
+    SampleImage::new("app", commits)
+}
+
+#[test]
+fn only_a_tag_with_a_version_is_removed() {
+    let image = &new_image(&["5 v1.5.0"]);
+    assert_eq!(choose("", "1.5.0", image, |_| ()), [Vote, RemoveTag]);
+    assert_eq!(choose("", "1.5", image, |_| ()), [Vote, RemoveTag]);
+    assert_eq!(choose("", "latest", image, |_| ()), [Vote, NextRelease]);
+    assert_eq!(choose("", "latest", &new_image(&[]), |_| ()), [NextRelease]);
+    assert_eq!(choose(&withdraw(["app"]), "1.5.0", image, |_| ()), [VoteForWithdrawn, RemoveTag]);
+    assert_eq!(choose(&withdraw(["app"]), "latest", image, |_| ()), [NextRelease]);
+}
+
+#[test]
+fn a_tag_with_a_successor_is_moved_and_not_removed() {
+    let image = &new_image(&["5 v1.5.0"]);
+    assert_eq!(choose("", "1.5.0", image, |alarm| alarm.successor = Successor::Blocked), [RestoreTag]);
+    assert_eq!(choose("", "1.5", image, |alarm| alarm.successor = Successor::Blocked), [MoveBack, Vote]);
+    assert_eq!(choose("", "1.5", image, |alarm| alarm.successor = Successor::Ready), []);
+}
+
+#[test]
+fn an_approved_image_keeps_a_tag() {
+    let image = &new_image(&["5 v1.5.0 v1.5.0"]);
+    assert_eq!(choose("", "9.0.0", image, |_| ()), [Vote, KeepImage]);
+    assert_eq!(choose("", "9.0.0", image, |alarm| alarm.has_other_tag = true), [Vote, RemoveTag]);
+    assert_eq!(
+        choose("", "1.5.0", &new_image(&["5 v1.5.0"]), |alarm| alarm.is_promotable = true),
+        [Vote, KeepImage]
+    );
+}
+
+#[test]
+fn a_disputed_release_is_only_withdrawn_if_it_shares_no_image() {
+    let image = &new_image(&["5 v1.5.0 v1.5.0 !v1.5.0"]);
+    assert_eq!(choose("", "1.5.0", image, |_| ()), [SettleDispute { can_withdraw: true }]);
+    assert_eq!(
+        choose("", "1.5.0", image, |alarm| alarm.withdrawal = None),
+        [SettleDispute { can_withdraw: false }]
+    );
+}
+
+#[test]
+fn the_fix_for_rejected_votes_comes_first() {
+    let image = new_image(&["5 v1.5.0 v1.5.0"]);
+    let remedies = choose("refs = ['refs/tags/v2*']", "1.5.0", &image, |_| ());
+    assert_eq!(remedies, [FixVotes(Reason::RefNotAllowed), Vote, RemoveTag]);
+}
+
+#[test]
+fn votes_that_the_trusted_root_cannot_verify_keep_their_tags() {
+    for reason in [Reason::LogUnknown, Reason::CertificateUntrusted] {
+        let mut image = new_image(&[]);
+        let manifest = Some(image.candidate.manifest_descriptors()[0].digest);
+        let bundle = Digest::of(b"vote");
+        image.evidence.rejections.push(BundleRejection {
+            bundle,
+            reason,
+            detail: String::new(),
+            signer: None,
+            manifest,
+        });
+
+        for tag in ["1.5.0", "1.5", "latest"] {
+            assert_eq!(choose("", tag, &image, |_| ()), [UseTrustedRoot(reason)]);
+        }
+        assert_eq!(
+            choose("", "latest", &image, |alarm| alarm.successor = Successor::Blocked),
+            [UseTrustedRoot(reason)]
+        );
+    }
+}
+
+#[test]
+fn a_public_copy_withdraws_a_version_before_it_removes_the_tag() {
+    let in_copy = |alarm: &mut Alarm<'_>| alarm.is_public_copy = true;
+    let image = new_image(&["5 v1.5.0"]);
+    let stop_offers = StopOffers(SafeWithdrawal::Index(image.candidate.digest()));
+    assert_eq!(choose("", "1.5.0", &image, in_copy), [Vote, stop_offers, RemoveTag]);
+    assert_eq!(choose("", "1.5.0", &new_image(&[]), in_copy), [Vote, RemoveTag]);
+
+    let deleted = &new_image(&[]).with_deleted_images(1);
+    assert_eq!(choose("", "1.5.0", deleted, in_copy), [CopyImage, stop_offers, RemoveTag]);
+    assert_eq!(choose("", "latest", deleted, in_copy), [CopyImage]);
+    assert_eq!(choose("", "1.5.0", deleted, |_| ()), [ReadRefusal, RemoveTag]);
+}
