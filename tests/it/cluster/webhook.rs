@@ -208,7 +208,9 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     // A new replica copies the votes of the first one. A restarted replica finds the stored votes.
     let second =
         WebhookClient::start_with(&env, &["--keep", "second", "--twins", &format!("localhost:{port}")]);
-    poll_until("the copied votes", || fs::read_dir(env.path("second")).unwrap().count() > 0);
+    poll_until("the copied tag", || {
+        !block_on(second.review("/mutate", "shop", &pod_with_image(&good.reference)))["patch"].is_null()
+    });
     drop(first);
     for hook in [second, WebhookClient::start(&env)] {
         block_on(async {

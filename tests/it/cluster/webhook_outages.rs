@@ -43,11 +43,15 @@ fn running_replicas_copy_new_votes_and_dissents() {
     env.attest(&releases[1], "basement", AMD64.1, &["--nar-hash", &other_result]).exits(0);
     assert_eq!([first.answer(&disputed), first.answer(&releases[0].reference)], ["refused", "met"]);
     env.bed.registry.add_fault(Fault::status(503));
-    poll_until("the copy", || second.metric("quorate_kept_images") == 2);
+    // Replicas copy changes in their order, and the tag was the last change.
+    poll_until("the copied tag", || second.answer(&releases[0].reference) == "met");
     drop(first);
+
+    let count_uses = || second.metric("quorate_kept_votes_used_total");
+    let earlier_uses = count_uses();
     assert_eq!(second.answer(&disputed), "refused", "although its approval was cached");
     assert_eq!([second.answer(&good), second.answer(&releases[0].reference)], ["met", "met"]);
-    assert_eq!(second.metric("quorate_kept_votes_used_total"), 3);
+    assert_eq!(count_uses() - earlier_uses, 3);
 }
 
 #[test]
@@ -83,7 +87,8 @@ fn a_refresh_downloads_no_kept_manifest_and_finds_a_dissent() {
             .unwrap()
             .any(|file| file.unwrap().path().extension() == Some("dissent".as_ref()))
     });
-    assert_eq!(replica.answer(&release.reference), "refused");
+    // The replica writes the file before it updates its memory.
+    poll_until("the refusal", || replica.answer(&release.reference) == "refused");
 }
 
 #[test]
@@ -221,8 +226,9 @@ fn the_webhook_starts_and_reloads_while_sigstore_is_down() {
         "cluster.toml",
         format!("{CLUSTER}[[exempt]]\nrepository = \"other.test/*\"\nreason = \"emergency\"\n"),
     );
-    poll_until("the new files", || replica.answer("other.test/app:1") == "exempt");
-    assert_eq!((replica.answer(&short.reference), tuf.request_count()), ("met".to_owned(), 0));
+    poll_until("the new cluster file", || replica.answer("other.test/app:1") == "exempt");
+    poll_until("the new policy", || replica.answer(&short.reference) == "met");
+    assert_eq!(tuf.request_count(), 0);
 }
 
 #[test]

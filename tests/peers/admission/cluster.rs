@@ -209,6 +209,7 @@ fn manage_with_helm(cluster: &Cluster) {
     assert_withdrawal_is_not_blocked(cluster, &install, &release);
     assert_wrong_upgrades_change_nothing(cluster, &install);
     assert_audit_job_reports_dissent(cluster, &release);
+    cluster.wait_for_answer(&format!("{}@{}", release.reference, release.digest), "refused");
     assert_restart_stops_no_pod(cluster);
     assert_first_monitor_job_asks_for_repositories(cluster, &install);
     assert_updates_work_without_webhook(cluster);

@@ -53,6 +53,9 @@ fn survive_outage(cluster: &Cluster) {
     });
 
     cluster.run_script(&format!("ip address del {SERVICES_ADDRESS}/24 dev lan"));
+    // An entry gets its tag in a second write, and the other replica imports both later.
+    cluster.wait_for_answer(&approved.reference, "met");
+    cluster.wait_for_answer(&by_digest(&disputed), "refused");
     assert_each_replica_decides(cluster, &approved, &disputed);
 
     replace_all_replicas(cluster);

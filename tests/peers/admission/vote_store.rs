@@ -119,8 +119,8 @@ fn share_votes_and_restore_deleted_entries(
     assert_eq!([first.answer(&good.reference), first.answer(&by_digest(disputed))], ["met", "refused"]);
     env.bed.registry.add_fault(Fault::status(503));
     poll_until("the dissent", || second.answer(&by_digest(disputed)) == "refused");
-    poll_until("the approved image", || second.metric(KEPT_IMAGES) == 2);
-    assert_eq!(second.answer(&good.reference), "met");
+    poll_until("the approved tag", || second.answer(&good.reference) == "met");
+    assert_eq!(second.metric(KEPT_IMAGES), 2);
     drop(first);
 
     cluster.kubectl(&["delete", "cacheentries", "--all", "--namespace=quorate", "--wait=false"]);
