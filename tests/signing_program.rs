@@ -1,5 +1,5 @@
-//! Keys that never leave their place: a program signs with them. It is this very test program, which
-//! stands for the tools of a KMS or an HSM, with cryptography that is not the product's.
+//! `--key program:PATH`: an external program signs. This test program also acts as that program, in place of the tool
+//! of a KMS or an HSM. It uses another cryptographic library than `quorate`.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test ends where it fails")]
 
@@ -13,7 +13,7 @@ use p256::ecdsa::signature::hazmat::PrehashSigner as _;
 use p256::ecdsa::{Signature, SigningKey};
 use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, ProgramOutput, Release, TestEnv};
 
-/// Where the private scalar lies in the PKCS#8 of a P-256 key.
+/// The position of the private scalar in the PKCS#8 encoding of a P-256 key.
 const SCALAR: std::ops::Range<usize> = 36..68;
 
 fn main() -> ExitCode {
@@ -23,7 +23,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// Does what it is asked with the key that `SIGNER_KEY` names, and what `SIGNER_FAULT` says instead.
+/// Prints the public key or a signature, with the key file `SIGNER_KEY`. `SIGNER_FAULT` injects a fault.
 fn act_as_signing_program(task: &str) -> ExitCode {
     let key = std::env::var("SIGNER_KEY").unwrap();
     let fault = std::env::var("SIGNER_FAULT").unwrap_or_default();
@@ -48,7 +48,7 @@ fn act_as_signing_program(task: &str) -> ExitCode {
         "too much" => vec![b'A'; 1 << 20],
         _ => printed,
     };
-    // Whoever reads may have had enough.
+    // `quorate` closes the pipe if the output is too long.
     let _ = std::io::stdout().write_all(&printed);
     ExitCode::from(u8::from(fault == task))
 }
@@ -61,10 +61,10 @@ fn trials() -> Vec<Trial> {
         })
     };
     vec![
-        trial("a_program_votes_and_signs_the_record_of_the_gate", vote_with_program),
-        trial("nothing_is_logged_that_does_not_hold", refuse_faulty_program),
-        trial("the_program_is_one_and_runs_without_a_shell", no_shell),
-        trial("keys_of_other_tools_names_point_to_the_program", refuse_key_store_names),
+        trial("a_program_signs_votes_and_the_record_of_a_promotion", vote_with_program),
+        trial("nothing_is_logged_if_the_program_fails_or_signs_wrongly", refuse_faulty_program),
+        trial("the_path_of_the_program_is_not_run_in_a_shell", refuse_shell_commands),
+        trial("a_kms_uri_gets_a_hint_with_the_supported_option", refuse_key_store_names),
     ]
 }
 
@@ -96,7 +96,7 @@ fn vote_with_program() {
     let public = env.quorate_with(&["key", "public", &key_option()], &[("SIGNER_KEY", "github.key")]);
     assert_eq!(public.exits(0).stdout, std::fs::read_to_string(env.path("github.key.pub")).unwrap());
 
-    // The gate has a key of its own there, and a builder's is refused as from a file.
+    // The record of a promotion needs its own key. A builder's key is refused, as it is for key files.
     env.quorate(&["key", "generate", "gate.key"]).exits(0);
     let promote = ["promote", &release.reference, "--tag", "v1", "--record", "-o", "json"];
     let with = |key: &str| {
@@ -134,7 +134,7 @@ fn refuse_faulty_program() {
     assert!(env.bed.registry.writes().is_empty());
 }
 
-fn no_shell() {
+fn refuse_shell_commands() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
     for key in [

@@ -45,7 +45,10 @@ fn write_node(path: &Path, node: &Node) {
         Node::Directory(entries) => {
             fs::create_dir(path).unwrap();
             for (name, node) in entries {
-                write_node(&path.join(name), node);
+                // On macOS, names that differ only in case are one file.
+                if fs::symlink_metadata(path.join(name)).is_err() {
+                    write_node(&path.join(name), node);
+                }
             }
         }
     }
@@ -90,6 +93,7 @@ fn sockets_and_missing_files_are_errors() {
 }
 
 #[test]
+#[cfg_attr(target_os = "macos", ignore = "APFS refuses names that are not UTF-8")]
 fn names_that_are_not_utf8_are_hashed_by_their_bytes() {
     use std::os::unix::ffi::OsStrExt as _;
     let folder = tempfile::tempdir().unwrap();

@@ -52,6 +52,13 @@ impl<'a> NixStore<'a> {
             let _ = fs::set_permissions(self.path().join(folder), Permissions::from_mode(bits));
         }
     }
+
+    /// Changes the files, and makes the folders read-only again, because their permissions are part of the layer.
+    fn edit(&self, change: impl FnOnce() -> std::io::Result<()>) {
+        self.set_mode(0o755);
+        change().unwrap();
+        self.set_mode(0o555);
+    }
 }
 
 impl Drop for NixStore<'_> {
@@ -79,9 +86,6 @@ fn image_json(architecture: &str) -> Value {
         "created": "0001-01-01T00:00:00Z",
     })
 }
-
-/// A change of the store.
-type StoreChange<'a> = &'a dyn Fn();
 
 fn push_arguments(more: &[&str]) -> Vec<String> {
     let base = ["push", "result", "--store-root", "root", "-o", "json"];
@@ -360,16 +364,15 @@ fn a_tag_that_cannot_be_read_is_not_written() {
 #[test]
 fn existing_blobs_are_not_sent_again() {
     let env = TestEnv::start();
-    let store = NixStore::new(&env);
+    let _store = NixStore::new(&env);
     env.write("result", image_json("amd64").to_string());
     let push = |tag: &str| run_push(&env, &[&env.reference(tag), "--compress", "none"]).exits(0);
     push("git-1-amd64");
     env.bed.registry.clear_requests();
     // The store paths are not even read.
-    let away = store.path().with_file_name("away");
-    fs::rename(store.path(), &away).unwrap();
+    fs::rename(env.path("root"), env.path("away")).unwrap();
     push("git-2-amd64");
-    fs::rename(away, store.path()).unwrap();
+    fs::rename(env.path("away"), env.path("root")).unwrap();
     assert_eq!(count_requests(&env, "POST", "blobs/uploads"), 0);
     let mut writes: Vec<_> = env.bed.registry.writes().into_iter().map(|write| write.path).collect();
     writes.sort();
@@ -395,46 +398,40 @@ fn changed_store_paths_are_refused() {
     let env = TestEnv::start();
     let store = NixStore::new(&env);
     env.write("result", image_json("amd64").to_string());
-    let away = |env: &TestEnv| {
+    let push = || {
         env.bed.registry.clear_requests();
-        run_push(env, &[&env.reference("git-1-amd64")])
+        run_push(&env, &[&env.reference("git-1-amd64")])
     };
-    let path = store.path().join("tmp");
-    let changes: [(&str, StoreChange, StoreChange); 3] = [
-        ("a file more", &|| fs::write(path.join("new"), "x").unwrap(), &|| {
-            fs::remove_file(path.join("new")).unwrap();
-        }),
-        (
-            "other rights",
-            &|| fs::set_permissions(store.path().join("bin"), Permissions::from_mode(0o755)).unwrap(),
-            &|| fs::set_permissions(store.path().join("bin"), Permissions::from_mode(0o555)).unwrap(),
-        ),
-        ("nothing there", &|| fs::rename(&path, env.path("away")).unwrap(), &|| {
-            fs::rename(env.path("away"), &path).unwrap();
-        }),
-    ];
-    // The result must not depend on the user who runs the test.
-    store.set_mode(0o755);
-    fs::set_permissions(store.path(), Permissions::from_mode(0o755)).unwrap();
-    for (what, change, back) in changes {
-        store.set_mode(0o755);
-        change();
-        let failed = away(&env).exits(1).fails_with("layer-differs").fails_with("--check-contents --repair");
+    let assert_refused = |what: &str| {
+        let failed = push().exits(1).fails_with("layer-differs").fails_with("--check-contents --repair");
         assert!(failed.stderr.contains(STORE_PATH), "{what}: {}", failed.stderr);
         assert!(!failed.stderr.contains("panic"), "{what}");
         assert_eq!(failed.json()["outcome"], "failed", "{what}");
         assert_eq!(count_requests(&env, "PUT", "manifests"), 0, "{what}");
         assert!(fetch_blob(&env, "acme/app", LAYER).is_none(), "{what}");
-        store.set_mode(0o755);
-        back();
-    }
-    // A missing store path is an error, and not another content.
-    fs::rename(store.path(), env.path("gone")).unwrap();
-    away(&env).exits(2).fails_with("cannot be read");
-    assert_eq!(count_requests(&env, "PUT", "manifests"), 0);
-    fs::rename(env.path("gone"), store.path()).unwrap();
+    };
+    let (folder, file) = (store.path().join("tmp"), store.path().join("tmp/new"));
+
+    store.edit(|| fs::write(&file, "x"));
+    assert_refused("an added file");
+    store.edit(|| fs::remove_file(&file));
+
+    store.edit(|| fs::remove_dir(&folder));
+    assert_refused("a missing folder");
+    store.edit(|| fs::create_dir(&folder));
+
+    fs::set_permissions(store.path().join("bin"), Permissions::from_mode(0o755)).unwrap();
+    assert_refused("other permissions");
     store.set_mode(0o555);
-    away(&env).exits(0);
+
+    // A missing store path is an error, and not another content.
+    fs::rename(env.path("root/nix/store"), env.path("gone")).unwrap();
+    push().exits(2).fails_with("cannot be read");
+    assert_eq!(count_requests(&env, "PUT", "manifests"), 0);
+    fs::rename(env.path("gone"), env.path("root/nix/store")).unwrap();
+
+    // So each refusal came from its own change.
+    push().exits(0);
 }
 
 #[test]

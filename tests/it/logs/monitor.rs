@@ -69,7 +69,10 @@ fn releases_are_accounted_for_and_a_theft_is_found() {
     env.write("state.json", state.replace("\"looked\": \"20", "\"looked\": \"19"));
     assert_eq!(list_findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
     // A finding is reported once, and again only if the report failed.
-    env.write("tell", "#!/bin/sh\ncat > told.$(ls told.* 2>/dev/null | wc -l)\ntest -e reached\n");
+    env.write(
+        "tell",
+        "#!/bin/sh\nn=0; while [ -e told.$n ]; do n=$((n + 1)); done\ncat >told.$n\ntest -e reached\n",
+    );
     fs::set_permissions(env.path("tell"), fs::Permissions::from_mode(0o755)).unwrap();
     let telling = ["--notify-program", "./tell", "--metrics", "quorate.prom"];
     monitor(&env, &telling).exits(1).fails_with("`./tell` failed");

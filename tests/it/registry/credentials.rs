@@ -7,7 +7,9 @@ use std::time::Duration;
 use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, RegistryOptions};
 use quorate_support::waiting::{wait_until, with_rising_timeout};
 use quorate_support::webhook_replica::WebhookReplica;
-use quorate_support::{ProgramOutput, TestEnv};
+use quorate_support::{ProgramOutput, TestEnv, clean_command};
+use rustix::fs::{Mode, OFlags};
+use rustix::io::Errno;
 
 const USER: &str = "builder";
 const PASSWORD: &str = "correct-horse-battery";
@@ -290,20 +292,18 @@ fn a_source_that_fails_is_named() {
 #[test]
 fn a_program_that_hangs_is_ended_with_the_run() {
     let env = start_env(bearer_auth(false));
-    // The helper writes its process ID, and then does nothing.
-    install_program(&env, "docker-credential-hangs", "echo $$ >pid; exec sleep 600");
+    // The helper has a named pipe open for as long as it lives.
+    ProgramOutput::from_command(clean_command("mkfifo").arg(env.path("alive"))).exits(0);
+    install_program(&env, "docker-credential-hangs", "exec 3<>alive; : >began; exec sleep 600");
     write_docker_config(&env, &serde_json::json!({"credHelpers": { env.host(): "hangs" }}));
-    let mut pid = String::new();
     with_rising_timeout(|seconds| {
         assemble(&env, &["--timeout", &seconds.to_string()], &[("PATH", &search_path(&env))]).exits(3);
-        pid = fs::read_to_string(env.path("pid")).unwrap_or_default();
-        !pid.is_empty()
+        env.path("began").exists()
     });
-    let gone = || {
-        // The process has ended, or is a zombie.
-        fs::read_to_string(format!("/proc/{}/stat", pid.trim())).map_or(true, |stat| stat.contains(") Z "))
-    };
-    wait_until("the end of the helper", gone);
+
+    // POSIX defines this error for a pipe without a reader.
+    let open = || rustix::fs::open(env.path("alive"), OFlags::WRONLY | OFlags::NONBLOCK, Mode::empty());
+    wait_until("the end of the helper", || open().err() == Some(Errno::NXIO));
     assert!(env.bed.registry.writes().is_empty());
 }
 

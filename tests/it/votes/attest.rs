@@ -806,6 +806,7 @@ fn a_file_that_cannot_be_written_loses_no_signature() {
             .exits(3)
             .fails_with("cannot write the bundle to `/dev/full`");
     } else {
+        quorate_support::print_notice("this system has no `/dev/full`, so a full disk is not tested");
         env.attest(&release, "github", AMD64.1, &[]).exits(0);
     }
     env.attest(&release, "github", AMD64.1, &["--vote-out", "kept.json"]).exits(0);

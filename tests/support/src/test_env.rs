@@ -39,7 +39,9 @@ impl TestEnv {
 
     /// Creates the project for running servers.
     pub fn with_bed(bed: Bed) -> Self {
-        let env = Self { bed, folder: tempfile::tempdir().unwrap() };
+        // On macOS, the path of the temporary folder has a link, which the program resolves in some messages.
+        let parent = std::env::temp_dir().canonicalize().unwrap();
+        let env = Self { bed, folder: tempfile::tempdir_in(parent).unwrap() };
         env.write("root.json", env.bed.trusted_root().to_string());
         write_builder_keys(env.folder());
         env.write("quorate.toml", env.policy_text(2));
