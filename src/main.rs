@@ -18,6 +18,7 @@ fn main() -> ExitCode {
         exit_after_panic();
     }));
 
+    quorate_system::open_files::raise_limit();
     quorate::cli::run_with_version(std::env::args_os(), quorate_version::version_with_commit!())
 }
 

@@ -65,7 +65,8 @@ check_readme_commands() {
     fi
 }
 
-# Runs a command of the README with only the programs that the README lists: as_a_newcomer COMMAND
+# Runs a command of the README with only the programs that the README lists, and with the limit of open files that a
+# terminal on macOS has: as_a_newcomer COMMAND
 as_a_newcomer() {
     local programs="$scratch/$current_stage.programs" rust name place
     rust="$(rustc --print sysroot)/bin"
@@ -81,7 +82,7 @@ as_a_newcomer() {
     sha256sum Cargo.lock >"$scratch/$current_stage.lock"
     echo "\$ $1"
     env -u CI -u HISTORY_SEEDS -u QUORATE_VECTORS -u QUORATE_BED -u QUORATE_BED_REQUIRE \
-        CARGO_HOME="${CARGO_HOME:-$HOME/.cargo}" HOME="$scratch/home" PATH="$programs" sh -c "$1"
+        CARGO_HOME="${CARGO_HOME:-$HOME/.cargo}" HOME="$scratch/home" PATH="$programs" sh -c "ulimit -Sn 256 && $1"
     # It is committed and complete.
     sha256sum --check --quiet "$scratch/$current_stage.lock"
 }

@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
+use quorate_system::open_files::inherited_limit;
 use quorate_system::process::{ProgramError, ProgramRun, UMASK_SCRIPT, append_up_to, new_command};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
@@ -32,9 +33,13 @@ pub(crate) const NETWORK_VARIABLES: [&str; 8] = [
 ];
 
 /// A program with umask 022, so that its files have the same permissions on every machine.
+///
+/// It gets the limit of open files that `quorate` has inherited, because programs that use `select` can fail with a
+/// higher limit.
 pub(crate) fn command_with_umask(program: &str) -> Command {
+    let restore_limit = inherited_limit().map(|limit| format!("ulimit -Sn {limit} && ")).unwrap_or_default();
     let mut command = new_command("/bin/sh");
-    command.args(["-c", UMASK_SCRIPT, program]);
+    command.args(["-c", &format!("{restore_limit}{UMASK_SCRIPT}"), program]);
     command
 }
 

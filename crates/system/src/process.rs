@@ -140,7 +140,7 @@ fn describe_command(command: &Command) -> String {
         .map(OsStr::to_string_lossy)
         .collect();
     let words = match words.as_slice() {
-        [_, _, script, rest @ ..] if script == UMASK_SCRIPT => rest,
+        [_, _, script, rest @ ..] if script.ends_with(UMASK_SCRIPT) => rest,
         all => all,
     };
     let [program, arguments @ ..] = words else { return String::new() };

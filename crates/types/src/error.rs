@@ -7,6 +7,11 @@ use std::sync::Arc;
 use crate::printed_command::{PrintedCommand, UserOptions};
 use crate::reason::ErrorCode;
 
+/// How the standard library ends the message of `EMFILE` on Linux and macOS. Many causes are only kept as text.
+const TOO_MANY_OPEN_FILES: &str = "(os error 24)";
+const OPEN_FILES_HINT: &str = "raise the limit of open files, for example with `ulimit -n 10240`. A container has \
+    `--ulimit nofile=10240`, and a systemd unit has `LimitNOFILE=10240`";
+
 /// An error with its causes and a hint. A refusal is an error too, next to its report.
 #[derive(Debug, Clone)]
 pub struct Error {
@@ -174,6 +179,10 @@ impl Error {
 
     /// The hint: what to do next.
     pub fn hint_text(&self) -> Option<&str> {
+        // Each step can run out of open files, and its own hint would then blame a file or the network.
+        if self.kind != ErrorKind::No && self.to_string_with_causes().contains(TOO_MANY_OPEN_FILES) {
+            return Some(OPEN_FILES_HINT);
+        }
         self.hint.as_deref()
     }
 
@@ -242,6 +251,17 @@ mod tests {
         assert_eq!(clone.find_cause(), Some(&fmt::Error));
         assert!(clone.find_cause::<std::io::Error>().is_none());
         assert!(clone.is_awaitable());
+    }
+
+    #[test]
+    fn too_many_open_files_replace_the_hint_of_the_step() {
+        let fail_with = |code| {
+            let cause = Error::outage(std::io::Error::from_raw_os_error(code).to_string());
+            Error::undecided("cannot connect").caused_by(cause).hint("check the network")
+        };
+
+        assert_eq!(fail_with(24).hint_text(), Some(OPEN_FILES_HINT));
+        assert_eq!(fail_with(2).hint_text(), Some("check the network"));
     }
 
     #[test]

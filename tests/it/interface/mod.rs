@@ -10,6 +10,7 @@ pub(crate) mod fuzz;
 pub(crate) mod help_examples;
 mod input_spellings;
 pub(crate) mod man_pages;
+mod open_files;
 mod printed_commands;
 mod private_keys;
 pub(crate) mod schemas;
