@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
-use rustls::client::{WebPkiServerVerifier, verify_server_name};
+use rustls::client::verify_server_name;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
@@ -20,6 +20,7 @@ use x509_cert::der::Decode as _;
 use x509_cert::ext::pkix::name::GeneralName;
 use x509_cert::ext::pkix::{KeyUsage, SubjectAltName};
 
+use super::authorities::{read_authorities_from_variables, system_verifier, verifier_for_authorities};
 use crate::verify_handshakes_with_provider;
 
 /// Certificates from the CA file, and from the `certs.d` folder of a host.
@@ -95,7 +96,7 @@ impl TlsCertificates {
         let provider = crypto_provider();
         let verifier = CaFileVerifier {
             ca_file_certificates: self.all.clone(),
-            system: self.system_verifier(&provider)?,
+            chain_verifiers: self.list_chain_verifiers(&provider)?,
             provider: provider.clone(),
         };
 
@@ -114,34 +115,22 @@ impl TlsCertificates {
         Ok(config)
     }
 
-    /// The verifier for certificates that the CA file does not contain.
-    ///
-    /// A system without CA files, such as a scratch or Nix image, gets the bundled roots. If the user set
-    /// `SSL_CERT_FILE` or `SSL_CERT_DIR`, the bundled roots are never used. If these name no certificates,
-    /// only the CA file counts, and this returns `None`.
-    fn system_verifier(
+    /// The verifiers for certificates that the CA file does not contain: first for the user's authorities, and then for
+    /// the system's authorities, unless a variable replaces them.
+    fn list_chain_verifiers(
         &self,
         provider: &Arc<CryptoProvider>,
-    ) -> Result<Option<Arc<dyn ServerCertVerifier>>, String> {
-        let authorities = self.authorities.iter().cloned();
-        let why =
-            match rustls_platform_verifier::Verifier::new_with_extra_roots(authorities, provider.clone()) {
-                Ok(verifier) => return Ok(Some(Arc::new(verifier))),
-                Err(error) => error,
-            };
+    ) -> Result<Vec<Arc<dyn ServerCertVerifier>>, String> {
+        let from_variables = read_authorities_from_variables();
+        let system = if from_variables.is_none() { system_verifier(provider) } else { None };
+        let authorities = self.authorities.iter().cloned().chain(from_variables.into_iter().flatten());
 
-        if ["SSL_CERT_FILE", "SSL_CERT_DIR"].iter().any(|name| std::env::var_os(name).is_some()) {
-            if !self.all.is_empty() {
-                return Ok(None);
-            }
-            return Err(format!("{why}; SSL_CERT_FILE or SSL_CERT_DIR is set, but contains no certificates"));
+        let verifiers: Vec<_> =
+            verifier_for_authorities(authorities, provider).into_iter().chain(system).collect();
+        if verifiers.is_empty() && self.all.is_empty() {
+            return Err("SSL_CERT_FILE or SSL_CERT_DIR is set, but contains no certificates".to_owned());
         }
-
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned());
-        roots.add_parsable_certificates(self.authorities.iter().cloned());
-        let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider.clone()).build();
-        Ok(Some(verifier.map_err(|error| error.to_string())?))
+        Ok(verifiers)
     }
 }
 
@@ -179,11 +168,11 @@ fn has_host_name(certificate: &Certificate) -> bool {
     names.is_some_and(|(_, names)| names.0.iter().any(is_host))
 }
 
-/// Accepts the certificates of the CA file directly, and passes all others to the normal verifier.
+/// Accepts the certificates of the CA file directly, and each other certificate that one of its verifiers accepts.
 #[derive(Debug)]
 struct CaFileVerifier {
     ca_file_certificates: Vec<CertificateDer<'static>>,
-    system: Option<Arc<dyn ServerCertVerifier>>,
+    chain_verifiers: Vec<Arc<dyn ServerCertVerifier>>,
     provider: Arc<CryptoProvider>,
 }
 
@@ -258,12 +247,16 @@ impl ServerCertVerifier for CaFileVerifier {
             return check_validity_period(&parsed, now);
         }
 
-        let Some(system) = &self.system else {
-            return Err(CertificateError::UnknownIssuer.into());
-        };
-        system
-            .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
-            .map_err(|error| self.with_real_cause(error, end_entity))
+        let mut cause = Error::from(CertificateError::UnknownIssuer);
+        for verifier in &self.chain_verifiers {
+            match verifier.verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now) {
+                Ok(verified) => return Ok(verified),
+                // A verifier that knows the issuer has the more precise error.
+                Err(error) if cause == CertificateError::UnknownIssuer.into() => cause = error,
+                Err(_) => {}
+            }
+        }
+        Err(self.with_real_cause(cause, end_entity))
     }
 
     verify_handshakes_with_provider!();
@@ -318,10 +311,49 @@ Af8EBTADAQH/MAoGCCqGSM49BAMCA0gAMEUCIQDBrWrkhvlaHbdMJlY45ryXpJ3u
     }
 
     #[test]
+    fn the_verifier_that_knows_the_issuer_decides() {
+        let provider = Arc::new(crate::new_tls_provider());
+        let parse = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
+        let server = TlsAuthority::generate("r.example");
+        let [issuer, other] = [server.root_pem().as_str(), OPENSSL_CA_PEM]
+            .map(|root| verifier_for_authorities([parse(root)], &provider).unwrap());
+        let verify = |chain_verifiers, host: &'static str| {
+            let verifier = CaFileVerifier {
+                ca_file_certificates: Vec::new(),
+                chain_verifiers,
+                provider: provider.clone(),
+            };
+            let host = ServerName::try_from(host).unwrap();
+            verifier
+                .verify_server_cert(&parse(&server.certificate_pem()), &[], &host, &[], UnixTime::now())
+                .err()
+        };
+
+        for verifiers in [vec![issuer.clone(), other.clone()], vec![other.clone(), issuer]] {
+            assert_eq!(verify(verifiers.clone(), "r.example"), None);
+            let error = verify(verifiers, "other.example");
+            assert!(
+                matches!(
+                    error,
+                    Some(Error::InvalidCertificate(CertificateError::NotValidForNameContext { .. }))
+                ),
+                "{error:?}"
+            );
+        }
+        for verifiers in [vec![other], Vec::new()] {
+            assert_eq!(verify(verifiers, "r.example"), Some(CertificateError::UnknownIssuer.into()));
+        }
+    }
+
+    #[test]
     fn the_error_for_a_certificate_without_a_host_has_the_command() {
         let given = CertificateDer::from_pem_slice(OPENSSL_CA_PEM.as_bytes()).unwrap();
         let provider = Arc::new(crate::new_tls_provider());
-        let verifier = CaFileVerifier { ca_file_certificates: vec![given.clone()], system: None, provider };
+        let verifier = CaFileVerifier {
+            ca_file_certificates: vec![given.clone()],
+            chain_verifiers: Vec::new(),
+            provider,
+        };
         for (host, name) in [("r.example", "DNS:r.example"), ("127.0.0.1", "IP:127.0.0.1")] {
             let host = ServerName::try_from(host).unwrap();
             let error = verifier.verify_server_cert(&given, &[], &host, &[], UnixTime::now()).unwrap_err();

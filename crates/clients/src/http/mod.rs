@@ -3,13 +3,15 @@
 //! ```text
 //! service ─ secret_url                 requests to servers other than registries, and their errors
 //! client ─ deadline, plain_http        the connections and the time limit of a run
-//!   └─ pool ─ certificates, address    TLS roots, name resolution
+//!   └─ pool ─ address                  name resolution
+//!        └─ certificates, authorities  which servers are trusted
 //! proxy                                which requests go through a proxy
 //! retry                                which failures are repeated, and when
 //! body, traffic, tls                   bodies of limited size; transferred bytes; TLS errors
 //! ```
 
 pub(crate) mod address;
+pub(crate) mod authorities;
 mod body;
 mod certificates;
 mod client;

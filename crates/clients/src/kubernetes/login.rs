@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use quorate_system::files;
 use quorate_types::error::Error;
-use rustls::client::WebPkiServerVerifier;
+use rustls::ClientConfig;
 use rustls::client::danger::{ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{ClientConfig, RootCertStore};
 use url::Url;
 
+use crate::http::authorities::{read_authorities_from_variables, verifier_for_authorities};
 use crate::verify_handshakes_with_provider;
 
 /// The folder in which a Pod has the token of its service account.
@@ -132,15 +132,17 @@ impl KubernetesLogin {
 
     fn server_verifier(&self, provider: &Arc<CryptoProvider>) -> Result<Arc<dyn ServerCertVerifier>, Error> {
         let failed = || unusable_login_error("the certificate authority");
-        let Some(authorities) = &self.certificate_authorities else {
+        let authorities = match &self.certificate_authorities {
+            Some(pem) => Some(CertificateDer::pem_slice_iter(pem).flatten().collect()),
+            None => read_authorities_from_variables(),
+        };
+        let Some(authorities) = authorities else {
             let system = rustls_platform_verifier::Verifier::new(provider.clone());
             return Ok(Arc::new(system.map_err(|error| failed().caused_by(error))?));
         };
 
-        let mut roots = RootCertStore::empty();
-        roots.add_parsable_certificates(CertificateDer::pem_slice_iter(authorities).flatten());
-        let verifier = WebPkiServerVerifier::builder_with_provider(roots.into(), provider.clone()).build();
-        Ok(verifier.map_err(|error| failed().caused_by(error))?)
+        verifier_for_authorities(authorities, provider)
+            .ok_or_else(|| failed().caused_by("it contains no certificate"))
     }
 }
 
