@@ -4,10 +4,8 @@ use crate::dockerfile::{DockerfileInstruction, parse_instructions};
 use crate::fix::{FixAction, SuggestedFix};
 use crate::groups::CauseGroup;
 use crate::history::copies_files;
+use crate::shell::join_lines;
 use crate::table::find_next_fix;
-
-/// The starts of comments in Dockerfiles, scripts, Makefiles, `build.gradle` and `pom.xml`.
-const COMMENT_STARTS: [&str; 3] = ["#", "//", "<!--"];
 
 /// The files of a project that can have a fix. The history of an image only shows the steps of its last stage.
 #[derive(Debug, Default)]
@@ -144,13 +142,6 @@ fn contains_words(text: &str, words: &str) -> bool {
         let continues_after = text[at + words.len()..].starts_with(is_in_name) && !words.ends_with('>');
         !continues_before && !continues_after
     })
-}
-
-/// The words of all lines except for comments, with single spaces between them.
-pub(super) fn join_lines(text: &str) -> String {
-    let is_code = |line: &&str| !COMMENT_STARTS.iter().any(|start| line.trim_start().starts_with(start));
-    let words = text.lines().filter(is_code).flat_map(str::split_whitespace);
-    words.filter(|word| *word != "\\").collect::<Vec<_>>().join(" ")
 }
 
 /// The instructions that made the files of a step `COPY --from`: its stage and the parents, up to the last `RUN`.

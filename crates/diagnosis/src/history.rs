@@ -8,8 +8,8 @@ use quorate_types::oci::annotation;
 use quorate_types::oci::{Digest, Manifest};
 use serde_json::Value;
 
-use crate::applied_fixes::join_lines;
 use crate::layer_origin::{LayerNumber, LayerOrigin};
+use crate::shell::join_lines;
 
 pub(super) const BUILDAH_LABEL: &str = "io.buildah.version";
 /// If a build has no fixed time, steps that are this much older than the image belong to its base image.

@@ -3,6 +3,15 @@
 /// Words before a command.
 pub const COMMAND_PREFIX_WORDS: [&str; 12] =
     ["if", "then", "else", "elif", "do", "!", "{", "export", "local", "readonly", "env", "sudo"];
+/// The starts of comments in Dockerfiles, scripts, Makefiles, `build.gradle` and `pom.xml`.
+const COMMENT_STARTS: [&str; 3] = ["#", "//", "<!--"];
+
+/// The words of all lines except for comments, with single spaces between them.
+pub(crate) fn join_lines(text: &str) -> String {
+    let is_code = |line: &&str| !COMMENT_STARTS.iter().any(|start| line.trim_start().starts_with(start));
+    let words = text.lines().filter(is_code).flat_map(str::split_whitespace);
+    words.filter(|word| *word != "\\").collect::<Vec<_>>().join(" ")
+}
 
 /// A word without its quotes. Variables are not expanded.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

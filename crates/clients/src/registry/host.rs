@@ -13,7 +13,6 @@ use url::Url;
 use super::challenge::AuthChallenge;
 use super::concurrency::RequestQueue;
 use super::error::RegistryError;
-use super::presence::HeadReliability;
 use crate::credentials::{LoginCache, Secret};
 use crate::http::{ConnectionRoute, HttpClient};
 
@@ -49,6 +48,16 @@ pub(super) enum Authentication {
     NotRequired,
     /// The registry has answered 401.
     Required(AuthChallenge),
+}
+
+/// What the responses of a registry have shown about its HEAD requests for manifests.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum HeadReliability {
+    #[default]
+    Unknown,
+    HasFoundManifest,
+    /// HEAD has returned 404 for a manifest that GET has found. No later response undoes that.
+    HasMissedManifest,
 }
 
 /// A bearer token with its scope and expiry.

@@ -11,7 +11,7 @@ use reqwest::{Method, StatusCode};
 
 use super::Registry;
 use super::error::RegistryError;
-use super::host::Access;
+use super::host::{Access, HeadReliability};
 use super::manifest::{FetchedManifest, RawManifest, parse_digest_header};
 use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest};
 use super::response::{AbsenceProof, Presence, RegistryResponse};
@@ -37,16 +37,6 @@ pub(super) enum ReferenceOrigin {
     Named,
     /// It is a tag that is usually absent, such as the next tag of a vote.
     Guessed,
-}
-
-/// What the responses of a registry have shown about its HEAD requests for manifests.
-#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum HeadReliability {
-    #[default]
-    Unknown,
-    HasFoundManifest,
-    /// HEAD has returned 404 for a manifest that GET has found. No later response undoes that.
-    HasMissedManifest,
 }
 
 /// What a HEAD request has shown about a manifest.
