@@ -461,12 +461,9 @@ mod tests {
         let path = layout.root.join(blob_path(digest));
         fs::rename(&path, folder.path().join("elsewhere")).unwrap();
         fs::write(folder.path().join("elsewhere"), &bytes).unwrap();
-        #[cfg(unix)]
-        {
-            std::os::unix::fs::symlink(folder.path().join("elsewhere"), &path).unwrap();
-            assert!(layout.read_manifest(digest).unwrap_err().to_string().contains("cannot be read"));
-            fs::remove_file(&path).unwrap();
-        }
+        std::os::unix::fs::symlink(folder.path().join("elsewhere"), &path).unwrap();
+        assert!(layout.read_manifest(digest).unwrap_err().to_string().contains("cannot be read"));
+        fs::remove_file(&path).unwrap();
         fs::rename(folder.path().join("elsewhere"), &path).unwrap();
         assert!(layout.read_manifest(digest).unwrap().is_some());
         fs::write(folder.path().join("index.json"), r#"{"manifests":1,"manifests":2}"#).unwrap();

@@ -1,13 +1,14 @@
 //! Writes the layer that nix2container makes of store paths.
 
+use std::ffi::OsStr;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _, Write};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use quorate_image::nix::header::LayerEntryKind;
 use quorate_image::nix::layer::{LayerEntries, StorePath};
-
-use crate::tree::os_str_bytes;
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
@@ -80,9 +81,7 @@ fn collect_tar_entries(
     let file_type = metadata.file_type();
     let is_dir = file_type.is_dir();
     let kind = if file_type.is_symlink() {
-        LayerEntryKind::Symlink(
-            os_str_bytes(fs::read_link(&on_disk).map_err(with_path)?.as_os_str()).to_vec(),
-        )
+        LayerEntryKind::Symlink(fs::read_link(&on_disk).map_err(with_path)?.as_os_str().as_bytes().to_vec())
     } else if is_dir {
         LayerEntryKind::Directory
     } else if file_type.is_file() {
@@ -92,7 +91,7 @@ fn collect_tar_entries(
     };
 
     entries
-        .add(store_path, os_str_bytes(path.as_os_str()), kind, permission_bits(&metadata))
+        .add(store_path, path.as_os_str().as_bytes(), kind, permission_bits(&metadata))
         .map_err(|error| with_path(io::Error::other(error)))?;
 
     if is_dir {
@@ -110,21 +109,10 @@ pub(crate) fn path_under_root(root: &Path, path: &Path) -> PathBuf {
     root.join(path.strip_prefix("/").unwrap_or(path))
 }
 
-#[cfg(unix)]
 fn path_from_bytes(bytes: &[u8]) -> PathBuf {
-    Path::new(<std::ffi::OsStr as std::os::unix::ffi::OsStrExt>::from_bytes(bytes)).to_owned()
-}
-#[cfg(not(unix))]
-fn path_from_bytes(bytes: &[u8]) -> PathBuf {
-    String::from_utf8_lossy(bytes).into_owned().into()
+    OsStr::from_bytes(bytes).into()
 }
 
-#[cfg(unix)]
 fn permission_bits(metadata: &Metadata) -> u32 {
-    std::os::unix::fs::PermissionsExt::mode(&metadata.permissions()) & 0o7777
-}
-/// The store of Nix has only these permissions.
-#[cfg(not(unix))]
-fn permission_bits(metadata: &Metadata) -> u32 {
-    if metadata.is_dir() { 0o555 } else { 0o444 }
+    metadata.permissions().mode() & 0o7777
 }

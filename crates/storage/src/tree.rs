@@ -3,6 +3,8 @@
 use std::ffi::OsStr;
 use std::fs::{self, File, Metadata};
 use std::io::{self, Read as _};
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use quorate_image::nix::nar::NarHasher;
@@ -75,16 +77,16 @@ fn hash_nar_node(hasher: &mut NarHasher, path: &Path, buffer: &mut [u8], depth: 
     let metadata = fs::symlink_metadata(path).map_err(with_path)?;
     let kind = metadata.file_type();
     if kind.is_symlink() {
-        hasher.add_symlink(os_str_bytes(fs::read_link(path).map_err(with_path)?.as_os_str()));
+        hasher.add_symlink(fs::read_link(path).map_err(with_path)?.as_os_str().as_bytes());
     } else if kind.is_dir() {
         let mut names = fs::read_dir(path)
             .and_then(|entries| entries.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>())
             .map_err(with_path)?;
-        names.sort_by(|a, b| os_str_bytes(a).cmp(os_str_bytes(b)));
+        names.sort_by(|a, b| a.as_bytes().cmp(b.as_bytes()));
 
         hasher.begin_directory();
         for name in names {
-            hasher.begin_entry(os_str_bytes(&name));
+            hasher.begin_entry(name.as_bytes());
             hash_nar_node(hasher, &path.join(&name), buffer, depth + 1)?;
             hasher.end_entry();
         }
@@ -116,21 +118,7 @@ fn hash_nar_node(hasher: &mut NarHasher, path: &Path, buffer: &mut [u8], depth: 
     Ok(())
 }
 
-#[cfg(unix)]
-pub(crate) fn os_str_bytes(name: &std::ffi::OsStr) -> &[u8] {
-    std::os::unix::ffi::OsStrExt::as_bytes(name)
-}
-#[cfg(not(unix))]
-pub(crate) fn os_str_bytes(name: &std::ffi::OsStr) -> &[u8] {
-    name.as_encoded_bytes()
-}
-
 /// Like Nix, only checks the permission of the owner.
-#[cfg(unix)]
 fn is_executable(metadata: &Metadata) -> bool {
-    std::os::unix::fs::PermissionsExt::mode(&metadata.permissions()) & 0o100 != 0
-}
-#[cfg(not(unix))]
-fn is_executable(_: &Metadata) -> bool {
-    false
+    metadata.permissions().mode() & 0o100 != 0
 }

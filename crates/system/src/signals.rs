@@ -5,6 +5,7 @@ use std::time::Duration;
 use std::{io, thread};
 
 use quorate_types::error::Error;
+use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::interrupt::Interrupt;
 
@@ -81,13 +82,10 @@ impl Interrupt {
     }
 }
 
-#[cfg(unix)]
-struct TerminationSignals([tokio::signal::unix::Signal; 2]);
+struct TerminationSignals([Signal; 2]);
 
-#[cfg(unix)]
 impl TerminationSignals {
-    fn new() -> std::io::Result<Self> {
-        use tokio::signal::unix::{SignalKind, signal};
+    fn new() -> io::Result<Self> {
         Ok(Self([signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?]))
     }
 
@@ -96,23 +94,6 @@ impl TerminationSignals {
         tokio::select! {
             _ = interrupt.recv() => {}
             _ = terminate.recv() => {}
-        }
-    }
-}
-
-#[cfg(not(unix))]
-struct TerminationSignals;
-
-#[cfg(not(unix))]
-impl TerminationSignals {
-    #[allow(clippy::unnecessary_wraps, reason = "the signature is the same on Unix")]
-    fn new() -> std::io::Result<Self> {
-        Ok(Self)
-    }
-
-    async fn next(&mut self) {
-        if tokio::signal::ctrl_c().await.is_err() {
-            std::future::pending().await
         }
     }
 }
