@@ -44,6 +44,24 @@
 //! | release log | a witnessed log of releases, `[[anchor]]` in the policy (`ReleaseLog`) |
 //! | offline bundle | the manifests and votes of an image in one file, written by `quorate pack` |
 //! | release page | one HTML file that verifies an offline bundle in a browser (`crates/page`) |
+//!
+//! The rules for tags, `status` and `publish` also use these terms:
+//!
+//! | term | meaning |
+//! |---|---|
+//! | line | the versions that share their first numbers, and the tag that follows them, such as `1.4` or `1` |
+//! | usual version | a version that is neither a build number such as `812`, nor the date of a nightly build |
+//! | channel | a moving tag without a version in its name, such as `latest` or `edge` |
+//! | alarm | a release tag that `verify` refuses, which `status` prints with ✗ |
+//! | mark | a tag with ✗, in the report of `publish` |
+//! | excuse | why a refused tag needs no alarm: its release is withdrawn, or older than the quorum |
+//! | older than the quorum | lower than the first version that a quorum has released |
+//! | remedy | a step that resolves an alarm, with its command |
+//! | build repository | the repository to which CI and the builders push |
+//! | public repository | the repository that users pull, to which only the publisher pushes |
+//! | offer | a release tag of the build repository, which `publish` judges in order to publish it |
+//! | ceiling | the release of a moving tag in the build repository. `publish` does not move the public tag beyond it |
+//! | held tag | a public tag that stays below a published version because of its ceiling |
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
