@@ -68,6 +68,12 @@ pub enum Peer {
     CtLog,
     /// The Rekor v2 log of the Sigstore project.
     RekorServer,
+    /// The Rekor v1 log of the Sigstore project.
+    RekorV1,
+    /// Stores the entries of a Rekor v1, from `tools/trillian`.
+    Trillian,
+    /// Stores the search index of a Rekor v1.
+    Redis,
     /// The RFC 3161 timestamp authority of the Sigstore project.
     TimestampServer,
     /// A witness of logs (C2SP `tlog-witness`).
@@ -113,6 +119,10 @@ pub enum Peer {
     DockerfileParser,
     /// A key management service, which signs without revealing its key.
     Vault,
+    /// Creates PKCS#11 tokens in files.
+    Softhsm,
+    /// The PKCS#11 client of the `opensc` package.
+    Pkcs11Tool,
     /// The package manager of Debian. Its tests also use the base programs of Debian, `ar` and `zip`.
     Dpkg,
     /// The package manager of Fedora, with `rpmbuild`.
@@ -188,6 +198,9 @@ impl Peer {
         Self::Fulcio,
         Self::CtLog,
         Self::RekorServer,
+        Self::RekorV1,
+        Self::Trillian,
+        Self::Redis,
         Self::TimestampServer,
         Self::AicsWitness,
         Self::AicsTlog,
@@ -211,6 +224,8 @@ impl Peer {
         Self::Goreleaser,
         Self::DockerfileParser,
         Self::Vault,
+        Self::Softhsm,
+        Self::Pkcs11Tool,
         Self::Dpkg,
         Self::Rpm,
         Self::Npm,
@@ -268,6 +283,9 @@ impl Peer {
             Self::Fulcio => "fulcio",
             Self::CtLog => "ct-log",
             Self::RekorServer => "rekor-server",
+            Self::RekorV1 => "rekor-v1",
+            Self::Trillian => "trillian",
+            Self::Redis => "redis-server",
             Self::TimestampServer => "timestamp-server",
             Self::AicsWitness => "aics-witness",
             Self::AicsTlog => "aics-tlog",
@@ -291,6 +309,8 @@ impl Peer {
             Self::Goreleaser => "goreleaser",
             Self::DockerfileParser => "dockerfile-parser",
             Self::Vault => "vault",
+            Self::Softhsm => "softhsm2-util",
+            Self::Pkcs11Tool => "pkcs11-tool",
             Self::Dpkg => "dpkg",
             Self::Rpm => "rpm",
             Self::Npm => "npm",
