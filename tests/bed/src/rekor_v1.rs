@@ -1,7 +1,8 @@
 //! A Rekor v1 transparency log.
 
+mod index;
+
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine;
@@ -15,7 +16,9 @@ use p256::elliptic_curve::Generate;
 use p256::pkcs8::{DecodePublicKey, EncodePublicKey};
 use serde_json::{Value, json};
 
-use crate::fulcio::parse_public_key;
+use self::index::SearchIndex;
+use crate::authority::to_pem;
+use crate::fulcio::{from_pem, parse_public_key};
 use crate::log::merkle::{Hash, Tree, leaf_hash};
 use crate::server::typed_response;
 use crate::service::{self, Serve, Service};
@@ -29,7 +32,7 @@ const TREE_ID: u64 = 0x0123_4567_89ab_cdef;
 
 /// A transparency log in memory that behaves like `rekor` 1.5. It accepts entries `dsse` 0.0.1 and `intoto`
 /// 0.0.2, signed with P-256 or Ed25519. Responses have a signed checkpoint, and a signed inclusion promise
-/// with the time.
+/// with the time. `tests/peers/logs/rekor_v1/imitation.rs` compares it with the real server.
 pub type RekorV1 = Service<RekorV1State>;
 
 pub struct RekorV1State {
@@ -39,8 +42,9 @@ pub struct RekorV1State {
     active: Mutex<Shard>,
     /// The earlier shards. Lock `active` first.
     inactive: Mutex<Vec<Shard>>,
-    /// Whether the search index finds certificates by URI.
-    finds_uris: AtomicBool,
+    /// The size of a shard before all others, whose entries are not served. 0 if there is no such shard.
+    unserved_entries: u64,
+    index: Mutex<SearchIndex>,
 }
 
 struct Shard {
@@ -53,29 +57,39 @@ struct Shard {
 }
 
 impl RekorV1 {
-    /// Starts an empty log with a new key and name.
+    /// Starts a log with a new key and name. Its active shard is empty, and follows an inactive shard.
     pub fn start() -> RekorV1 {
+        Self::start_after(FIRST_SHARD_SIZE)
+    }
+
+    /// Starts an empty log that has never had another shard.
+    pub fn start_with_one_shard() -> RekorV1 {
+        Self::start_after(0)
+    }
+
+    fn start_after(unserved_entries: u64) -> RekorV1 {
         Service::spawn(RekorV1State {
             name: service::unique_name("rekor"),
             key: SigningKey::generate(),
             time: Mutex::default(),
             active: Mutex::new(Shard {
                 tree_id: TREE_ID,
-                first_index: FIRST_SHARD_SIZE,
+                first_index: unserved_entries,
                 tree: Tree::default(),
                 entries: Vec::new(),
             }),
             inactive: Mutex::default(),
-            finds_uris: AtomicBool::new(true),
+            unserved_entries,
+            index: Mutex::default(),
         })
     }
 
     /// Stops finding certificates by URI, like versions before 2026.
     pub fn disable_uri_search(&self) {
-        self.state.finds_uris.store(false, Ordering::Relaxed);
+        self.state.index.lock().expect("no entry panics").ignores_subjects = true;
     }
 
-    /// Adds an entry without validating it.
+    /// Adds an entry without validating or indexing it.
     pub fn add(&self, body: &str) {
         let mut shard = self.state.active.lock().expect("no entry panics");
         shard.tree.add(leaf_hash(body.as_bytes()));
@@ -143,17 +157,7 @@ impl Serve for RekorV1State {
                 let index = query.strip_prefix("logIndex=").and_then(|index| index.parse::<u64>().ok());
                 self.entry_response(index)
             }
-            (&Method::GET, Some(uuid)) => {
-                // The leaf hash, with or without the tree ID before it.
-                let leaf = uuid.trim_start_matches('/');
-                let leaf = leaf.get(leaf.len().saturating_sub(64)..).unwrap_or_default();
-                let shard = self.active.lock().expect("no entry panics");
-                let is_leaf = |(body, _): &(String, u64)| to_hex(&leaf_hash(body.as_bytes())) == leaf;
-                let index = shard.entries.iter().position(is_leaf);
-                let index = index.map(|index| index as u64 + shard.first_index);
-                drop(shard);
-                self.entry_response(index)
-            }
+            (&Method::GET, Some(uuid)) => self.entry_response(self.index_of(uuid)),
             _ => error_response(StatusCode::NOT_FOUND, "path was not found"),
         }
     }
@@ -195,9 +199,9 @@ impl RekorV1State {
         };
         let shard_info = |shard: &Shard| tree_info(shard.tree_id, shard.tree.size(), &shard.tree.root());
         let mut log = shard_info(&active);
-        let first = tree_info(1, FIRST_SHARD_SIZE, &[0; 32]);
-        let inactive: Vec<Value> = [first].into_iter().chain(inactive.iter().map(shard_info)).collect();
-        log["inactiveShards"] = inactive.into();
+        let first = (self.unserved_entries > 0).then(|| tree_info(1, self.unserved_entries, &[0; 32]));
+        let inactive: Vec<Value> = first.into_iter().chain(inactive.iter().map(shard_info)).collect();
+        log["inactiveShards"] = if inactive.is_empty() { Value::Null } else { inactive.into() };
         typed_response(StatusCode::OK, "application/json", log.to_string())
     }
 
@@ -225,34 +229,16 @@ impl RekorV1State {
         }
     }
 
-    /// The response with the UUIDs of all entries with a key, an email address or a URI.
+    /// The response with the UUIDs that the index lists for a query.
     fn search(&self, request: &[u8]) -> Response<Bytes> {
-        let request: Value = serde_json::from_slice(request).unwrap_or_default();
-        let key = request["publicKey"]["content"].as_str();
-        let uri = request["subject"].as_str().filter(|_| self.finds_uris.load(Ordering::Relaxed));
-        let name = uri.or(request["email"].as_str());
-        let matches = |body: &str| {
-            let body: Value = serde_json::from_str(body).unwrap_or_default();
-            let signatures = body["spec"]["signatures"].as_array().into_iter().flatten();
-            signatures.filter_map(|signature| signature["verifier"].as_str()).any(|verifier| {
-                let pem = decode_base64(&verifier.into()).ok().and_then(|pem| String::from_utf8(pem).ok());
-                let der =
-                    pem.as_deref().and_then(crate::fulcio::from_pem).map(|(_, der)| der).unwrap_or_default();
-                key == Some(verifier)
-                    || name.is_some_and(|name| der.windows(name.len()).any(|part| part == name.as_bytes()))
-            })
-        };
-        let active = self.active.lock().expect("no entry panics");
-        let inactive = self.inactive.lock().expect("no entry panics");
-        let entries = inactive.iter().chain([&*active]).flat_map(|shard| &shard.entries);
-        let found: Vec<String> = entries
-            .filter(|(body, _)| matches(body))
-            .map(|(body, _)| entry_uuid(&leaf_hash(body.as_bytes())))
-            .collect();
-        typed_response(StatusCode::OK, "application/json", Value::from(found).to_string())
+        let query: Value = serde_json::from_slice(request).unwrap_or_default();
+        match self.index.lock().expect("no entry panics").search(&query) {
+            Ok(found) => typed_response(StatusCode::OK, "application/json", Value::from(found).to_string()),
+            Err(why) => error_response(StatusCode::UNPROCESSABLE_ENTITY, why),
+        }
     }
 
-    /// The index of an entry in the log, by its UUID.
+    /// The index of an entry in the log, by its UUID: the leaf hash, with or without the tree ID before it.
     fn index_of(&self, uuid: &str) -> Option<u64> {
         let leaf = uuid.get(uuid.len().saturating_sub(64)..)?;
         let active = self.active.lock().expect("no entry panics");
@@ -268,21 +254,20 @@ impl RekorV1State {
     fn retrieve(&self, request: &[u8]) -> Response<Bytes> {
         let request: Value = serde_json::from_slice(request).unwrap_or_default();
         let listed = |name: &str| request[name].as_array().into_iter().flatten();
-        let ids = listed("entryUUIDs").filter_map(|id| self.index_of(id.as_str()?));
-        let wanted: Vec<u64> = listed("logIndexes").filter_map(Value::as_u64).chain(ids).collect();
-        if wanted.is_empty() || wanted.len() > 10 {
-            return error_response(
-                StatusCode::UNPROCESSABLE_ENTITY,
-                "logIndexes in body should have 1 to 10 items",
-            );
+        if !(1..=10).contains(&(listed("entryUUIDs").count() + listed("logIndexes").count())) {
+            return error_response(StatusCode::UNPROCESSABLE_ENTITY, "the body should have 1 to 10 items");
         }
-        let found: Vec<Value> = wanted.into_iter().rev().filter_map(|index| self.entry_at(index)).collect();
+
+        let ids = listed("entryUUIDs").filter_map(|id| self.index_of(id.as_str()?));
+        let wanted = listed("logIndexes").filter_map(Value::as_u64).chain(ids);
+        // The API promises no order.
+        let found: Vec<Value> = wanted.rev().filter_map(|index| self.entry_at(index)).collect();
         typed_response(StatusCode::OK, "application/json", Value::from(found).to_string())
     }
 
     fn create_entry(&self, request: &[u8]) -> Response<Bytes> {
-        let body = match entry_body(request) {
-            Ok(body) => body,
+        let (body, payload) = match entry_body(request) {
+            Ok(entry) => entry,
             Err(why) => {
                 return error_response(StatusCode::BAD_REQUEST, &format!("error processing entry: {why}"));
             }
@@ -290,7 +275,7 @@ impl RekorV1State {
         let leaf = leaf_hash(body.as_bytes());
         let mut shard = self.active.lock().expect("no entry panics");
         if shard.tree.find(&leaf).is_some() {
-            let uuid = entry_uuid(&leaf);
+            let uuid = entry_uuid(shard.tree_id, &leaf);
             let mut response = error_response(
                 StatusCode::CONFLICT,
                 &format!("an equivalent entry already exists in the transparency log with UUID {uuid}"),
@@ -302,6 +287,7 @@ impl RekorV1State {
         let time = self.time.lock().expect("no entry panics").unwrap_or_else(SystemTime::now);
         let time = time.duration_since(UNIX_EPOCH).expect("it is past 1970").as_secs();
         let index = shard.tree.add(leaf);
+        self.index.lock().expect("no entry panics").add(&entry_uuid(shard.tree_id, &leaf), &body, &payload);
         shard.entries.push((body, time));
         let (uuid, entry) = self.entry(&shard, index);
         let mut response = typed_response(StatusCode::CREATED, "application/json", entry.to_string());
@@ -313,7 +299,7 @@ impl RekorV1State {
     /// The UUID of an entry, and the JSON with its proofs. `index` is the index in the shard.
     fn entry(&self, shard: &Shard, index: u64) -> (String, Value) {
         let (body, time) = &shard.entries[usize::try_from(index).expect("entries in memory")];
-        let uuid = entry_uuid(&leaf_hash(body.as_bytes()));
+        let uuid = entry_uuid(shard.tree_id, &leaf_hash(body.as_bytes()));
         let body = base64(body);
         let log_id = to_hex(&sha256(&self.public_key()));
         let root = shard.tree.root();
@@ -352,20 +338,20 @@ impl RekorV1State {
     }
 }
 
-/// The body of the entry for a request, or the reason why the request is refused.
-fn entry_body(request: &[u8]) -> Result<String, String> {
+/// The body of the entry for a request and the signed payload, or the reason why the request is refused.
+fn entry_body(request: &[u8]) -> Result<(String, Vec<u8>), String> {
     let request: Value = serde_json::from_slice(request).map_err(|error| error.to_string())?;
     let (kind, version, spec) = (&request["kind"], &request["apiVersion"], &request["spec"]);
-    let spec = match (kind.as_str(), version.as_str()) {
+    let (spec, payload) = match (kind.as_str(), version.as_str()) {
         (Some("dsse"), Some("0.0.1")) => dsse_spec(&spec["proposedContent"])?,
         (Some("intoto"), Some("0.0.2")) => intoto_spec(&spec["content"])?,
         _ => return Err("only dsse 0.0.1 and intoto 0.0.2 are supported".to_owned()),
     };
     // `serde_json` without `preserve_order` sorts fields by name.
-    Ok(json!({"apiVersion": version, "kind": kind, "spec": spec}).to_string())
+    Ok((json!({"apiVersion": version, "kind": kind, "spec": spec}).to_string(), payload))
 }
 
-fn dsse_spec(proposed: &Value) -> Result<Value, String> {
+fn dsse_spec(proposed: &Value) -> Result<(Value, Vec<u8>), String> {
     let envelope_text = proposed["envelope"].as_str().ok_or("no envelope")?;
     let envelope: Value = serde_json::from_str(envelope_text).map_err(|error| error.to_string())?;
     let payload = decode_base64(&envelope["payload"])?;
@@ -376,19 +362,20 @@ fn dsse_spec(proposed: &Value) -> Result<Value, String> {
     for signature in signatures {
         let bytes = decode_base64(&signature["sig"])?;
         let verifier = verifiers.iter().find(|verifier| is_valid_signature(verifier, &pae, &bytes));
-        let verifier = verifier.ok_or("a signature matches no verifier")?;
-        kept.push(json!({"signature": signature["sig"], "verifier": verifier}));
+        let verifier = verifier.and_then(to_canonical_pem).ok_or("a signature matches no verifier")?;
+        kept.push(json!({"signature": signature["sig"], "verifier": base64(verifier)}));
     }
-    Ok(json!({
+    let spec = json!({
         "envelopeHash": {"algorithm": "sha256", "value": to_hex(&sha256(envelope_text.as_bytes()))},
         "payloadHash": {"algorithm": "sha256", "value": to_hex(&sha256(&payload))},
         "signatures": kept,
-    }))
+    });
+    Ok((spec, payload))
 }
 
 /// In the request, payload and signatures have one more layer of base64 than in a DSSE envelope. The entry
 /// does not contain the payload.
-fn intoto_spec(content: &Value) -> Result<Value, String> {
+fn intoto_spec(content: &Value) -> Result<(Value, Vec<u8>), String> {
     let envelope = &content["envelope"];
     let decode_twice = |text: &Value| {
         let once = decode_base64(text)?;
@@ -403,11 +390,19 @@ fn intoto_spec(content: &Value) -> Result<Value, String> {
         }
         kept.push(json!({"publicKey": signature["publicKey"], "sig": signature["sig"]}));
     }
-    Ok(json!({"content": {
+    let spec = json!({"content": {
         "envelope": {"payloadType": envelope["payloadType"], "signatures": kept},
         "hash": {"algorithm": "sha256", "value": to_hex(&sha256(envelope.to_string().as_bytes()))},
         "payloadHash": {"algorithm": "sha256", "value": to_hex(&sha256(&payload))},
-    }}))
+    }});
+    Ok((spec, payload))
+}
+
+/// The PEM text that Rekor writes for a verifier, which is base64 of a key or certificate in PEM.
+fn to_canonical_pem(verifier: &Value) -> Option<String> {
+    let text = String::from_utf8(decode_base64(verifier).ok()?).ok()?;
+    let (label, der) = from_pem(&text)?;
+    Some(to_pem(label, &der))
 }
 
 fn decode_base64(text: &Value) -> Result<Vec<u8>, String> {
@@ -431,8 +426,8 @@ fn is_valid_signature(verifier: &Value, message: &[u8], signature: &[u8]) -> boo
     key.is_some_and(|(key, signature)| key.verify(message, &signature).is_ok())
 }
 
-fn entry_uuid(leaf: &Hash) -> String {
-    format!("{TREE_ID:016x}{}", to_hex(leaf))
+fn entry_uuid(tree_id: u64, leaf: &Hash) -> String {
+    format!("{tree_id:016x}{}", to_hex(leaf))
 }
 
 fn to_hex(bytes: &[u8]) -> String {

@@ -80,8 +80,8 @@ pub struct EntryBatch {
 #[serde(rename_all = "camelCase", expecting = "a log information object")]
 struct RawLogInfo {
     signed_tree_head: String,
-    #[serde(default)]
-    inactive_shards: Vec<RawInactiveShard>,
+    /// A log that has only had one shard returns `null`.
+    inactive_shards: Option<Vec<RawInactiveShard>>,
 }
 
 #[derive(Deserialize)]
@@ -201,7 +201,7 @@ impl RekorReader {
 
         let mut before = 0_u64;
         let mut trees = Vec::new();
-        for shard in log.inactive_shards {
+        for shard in log.inactive_shards.unwrap_or_default() {
             trees.push(UnverifiedTreeHead { checkpoint: shard.signed_tree_head, before, grows: false });
             before = before.saturating_add(shard.tree_size);
         }
@@ -369,13 +369,20 @@ impl RekorReader {
         read.ok_or_else(|| unexpected_response_error(&url, response.status, &response.bytes))
     }
 
-    /// The IDs of the entries with this key, from the index of a Rekor v1. The list may be incomplete.
+    /// The IDs of the entries with this key, from the index of a Rekor v1. The list may be incomplete, and may have
+    /// entries of other signers.
     ///
     /// # Errors
     /// When the log cannot be searched.
     pub async fn search_by_key(&self, key: &PublicKey) -> Result<Vec<String>, Error> {
-        let content = STANDARD.encode(key.to_pem());
-        self.search_index(&json!({ "publicKey": { "format": "x509", "content": content } })).await
+        // Rekor indexes a key by the hash of its PEM text, and returns the matches of both fields. Only `hash` finds `dsse`
+        // and `intoto` entries, whose hash has the prefix `sha256:`. Only `publicKey` finds `hashedrekord` entries.
+        let pem = key.to_pem();
+        let query = json!({
+            "hash": Digest::of(pem.as_bytes()).to_string(),
+            "publicKey": { "format": "x509", "content": STANDARD.encode(&pem) },
+        });
+        self.search_index(&query).await
     }
 
     /// The IDs of the entries whose certificate has this name. The list may be incomplete.
