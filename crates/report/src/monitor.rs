@@ -247,7 +247,7 @@ fn describe_log_scan(log: &LogScanReport, style: TextStyle) -> String {
         LogScanOutcome::Read if from == to => format!("= {name}  no new entries after {to}"),
         LogScanOutcome::Read => format!("= {name}  entries {from} to {to}"),
         LogScanOutcome::Searched => format!("= {name}  entries {from} to {to}, searched by key and name"),
-        LogScanOutcome::Begun => format!("= {name}  new log, read from entry {from} of {to}"),
+        LogScanOutcome::Begun => format!("= {name}  new log, checked from entry {from} of {to}"),
         LogScanOutcome::Unread(error) => {
             let why = [vec![error.to_string()], error.causes()].concat().join(": ");
             style.paint(ResultTone::Pending, &format!("? {name}  not read: {}", to_printable_line(&why)))

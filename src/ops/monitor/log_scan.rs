@@ -22,7 +22,7 @@ use sigstore_types::Sha256Hash;
 use url::Url;
 
 use super::MonitorRequest;
-use super::log_search::search_rekor_index;
+use super::log_search::{IndexSearchResult, search_rekor_index};
 use crate::judge::context::JudgingContext;
 
 /// How many batches of entries are read concurrently.
@@ -191,6 +191,7 @@ impl TransparencyLogScan<'_> {
         let original_state = state.clone();
         let known_tree = original_state.find_tree(&self.log.id(), &head.origin);
         let began_after_last_run = self.is_new_tree(state);
+        let starts_watching = known_tree.is_none() && !began_after_last_run;
         let start = match known_tree {
             Some(tree) => tree.frontier.clone(),
             None if began_after_last_run => MerkleFrontier::default(),
@@ -246,7 +247,7 @@ impl TransparencyLogScan<'_> {
                 return report_split_view(state);
             }
             self.search_index(reader, shard, &head, index_offset + from, state).await?;
-            let outcome = if known_tree.is_some() { LogScanOutcome::Searched } else { LogScanOutcome::Begun };
+            let outcome = if starts_watching { LogScanOutcome::Begun } else { LogScanOutcome::Searched };
             return Ok(to_report(head.size, outcome));
         }
 
@@ -285,7 +286,6 @@ impl TransparencyLogScan<'_> {
             tree = grown;
 
             if to == head.size {
-                let starts_watching = known_tree.is_none() && !began_after_last_run;
                 let outcome = if starts_watching { LogScanOutcome::Begun } else { LogScanOutcome::Read };
                 return Ok(to_report(to, outcome));
             }
@@ -315,13 +315,17 @@ impl TransparencyLogScan<'_> {
             );
         }
 
-        let mut found =
+        let IndexSearchResult { mut signatures, gap } =
             search_rekor_index(reader, shard, self.context.policy, self.watch, from, state).await?;
-        found.retain(|(index, _)| {
+        signatures.retain(|(index, _)| {
             !state.open.iter().any(|open| open.index == *index && open.log == self.log.name())
         });
+        self.add_open_signatures(state, 0, signatures);
 
-        self.add_open_signatures(state, 0, found);
+        // The position stays, because these entries are not checked for every builder.
+        if let Some(gap) = gap {
+            return Err(gap);
+        }
         self.save_position(state, head, tree, &shard.checkpoint);
         Ok(())
     }

@@ -1,6 +1,8 @@
 //! Searches the index of a Rekor v1 for the keys and names of builders, if the log has too many new entries to read. The
 //! index may be incomplete.
 
+use std::collections::BTreeMap;
+
 use quorate_clients::sigstore::reader::{RekorReader, UnverifiedTreeHead};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
@@ -24,8 +26,15 @@ const INDEX_LAG_ENTRIES: u64 = 100_000;
 /// The ID of no entry. In the state, it shows that there was a search, also if that search found nothing.
 const SEARCHED_MARKER: LogEntryId = [0; 16];
 
-/// The signatures of the builders from the entry `from` on, each with its index in the log. Skips entries that are known
-/// in `state`.
+/// The result of a search in the index of a log.
+pub(super) struct IndexSearchResult {
+    /// The new signatures of builders, each with its index in the log.
+    pub(super) signatures: Vec<(u64, BuilderSignature)>,
+    /// Why the index cannot list the signatures of one of the builders. The other builders were still searched for.
+    pub(super) gap: Option<Error>,
+}
+
+/// Searches for the signatures of the builders from the entry `from` on. Skips entries that are known in `state`.
 pub(super) async fn search_rekor_index(
     reader: &RekorReader,
     shard: &UnverifiedTreeHead,
@@ -33,42 +42,10 @@ pub(super) async fn search_rekor_index(
     watch: &BuilderWatchList,
     from: u64,
     state: &mut MonitorState,
-) -> Result<Vec<(u64, BuilderSignature)>, Error> {
-    let mut new_ids: Vec<(LogEntryId, String)> = Vec::new();
-    let mut has_uri_index = false;
-    for signer in policy.builders().iter().flat_map(|builder| &builder.credentials).map(|one| &one.may_sign) {
-        let ids = match signer {
-            AcceptedSigner::Key(key) => reader.search_by_key(key).await?,
-            AcceptedSigner::Certificate(matcher) => {
-                let name = to_exact_san(&matcher.san).ok_or_else(|| {
-                    unsearchable_log_error(&format!(
-                        "the index has no patterns, such as `{}`",
-                        matcher.san.glob().as_str()
-                    ))
-                })?;
-                let ids = reader.search_by_name(&name).await?;
-                if ids.is_empty() && matches!(name, SubjectAlternativeName::Uri(_)) && !has_uri_index {
-                    has_uri_index = can_search_by_uri(reader, shard, from).await?;
-                    if !has_uri_index {
-                        return Err(unsearchable_log_error(
-                            "this version of Rekor does not find the names of CI jobs",
-                        ));
-                    }
-                }
-                ids
-            }
-        };
-
-        for id in ids {
-            let short_id = to_short_entry_id(&id)
-                .ok_or_else(|| unsearchable_log_error("the index contains invalid entry IDs"))?;
-            if !state.searched.contains(&short_id) && !new_ids.iter().any(|(known, _)| *known == short_id) {
-                new_ids.push((short_id, id));
-            }
-        }
-    }
-
-    if state.searched.len() + new_ids.len() > MAX_KNOWN_ENTRIES {
+) -> Result<IndexSearchResult, Error> {
+    let ListedEntries { mut ids, gap } = list_entries_of_builders(reader, shard, policy, from).await?;
+    ids.retain(|short_id, _| !state.searched.contains(short_id));
+    if state.searched.len() + ids.len() > MAX_KNOWN_ENTRIES {
         return Err(unsearchable_log_error(&format!(
             "the builders have more than {MAX_KNOWN_ENTRIES} signatures there"
         )));
@@ -76,24 +53,74 @@ pub(super) async fn search_rekor_index(
 
     let is_first_search = state.searched.is_empty();
     let from = if is_first_search { from } else { from.saturating_sub(INDEX_LAG_ENTRIES) };
-    let mut found = Vec::new();
-    for batch in new_ids.chunks(ENTRIES_PER_REQUEST) {
-        let ids: Vec<String> = batch.iter().map(|(_, id)| id.clone()).collect();
-        for (index, entry) in reader.fetch_entries_by_id(&ids).await? {
+    let (short_ids, full_ids): (Vec<_>, Vec<_>) = ids.into_iter().unzip();
+    let mut signatures = Vec::new();
+    for batch in full_ids.chunks(ENTRIES_PER_REQUEST) {
+        for (index, entry) in reader.fetch_entries_by_id(batch).await? {
             if let Some(signature) = watch.find_builder_signature(&entry)
                 && index >= from
             {
-                found.push((index, signature));
+                signatures.push((index, signature));
             }
         }
     }
+    signatures.sort_by_key(|(index, _)| *index);
 
-    state.searched.extend(new_ids.into_iter().map(|(short_id, _)| short_id).chain([SEARCHED_MARKER]));
-    Ok(found)
+    state.searched.extend(short_ids.into_iter().chain([SEARCHED_MARKER]));
+    Ok(IndexSearchResult { signatures, gap })
+}
+
+/// The entries that an index lists for the builders of a policy.
+struct ListedEntries {
+    /// The full ID for each short ID.
+    ids: BTreeMap<LogEntryId, String>,
+    gap: Option<Error>,
+}
+
+async fn list_entries_of_builders(
+    reader: &RekorReader,
+    shard: &UnverifiedTreeHead,
+    policy: &Policy,
+    from: u64,
+) -> Result<ListedEntries, Error> {
+    let mut ids = BTreeMap::new();
+    let mut gap = None;
+    let mut has_searched_uri = false;
+    let mut has_found_uri = false;
+
+    for signer in policy.builders().iter().flat_map(|builder| &builder.credentials).map(|one| &one.may_sign) {
+        let listed = match signer {
+            AcceptedSigner::Key(key) => reader.search_by_key(key).await?,
+            AcceptedSigner::Certificate(matcher) => {
+                let Some(name) = to_exact_san(&matcher.san) else {
+                    let why = format!("the index has no patterns, such as `{}`", matcher.san.glob().as_str());
+                    gap.get_or_insert_with(|| unsearchable_log_error(&why));
+                    continue;
+                };
+                let listed = reader.search_by_name(&name).await?;
+                if matches!(name, SubjectAlternativeName::Uri(_)) {
+                    has_searched_uri = true;
+                    has_found_uri |= !listed.is_empty();
+                }
+                listed
+            }
+        };
+
+        for id in listed {
+            let short_id = to_short_entry_id(&id)
+                .ok_or_else(|| unsearchable_log_error("the index contains invalid entry IDs"))?;
+            ids.insert(short_id, id);
+        }
+    }
+
+    if gap.is_none() && has_searched_uri && !has_found_uri {
+        gap = probe_search_by_uri(reader, shard, from).await?;
+    }
+    Ok(ListedEntries { ids, gap })
 }
 
 fn unsearchable_log_error(why: &str) -> Error {
-    Error::undecided(format!("the log has too many new entries to read, and cannot be searched: {why}")).hint(
+    Error::undecided(format!("the log has too many new entries to read, and cannot be searched in full: {why}")).hint(
         "sign in a Rekor v2, and accept only that in the policy: `transparency = \"rekor-v2\"` in `[trust.default]`",
     )
 }
@@ -117,13 +144,27 @@ fn to_short_entry_id(id: &str) -> Option<LogEntryId> {
     hash.as_bytes().first_chunk().copied()
 }
 
-/// Whether the index finds certificates by URI. Older versions of Rekor return an empty list instead of an error, so this
-/// searches for the URI of an older entry.
-async fn can_search_by_uri(
+/// The reason to doubt that the index finds certificates by URI, if there is one. Older versions of Rekor return an empty
+/// list instead of an error, so this searches for the URI of an older entry.
+async fn probe_search_by_uri(
     reader: &RekorReader,
     shard: &UnverifiedTreeHead,
     before: u64,
-) -> Result<bool, Error> {
+) -> Result<Option<Error>, Error> {
+    let why = match find_logged_uri(reader, shard, before).await? {
+        Some(name) if !reader.search_by_name(&name).await?.is_empty() => return Ok(None),
+        Some(_) => "this version of Rekor does not find the names of CI jobs",
+        None => "no keyless builder is in the index yet, and some versions of Rekor never find one",
+    };
+    Ok(Some(unsearchable_log_error(why)))
+}
+
+/// The URI in any certificate that was logged shortly before the entry `before`.
+async fn find_logged_uri(
+    reader: &RekorReader,
+    shard: &UnverifiedTreeHead,
+    before: u64,
+) -> Result<Option<SubjectAlternativeName>, Error> {
     let first = before.saturating_sub(shard.before).saturating_sub(URI_PROBE_ENTRIES);
     for part in reader.batches(first, first + URI_PROBE_ENTRIES) {
         for entry in reader.fetch_entries(shard, part).await? {
@@ -133,10 +174,10 @@ async fn can_search_by_uri(
                 if let Ok(CertificateIdentity { san: name @ SubjectAlternativeName::Uri(_), .. }) =
                     CertificateIdentity::from_der(&certificate)
                 {
-                    return Ok(!reader.search_by_name(&name).await?.is_empty());
+                    return Ok(Some(name));
                 }
             }
         }
     }
-    Ok(false)
+    Ok(None)
 }
