@@ -117,7 +117,7 @@ make_go_programs() (
 
 # Compiles packages of a Go module, unless the cache has them: compile_go NAME FOLDER PACKAGE…
 compile_go() {
-    made "$1" "$2"/go.{mod,sum} <(find "$2" -maxdepth 2 -name main.go | sort | xargs --no-run-if-empty cat) \
+    made "$1" "$2"/go.{mod,sum} <(find "$2" -maxdepth 2 -name '*.go' | sort | xargs --no-run-if-empty cat) \
         <(declare -f make_go_programs; echo "$GO_TAGS" "${@:3}"; go version) -- make_go_programs "${@:2}"
 }
 
