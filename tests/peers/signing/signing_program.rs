@@ -1,4 +1,4 @@
-//! A key that `quorate` never reads: the manual's signing programs, with OpenSSL and with Vault.
+//! A key that `quorate` never reads: the manual's signing programs, with OpenSSL, Vault and a PKCS#11 token.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -11,7 +11,10 @@ use quorate_support::peers::{Peer, Peers};
 use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, ProgramOutput, Release, TestEnv, clean_command};
 use serde_json::Value;
 
-use crate::jobs::manual::read_printed_block;
+use crate::jobs::manual::{read_printed_block, replace_printed};
+
+/// Where Debian installs the PKCS#11 module of `softhsm2`.
+const SOFTHSM_MODULE: &str = "/usr/lib/softhsm/libsofthsm2.so";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
@@ -19,12 +22,25 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             vote_through_openssl();
         }),
         peers.trial("the_commands_of_the_manual_vote_through_vault", [Peer::Vault], vote_through_vault),
+        peers.trial(
+            "the_commands_of_the_manual_vote_through_pkcs11",
+            [Peer::Softhsm, Peer::Pkcs11Tool],
+            vote_through_pkcs11,
+        ),
     ]
 }
 
 fn install_program(env: &TestEnv, text: &str) {
     env.write("sign", text);
     fs::set_permissions(env.path("sign"), fs::Permissions::from_mode(0o755)).unwrap();
+}
+
+/// A signing program with the two commands that the manual has for this key service.
+fn read_program_of_key_service(service: &str) -> String {
+    let mut rows = include_str!("../../../docs/signing.md").lines();
+    let row = rows.find(|line| line.starts_with(&format!("| {service}"))).unwrap();
+    let commands: Vec<&str> = row.split('|').filter_map(|cell| cell.split('`').nth(1)).collect();
+    format!("#!/bin/sh\nset -eu\ncase $1 in\npublic) {} ;;\nsign) {} ;;\nesac\n", commands[0], commands[1])
 }
 
 /// A candidate that only lacks the votes of the builder `github`.
@@ -87,17 +103,13 @@ fn vote_through_vault([vault]: [&Path; 1]) {
     let key: Value =
         serde_json::from_slice(&run_successfully(&mut command("read -format=json transit/keys/builder")))
             .unwrap();
-    for file in ["builder.pub", "github.key.pub"] {
-        env.write(file, key["data"]["keys"]["1"]["public_key"].as_str().unwrap());
-    }
+    env.write("github.key.pub", key["data"]["keys"]["1"]["public_key"].as_str().unwrap());
+    // The policy lists version 1, so the program must keep signing with it.
+    run_successfully(&mut command("write -force transit/keys/builder/rotate"));
 
-    let row =
-        include_str!("../../../docs/signing.md").lines().find(|line| line.starts_with("| Vault")).unwrap();
-    let commands: Vec<&str> = row.split('|').filter_map(|cell| cell.split('`').nth(1)).collect();
-    install_program(
-        &env,
-        &format!("#!/bin/sh\ncase $1 in\npublic) {} ;;\nsign) {} ;;\nesac\n", commands[0], commands[1]),
-    );
+    let public_key = env.path("github.key.pub").display().to_string();
+    let program = read_program_of_key_service("Vault");
+    install_program(&env, &replace_printed(&program, "/etc/quorate/builder.pub", &public_key));
 
     let release = create_candidate(&env);
     let path = path_with_programs(&env.path("bin"), &[vault]).into_string().unwrap();
@@ -114,6 +126,40 @@ fn vote_through_vault([vault]: [&Path; 1]) {
         assert!(output.code != 0 && output.stderr.contains("permission denied"), "{}", output.stderr);
     }
     for output in vote_with("owner") {
+        output.exits(0);
+    }
+    env.quorate(&["verify", &release.reference]).exits(0);
+}
+
+fn vote_through_pkcs11([softhsm, pkcs11_tool]: [&Path; 2]) {
+    let env = TestEnv::start();
+    fs::create_dir(env.path("tokens")).unwrap();
+    env.write("softhsm2.conf", format!("directories.tokendir = {}\n", env.path("tokens").display()));
+    let settings = env.path("softhsm2.conf").display().to_string();
+    let run_tool = |tool: &Path, arguments: &str| {
+        run_successfully(clean_command(tool).args(arguments.split(' ')).env("SOFTHSM2_CONF", &settings));
+    };
+    run_tool(softhsm, "--init-token --free --label builder --so-pin 87654321 --pin 1234");
+    run_tool(
+        pkcs11_tool,
+        &format!(
+            "--module {SOFTHSM_MODULE} --login --pin 1234 --keypairgen --key-type EC:prime256v1 --id 01"
+        ),
+    );
+
+    install_program(&env, &read_program_of_key_service("PKCS#11"));
+    let path = path_with_programs(&env.path("bin"), &[pkcs11_tool]).into_string().unwrap();
+    let with_pin =
+        |pin| [("PATH", &*path), ("SOFTHSM2_CONF", &*settings), ("MODULE", SOFTHSM_MODULE), ("PIN", pin)];
+    let public_key =
+        env.quorate_with(&["key", "public", "program:./sign"], &with_pin("1234")).exits(0).stdout;
+    env.write("github.key.pub", public_key);
+
+    let release = create_candidate(&env);
+    for output in vote(&env, &release, &with_pin("4321")) {
+        assert!(output.code == 3 && output.stderr.contains("CKR_PIN_INCORRECT"), "{}", output.stderr);
+    }
+    for output in vote(&env, &release, &with_pin("1234")) {
         output.exits(0);
     }
     env.quorate(&["verify", &release.reference]).exits(0);
