@@ -7,9 +7,9 @@ use std::process::Stdio;
 
 use quorate_system::open_files::inherited_limit;
 use quorate_system::process::{ProgramError, ProgramRun, UMASK_SCRIPT, append_up_to, new_command};
+use quorate_system::program_messages::describe_messages;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
-use quorate_types::text::{to_printable_line, truncate_explanation};
 use ring::digest::{Context, SHA256};
 use tokio::process::Command;
 
@@ -125,7 +125,7 @@ impl ProgramEnd {
         {
             messages = rest;
         }
-        truncate_explanation(to_printable_line(&remove_logins(messages)))
+        describe_messages(messages)
     }
 }
 
@@ -170,19 +170,6 @@ fn program_error(command: &Command) -> Error {
 /// The program of a [`command_with_umask`].
 fn program_name(command: &Command) -> String {
     command.as_std().get_args().nth(2).unwrap_or_default().display().to_string()
-}
-
-/// Removes the login from each URL in a message. Git prints a token that is the user name, in an encoding of its own.
-fn remove_logins(message: &str) -> String {
-    let mut parts = message.split("://");
-    let mut text = parts.next().unwrap_or_default().to_owned();
-    for part in parts {
-        let authority = part.split(['/', ' ', '\n']).next().unwrap_or_default();
-        let host_start = authority.rfind('@').map_or(0, |at| at + 1);
-        text.push_str("://");
-        text.push_str(part.get(host_start..).unwrap_or_default());
-    }
-    text
 }
 
 #[cfg(test)]

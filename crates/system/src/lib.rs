@@ -12,6 +12,7 @@ pub mod git_remote;
 pub mod interrupt;
 pub mod open_files;
 pub mod process;
+pub mod program_messages;
 pub mod progress;
 pub mod recently_used;
 #[doc(hidden)]

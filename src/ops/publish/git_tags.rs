@@ -18,12 +18,18 @@ pub(crate) struct GitSource {
 impl PublishRequest<'_> {
     pub(super) async fn fetch_git_tags(&self, rules: &[&ImageRule]) -> Result<ForgeTags, Error> {
         let reads = self.sources.iter().map(async |source| {
-            let git_tags = fetch_git_tags(&source.url, self.step_timeout).await.map_err(|error| {
+            let listing = fetch_git_tags(&source.url, self.step_timeout).await.map_err(|error| {
                 Error::undecided(format!("cannot read the git tags of {}", source.name))
                     .caused_by(error)
                     .hint("check that `git ls-remote` works for this user; `--source URL` names another address")
             })?;
-            Ok::<_, Error>((source, git_tags))
+            if listing.is_empty {
+                (self.progress)(&format!(
+                    "warning: {} has no branch and no git tag, so no version is published: check the address",
+                    source.name
+                ));
+            }
+            Ok::<_, Error>((source, listing.tags))
         });
 
         let mut listings = try_join_all(reads).await?.into_iter();

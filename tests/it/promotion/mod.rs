@@ -3,6 +3,7 @@
 mod blocked_release;
 pub(crate) mod complete_release;
 pub(crate) mod former_release;
+mod git_host;
 pub(crate) mod interrupt;
 pub(crate) mod journal;
 pub(crate) mod latest_tag;

@@ -11,6 +11,7 @@ use std::time::Duration;
 use quorate_verify::attestation::CommitHash;
 
 use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
+use crate::program_messages::describe_messages;
 
 /// A `git` process that takes longer is killed.
 const GIT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -263,19 +264,15 @@ impl GitOutput {
         self.stderr.contains("dubious ownership")
     }
 
-    /// The reason of a failure: the first line that `git` printed on stderr.
+    /// The reason of a failure: the messages of `git`.
     fn describe_failure(&self) -> String {
-        const MAX_CHARS: usize = 300;
-
         if self.is_owned_by_another_user() {
             return "the checkout belongs to another user, and git reads it only after `git config --global \
                     --add safe.directory \"$PWD\"` in its top folder"
                 .to_owned();
         }
 
-        let first_line: String =
-            self.stderr.lines().next().unwrap_or_default().chars().take(MAX_CHARS).collect();
-        format!("`git` failed: {first_line}")
+        format!("`git` failed: {}", describe_messages(&self.stderr))
     }
 }
 
