@@ -1,6 +1,8 @@
 //! The options of commands that can run as a service: `monitor` and `rebuild`.
 
+use std::error::Error as _;
 use std::ffi::OsStr;
+use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex};
@@ -84,6 +86,8 @@ struct StatusPages {
 impl ServiceArgs {
     /// Runs a command once, or with `--every` until a signal. `run_once` also returns the metrics, and `final_document` is the last
     /// JSON document of a service.
+    ///
+    /// A service that has a wrong setting from its start ends with that error, because it would look healthy and do nothing.
     pub(super) async fn run_once_or_repeat(
         &self,
         session: &CommandSession,
@@ -113,6 +117,7 @@ impl ServiceArgs {
         }
 
         session.interrupt.hold();
+        let mut is_first_run = true;
         loop {
             match run_once().await {
                 Ok((output, metrics)) => {
@@ -125,10 +130,14 @@ impl ServiceArgs {
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
                 Err(error) => {
+                    if is_first_run && let Some(wrong_setting) = to_wrong_setting(&error) {
+                        return Err(wrong_setting);
+                    }
                     lock(&status_pages).text = format!("error: {error}");
                     session.printer.print_error(&error);
                 }
             }
+            is_first_run = false;
 
             tokio::select! {
                 () = session.interrupt.wait() => return Ok(CommandOutput::success(ServiceEndedReport(final_document()))),
@@ -160,6 +169,21 @@ impl ServiceArgs {
             super::option_files::write_option_file("--metrics", path, metrics.as_bytes())
         })
     }
+}
+
+/// The error of a run without a report as an invalid request, if it stays until a person changes a setting.
+fn to_wrong_setting(error: &Error) -> Option<Error> {
+    if error.is_awaitable() {
+        return None;
+    }
+    if error.kind() == ErrorKind::Request {
+        return Some(error.clone());
+    }
+
+    // A single run exits with 3 if it cannot open the file of its trusted root.
+    let cause = error.source()?.downcast_ref::<io::Error>()?;
+    matches!(cause.kind(), io::ErrorKind::NotFound | io::ErrorKind::PermissionDenied)
+        .then(|| Error::invalid_request(error.to_string()).caused_by(cause.to_string()))
 }
 
 fn status_page_handler(pages: Arc<Mutex<StatusPages>>) -> RequestHandler {

@@ -15,3 +15,4 @@ pub(crate) mod rebuild_access;
 mod rebuild_named_image;
 mod rebuild_search;
 pub(crate) mod rebuild_submodules;
+mod services;
