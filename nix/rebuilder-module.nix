@@ -15,6 +15,11 @@ let
   # A Nix path would copy the secret into the store, where every user can read it.
   secretFile = types.strMatching "/.+";
   hasLogin = cfg.registryAuthFile != null;
+  secretFiles = [
+    cfg.keyFile
+    "/var/lib/${name}/.docker/config.json"
+  ]
+  ++ lib.optional hasLogin cfg.registryAuthFile;
 in
 {
   options.services.quorate-rebuilder = {
@@ -97,6 +102,9 @@ in
           ++ cfg.extraArgs
         );
         LoadCredential = [ "key:${cfg.keyFile}" ] ++ lib.optional hasLogin "auth.json:${cfg.registryAuthFile}";
+        # A flake can read the files of this user, and `rebuild` only hides the copies of the credentials. The quotes allow
+        # spaces, and `-` allows a file that the service cannot see anyway.
+        InaccessiblePaths = map (file: builtins.toJSON "-${file}") secretFiles;
         User = name;
         StateDirectory = name;
         StateDirectoryMode = "0700";
@@ -105,6 +113,10 @@ in
         PrivateTmp = true;
         ProtectHome = true;
         ProtectSystem = "strict";
+        # `rebuild` ends its build itself. It would take a signal from systemd to the build for a failure, and wait an hour.
+        KillMode = "mixed";
+        # A build that runs out of memory only fails itself.
+        OOMPolicy = "continue";
         Restart = "on-failure";
         RestartSec = "1min";
       };
