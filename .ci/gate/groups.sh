@@ -24,6 +24,7 @@ declare -rA GROUP_TOOLS=(
     [dockerfiles]="golang npm docker-registry gitea gitea-runner node forge-modules buildah buildkit runc bwrap newuidmap
         mount nix $NEWER_NIX nix2container skopeo git-lfs mmdebstrap base-images go other-go dpkg rpm zip jar ssh-keygen gpg
         dbus-uuidgen ko goreleaser dockerfile-parser"
+    [services]='debian-keys mmdebstrap mount systemd-nspawn'
     [cluster]='golang docker-registry etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl
         coredns helm prometheus containerd containerd-shim-runc-v2 runc cni-plugins ip iptables mount crictl gatekeeper
         docker-credential-ecr-login'
@@ -149,6 +150,14 @@ run_group_dockerfiles() {
     stage builds run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip dockerfiles::
     repeat_with_newer_nix rebuild_flake:: rebuild_store:: rebuild_machines::
     stage dockerfiles run_peer_tests dockerfiles::
+}
+
+run_group_services() {
+    install_tools
+    beside services-machine install_systemd_machine
+    stage services-build cargo build --bin quorate --example quickstart
+    joined services-machine
+    stage services test_units
 }
 
 run_group_cluster() {

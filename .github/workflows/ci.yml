@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [default, histories, peers, forge, dockerfiles, cluster, page, packages, contract, static, macos]
+        group: [default, histories, peers, forge, dockerfiles, services, cluster, page, packages, contract, static, macos]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     env:
