@@ -348,3 +348,40 @@ fn the_remedy_of_the_job_covers_each_version_that_git_has() {
         .exits(0);
     assert_eq!([env.tag_digest("1"), env.tag_digest("20.0.0")], [Some(shared.digest), None]);
 }
+
+#[test]
+fn a_disputed_version_on_the_index_of_an_approved_release_is_not_withdrawn() {
+    let env = start_with_quorum_of_two();
+    let approved = release(&env, "1.4.2", "10");
+    vote(&env, &approved, "github", "refs/tags/v1.5.0", "20");
+    dissent(&env, &approved, "1.5.0", "20");
+    move_tag_by_hand(&env, &approved.digest, "1.5.0", "");
+
+    assert_eq!(plan_job(&env, &[]), ["1.5.0 fail dissent"]);
+    assert_eq!(find_command_to_give_up(&env), format!("regctl tag delete {}", env.reference("1.5.0")));
+}
+
+#[test]
+fn a_disputed_version_that_only_adds_a_platform_is_withdrawn_by_its_index() {
+    let env = start_env("optional = ['linux/arm64']");
+    promote(&env, &voted_build(&env, "refs/tags/v1.4.2", "10"), &[]).exits(0);
+    let extended = env.assemble_candidate("git-20", "git-10");
+    let build = ["--commit", &format_commit("20"), "--sequence", "20", "--ref", "refs/tags/v1.5.0"];
+    env.attest_platforms(&extended, "github", &build).exits(0);
+    promote(&env, &extended, &[]).exits(0);
+    dissent(&env, &extended, "1.5.0", "20");
+
+    let lines = env.example_command(&find_command_to_give_up(&env)).output().unwrap().stdout;
+    edit_policy(&env, "[[builder]]", &format!("{}\n[[builder]]", String::from_utf8(lines).unwrap()));
+    env.quorate(&["verify", &env.reference("1.5.0")]).exits(1).fails_with("withdrawn");
+    env.quorate(&["verify", &env.reference("1.4.2")]).exits(0);
+    assert!(!plan_job(&env, &[]).contains(&"1.5.0 fail dissent".to_owned()));
+}
+
+/// The last remedy of the newest release, which is disputed and shares an image with an approved release.
+fn find_command_to_give_up(env: &TestEnv) -> String {
+    let report = run_status(env, 0, &PLAN[3..]);
+    let text = report.to_string();
+    assert!(!text.contains("policy withdraw") && !text.contains("Otherwise, withdraw"), "{report:#}");
+    list_rows(&report)[0]["job"]["remedies"][1]["command"].as_str().unwrap().to_owned()
+}
