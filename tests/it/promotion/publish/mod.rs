@@ -5,3 +5,4 @@ mod faults;
 mod offers;
 mod options;
 mod project;
+mod public_remedies;
