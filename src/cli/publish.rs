@@ -25,11 +25,11 @@ use super::value_parsers::{SeparatedList, flatten_lists, parse_duration, parse_i
 use crate::judge::requirements::build_requirements;
 use crate::ops::publish::{GitSource, PublishRequest, publish_releases};
 
-/// Keep a registry to the approved releases of another one
+/// Copy approved releases to the repository from which users pull
 ///
-/// Copies each new version of BUILD to PUBLIC as `promote --to` does, if it has its votes and its git tag. Then it checks the
-/// tags of PUBLIC as `status` does. Run it on a schedule, with the only login that can write to PUBLIC. The exit code 0 means
-/// that each checked tag is right.
+/// Copies each new version of BUILD to PUBLIC as `promote --to` does, if it has its votes and its git tag. No tag moves beyond
+/// the release that it has in BUILD. Then the command checks the tags of PUBLIC as `status` does. Run it on a schedule, with the
+/// only login that can write to PUBLIC. The exit code 0 means that each checked tag is right.
 #[derive(Args)]
 #[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 #[command(after_help = "\

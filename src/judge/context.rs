@@ -16,6 +16,7 @@ use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::attestation::{BundleRejection, NamedTrusts};
 use quorate_verify::policy::decision::promotion::{CommitHints, decide_promotion};
+use quorate_verify::policy::plan::ceilings::TagCeilings;
 use quorate_verify::policy::{DecisionInput, ImageRule, Policy, ReleaseExpectations, Verdict, decide};
 use quorate_verify::unread_votes;
 use quorate_verify::unread_votes::UnreadVotes;
@@ -37,6 +38,8 @@ pub(crate) struct JudgingContext<'a> {
     pub(crate) trusts: &'a NamedTrusts,
     /// Further repositories from which votes are read.
     pub(crate) evidence_from: &'a [Repository],
+    /// The newest release that each moving tag may take. Only `publish` has such limits.
+    pub(crate) ceilings: &'a TagCeilings,
     purpose: VotePurpose,
     /// Set if the image is judged for a promotion, or for a release log.
     commit_hints: Option<&'a CommitHints>,
@@ -111,6 +114,7 @@ impl<'a> JudgingContext<'a> {
             policy,
             trusts,
             evidence_from,
+            ceilings: TagCeilings::NONE,
             purpose,
             commit_hints: None,
             are_names_optional: false,
@@ -120,6 +124,10 @@ impl<'a> JudgingContext<'a> {
 
     pub(crate) fn with_purpose(self, purpose: VotePurpose) -> Self {
         Self { purpose, ..self }
+    }
+
+    pub(crate) fn with_ceilings(self, ceilings: &'a TagCeilings) -> Self {
+        Self { ceilings, ..self }
     }
 
     /// A context that selects the release, and its environment, as a promotion does.

@@ -40,6 +40,8 @@ pub struct VoteCommandSettings {
     /// How each builder signs, by its name.
     pub signing: BTreeMap<String, SigningOptions>,
     pub user_options: UserOptions,
+    /// Whether the reader is no builder, and so gets no commands.
+    pub are_omitted: bool,
 }
 
 impl VoteCommandSettings {
@@ -48,7 +50,7 @@ impl VoteCommandSettings {
             .builders()
             .iter()
             .map(|builder| (builder.name.clone(), SigningOptions::of(builder, policy)));
-        Self { signing: signing.collect(), user_options: UserOptions::default() }
+        Self { signing: signing.collect(), ..Self::default() }
     }
 }
 
@@ -73,6 +75,10 @@ pub(crate) struct VoteCommands<'a> {
 impl VoteCommands<'_> {
     /// For each platform with too few votes, the command of each builder that can still vote.
     pub(crate) fn list(&self, verdict: &Verdict) -> Vec<Vec<String>> {
+        if self.settings.are_omitted {
+            return Vec::new();
+        }
+
         let rows = verdict.platforms.iter().filter(|row| find_missing_votes(verdict, row).is_some());
         rows.map(|row| self.list_for_platform(verdict, row)).filter(|all| !all.is_empty()).collect()
     }

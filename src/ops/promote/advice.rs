@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 
 use quorate_report::printed_command::{PrintedCommand, UserOptions};
-use quorate_report::promote::{PromoteReport, PromotionOutcome};
+use quorate_report::promote::{PromoteReport, PromotionOutcome, TagAction};
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::Policy;
+use quorate_verify::policy::plan::ceilings::TagCeilings;
 
 use super::{PromoteArguments, PromotionRun};
 
@@ -14,6 +15,7 @@ pub(crate) struct PromotionAdvisor<'a> {
     pub(crate) policy: &'a Policy,
     pub(crate) repository: &'a Repository,
     pub(crate) user_options: &'a UserOptions,
+    pub(crate) ceilings: &'a TagCeilings,
 }
 
 impl PromotionAdvisor<'_> {
@@ -34,12 +36,21 @@ impl PromotionAdvisor<'_> {
         let lacks_versions =
             arguments.git_ref.is_some() && plan.verdict.approval()?.refs_by_version().len() > 1;
 
+        // `promote` knows no ceilings. It would add the tags that the plan has left out, and search for newer releases.
+        let approval = plan.verdict.approval()?;
+        let is_limited = |tag: &Tag| self.ceilings.is_held(tag) || self.ceilings.is_exceeded(tag, approval);
+        let meets_ceiling = approval.release_tags().iter().any(is_limited);
+        let mut writes =
+            plan.tags.iter().filter(|tag| matches!(tag.action, TagAction::Created | TagAction::Moved));
+        let must_not_search = writes.any(|tag| self.ceilings.is_held(&tag.tag));
+
         let mut arguments = arguments.clone();
-        if advances_other_release || lacks_versions {
+        if advances_other_release || lacks_versions || meets_ceiling {
             let own_tags = plan.tags.iter().filter(|tag| tag.points_to_release());
             arguments.tags = own_tags.map(|tag| tag.tag.clone()).collect();
         }
-        Some(self.complete(arguments.to_command()))
+        let command = arguments.to_command();
+        Some(self.complete(if must_not_search { command.with_switch("--allow-rollback") } else { command }))
     }
 
     /// The command that shows the plan of a promotion, for a report that has none.
@@ -67,6 +78,7 @@ impl PromotionRun<'_> {
             policy: self.context.policy,
             repository: self.request.destination(),
             user_options: &self.request.user_options,
+            ceilings: self.context.ceilings,
         }
     }
 

@@ -91,7 +91,11 @@ impl PromotionRun<'_> {
             None => self.fetch_tag_targets_and_tag_list(image.manifest(), &self.release_tags(image)).await?,
         };
         let approval = &image.approval;
-        let tags = self.judge_tagged_images(&mut fetched, approval);
+        let mut tags = self.judge_tagged_images(&mut fetched, approval);
+        tags.retain(|ImageUnderTag { current, .. }| {
+            current.target == CurrentTagTarget::Same
+                || !self.context.ceilings.is_exceeded(&current.tag, approval)
+        });
         let planned = Box::pin(self.answer_planner(approval, tags, fetched.tag_list)).await?;
 
         let blocks = fetched.images.into_iter().filter_map(|(digest, image)| Some((digest, image.err()?)));

@@ -42,6 +42,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::decision::promotion::CommitHints;
+use quorate_verify::policy::plan::ceilings::TagCeilings;
 use quorate_verify::policy::{Approval, Candidate, Policy, ReleaseExpectations, TagKind, VerdictPurpose};
 pub(crate) use request::PromoteRequest;
 use serde_json::json;
@@ -95,6 +96,18 @@ pub(crate) async fn promote_release(
     request: &PromoteRequest<'_>,
     progress: ProgressCallback<'_>,
 ) -> Result<PromoteReport, Error> {
+    Box::pin(promote_below_ceilings(registry, policy, trusts, request, TagCeilings::NONE, progress)).await
+}
+
+/// Like [`promote_release`], but a release does not count for a tag whose ceiling it exceeds.
+pub(crate) async fn promote_below_ceilings(
+    registry: &Registry,
+    policy: &Policy,
+    trusts: &NamedTrusts,
+    request: &PromoteRequest<'_>,
+    ceilings: &TagCeilings,
+    progress: ProgressCallback<'_>,
+) -> Result<PromoteReport, Error> {
     let context = JudgingContext::new(
         &registry.with_download_cache(),
         policy,
@@ -102,7 +115,7 @@ pub(crate) async fn promote_release(
         &request.evidence_from,
         VotePurpose::LastingResult,
     );
-    let promotion = PromotionRun::new(context, request, progress)?;
+    let promotion = PromotionRun::new(context.with_ceilings(ceilings), request, progress)?;
     if request.is_copy() && request.destination().host() != request.image.repository.host() {
         registry.start_login(request.destination());
     }

@@ -96,6 +96,9 @@ impl PromotionRun<'_> {
             let reader =
                 TagReader { context: &context.with_own_memory(), repository: promoted.repository(), tag };
             let image = match Box::pin(self.read_rival(reader, &rival, promoted, &search)).await {
+                Ok(RivalImage::Release(newer, _)) if context.ceilings.is_exceeded(tag, &newer) => {
+                    RivalImage::TooNew(newer.digest())
+                }
                 Ok(image) => image,
                 Err(error) if is_registry_limit_error(&error) => RivalImage::TooLarge,
                 Err(error) => {

@@ -1,55 +1,143 @@
-//! The error and the remedies for an offer that `promote` refuses.
+//! The errors and the remedies for the offers that `promote` refuses, or that only a person can decide. Their reader may only
+//! keep a copy of the project, so none of them needs a builder's key, or write access to the build repository.
+
+use std::collections::BTreeSet;
 
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::PromoteReport;
-use quorate_report::publish::{OfferRefusal, OfferResult};
-use quorate_report::status::Remedy;
+use quorate_report::publish::{OfferRefusal, OfferReport, OfferResult, PublicCheck, TagMark};
+use quorate_report::status::{Remedy, RepositoryStatus};
 use quorate_report::vote_command::VoteCommandSettings;
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
-use quorate_verify::policy::{Verdict, VerdictOutcome};
+use quorate_verify::policy::withdrawn_images::{ReleaseImages, SafeWithdrawal};
+use quorate_verify::policy::{Verdict, VerdictOutcome, VoteStatus};
 
 use super::PublishRun;
+use super::offer::PendingMove;
+use crate::ops::promote::PromotionAdvisor;
+
+const MISSING_VOTES_HINT: &str = "only the project's builders can add votes, and a run after their vote publishes the \
+    release. If they store their votes in another repository, name it with `--votes-from REPOSITORY`";
 
 impl PublishRun<'_> {
     pub(super) fn describe_refusal(&self, offered: &Tag, mut report: PromoteReport) -> OfferResult {
         let request = self.request;
         let user_options = request.user_options.clone();
-        report.vote_commands = VoteCommandSettings { user_options, ..report.vote_commands };
+        report.vote_commands =
+            VoteCommandSettings { user_options, are_omitted: true, ..report.vote_commands };
 
-        let error = if has_only_votes_for_other_commits(&report.verdict) {
+        let verdict = &report.verdict;
+        let error = if has_only_votes_for_other_commits(verdict) {
             other_commit_error(offered)
+        } else if only_lacks_votes(verdict) {
+            report.to_refusal_error(request.policy).hint(MISSING_VOTES_HINT)
         } else {
             report.to_refusal_error(request.policy).with_user_options(&request.user_options)
         };
-        let remedy = report.verdict.approval().is_none().then(|| self.advise_giving_up(offered, &report));
-        OfferResult::Refused(Box::new(OfferRefusal { promotion: report, error, remedy }))
+        OfferResult::Refused(Box::new(OfferRefusal { promotion: report, error, remedy: None }))
     }
 
-    /// A withdrawal lists the images under the tag. If a public release has them too, it would end that release.
-    fn advise_giving_up(&self, offered: &Tag, report: &PromoteReport) -> Remedy {
+    /// Gives each unapproved offer the way to end its failure. That depends on the images of all approved releases.
+    pub(super) fn advise_giving_up(&mut self, check: Option<&PublicCheck>, deferred: usize) {
+        let kept = self.list_kept_images(check);
+        let knows_all_images = deferred == 0
+            && !self.offers.iter().any(OfferReport::is_undecided)
+            && check.is_some_and(|check| check.error.is_none() && check.status.left_out.releases == 0);
+
+        let mut offers = std::mem::take(&mut self.offers);
+        for offer in offers.iter_mut().filter(|offer| offer.is_unapproved()) {
+            let OfferResult::Refused(refusal) = &mut offer.result else { continue };
+            let Verdict { digest, images, .. } = &refusal.promotion.verdict;
+            let image = self.request.build.at_digest(*digest);
+            let lead = format!("to give `{}` up, withdraw it", offer.tag);
+            let withdraw = |how| Remedy::withdrawal(&lead, how, &image, &self.request.user_options);
+
+            refusal.remedy = Some(match images.find_safe_withdrawal(&kept) {
+                Some(how) if knows_all_images => withdraw(how),
+                // An unread release may share the image of a platform.
+                Some(_) => withdraw(SafeWithdrawal::Index(*digest)),
+                None => Remedy {
+                    detail: self.describe_shared_index(&offer.tag),
+                    command: self.request.user_options.format(PrintedCommand::new("inspect", &image)),
+                },
+            });
+        }
+        self.offers = offers;
+    }
+
+    /// The images that no withdrawal may list: the approved releases, and the index of each tag that this run has not refused.
+    fn list_kept_images(&self, check: Option<&PublicCheck>) -> Vec<ReleaseImages> {
+        let rows = check.into_iter().flat_map(|check| &check.status.rows);
+        let public = rows.filter(|row| row.has_approved_tag()).filter_map(|row| row.images.clone());
+        let verdicts = self.offers.iter().filter_map(OfferReport::promotion).map(|report| &report.verdict);
+        let offered =
+            verdicts.filter(|verdict| verdict.approval().is_some()).map(|verdict| verdict.images.clone());
+
+        let judged = self.offers.iter().filter(|offer| !offer.is_undecided());
+        let judged: BTreeSet<_> = judged.map(|offer| &offer.tag).collect();
+        let other_versions = self.publisher.built_versions().keys().filter(|tag| !judged.contains(tag));
+        let indexes = (other_versions.filter_map(|tag| self.tags.build.find_digest(tag)))
+            .chain(self.tags.public.list_images().map(|(_, image)| image));
+        public.chain(offered).chain(indexes.map(|index| ReleaseImages::from_manifests(index, []))).collect()
+    }
+
+    fn describe_shared_index(&self, offered: &Tag) -> String {
+        let exclusion = self.publisher.suggest_excluding_rule(offered).map(|rule| {
+            format!(" Until then, this entry at the top of the policy's tag rules leaves the version out: `{rule}`.")
+        });
+        format!(
+            "`{offered}` points to the image of another release, so do not withdraw it. The project must correct this tag, \
+             or delete its git tag.{} This command shows the votes",
+            exclusion.unwrap_or_default()
+        )
+    }
+
+    /// Marks the single tags that are behind the build repository. `status` only finds the tags that a policy derives.
+    pub(super) fn mark_pending_moves(&self, marks: &mut Vec<TagMark>, status: &mut RepositoryStatus) {
         let request = self.request;
-        let digest = report.verdict.digest;
-        let is_published = self.tags.public.list_images().any(|(_, image)| image == digest)
-            || self.offers.iter().any(|offer| offer.is_published() && offer.digest() == Some(digest));
-
-        let (detail, command) = if is_published {
-            (
-                format!(
-                    "`{offered}` points to the image of another release, so do not withdraw it. Correct this tag in the build \
-                     repository, or delete its git tag. This command shows the votes"
-                ),
-                PrintedCommand::new("inspect", request.build.at_digest(digest)),
-            )
-        } else {
-            (
-                format!("to give `{offered}` up, withdraw it. This command prints the lines for the policy"),
-                PrintedCommand::new("policy withdraw", request.build.at_digest(digest)),
-            )
+        let advisor = PromotionAdvisor {
+            policy: request.policy,
+            repository: request.public,
+            user_options: &request.user_options,
+            ceilings: &self.ceilings,
         };
-        Remedy { detail, command: request.user_options.format(command) }
+
+        for PendingMove { tag, arguments, plan } in &self.pending_moves {
+            let Some(version) = &plan.verdict.version else { continue };
+            if marks.iter().any(|mark| mark.tag == *tag) {
+                continue;
+            }
+
+            let detail = format!("{version} is released, but lacks `{tag}`");
+            marks.push(TagMark { tag: tag.clone(), is_behind: true, reason: None, detail });
+            status.remedies.extend(advisor.advise(arguments, plan).map(|command| Remedy {
+                detail: format!("if the project has moved `{tag}` after {version} was published, follow it"),
+                command: command.to_string(),
+            }));
+
+            let others = status
+                .rows
+                .iter()
+                .filter(|row| row.has_approved_tag() && row.version.as_ref() != Some(version));
+            let withdrawal =
+                plan.verdict.images.find_safe_withdrawal(others.filter_map(|row| row.images.as_ref()));
+            let lead = format!("if you have rolled back `{tag}`, withdraw {version}");
+            status.remedies.extend(
+                withdrawal.map(|how| Remedy::withdrawal(&lead, how, &arguments.image, &request.user_options)),
+            );
+        }
     }
+}
+
+/// Whether no vote is rejected, and no change of the policy is advised.
+fn only_lacks_votes(verdict: &Verdict) -> bool {
+    let mut cells = verdict.platforms.iter().flat_map(|platform| &platform.cells);
+    matches!(verdict.outcome, VerdictOutcome::Short)
+        && verdict.repairs.is_empty()
+        && verdict.platforms.iter().all(|platform| platform.digest.is_some())
+        && cells.all(|cell| cell.status != VoteStatus::Rejected)
 }
 
 fn has_only_votes_for_other_commits(verdict: &Verdict) -> bool {
@@ -64,7 +152,7 @@ fn other_commit_error(offered: &Tag) -> Error {
     let message =
         format!("its git tag points to another commit than the votes state ({})", Reason::CommitUnexpected);
     Error::refusal(message).hint(format!(
-        "if the git tag was moved by mistake, move it back. Otherwise, get the votes for its commit, and point `{offered}` \
-         in the build repository to that image"
+        "if the git tag was moved by mistake, the project must move it back. Otherwise, it must get the votes for that \
+         commit, and point `{offered}` in the build repository to their image"
     ))
 }

@@ -7,8 +7,9 @@ use quorate_report::publish::{OfferReport, OfferResult, PublicCheck};
 use quorate_report::status::{Promotion, ReleaseRow, Remedy, RepositoryStatus};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
-use quorate_verify::policy::plan::offers::{TagRoute, is_channel, list_versions};
-use quorate_verify::policy::plan::publisher::{OfferSkipCause, is_before_quorum};
+use quorate_verify::policy::TagKind;
+use quorate_verify::policy::alarms::{CheckedTag, FirstApprovals};
+use quorate_verify::policy::plan::offers::{OfferSkipCause, TagRoute, is_channel};
 use quorate_verify::policy::plan::scheduled_job::{FailureCause, JobStep};
 
 use super::PublishRun;
@@ -22,11 +23,16 @@ struct PublicState {
     status: RepositoryStatus,
     /// The releases that lack a tag, with the tasks of the scheduled job. Unlike `status`, it knows the git tags.
     tasks: Vec<ReleaseRow>,
+    /// The checks of the offered versions that are not public.
+    offered: Vec<CheckedTag>,
 }
 
 impl PublishRun<'_> {
     /// `None` after an interrupt.
     pub(super) async fn check_and_complete(&mut self) -> Option<Result<PublicCheck, Error>> {
+        let written = self.offers.iter().flat_map(OfferReport::list_written_tags);
+        self.publisher.mark_held_tags(&mut self.ceilings, self.tags.public.listed.iter().chain(written));
+
         let mut state = self.request.unless_interrupted(self.read_public_state()).await?;
         if let Ok(PublicState { tasks, .. }) = &state
             && self.complete_releases(tasks).await
@@ -42,14 +48,20 @@ impl PublishRun<'_> {
 
     async fn read_public_state(&self) -> Result<PublicState, Error> {
         let request = self.request;
-        let tags = request.compare_tags(&self.snapshot).await?;
+        let tags = request.compare_tags(&self.snapshot, self.publisher.names).await?;
+        let offered = Box::pin(self.check_offered_versions()).await?;
+        let replaced = Box::pin(self.list_replaced_tags(&tags)).await?;
 
-        let channels = tags.public.list_images().filter(|(tag, _)| is_channel(self.publisher.rules, tag));
-        let refused = self.offers.iter().filter(|offer| offer.is_unapproved());
+        let channels =
+            tags.public.list_images().filter(|(tag, _)| is_channel(self.publisher.names.rules, tag));
+        let refused =
+            self.offers.iter().filter(|offer| offer.is_unapproved() && !is_withdrawn(offer, &offered));
         let wanted = PublicImages {
             build: request.build,
             required: channels.map(|(_, image)| image).chain(tags.list_differing_images()).collect(),
             refused_versions: refused.filter_map(|offer| offer.version.clone()).collect(),
+            offered: &offered,
+            replaced: &replaced,
             has_further_releases: true,
         };
         let mut status = self.read_status(&wanted, None).await;
@@ -58,14 +70,14 @@ impl PublishRun<'_> {
         let required: BTreeSet<Digest> =
             status.rows.iter().filter(lacks_tag).filter_map(|row| row.digest).collect();
         if required.is_empty() {
-            return Ok(PublicState { tags, status, tasks: Vec::new() });
+            return Ok(PublicState { tags, status, tasks: Vec::new(), offered });
         }
 
         let wanted =
             PublicImages { required, refused_versions: Vec::new(), has_further_releases: false, ..wanted };
         let for_job = self.read_status(&wanted, Some(self.to_job_options())).await;
         status.error = status.error.or(for_job.error);
-        Ok(PublicState { tags, status, tasks: for_job.rows })
+        Ok(PublicState { tags, status, tasks: for_job.rows, offered })
     }
 
     async fn read_status(&self, wanted: &PublicImages<'_>, job: Option<JobOptions>) -> RepositoryStatus {
@@ -85,7 +97,7 @@ impl PublishRun<'_> {
     fn to_job_options(&self) -> JobOptions {
         JobOptions {
             prefix: None,
-            forge_tags: Some(self.publisher.git_tags.clone()),
+            forge_tags: Some(self.publisher.names.git_tags.clone()),
             tags: Vec::new(),
             adopt: self.request.adopt.clone(),
             quorum: self.request.quorum,
@@ -103,7 +115,7 @@ impl PublishRun<'_> {
                 continue;
             };
             let mut tags = self.publisher.list_completing_tags(of_job, &plan.release_tags);
-            tags.retain(|tag| !self.has_written(tag));
+            tags.retain(|tag| !self.has_written(tag) && !self.unknown_ceilings.contains_key(tag));
             let Some(tag) = tags.first().cloned().filter(|_| !self.request.interrupt.is_interrupted()) else {
                 continue;
             };
@@ -118,59 +130,86 @@ impl PublishRun<'_> {
                 }
                 Err(error) => OfferResult::Undecided(error, None),
             };
-            self.offers.push(OfferReport { tag, version: row.version.clone(), result });
+            self.record_offer(OfferReport { tag, version: row.version.clone(), result });
         }
         self.offers.len() > offer_count && !self.request.dry_run
     }
 
-    fn skip_versions_before_quorum(&mut self, PublicState { tags, status, .. }: &PublicState) {
-        let readable = status.rows.iter().filter(|row| row.error.is_none());
-        let judged: BTreeSet<Tag> = readable.flat_map(|row| &row.tags).map(|tag| tag.name.clone()).collect();
-        let unread = list_versions(self.publisher.rules, &(&tags.public.listed - &judged));
-
-        let mut approved = status.list_approved_versions();
-        approved.extend(
-            self.offers.iter().filter(|offer| offer.is_published()).filter_map(|offer| offer.version.clone()),
-        );
+    /// The limit is that of the alarms. Their excuses do not apply: they are for tags that a repository has already.
+    fn skip_versions_before_quorum(&mut self, PublicState { status, offered, .. }: &PublicState) {
+        let limit = FirstApprovals::find(status.list_checked_tags().chain(offered));
 
         for offer in self.offers.iter_mut().filter(|offer| offer.is_unapproved()) {
-            if offer.version.as_ref().is_some_and(|version| is_before_quorum(version, &approved, &unread)) {
+            if is_withdrawn(offer, offered) {
+                offer.result = OfferResult::Skipped(OfferSkipCause::Withdrawn);
+            } else if offer.version.as_ref().is_some_and(|version| limit.is_older_than_quorum(version)) {
                 offer.result = OfferResult::Skipped(OfferSkipCause::BeforeQuorum);
             }
         }
     }
 
-    fn to_check(&self, PublicState { tags, mut status, tasks }: PublicState) -> PublicCheck {
+    fn to_check(&self, PublicState { tags, mut status, tasks, .. }: PublicState) -> PublicCheck {
         let judged = status.rows.iter().filter(|row| row.error.is_none()).filter_map(|row| row.digest);
         let judged_count = judged.collect::<BTreeSet<_>>().len();
-        let is_version =
-            |tag: &&Tag| matches!(TagRoute::find(self.publisher.rules, tag), Some(TagRoute::Version(_)));
-        let other_versions =
-            tags.list_common().filter(|tag| tags.differs(tag)).filter(is_version).cloned().collect();
+        let (other_versions, differing_tags) = self.list_differences(&tags);
 
         add_next_commands(&mut status);
         add_rollbacks_by_git(&mut status, tasks);
+        let mut marks = status.list_marks();
+        self.mark_pending_moves(&mut marks, &mut status);
+        // The registry does not show the writes of a dry run.
+        marks.retain(|mark| !self.request.dry_run || !self.has_written(&mark.tag));
+
         let unread_pulls = status.pull_limit.clone().filter(|_| self.request.covers_all);
         let unreadable_row = status.rows.iter().find_map(|row| row.error.clone());
-        let mut check = PublicCheck {
+        let unknown_ceiling = self.unknown_ceilings.values().next().cloned();
+        PublicCheck {
             compared: tags.list_common().count(),
             judged: judged_count,
             other_versions,
+            differing_tags,
+            held_tags: self.ceilings.list_held_tags(),
             error: tags
-                .build
-                .error
-                .or(tags.public.error)
+                .find_error()
+                .or(unknown_ceiling)
                 .or(status.error.take())
                 .or(unreadable_row)
                 .or(unread_pulls),
-            marks: status.list_marks(),
+            marks,
             status,
-        };
-
-        // The registry does not show the writes of a dry run.
-        check.marks.retain(|mark| !self.request.dry_run || !self.has_written(&mark.tag));
-        check
+        }
     }
+
+    /// The public version tags on another image, and the other tags that differ without a word in the offers.
+    fn list_differences(&self, tags: &ComparedTags) -> (Vec<Tag>, Vec<Tag>) {
+        let rules = self.publisher.names.rules;
+        let offered: BTreeSet<_> = self.offers.iter().map(|offer| &offer.tag).collect();
+        let mut other_versions = Vec::new();
+        let mut other_tags = Vec::new();
+
+        for (tag, _) in tags.build.list_images().filter(|(tag, _)| tags.differs(tag)) {
+            let Some(route) = TagRoute::find(rules, tag) else { continue };
+            let is_public = tags.public.listed.contains(tag);
+            let is_immutable =
+                rules.iter().find_map(|rule| rule.find_tag_kind(tag)) == Some(TagKind::Immutable);
+
+            let is_explained = offered.contains(tag)
+                || self.request.dry_run && self.has_written(tag)
+                || is_immutable && !is_public && !self.request.covers_all
+                || self.publisher.points_to_excluded_version(tag);
+            if is_public && route == TagRoute::ByName {
+                other_versions.push(tag.clone());
+            } else if !is_explained {
+                other_tags.push(tag.clone());
+            }
+        }
+        (other_versions, other_tags)
+    }
+}
+
+/// Whether a quorum has released the offered version, and the policy has withdrawn it, for example by `min_sequence`.
+fn is_withdrawn(offer: &OfferReport, checks: &[CheckedTag]) -> bool {
+    checks.iter().any(|check| *check.name() == offer.tag && check.is_withdrawn_release())
 }
 
 /// Adds the commands that `status` prints as its next step, if they move a marked tag.

@@ -33,7 +33,7 @@ impl PublishRequest<'_> {
         });
 
         let mut listings = try_join_all(reads).await?.into_iter();
-        let (first, git_tags) =
+        let (first, mut git_tags) =
             listings.next().ok_or_else(|| Error::invalid_request("there is no git address"))?;
         for (other, other_tags) in listings {
             if let Some(git_ref) = git_tags.find_difference(&other_tags, rules) {
@@ -43,6 +43,8 @@ impl PublishRequest<'_> {
                 ))
                 .hint("if the project has moved, name its current address with `--source URL`"));
             }
+            // A git tag without a version may differ, but then it confirms no name.
+            git_tags.retain_common(&other_tags);
         }
         Ok(git_tags)
     }

@@ -6,19 +6,21 @@
 //! |---|---|
 //! | `git_tags` | the git tags, on which all sources must agree |
 //! | `release_tags` | the release tags of both repositories, and where they differ |
+//! | `built_images` | the verdicts on the tags of the build repository, and the ceilings that follow from them |
 //! | `offer` | the plan and the promotion of one offered tag |
 //! | `advice` | the remedies for a refused offer |
 //! | `check` | the marks of `status` on the public tags, and the tags that an interrupted run has left out |
 //! | `later_votes` | with `--all`: the votes and dissents that the public repository lacks |
 
 mod advice;
+mod built_images;
 mod check;
 mod git_tags;
 mod later_votes;
 mod offer;
 mod release_tags;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
 
@@ -29,14 +31,16 @@ use quorate_system::files;
 use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_OFFERED_VERSIONS;
-use quorate_types::oci::{Digest, Repository};
+use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::attestation::NamedTrusts;
-use quorate_verify::policy::plan::offers::{ListedNames, Offers, list_versions};
-use quorate_verify::policy::plan::publisher::{OfferSkipCause, Publisher};
-use quorate_verify::policy::plan::release_tags::ImageVersions;
-use quorate_verify::policy::{ImageRule, Policy};
+use quorate_verify::policy::Policy;
+use quorate_verify::policy::plan::ceilings::TagCeilings;
+use quorate_verify::policy::plan::offers::{Offers, SkippedTag};
+use quorate_verify::policy::plan::publisher::Publisher;
+use quorate_verify::policy::plan::tag_names::{TagNames, VersionOffer};
 
 pub(crate) use self::git_tags::GitSource;
+use self::offer::PendingMove;
 use self::release_tags::ComparedTags;
 use crate::judge::context::{JudgingContext, VotePurpose};
 use crate::judge::shared_checks::SharedChecks;
@@ -80,8 +84,12 @@ struct PublishRun<'a> {
     /// The tags before the first write.
     tags: ComparedTags,
     snapshot: Snapshot,
+    ceilings: TagCeilings,
+    /// The moving tags whose ceiling could not be read. A version that would get one of them is left to the next run.
+    unknown_ceilings: BTreeMap<Tag, Error>,
     /// The results so far.
     offers: Vec<OfferReport>,
+    pending_moves: Vec<PendingMove>,
     /// The time for which the next promotion waits. One outage that outlasts it ends the waiting of the whole run.
     wait: Option<Duration>,
 }
@@ -99,24 +107,28 @@ struct Snapshot {
 pub(crate) async fn publish_releases(request: &PublishRequest<'_>) -> Result<PublishReport, Error> {
     let rules = request.policy.rules_for_repository(request.public);
     let git_tags = request.fetch_git_tags(&rules).await?;
-    let git_versions = git_tags.list_versions(&rules);
+    let names = TagNames::new(&rules, &git_tags);
     let snapshot = request.take_snapshot();
-    let tags = request.compare_tags(&snapshot).await?;
+    let tags = request.compare_tags(&snapshot, &names).await?;
 
-    let names = ListedNames { git: &git_versions, build: &tags.build.listed, public: &tags.public.listed };
     let limit = if request.covers_all { usize::MAX } else { MAX_OFFERED_VERSIONS };
-    let offers = Offers::list(&rules, &names, limit);
-    let publisher = Publisher {
-        rules: &rules,
-        git_tags: &git_tags,
-        built_versions: list_versions(&rules, &tags.build.listed),
-        public_images: ImageVersions::from_tags(&rules, tags.public.list_images()),
+    let offers = Offers::list(&names, &tags.build.listed, &tags.public.listed, limit);
+    let mut run = PublishRun {
+        request,
+        publisher: Publisher::new(&names, tags.build.to_listing(), tags.public.to_listing()),
+        tags,
+        snapshot,
+        ceilings: TagCeilings::default(),
+        unknown_ceilings: BTreeMap::new(),
+        offers: Vec::new(),
+        pending_moves: Vec::new(),
+        wait: Some(request.wait),
     };
 
-    let mut run =
-        PublishRun { request, publisher, tags, snapshot, offers: Vec::new(), wait: Some(request.wait) };
-    Box::pin(run.make_offers(&offers)).await;
+    Box::pin(run.read_ceilings()).await;
+    let deferred = Box::pin(run.make_offers(&offers)).await;
     let check = Box::pin(run.check_and_complete()).await;
+    run.advise_giving_up(check.as_ref().and_then(|check| check.as_ref().ok()), deferred);
     let later_votes = Box::pin(run.copy_later_votes()).await;
 
     Ok(PublishReport {
@@ -124,10 +136,10 @@ pub(crate) async fn publish_releases(request: &PublishRequest<'_>) -> Result<Pub
         public: request.public.clone(),
         policy: request.policy.digest(),
         dry_run: request.dry_run,
-        git_versions: git_versions.count_versions(),
+        git_versions: names.git_versions.count_versions(),
         built_versions: run.count_built_versions(),
         offers: run.offers,
-        deferred: offers.deferred,
+        deferred,
         without_rule: offers.without_rule,
         check,
         later_votes,
@@ -136,10 +148,6 @@ pub(crate) async fn publish_releases(request: &PublishRequest<'_>) -> Result<Pub
 }
 
 impl PublishRequest<'_> {
-    fn rules(&self) -> Vec<&ImageRule> {
-        self.policy.rules_for_repository(self.public)
-    }
-
     fn take_snapshot(&self) -> Snapshot {
         let registry = self.registry.with_snapshot(files::cache_folder("manifests"));
         Snapshot { registry, checks: SharedChecks::new() }
@@ -155,20 +163,47 @@ impl PublishRequest<'_> {
 }
 
 impl PublishRun<'_> {
-    /// Lone tags come first. The copy of a version would make its votes look like those of an earlier run.
-    async fn make_offers(&mut self, offers: &Offers) {
-        for tag in &offers.lone_tags {
-            Box::pin(self.offer_lone_tag(tag)).await;
+    /// Returns the number of versions and other immutable tags that are left to a later run.
+    async fn make_offers(&mut self, offers: &Offers) -> usize {
+        // Single tags come first. The copy of a version would make its votes look like those of an earlier run.
+        for tag in &offers.single_tags {
+            Box::pin(self.offer_single_tag(tag)).await;
         }
         for offer in &offers.versions {
             Box::pin(self.offer_version(offer)).await;
         }
+        let further_count = Box::pin(self.offer_further_lines(&offers.further_lines)).await;
 
-        self.offers.extend(offers.without_git_tag.iter().map(|(tag, version)| OfferReport {
+        self.offers.extend(offers.skipped.iter().map(|SkippedTag { tag, version, cause }| OfferReport {
             tag: tag.clone(),
-            version: Some(version.clone()),
-            result: OfferResult::Skipped(OfferSkipCause::GitTagMissing),
+            version: version.clone(),
+            result: OfferResult::Skipped(*cause),
         }));
+        offers.deferred.saturating_sub(further_count)
+    }
+
+    /// Versions that cannot be published do not use up the limit. Returns the number of offered versions.
+    async fn offer_further_lines(&mut self, offers: &[VersionOffer]) -> usize {
+        let mut offered = BTreeSet::new();
+        for offer in offers {
+            let promoted = self.offers.iter().filter(|one| one.is_published() || one.is_undecided());
+            let promoted: BTreeSet<_> = promoted.filter_map(|one| one.version.as_ref()).collect();
+            if promoted.len() >= MAX_OFFERED_VERSIONS {
+                break;
+            }
+
+            if self.request.unless_interrupted(self.may_have_votes(&offer.tag)).await == Some(true) {
+                Box::pin(self.offer_version(offer)).await;
+                offered.insert(&offer.version);
+            }
+        }
+        offered.len()
+    }
+
+    /// Keeps the result of an offer, and prints it at once.
+    fn record_offer(&mut self, offer: OfferReport) {
+        (self.request.progress)(&offer.to_log_line(self.request.dry_run));
+        self.offers.push(offer);
     }
 
     /// A context on the snapshot that reads votes in `evidence_from`. Its time limit begins now.
@@ -177,6 +212,7 @@ impl PublishRun<'_> {
         let registry = self.snapshot.registry.with_deadline(timeout);
         JudgingContext::new(&registry, policy, trusts, evidence_from, VotePurpose::Check)
             .with_shared_checks(&self.snapshot.checks)
+            .with_ceilings(&self.ceilings)
     }
 
     /// The further repositories with votes about a public image. A check could do without the build repository during its
@@ -187,6 +223,6 @@ impl PublishRun<'_> {
     }
 
     fn count_built_versions(&self) -> usize {
-        self.publisher.built_versions.iter().collect::<BTreeSet<_>>().len()
+        self.publisher.built_versions().values().collect::<BTreeSet<_>>().len()
     }
 }

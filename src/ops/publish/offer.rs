@@ -8,13 +8,14 @@ use quorate_types::oci::{Digest, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::model::version::ReleaseVersion;
-use quorate_verify::policy::plan::offers::VersionOffer;
-use quorate_verify::policy::plan::publisher::{OfferSkipCause, OfferStep, could_be_rolled_back};
+use quorate_verify::policy::plan::offers::OfferSkipCause;
+use quorate_verify::policy::plan::publisher::{OfferStep, could_be_rolled_back};
+use quorate_verify::policy::plan::tag_names::{TagName, VersionOffer};
 use quorate_verify::policy::requested_quorum::RequestedQuorum;
 use quorate_verify::policy::{ReleaseExpectations, VerdictPurpose};
 
 use super::PublishRun;
-use crate::ops::promote::{PromoteArguments, PromoteRequest, preview_promotion, promote_release};
+use crate::ops::promote::{PromoteArguments, PromoteRequest, preview_promotion, promote_below_ceilings};
 
 /// The result of the plan for an offer.
 enum OfferPlan {
@@ -22,7 +23,16 @@ enum OfferPlan {
     /// The offer needs no line in the report.
     Nothing,
     Skip(OfferSkipCause),
+    LeaveToPerson(Box<PendingMove>),
     Refuse(Box<PromoteReport>),
+}
+
+/// The move of a single tag to a release that was published before. Either CI has moved the tag late, or a person has rolled
+/// the public tag back.
+pub(super) struct PendingMove {
+    pub(super) tag: Tag,
+    pub(super) arguments: PromoteArguments,
+    pub(super) plan: PromoteReport,
 }
 
 impl PublishRun<'_> {
@@ -38,12 +48,13 @@ impl PublishRun<'_> {
         }
     }
 
-    pub(super) async fn offer_lone_tag(&mut self, tag: &Tag) {
-        if self.tags.public.listed.contains(tag) && !self.tags.differs(tag) {
+    pub(super) async fn offer_single_tag(&mut self, tag: &Tag) {
+        let is_in_place = self.tags.public.listed.contains(tag) && !self.tags.differs(tag);
+        if is_in_place || !self.publisher.needs_verdict(tag) {
             return;
         }
 
-        let plan = self.snapshot.registry.use_reserved_pulls(self.plan_lone_tag(tag));
+        let plan = self.snapshot.registry.use_reserved_pulls(self.plan_single_tag(tag));
         if let Some(plan) = self.request.unless_interrupted(plan).await {
             self.carry_out(tag, None, plan).await;
         }
@@ -62,6 +73,10 @@ impl PublishRun<'_> {
             OfferStep::Plan(tags) => tags,
             step => return Ok(end_offer(&step, judged)),
         };
+        if let Some((tag, error)) = tags.iter().find_map(|tag| self.unknown_ceilings.get_key_value(tag)) {
+            let problem = format!("the release of `{tag}` in the build repository cannot be read");
+            return Err(Error::undecided(problem).caused_by(error.clone()));
+        }
         // In a dry run, the registry does not show the tags that higher versions have taken.
         tags.retain(|tag| !self.request.dry_run || !self.has_written(tag));
 
@@ -103,12 +118,20 @@ impl PublishRun<'_> {
         Ok(self.publisher.select_commit(offer, &of_any_commit.verdict))
     }
 
-    async fn plan_lone_tag(&self, tag: &Tag) -> Result<OfferPlan, Error> {
+    async fn plan_single_tag(&self, tag: &Tag) -> Result<OfferPlan, Error> {
         let image = self.resolve_built_tag(tag).await?;
         let arguments = self.to_arguments(image, None, vec![tag.clone()])?;
-        let planned = self.preview(&arguments).await?;
+        // Several commits can share an image.
+        let of_named_commit = match self.publisher.names.read(tag) {
+            Some(TagName::GitTag(commit)) => PromoteArguments { commit: Some(commit), ..arguments.clone() },
+            Some(TagName::Commit) => {
+                PromoteArguments { image: self.request.build.at_tag(tag.clone()), ..arguments.clone() }
+            }
+            _ => arguments.clone(),
+        };
+        let planned = self.preview(&of_named_commit).await?;
 
-        let step = self.publisher.judge_lone_tag(tag, &planned.verdict);
+        let step = self.publisher.judge_single_tag(tag, &planned.verdict);
         let (OfferStep::Plan(_), Some(approval)) = (&step, planned.verdict.approval()) else {
             return Ok(end_offer(&step, planned));
         };
@@ -122,7 +145,10 @@ impl PublishRun<'_> {
         let arguments = PromoteArguments { commit: Some(approval.commit().clone()), ..arguments };
         let could_undo = planned.to_release_tags().0.iter().any(|tag| could_be_rolled_back(approval, tag));
         if could_undo && self.is_approved_by_public_votes(image, &arguments).await? {
-            return Ok(OfferPlan::Skip(OfferSkipCause::MayUndoRollback));
+            let arguments =
+                PromoteArguments { image: self.request.public.at_digest(image), to: None, ..arguments };
+            let pending = PendingMove { tag: tag.clone(), arguments, plan: planned };
+            return Ok(OfferPlan::LeaveToPerson(Box::new(pending)));
         }
         Ok(OfferPlan::Promote(Box::new(arguments)))
     }
@@ -157,10 +183,14 @@ impl PublishRun<'_> {
             Ok(OfferPlan::Nothing) => return,
             Ok(OfferPlan::Promote(arguments)) => self.promote(tag, &arguments).await,
             Ok(OfferPlan::Skip(cause)) => OfferResult::Skipped(cause),
+            Ok(OfferPlan::LeaveToPerson(pending)) => {
+                self.pending_moves.push(*pending);
+                OfferResult::Skipped(OfferSkipCause::MayUndoRollback)
+            }
             Ok(OfferPlan::Refuse(report)) => self.describe_refusal(tag, *report),
             Err(error) => OfferResult::Undecided(error, None),
         };
-        self.offers.push(OfferReport { tag: tag.clone(), version: version.cloned(), result });
+        self.record_offer(OfferReport { tag: tag.clone(), version: version.cloned(), result });
     }
 
     /// Runs `promote`, which judges the release again.
@@ -178,8 +208,14 @@ impl PublishRun<'_> {
             user_options: request.user_options.clone(),
             ..arguments.to_dry_run(request.interrupt)
         };
-        let promoted =
-            promote_release(request.registry, request.policy, request.trusts, &promotion, request.progress);
+        let promoted = promote_below_ceilings(
+            request.registry,
+            request.policy,
+            request.trusts,
+            &promotion,
+            &self.ceilings,
+            request.progress,
+        );
 
         let result = match Box::pin(promoted).await {
             Err(error) => OfferResult::Undecided(error, None),

@@ -8,8 +8,10 @@ use quorate_clients::registry::Registry;
 use quorate_clients::registry::tag_writer::is_attachment_tag;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
-use quorate_verify::policy::TagKind;
 use quorate_verify::policy::model::tag_role::find_tag_role;
+use quorate_verify::policy::plan::offers::TagRoute;
+use quorate_verify::policy::plan::publisher::TagListing;
+use quorate_verify::policy::plan::tag_names::TagNames;
 
 use super::{PublishRequest, Snapshot};
 
@@ -25,23 +27,26 @@ pub(super) struct ResolvedTags {
     /// All tags. It is empty if the repository does not exist.
     pub(super) listed: BTreeSet<Tag>,
     digests: BTreeMap<Tag, Digest>,
-    /// The first failure to resolve a tag.
-    pub(super) error: Option<Error>,
+    pub(super) unreadable: BTreeMap<Tag, Error>,
 }
 
 impl PublishRequest<'_> {
-    /// Resolves the public release tags, and the tags of the build repository that can be compared with them.
-    pub(super) async fn compare_tags(&self, snapshot: &Snapshot) -> Result<ComparedTags, Error> {
+    /// Resolves the release tags of both repositories.
+    pub(super) async fn compare_tags(
+        &self,
+        snapshot: &Snapshot,
+        names: &TagNames<'_>,
+    ) -> Result<ComparedTags, Error> {
         let registry = &snapshot.registry.with_deadline(self.long_timeout);
         let (build, public) =
-            try_join(list_tags(registry, self.build), list_tags(registry, self.public)).await?;
+            try_join(list_tags(registry, self.build, names), list_tags(registry, self.public, names)).await?;
 
-        let rules = self.rules();
         let find_kind =
-            |tag: &Tag| find_tag_role(tag, &rules).kind_in_checks().filter(|_| !is_attachment_tag(tag));
-        // A version that the public repository lacks is only resolved if it is offered.
-        let is_compared =
-            |tag: &Tag| find_kind(tag).is_some_and(|kind| kind != TagKind::Immutable || public.contains(tag));
+            |tag: &Tag| find_tag_role(tag, names.rules).kind_in_checks().filter(|_| !is_attachment_tag(tag));
+        // A tag such as `1.4.2-amd64` is never offered, so it only matters if it is public.
+        let is_compared = |tag: &Tag| {
+            find_kind(tag).is_some() && (public.contains(tag) || TagRoute::find(names.rules, tag).is_some())
+        };
 
         let (build, public) = join(
             resolve_tags(registry, self.build, &build, is_compared),
@@ -53,9 +58,14 @@ impl PublishRequest<'_> {
 }
 
 /// A proxy that has lost its route returns a 404 for the list too. So an absent repository needs a second proof.
-async fn list_tags(registry: &Registry, repository: &Repository) -> Result<BTreeSet<Tag>, Error> {
+async fn list_tags(
+    registry: &Registry,
+    repository: &Repository,
+    names: &TagNames<'_>,
+) -> Result<BTreeSet<Tag>, Error> {
     if let Some(listed) = registry.list_tags(repository).await? {
-        return Ok(listed);
+        let has_lost_capitals = registry.lists_tags_in_lower_case(repository);
+        return Ok(if has_lost_capitals { names.restore_capitals(listed) } else { listed });
     }
 
     if registry.confirm_missing_image(&repository.at_digest(Digest::of(b""))).await? {
@@ -75,17 +85,22 @@ async fn resolve_tags(
         .map(async |tag| (tag, registry.fetch_manifest_head(&repository.at_tag(tag.clone())).await));
     let mut reads = stream::iter(reads).buffered(MAX_CONCURRENT_TAGS);
 
-    let mut tags = ResolvedTags { listed: listed.clone(), digests: BTreeMap::new(), error: None };
+    let mut tags =
+        ResolvedTags { listed: listed.clone(), digests: BTreeMap::new(), unreadable: BTreeMap::new() };
     while let Some((tag, head)) = reads.next().await {
         match head {
             Ok(head) => tags.digests.extend(head.map(|head| (tag.clone(), head.digest))),
-            Err(error) => tags.error = tags.error.or(Some(error.into())),
+            Err(error) => drop(tags.unreadable.insert(tag.clone(), error.into())),
         }
     }
     tags
 }
 
 impl ResolvedTags {
+    pub(super) fn to_listing(&self) -> TagListing<'_> {
+        TagListing { listed: &self.listed, images: &self.digests }
+    }
+
     pub(super) fn find_digest(&self, tag: &Tag) -> Option<Digest> {
         self.digests.get(tag).copied()
     }
@@ -103,6 +118,11 @@ impl ComparedTags {
 
     pub(super) fn differs(&self, tag: &Tag) -> bool {
         self.build.find_digest(tag) != self.public.find_digest(tag)
+    }
+
+    /// The first failure to resolve a tag.
+    pub(super) fn find_error(&self) -> Option<Error> {
+        self.build.unreadable.values().chain(self.public.unreadable.values()).next().cloned()
     }
 
     /// Both images of each tag that differs. If the public repository has the built one, that release may lack the tag.

@@ -125,7 +125,8 @@ impl<'a> StatusRun<'a> {
         }
 
         let rules = self.context.policy.rules_for_repository(repository);
-        overview::mark_excused_tags(&mut status.rows, &tags.listed, &rules);
+        let replaced = public.map(|public| public.replaced.clone()).unwrap_or_default();
+        overview::mark_excused_tags(&mut status.rows, &tags.listed, &replaced, &rules);
         overview::arrange_rows(&mut status, self.reads_all || job.is_some());
         if let Some((options, job)) = &job {
             Box::pin(self.plan_job(options, job, &mut status)).await;
@@ -170,7 +171,8 @@ impl<'a> StatusRun<'a> {
     }
 
     fn advisor<'r>(&'r self, repository: &'r Repository) -> PromotionAdvisor<'r> {
-        PromotionAdvisor { policy: self.context.policy, repository, user_options: &self.user_options }
+        let JudgingContext { policy, ceilings, .. } = self.context;
+        PromotionAdvisor { policy, repository, user_options: &self.user_options, ceilings }
     }
 
     /// The context of the policy, and of the new policy.

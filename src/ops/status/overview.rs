@@ -13,8 +13,13 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 use super::tags::is_candidate_tag;
 
 /// Marks the refused tags that need no alarm, and the images that are neither releases nor candidates. `listed` has all tags
-/// of the repository.
-pub(super) fn mark_excused_tags(rows: &mut [ReleaseRow], listed: &BTreeSet<Tag>, rules: &[&ImageRule]) {
+/// of the repository. The `replaced` tags are known to have an approved release, so they are not older than the quorum.
+pub(super) fn mark_excused_tags(
+    rows: &mut [ReleaseRow],
+    listed: &BTreeSet<Tag>,
+    replaced: &BTreeSet<Tag>,
+    rules: &[&ImageRule],
+) {
     let unvoted_images = list_unvoted_images(rows);
     let (unreadable, readable): (Vec<_>, Vec<_>) =
         rows.iter().partition(|row| row.state == ReleaseState::Unreadable);
@@ -30,6 +35,7 @@ pub(super) fn mark_excused_tags(rows: &mut [ReleaseRow], listed: &BTreeSet<Tag>,
         unread_tags: listed.iter().filter(|tag| !read.contains(tag)).collect(),
         has_unreadable_release: unreadable.iter().any(|row| row.release_tags().next().is_some()),
     });
+    excuses.remove_excuses_by_age(replaced);
 
     for row in rows {
         for tag in row.tags.iter_mut().filter(|tag| tag.is_alarm()) {

@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
-use quorate_report::status::{ReleaseRow, RepositoryStatus};
+use quorate_report::status::RepositoryStatus;
 use quorate_types::limits::MAX_STATUS_RELEASES;
-use quorate_types::oci::{Digest, Repository};
-use quorate_verify::policy::TagKind;
-use quorate_verify::policy::alarms::find_highest_old_version;
+use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_verify::policy::alarms::{
+    CheckedTag, FirstApprovals, find_highest_old_version, list_refused_versions,
+};
 use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::tags::{RepositoryTags, TaggedImage};
@@ -20,8 +21,12 @@ pub(crate) struct PublicImages<'a> {
     /// The repository from which the images were copied.
     pub(crate) build: &'a Repository,
     pub(crate) required: BTreeSet<Digest>,
-    /// The refused versions for which the caller must know whether a lower version is approved.
+    /// The refused versions for which the caller must know whether they are older than the quorum.
     pub(crate) refused_versions: Vec<ReleaseVersion>,
+    /// The offered versions that are not public. A withdrawn one can still be the first release of the quorum.
+    pub(crate) offered: &'a [CheckedTag],
+    /// The tags under which the build repository has another, approved image.
+    pub(crate) replaced: &'a BTreeSet<Tag>,
     /// Whether the newest releases are read too, or with `--all` every release.
     pub(crate) has_further_releases: bool,
 }
@@ -54,14 +59,16 @@ impl StatusRun<'_> {
         let (required, mut unread): (Vec<_>, Vec<_>) =
             releases.into_iter().partition(|image| wanted.required.contains(&image.digest));
         registry.use_reserved_pulls(self.add_copied_rows(wanted.build, status, &required)).await;
-        let refused: Vec<_> =
-            list_refused_versions(status).chain(wanted.refused_versions.iter().cloned()).collect();
+        let mut refused = list_refused_versions(status.list_checked_tags());
+        refused.extend_from_slice(&wanted.refused_versions);
 
         let further: Vec<_> =
             unread.iter().filter(|image| further.contains(&image.digest)).cloned().collect();
         self.add_copied_rows(wanted.build, status, &further).await;
         let read: BTreeSet<_> = status.rows.iter().filter_map(|row| row.digest).collect();
         unread.retain(|image| !read.contains(&image.digest));
+
+        registry.use_reserved_pulls(self.add_earlier_releases(wanted, status, &mut unread)).await;
 
         // This comes last, because each further release can change the earliest approved version.
         registry
@@ -83,20 +90,37 @@ impl StatusRun<'_> {
         // The first lower version is usually approved.
         let mut batch_size = 1;
         loop {
-            let checks = status.rows.iter().flat_map(|row| &row.tags).filter_map(|tag| tag.check.as_ref());
-            let Some(limit) = find_highest_old_version(checks, refused) else { return };
+            let Some(limit) = find_highest_old_version(status.list_checked_tags(), refused) else { return };
 
-            let is_lower = |image: &mut TaggedImage| {
-                let version_tags = image.tags.iter().filter(|tag| tag.kind == Some(TagKind::Immutable));
-                version_tags
-                    .filter_map(|tag| ReleaseVersion::find_in_tag(&tag.name))
-                    .any(|version| version <= *limit)
-            };
+            let is_lower = |image: &mut TaggedImage| image.list_versions().any(|version| version <= limit);
             let batch: Vec<_> = unread.extract_if(.., is_lower).take(batch_size).collect();
             if batch.is_empty() {
                 return;
             }
             self.add_copied_rows(build, status, &batch).await;
+            batch_size = (batch_size * 2).min(MAX_CONCURRENT_IMAGES);
+        }
+    }
+
+    /// While the first release of the quorum is unread, a later backport looks like the first. So before an offer fails,
+    /// the unread releases are read, from the lowest on, until none is higher than the offer.
+    async fn add_earlier_releases(
+        &self,
+        wanted: &PublicImages<'_>,
+        status: &mut RepositoryStatus,
+        unread: &mut Vec<TaggedImage>,
+    ) {
+        let mut batch_size = 1;
+        loop {
+            let limit = FirstApprovals::find(status.list_checked_tags().chain(wanted.offered));
+            let failing = wanted.refused_versions.iter().filter(|one| !limit.is_older_than_quorum(one));
+            let Some(lowest) = failing.min() else { return };
+
+            if !unread.iter().flat_map(TaggedImage::list_versions).any(|version| version > lowest) {
+                return;
+            }
+            let batch = unread.split_off(unread.len().saturating_sub(batch_size));
+            self.add_copied_rows(wanted.build, status, &batch).await;
             batch_size = (batch_size * 2).min(MAX_CONCURRENT_IMAGES);
         }
     }
@@ -126,9 +150,4 @@ impl StatusRun<'_> {
             Box::pin(self.add_rows(status, batch)).await;
         }
     }
-}
-
-fn list_refused_versions(status: &RepositoryStatus) -> impl Iterator<Item = ReleaseVersion> {
-    let tags = status.rows.iter().flat_map(ReleaseRow::release_tags);
-    tags.filter(|tag| tag.refusal.is_some()).filter_map(|tag| ReleaseVersion::find_in_tag(&tag.name))
 }

@@ -42,13 +42,14 @@ json_types! {
 
     struct OfferJson<'a> {
         tag: &'a str,
-        /// It is null for a tag that is offered alone.
+        /// It is null for a tag that is offered without a version.
         version: Option<String>,
         result: &'static str as Words(&["published", "skipped", "refused", "undecided"]),
         /// Why the tag is skipped.
         cause: Option<&'static str>
             as Words(&[
                 "withdrawn", "git-tag-missing", "version-tag-missing", "not-newer", "may-undo-rollback", "before-quorum",
+                "git-tag-not-accepted", "name-unconfirmed",
             ]),
         /// The verdict on the votes.
         verdict: Option<&'static str> as Verdict,
@@ -68,6 +69,10 @@ json_types! {
         compared_tags: usize,
         /// The version tags that point to another image than in the build repository.
         differing_versions: Vec<&'a str>,
+        /// The other release tags of the build repository that are missing, or point to another image, and have no offer.
+        differing_tags: Vec<&'a str>,
+        /// The moving tags that the build repository keeps below a published version.
+        held_tags: Vec<HeldTagJson<'a>>,
         judged_releases: usize,
         unread_releases: usize,
         unread_tags: usize,
@@ -76,6 +81,12 @@ json_types! {
         /// The tags that `status` marks.
         marks: Vec<TagMarkJson<'a>>,
         remedies: Vec<PublishRemedyJson<'a>>,
+    }
+
+    struct HeldTagJson<'a> {
+        tag: &'a str,
+        /// The version of the tag in the build repository.
+        version: String,
     }
 
     struct TagMarkJson<'a> {
@@ -98,6 +109,10 @@ pub(super) fn render_publish_json(report: &PublishReport) -> Value {
     let check = report.finished_check().map(|check| PublicCheckJson {
         compared_tags: check.compared,
         differing_versions: check.other_versions.iter().map(Tag::as_str).collect(),
+        differing_tags: check.differing_tags.iter().map(Tag::as_str).collect(),
+        held_tags: (check.held_tags.iter())
+            .map(|(tag, version)| HeldTagJson { tag: tag.as_str(), version: version.to_string() })
+            .collect(),
         judged_releases: check.judged,
         unread_releases: check.status.left_out.releases,
         unread_tags: check.status.left_out.tags,

@@ -1,9 +1,8 @@
-//! The results of `status` that `publish` needs: the tags that its text marks with `✗`, and the approved versions.
+//! The results of `status` that `publish` needs: the tags that its text marks with `✗`, and the checks behind them.
 
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
-use quorate_verify::policy::TagKind;
-use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::alarms::CheckedTag;
 
 use crate::status::RepositoryStatus;
 
@@ -46,11 +45,8 @@ impl RepositoryStatus {
         marks
     }
 
-    /// The versions whose version tag `verify` approves.
-    pub fn list_approved_versions(&self) -> Vec<ReleaseVersion> {
-        let tags = self.rows.iter().filter(|row| row.error.is_none()).flat_map(|row| &row.tags);
-        let approved =
-            tags.filter(|tag| tag.is_approved_release_tag() && tag.kind == Some(TagKind::Immutable));
-        approved.filter_map(|tag| tag.version.clone()).collect()
+    /// The checks of the release tags that were read.
+    pub fn list_checked_tags(&self) -> impl Iterator<Item = &CheckedTag> {
+        self.rows.iter().flat_map(|row| &row.tags).filter_map(|tag| tag.check.as_ref())
     }
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::model::version::ReleaseVersion;
-use quorate_verify::policy::plan::publisher::OfferSkipCause;
+use quorate_verify::policy::plan::offers::OfferSkipCause;
 use serde_json::Value;
 
 pub use self::marks::TagMark;
@@ -47,7 +47,7 @@ pub struct PublishReport {
 /// An offered tag, or the first tag that completes a public release.
 pub struct OfferReport {
     pub tag: Tag,
-    /// `None` for a tag that is offered alone.
+    /// `None` for a tag that is offered without a version.
     pub version: Option<ReleaseVersion>,
     pub result: OfferResult,
 }
@@ -76,6 +76,10 @@ pub struct PublicCheck {
     pub judged: usize,
     /// The version tags that point to another image than in the build repository.
     pub other_versions: Vec<Tag>,
+    /// The other release tags of the build repository that are missing, or point to another image, and have no offer.
+    pub differing_tags: Vec<Tag>,
+    /// The moving tags that the build repository keeps below a published version, each with its version there.
+    pub held_tags: Vec<(Tag, ReleaseVersion)>,
     pub marks: Vec<TagMark>,
     pub status: RepositoryStatus,
     /// The first read that failed.
@@ -107,6 +111,10 @@ impl OfferReport {
         matches!(self.result, OfferResult::Published(_))
     }
 
+    pub fn is_undecided(&self) -> bool {
+        matches!(self.result, OfferResult::Undecided(..))
+    }
+
     /// Whether the votes refuse the release, and not only one of its tags.
     pub fn is_unapproved(&self) -> bool {
         matches!(&self.result, OfferResult::Refused(refusal) if refusal.promotion.verdict.approval().is_none())
@@ -117,6 +125,24 @@ impl OfferReport {
         let tags =
             self.promotion().filter(|_| self.is_published()).into_iter().flat_map(|report| &report.tags);
         tags.filter(|tag| matches!(tag.action, TagAction::Created | TagAction::Moved)).map(|tag| &tag.tag)
+    }
+
+    /// The result in one line, for the log of a run that may be killed before its report.
+    pub fn to_log_line(&self, dry_run: bool) -> String {
+        let result = match &self.result {
+            OfferResult::Published(_) => {
+                let tags: Vec<_> = self.list_written_tags().map(|tag| format!("`{tag}`")).collect();
+                match (tags.is_empty(), dry_run) {
+                    (true, _) => "published already".to_owned(),
+                    (false, true) => format!("would write {}", join_with_conjunction(&tags, "and")),
+                    (false, false) => format!("wrote {}", join_with_conjunction(&tags, "and")),
+                }
+            }
+            OfferResult::Skipped(cause) => format!("skipped ({})", describe_skip(*cause).0),
+            OfferResult::Refused(_) => "not published".to_owned(),
+            OfferResult::Undecided(..) => "not finished".to_owned(),
+        };
+        format!("offered `{}`: {result}", self.tag)
     }
 
     fn error(&self) -> Option<&Error> {
@@ -194,12 +220,7 @@ impl PublishReport {
             let tags = name_tags_with_verb(&Vec::from_iter(&self.without_rule));
             notes.push(format!("{tags} skipped: the policy has no tag rule for such a name"));
         }
-        if let Some(check) = self.finished_check().filter(|check| !check.other_versions.is_empty()) {
-            let tags = name_tags_with_verb(&Vec::from_iter(&check.other_versions));
-            notes.push(format!(
-                "{tags} not the same image in both repositories, and a version tag never moves"
-            ));
-        }
+        notes.extend(self.finished_check().into_iter().flat_map(PublicCheck::list_notes));
         if self.deferred > 0 {
             let count = format_count(self.deferred, "lower version");
             notes.push(format!("this run has not offered {count}; `--all` offers every version"));
@@ -226,11 +247,41 @@ impl PublishReport {
     }
 }
 
+impl PublicCheck {
+    fn list_notes(&self) -> Vec<String> {
+        let mut notes = Vec::new();
+        if !self.other_versions.is_empty() {
+            let tags = name_tags_with_verb(&Vec::from_iter(&self.other_versions));
+            notes.push(format!(
+                "{tags} not the same image in both repositories, and a version tag never moves"
+            ));
+        }
+        for (tag, version) in &self.held_tags {
+            notes.push(format!("`{tag}` is held at {version}, its release in the build repository"));
+        }
+        if !self.differing_tags.is_empty() {
+            let tags = name_tags_with_verb(&Vec::from_iter(&self.differing_tags));
+            notes.push(format!("{tags} missing, or on another image than in the build repository"));
+        }
+        notes
+    }
+}
+
 /// The word for JSON, and the cause for people.
 fn describe_skip(cause: OfferSkipCause) -> (&'static str, &'static str) {
     match cause {
         OfferSkipCause::Withdrawn => ("withdrawn", "the release is withdrawn"),
-        OfferSkipCause::GitTagMissing => ("git-tag-missing", "the git tag of the version is missing"),
+        OfferSkipCause::GitTagMissing => {
+            ("git-tag-missing", "the git tag that the votes must state is missing, or has moved")
+        }
+        OfferSkipCause::GitTagNotAccepted => (
+            "git-tag-not-accepted",
+            "git has the version, but `refs` or `git_tags` in the policy excludes its git tag",
+        ),
+        OfferSkipCause::NameUnconfirmed => (
+            "name-unconfirmed",
+            "no quorum confirms the name as the git tag, the version or the commit of the image",
+        ),
         OfferSkipCause::VersionTagMissing => {
             ("version-tag-missing", "the build repository lacks the version tag of that release")
         }
@@ -239,9 +290,10 @@ fn describe_skip(cause: OfferSkipCause) -> (&'static str, &'static str) {
             "may-undo-rollback",
             "that version was published before, so moving the tag could undo a rollback",
         ),
-        OfferSkipCause::BeforeQuorum => {
-            ("before-quorum", "the policy refuses the version, which is lower than every approved one")
-        }
+        OfferSkipCause::BeforeQuorum => (
+            "before-quorum",
+            "the policy refuses the version, which is older than the first approved release",
+        ),
     }
 }
 

@@ -3,7 +3,7 @@
 use super::{Player, split_arguments};
 use crate::histories::faults::Fault;
 use crate::histories::process::Outcome;
-use crate::histories::promises::publish::{check_exit, check_marks, check_write};
+use crate::histories::promises::publish::{check_exit, check_marks, check_nothing_is_lost, check_write};
 use crate::histories::steps::{RepositoryRole, Step};
 
 impl Player<'_> {
@@ -41,11 +41,14 @@ impl Player<'_> {
 
         if covers_all && outcome.is_success() {
             self.playback.publications += usize::from(!outcome.tag_writes.is_empty());
+            let after = self.read_model();
+            self.record_violation(check_nothing_is_lost(&after, &outcome));
+
             let advice_count = self.advice.len();
             let status = self.run(&split_arguments(&format!("status {public} --all"), &[]), None);
             // The promises about the commands of `status` need its JSON document.
             self.advice.truncate(advice_count);
-            self.record_violation(check_marks(&status));
+            self.record_violation(check_marks(&after, &status));
         }
         outcome
     }

@@ -88,8 +88,14 @@ pub enum Promise {
     PublishWritesApprovedTags,
     /// `publish` only creates the tag of a version whose git tag points to its commit (invariant 49).
     PublishFollowsGit,
-    /// After exit code 0 of `publish --all`, `status` marks nothing in the public repository (invariant 49).
+    /// `publish` moves no tag beyond the version that it has in the build repository (invariant 49).
+    PublishKeepsCeilings,
+    /// After exit code 0 of `publish --all`, `status` marks nothing in the public repository, except for the tags that the
+    /// build repository holds back (invariant 49).
     PublishHidesNothing,
+    /// After exit code 0 of `publish --all`, each approved release tag of the build repository is public, or is named in the
+    /// report (invariant 49).
+    PublishLosesNothing,
 }
 
 #[derive(Debug, PartialEq)]

@@ -1,9 +1,11 @@
 //! The promises of `publish`.
 
+use serde_json::Value;
+
 use super::scheduled_job::GitTags;
 use super::{CheckResult, check_exit_code};
-use crate::histories::git::Version;
-use crate::histories::model::{Fit, Model};
+use crate::histories::git::{GitRef, Version};
+use crate::histories::model::{Fit, Image, Model};
 use crate::histories::process::{Outcome, TagWrite};
 use crate::histories::steps::RepositoryRole;
 
@@ -36,6 +38,14 @@ pub fn check_write(model: &Model, write: &TagWrite, earlier: &[TagWrite], git_ta
         "`{tag}` was written for {image}"
     );
 
+    let ceiling = list_ceilings(model, tag).into_iter().max();
+    let lowest = list_voted_versions(&image, tag).min();
+    require!(
+        ceiling.is_none() || lowest <= ceiling,
+        PublishKeepsCeilings,
+        "`{tag}` was written for {image}, but has {ceiling:?} in the origin"
+    );
+
     let Some(version) = Version::parse(tag) else { return Ok(()) };
     let is_offered = write.store_before.repository(RepositoryRole::Origin.path()).tags.contains_key(tag);
     require!(is_offered, PublishFollowsGit, "`{tag}` was written, but the origin lacks it");
@@ -47,9 +57,83 @@ pub fn check_write(model: &Model, write: &TagWrite, earlier: &[TagWrite], git_ta
 }
 
 /// Checks the text of `status --all` for the public repository, after a successful run with `--all`.
-pub fn check_marks(status: &Outcome) -> CheckResult {
-    let mark = status.stdout.lines().find(|line| line.contains('✗'));
+pub fn check_marks(model: &Model, status: &Outcome) -> CheckResult {
+    // `status` does not know the origin, so it misses a tag that the origin holds back.
+    let is_held = |line: &&str| {
+        let lacked = line.split('`').skip(1).step_by(2);
+        let mut existing =
+            lacked.filter(|tag| model.repository(RepositoryRole::Mirror).tags.contains_key(*tag));
+        line.contains("✗ lacks") && existing.all(|tag| has_reached_ceiling(model, tag))
+    };
+    let mark = status.stdout.lines().find(|line| line.contains('✗') && !is_held(line));
     require!(status.is_success(), PublishHidesNothing, "the run succeeded, but the status is incomplete");
     require!(mark.is_none(), PublishHidesNothing, "the run succeeded, but `status` has {mark:?}");
     Ok(())
+}
+
+/// Checks the report of a successful run with `--all`.
+pub fn check_nothing_is_lost(after: &Model, outcome: &Outcome) -> CheckResult {
+    let report: Value = serde_json::from_str(&outcome.stdout).unwrap();
+    let lists = [
+        &report["offers"],
+        &report["withoutRule"],
+        &report["check"]["differingVersions"],
+        &report["check"]["differingTags"],
+    ];
+    let entries = lists.into_iter().flat_map(|list| list.as_array().unwrap());
+    let named: Vec<_> = entries.map(|entry| entry.get("tag").unwrap_or(entry).as_str().unwrap()).collect();
+
+    for (tag, digest) in after.list_release_tags(RepositoryRole::Origin) {
+        let image = after.find_image(RepositoryRole::Origin, tag).filter(Image::is_intact);
+        require!(
+            !image.is_some_and(|image| matches!(image.fit_tag(tag), Fit::Accepted(_)))
+                || after.repository(RepositoryRole::Mirror).tags.get(tag) == Some(digest)
+                || named.contains(&tag.as_str()),
+            PublishLosesNothing,
+            "the run succeeded, but `{tag}` is neither published nor named"
+        );
+    }
+    Ok(())
+}
+
+/// The version of a moving tag in the origin: by the votes, and by the version tags of its image. Either may be the ceiling.
+fn list_ceilings(model: &Model, tag: &str) -> Vec<Version> {
+    let follows_versions =
+        model.classify(tag).is_mutable() && !model.policy.setup.tag_rules.follows_branch(tag);
+    let Some(image) = model.find_image(RepositoryRole::Origin, tag).filter(|_| follows_versions) else {
+        return Vec::new();
+    };
+
+    let by_votes = list_voted_versions(&image, tag).max().filter(|_| image.is_intact());
+    let names = image.tags.iter().map(|name| name.trim_start_matches('v').trim_end_matches("-alpine"));
+    by_votes.into_iter().chain(names.filter_map(Version::parse)).collect()
+}
+
+/// The approved versions of an image that a tag accepts.
+fn list_voted_versions(image: &Image, tag: &str) -> impl Iterator<Item = Version> {
+    let versions = image.commits_for(tag).iter().flat_map(|commit| commit.list_versions());
+    versions.filter(move |version| image.tag_rules.accepts_ref(tag, GitRef::Tag(*version)))
+}
+
+/// Whether a tag has a ceiling, and the mirror has no newer release up to it.
+fn has_reached_ceiling(model: &Model, tag: &str) -> bool {
+    let Some(ceiling) = list_ceilings(model, tag).into_iter().min() else { return false };
+    let [built, public] = RepositoryRole::ALL.map(|place| model.repository(place).tags.get(tag));
+
+    let holder = model.find_image(RepositoryRole::Mirror, tag);
+    let current = holder.and_then(|image| list_voted_versions(&image, tag).max());
+    let is_due = |version: Version| {
+        let release =
+            model.find_image(RepositoryRole::Mirror, &version.to_string()).filter(Image::is_valid_release);
+        current < Some(version)
+            && version <= ceiling
+            && release.is_some_and(|image| list_voted_versions(&image, tag).any(|own| own == version))
+    };
+    built == public
+        || !model
+            .repository(RepositoryRole::Mirror)
+            .tags
+            .keys()
+            .filter_map(|name| Version::parse(name))
+            .any(is_due)
 }

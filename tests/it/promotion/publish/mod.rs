@@ -1,7 +1,10 @@
 //! `publish`. `tests/peers/registries/publisher` runs it between two real registries.
 
+mod ceilings;
 mod checks;
+mod copies;
 mod faults;
+mod names;
 mod offers;
 mod options;
 mod project;

@@ -133,14 +133,17 @@ fn no_remedy_withdraws_a_published_release() {
 
     let report = project.publish_nothing(1, &[]);
     assert_eq!(list_offers(&report), ["1.1.0 refused commit-unexpected"]);
-    assert!(
-        report["offers"][0]["remedy"]["command"].as_str().unwrap().starts_with("quorate inspect"),
-        "{report:#}"
-    );
+    let remedy = &report["offers"][0]["remedy"];
+    assert!(remedy["command"].as_str().unwrap().starts_with("quorate inspect"), "{report:#}");
+
+    // A company cannot correct the project's tag.
+    let rule = remedy["detail"].as_str().unwrap().split('`').find(|part| part.starts_with('{')).unwrap();
+    project.write_public_policy(&VERSION_RULES.replace("tag = [", &format!("tag = [{rule},")));
+    assert_eq!(list_offers(&project.publish_nothing(0, &[])), [""; 0]);
 }
 
 #[test]
-fn only_a_version_below_all_approved_ones_gets_a_note() {
+fn only_a_version_older_than_the_quorum_gets_a_note() {
     let project = Project::start(VERSION_RULES);
     project.force_version("0.9.0");
     assert_eq!(list_offers(&project.publish_nothing(1, &[])), ["0.9.0 refused"]);

@@ -47,11 +47,15 @@ impl Project {
     }
 
     pub(super) fn write_policies(&self, rules: &str) {
+        self.env.write("quorate.toml", self.env.policy_text(2).replace("quorum = 2", rules));
+        self.write_public_policy(rules);
+    }
+
+    pub(super) fn write_public_policy(&self, rules: &str) {
         let (build, public) = (self.env.repository(), &self.public);
         let policy = self.env.policy_text(2).replace("quorum = 2", rules);
         let names = format!("repository = \"{public}\"\nnames = [\"{public}\", \"{build}\"]");
         self.env.write("public.toml", policy.replace(&format!("repository = \"{build}\""), &names));
-        self.env.write("quorate.toml", policy);
     }
 
     pub(super) fn extend_public_policy(&self, lines: &str) {
@@ -111,6 +115,19 @@ impl Project {
         self.release_ref(&format!("refs/tags/v{version}"))
     }
 
+    /// Two builders vote, and CI promotes with `--tag`.
+    pub(super) fn release_as(&self, git_ref: &str, tags: &str) -> Build {
+        let build = self.build(git_ref);
+        self.approve_as(&build, tags);
+        build
+    }
+
+    pub(super) fn approve_as(&self, build: &Build, tags: &str) {
+        self.vote(build, "github");
+        self.vote(build, "garnix");
+        self.env.quorate(&["promote", &build.release.reference, "--tag", tags]).exits(0);
+    }
+
     pub(super) fn promote_in_ci(&self, build: &Build) {
         self.env.quorate(&["promote", &build.release.reference]).exits(0);
     }
@@ -124,6 +141,13 @@ impl Project {
 
     pub(super) fn force_build_tag(&self, build: &Build, tag: &str) {
         put_index(&self.env.host(), "acme/app", tag, &self.fetch_index(build));
+    }
+
+    /// CI tags another index, which only has the first image of a build.
+    pub(super) fn force_first_platform(&self, build: &Build, tag: &str) {
+        let mut index: Value = serde_json::from_slice(&self.fetch_index(build)).unwrap();
+        index["manifests"].as_array_mut().unwrap().truncate(1);
+        put_index(&self.env.host(), "acme/app", tag, index.to_string().as_bytes());
     }
 
     /// A client copies a candidate to a public tag, without its votes.
@@ -157,9 +181,14 @@ impl Project {
         self.operate(&["promote", &self.public_image(version), "--tag", tag, "--allow-rollback"]).exits(0);
     }
 
-    /// Runs a printed command. The lines that `policy withdraw` prints are added to the policy.
+    /// Runs a printed command. The lines of a withdrawal are added to the policy.
     pub(super) fn follow(&self, remedy: &Value) {
-        let words: Vec<_> = remedy["command"].as_str().unwrap().split(' ').skip(1).collect();
+        let command = remedy["command"].as_str().unwrap();
+        if let Some(lines) = command.strip_prefix("printf ") {
+            return self.extend_public_policy(&lines.trim_matches('\'').replace("\\n", "\n"));
+        }
+
+        let words: Vec<_> = command.split(' ').skip(1).collect();
         let output = self.operate(&words).exits(0);
         if words.starts_with(&["policy", "withdraw"]) {
             self.extend_public_policy(&output.stdout);

@@ -29,10 +29,11 @@ const RULES_WITH_V: &str = r#"tag = [
 /// A name, the tag rules of the project, and the test.
 type Scenario = (&'static str, &'static str, fn(&mut PublishedProject));
 
-const SCENARIOS: [Scenario; 15] = [
+const SCENARIOS: [Scenario; 16] = [
     ("only_approved_releases_reach_the_public_tags", VERSION_RULES, play_eleven_steps),
     ("an_idle_run_is_cheap", VERSION_RULES, count_idle_requests),
     ("a_company_copies_a_project_with_old_versions", VERSION_RULES, copy_foreign_project),
+    ("a_copy_of_some_versions_is_cheap", VERSION_RULES, copy_some_versions),
     ("the_released_script_still_works", VERSION_RULES, run_released_script),
     ("a_project_moves_with_its_releases", VERSION_RULES, move_project),
     ("only_the_commit_of_the_git_tag_is_published", VERSION_RULES, replace_commit),
@@ -194,6 +195,23 @@ fn count_idle_requests(project: &mut PublishedProject) {
 fn count_idle_requests_of_old_project(project: &mut PublishedProject) {
     publish_releases(project, 0..200);
     check_idle_run(project, 200, 2_000);
+}
+
+/// Upstream's registry may limit pulls.
+fn copy_some_versions(project: &mut PublishedProject) {
+    let releases: Vec<_> =
+        (0..30).map(|number| project.release(&format!("1.{}.{}", number / 3, number % 3))).collect();
+    let policy = project.ci.path("publisher/quorate.toml");
+    let with_range = fs::read_to_string(&policy).unwrap().replace("rule = ", "versions = \"~1.8\", rule = ");
+    fs::write(&policy, with_range).unwrap();
+
+    project.publish(0, &releases[26]);
+    project.run_publisher().exits(0);
+    let requests = project.build_registry.front.requests();
+    let downloads =
+        requests.iter().filter(|one| one.method == "GET" && one.path.contains("/manifests/")).count();
+    eprintln!("3 of 30 releases: {downloads} manifests from the build registry");
+    assert!(downloads <= 30, "{downloads} manifests");
 }
 
 /// A company copies the releases of a project that had no votes at first. It changes nothing there.

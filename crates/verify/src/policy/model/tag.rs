@@ -215,7 +215,7 @@ impl BuildFilter {
             && (self.versions.is_none() || version().is_some_and(|version| self.accepts_version(&version)))
     }
 
-    fn accepts_version(&self, version: &ReleaseVersion) -> bool {
+    pub(crate) fn accepts_version(&self, version: &ReleaseVersion) -> bool {
         self.versions.as_ref().is_none_or(|range| range.matches(&version.to_semver()))
     }
 }

@@ -55,6 +55,22 @@ impl ForgeTags {
         Self(own.map(|(name, target)| (name.clone(), target.clone())).collect())
     }
 
+    /// Removes the git tags that `other` does not have at the same commit.
+    pub fn retain_common(&mut self, other: &Self) {
+        self.0.retain(|git_ref, commit| other.find_commit(git_ref) == Some(commit));
+    }
+
+    /// Each git tag by its full name, with its commit.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (&str, &CommitHash)> {
+        self.0.iter().map(|(git_ref, commit)| (git_ref.as_str(), commit))
+    }
+
+    /// The git tags that the quorum states, and that point to its commit.
+    pub(super) fn list_voted_tags<'a>(&'a self, approval: &'a Approval) -> impl Iterator<Item = &'a str> {
+        let stated = approval.confirmed_refs.iter().map(String::as_str);
+        stated.filter(|git_ref| self.find_commit(git_ref) == Some(approval.commit()))
+    }
+
     pub(super) fn find_commit(&self, git_ref: &str) -> Option<&CommitHash> {
         self.0.get(git_ref)
     }

@@ -1,5 +1,6 @@
 //! The plan of a promotion: what happens to each tag, given the images that the tags name now.
 
+pub mod ceilings;
 pub mod forge_tags;
 pub mod former_release;
 pub mod moves;
@@ -9,6 +10,7 @@ pub mod planner;
 pub mod publisher;
 pub mod release_tags;
 pub mod scheduled_job;
+pub mod tag_names;
 
 use std::collections::BTreeMap;
 

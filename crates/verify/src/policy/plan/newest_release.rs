@@ -32,6 +32,8 @@ pub enum RivalImage<T> {
     /// The search [knows](NewestReleaseSearch::knows_image) this image already.
     Known(Digest),
     Withdrawn(Digest),
+    /// The release is above the [ceiling](super::ceilings) of the tag.
+    TooNew(Digest),
     Unapproved(Digest),
     /// The votes approve the image, and the release logs have it.
     Release(Box<Approval>, T),
@@ -118,7 +120,7 @@ impl<'a, T> NewestReleaseSearch<'a, T> {
                     self.unapproved_tags.push(rival);
                 }
             }
-            RivalImage::Withdrawn(digest) => {
+            RivalImage::Withdrawn(digest) | RivalImage::TooNew(digest) => {
                 self.is_unapproved_by_digest.insert(digest, false);
             }
             RivalImage::Unapproved(digest) => {

@@ -1,28 +1,29 @@
 //! The tags of a build repository that `publish` offers to the public one. Only names are read here, so a tag that is not
-//! offered costs no request. The votes decide afterwards: see [`publisher`](super::publisher).
+//! offered costs no download. The votes decide afterwards: see [`publisher`](super::publisher).
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use quorate_types::oci::Tag;
 
-use super::forge_tags::TaggedVersions;
-use crate::attestation::CommitHash;
+use super::tag_names::{TagName, TagNames, VersionOffer, VersionSpelling, find_release_rule};
 use crate::policy::model::ImageRule;
 use crate::policy::model::tag::{Glob, TagKind, TagPattern, TagRule};
 use crate::policy::model::tag_role::{TagRole, find_tag_role};
 use crate::policy::model::version::ReleaseVersion;
 
 /// How a release tag reaches the public repository.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TagRoute {
-    /// The tag of this version, such as `1.4.2`. It is offered together with the tags that follow versions.
-    Version(ReleaseVersion),
+    /// An immutable tag, whose [name](TagName) decides. The tag of a version is offered together with the tags that follow
+    /// versions.
+    ByName,
     /// A tag such as `1.4`, which only moves with a new version.
     WithVersions,
-    /// A tag such as `latest`, if its rule also accepts branches. It only moves alone to a release without a version.
+    /// A tag such as `latest`. It only moves alone to a release without a version.
     WithVersionsOrAlone,
-    /// A tag that follows a branch, or that has no version tag in its environment.
+    /// A tag that follows a branch, that only matches a pattern such as `stable-*`, or that has no version tag in its
+    /// environment.
     Alone,
 }
 
@@ -31,73 +32,79 @@ pub enum TagRoute {
 pub struct Offers {
     /// The highest version comes first, so that `latest` does not pass through older ones.
     pub versions: Vec<VersionOffer>,
-    /// The tags that are offered alone if the two repositories differ in them.
-    pub lone_tags: Vec<Tag>,
-    /// The versions that git does not have.
-    pub without_git_tag: Vec<(Tag, ReleaseVersion)>,
+    /// The highest version of each line beyond the limit. They are offered if other versions turn out to be skipped.
+    pub further_lines: Vec<VersionOffer>,
+    /// The tags that are offered without a version, if the two repositories differ in them.
+    pub single_tags: Vec<Tag>,
+    /// The tags whose names no git tag confirms.
+    pub skipped: Vec<SkippedTag>,
     /// The tags that users would take for versions, although no rule of the policy permits them.
     pub without_rule: Vec<Tag>,
-    /// The number of versions and immutable lone tags that are left to a later run.
+    /// The number of versions and other immutable tags beyond the limit.
     pub deferred: usize,
 }
 
-/// A version tag that the public repository lacks.
-#[derive(Debug, Clone)]
-pub struct VersionOffer {
+/// A tag that only gets a note.
+#[derive(Debug, PartialEq, Eq)]
+pub struct SkippedTag {
     pub tag: Tag,
-    pub version: ReleaseVersion,
-    /// The commits that git gives this version. Git tags such as `v1.1.0` and `v1.1.0+x` can disagree.
-    pub commits: Vec<CommitHash>,
+    pub version: Option<ReleaseVersion>,
+    pub cause: OfferSkipCause,
 }
 
-/// The names that a run has read.
-pub struct ListedNames<'a> {
-    pub git: &'a TaggedVersions,
-    pub build: &'a BTreeSet<Tag>,
-    pub public: &'a BTreeSet<Tag>,
+/// Why an offer only gets a note.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum OfferSkipCause {
+    Withdrawn,
+    /// Git lacks the git tag of the votes, or has it at another commit.
+    GitTagMissing,
+    /// Git has the version, but only under a name that `refs` or `git_tags` excludes.
+    GitTagNotAccepted,
+    /// The name reads as a version, and no quorum states it as the git tag, the version or the commit of the image.
+    NameUnconfirmed,
+    /// The tag moves with a version, and the build repository lacks the tag of that version.
+    VersionTagMissing,
+    /// The public tag points to a newer release.
+    NotNewer,
+    /// The public repository has had this version with its votes before, so the tag may have been rolled back.
+    MayUndoRollback,
+    /// The version is refused, and older than the quorum.
+    BeforeQuorum,
 }
 
 impl TagRoute {
     /// `None` if `tag` is no release tag that `promote` writes under these rules.
     pub fn find(rules: &[&ImageRule], tag: &Tag) -> Option<Self> {
         let (image, rule) = find_release_rule(rules, tag)?;
-        if !rule.feed.accepts_git_tags() {
-            return Some(Self::Alone);
-        }
-
-        if rule.kind == TagKind::Immutable {
-            return match rule.guess_version_in_tag(tag) {
-                Some(version) => Some(Self::Version(version)),
-                // The default rule also matches a commit hash that begins with a digit.
-                None => (rule.tags != TagPattern::Version).then_some(Self::Alone),
-            };
-        }
-
         let leads_rule = |other: &TagRule| {
             other.kind == TagKind::Immutable
                 && other.feed.accepts_git_tags()
                 && other.bar == rule.bar
                 && !other.feed.has_disjoint_targets(&rule.feed)
         };
-        Some(if !image.tag_rules().iter().any(leads_rule) {
-            Self::Alone
-        } else if accepts_branches(rule) {
-            Self::WithVersionsOrAlone
-        } else {
-            Self::WithVersions
+
+        Some(match &rule.tags {
+            _ if !rule.feed.accepts_git_tags() => Self::Alone,
+            _ if rule.kind == TagKind::Immutable => Self::ByName,
+            _ if !image.tag_rules().iter().any(leads_rule) => Self::Alone,
+            TagPattern::Named(_) => Self::WithVersions,
+            TagPattern::Glob(glob) if glob.is_exact() => Self::WithVersionsOrAlone,
+            // No promotion derives such a name.
+            TagPattern::Glob(_) | TagPattern::Version => Self::Alone,
         })
     }
 }
 
 impl Offers {
     /// The offers for at most `limit` versions. The variants of a version count as one.
-    pub fn list(rules: &[&ImageRule], names: &ListedNames<'_>, limit: usize) -> Self {
-        let built_versions = list_versions(rules, names.build);
+    pub fn list(names: &TagNames<'_>, build: &BTreeSet<Tag>, public: &BTreeSet<Tag>, limit: usize) -> Self {
+        let rules = names.rules;
+        let built_versions: Vec<_> = build.iter().filter_map(|tag| names.find_version(tag)).collect();
         let mut offers = Self::default();
-        let mut immutable_lone_tags = Vec::new();
+        let mut immutable_tags = Vec::new();
 
-        for tag in names.build {
-            let is_new = !names.public.contains(tag);
+        for tag in build {
+            let is_new = !public.contains(tag);
             let Some((_, rule)) = find_release_rule(rules, tag) else {
                 if is_new && find_tag_role(tag, rules) == TagRole::Version {
                     offers.without_rule.push(tag.clone());
@@ -105,59 +112,72 @@ impl Offers {
                 continue;
             };
 
-            let is_immutable = rule.kind == TagKind::Immutable;
-            match TagRoute::find(rules, tag) {
-                Some(TagRoute::Alone) if is_immutable => {
-                    immutable_lone_tags.extend(is_new.then(|| tag.clone()));
+            if rule.kind == TagKind::Immutable {
+                if !is_new {
+                    continue;
                 }
-                Some(TagRoute::Alone | TagRoute::WithVersionsOrAlone) => offers.lone_tags.push(tag.clone()),
-                Some(TagRoute::Version(version)) if is_new => {
-                    let commits = names.git.list_commits(&version);
-                    if !commits.is_empty() {
-                        offers.versions.push(VersionOffer { tag: tag.clone(), version, commits });
-                    } else if !is_line_of_any(&version, &built_versions) {
-                        offers.without_git_tag.push((tag.clone(), version));
+                match names.read(tag) {
+                    Some(TagName::Version(offer)) => offers.versions.push(offer),
+                    Some(TagName::Unknown(version)) => {
+                        offers.skipped.extend(skip_unknown_name(names, tag, version, &built_versions));
                     }
+                    _ => immutable_tags.push(tag.clone()),
                 }
+            } else if TagRoute::find(rules, tag) != Some(TagRoute::WithVersions) {
+                offers.single_tags.push(tag.clone());
+            } else if is_new {
                 // The version 1.6 gets its tag from the rule for lines, and keeps it until 1.6.1.
-                Some(TagRoute::WithVersions) if is_new => {
-                    let in_name = rule.guess_version_in_tag(tag);
-                    let version = in_name.filter(|version| !is_line_of_any(version, &built_versions));
-                    let offer = version.map(|version| VersionOffer {
-                        tag: tag.clone(),
-                        commits: names.git.list_commits(&version),
-                        version,
-                    });
-                    offers.versions.extend(offer.filter(|offer| !offer.commits.is_empty()));
-                }
-                _ => {}
+                let in_name = rule.guess_version_in_tag(tag);
+                let version = in_name.filter(|version| !is_line_of_any(version, &built_versions));
+                offers.versions.extend(version.and_then(|one| names.offer(tag, one, VersionSpelling::Plain)));
             }
         }
 
-        offers.without_git_tag.sort_by_key(|(_, version)| Reverse(version.clone()));
-        offers.defer_lowest_versions(limit);
-        offers.deferred += immutable_lone_tags.len().saturating_sub(limit);
-        offers.lone_tags.extend(immutable_lone_tags.into_iter().rev().take(limit));
+        offers.versions.retain(|offer| !is_excluded(rules, &offer.tag, &offer.version));
+        offers.skipped.sort_by_key(|skipped| Reverse(skipped.version.clone()));
+        offers.limit_versions(limit);
+        offers.deferred += immutable_tags.len().saturating_sub(limit);
+        offers.single_tags.extend(immutable_tags.into_iter().rev().take(limit));
         offers
     }
 
-    fn defer_lowest_versions(&mut self, limit: usize) {
-        let distinct: BTreeSet<_> = self.versions.iter().map(|offer| offer.version.clone()).collect();
-        self.deferred += distinct.len().saturating_sub(limit);
-
-        let highest_deferred = distinct.iter().rev().nth(limit);
-        self.versions.retain(|offer| Some(&offer.version) > highest_deferred);
+    /// The highest version of each line comes first, so that old versions without votes keep no backport out.
+    fn limit_versions(&mut self, limit: usize) {
         self.versions.sort_by_key(|offer| Reverse(offer.version.clone()));
+        let mut descending: Vec<_> = self.versions.iter().map(|offer| offer.version.clone()).collect();
+        descending.dedup();
+        self.deferred += descending.len().saturating_sub(limit);
+
+        let lines = descending.chunk_by(ReleaseVersion::shares_minor_line_with);
+        let highest: Vec<_> = lines.clone().filter_map(<[_]>::first).collect();
+        let lower = lines.flat_map(|line| line.iter().skip(1));
+        let offered: BTreeSet<_> = highest.iter().copied().chain(lower).take(limit).collect();
+
+        self.further_lines =
+            self.versions.extract_if(.., |offer| !offered.contains(&offer.version)).collect();
+        self.further_lines.retain(|offer| highest.contains(&&offer.version));
     }
 }
 
-/// The versions in the names of the version tags among `tags`.
-pub fn list_versions(rules: &[&ImageRule], tags: &BTreeSet<Tag>) -> Vec<ReleaseVersion> {
-    let find_version = |tag| match TagRoute::find(rules, tag)? {
-        TagRoute::Version(version) => Some(version),
-        _ => None,
+/// The note about a name that git does not confirm. `None` if the policy excludes the version, or if the tag comes with the
+/// promotion of another version.
+fn skip_unknown_name(
+    names: &TagNames<'_>,
+    tag: &Tag,
+    version: Option<ReleaseVersion>,
+    built_versions: &[ReleaseVersion],
+) -> Option<SkippedTag> {
+    let (_, rule) = find_release_rule(names.rules, tag)?;
+    let cause = match &version {
+        Some(version) if !rule.feed.accepts_version(version) => return None,
+        Some(line) if is_line_of_any(line, built_versions) => {
+            (!rule.is_template()).then_some(OfferSkipCause::NameUnconfirmed)?
+        }
+        Some(version) if names.is_in_any_git_tag(version) => OfferSkipCause::GitTagNotAccepted,
+        Some(_) => OfferSkipCause::GitTagMissing,
+        None => OfferSkipCause::NameUnconfirmed,
     };
-    tags.iter().filter_map(find_version).collect()
+    Some(SkippedTag { tag: tag.clone(), version, cause })
 }
 
 /// Whether a tag moves from version to version, or follows a branch, as `latest` and `edge` do. Each run judges such a tag.
@@ -166,15 +186,16 @@ pub fn is_channel(rules: &[&ImageRule], tag: &Tag) -> bool {
         .is_some_and(|(_, rule)| rule.kind != TagKind::Immutable && !rule.is_template())
 }
 
-fn find_release_rule<'a>(rules: &[&'a ImageRule], tag: &Tag) -> Option<(&'a ImageRule, &'a TagRule)> {
-    let found = rules.iter().find_map(|image| Some((*image, image.find_tag_rule(tag)?)));
-    found.filter(|_| matches!(find_tag_role(tag, rules), TagRole::Release(_)))
+/// Whether `versions` in the rule of this tag leaves the version out.
+pub(super) fn is_excluded(rules: &[&ImageRule], tag: &Tag, version: &ReleaseVersion) -> bool {
+    find_release_rule(rules, tag).is_some_and(|(_, rule)| !rule.feed.accepts_version(version))
 }
 
-fn accepts_branches(rule: &TagRule) -> bool {
+pub(super) fn accepts_branches(rules: &[&ImageRule], tag: &Tag) -> bool {
     let branches = Glob::new("refs/heads/*");
-    !rule.is_template()
-        && (rule.feed.accepts_any_ref() || rule.feed.refs.iter().any(|pattern| pattern.overlaps(&branches)))
+    find_release_rule(rules, tag).is_some_and(|(_, rule)| {
+        rule.feed.accepts_any_ref() || rule.feed.refs.iter().any(|pattern| pattern.overlaps(&branches))
+    })
 }
 
 /// Whether a name such as `1.6` is the line of a released version such as 1.6.0, and so no version of its own.

@@ -1,26 +1,39 @@
 //! The decisions of `publish` about the tags that it [offers](super::offers). No person watches a run, so it follows the rules
 //! of the [scheduled job](super::scheduled_job), and leaves out each write that could undo a rollback.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use quorate_types::oci::{Digest, Tag};
 
-use super::forge_tags::ForgeTags;
-use super::offers::{TagRoute, VersionOffer};
+use super::ceilings::{Ceiling, TagCeilings};
+use super::offers::{OfferSkipCause, TagRoute, accepts_branches, is_channel, is_excluded};
 use super::release_tags::{ImageVersions, ReleaseTag, ReleaseTags, TagChange, TagForm};
+use super::tag_names::{
+    TagName, TagNames, VersionOffer, VersionSpelling, find_release_rule, reads_as_version, spells_commit,
+    spells_git_tag,
+};
 use crate::attestation::CommitHash;
 use crate::policy::decision::verdict::{Approval, Verdict};
-use crate::policy::model::ImageRule;
-use crate::policy::model::tag::TagKind;
+use crate::policy::model::tag::{TagKind, TagPattern, TagRule};
 use crate::policy::model::version::ReleaseVersion;
 
 /// What a run knows in addition to the votes.
 pub struct Publisher<'a> {
-    /// The rules for the public repository.
-    pub rules: &'a [&'a ImageRule],
-    pub git_tags: &'a ForgeTags,
-    /// The versions that have a version tag in the build repository.
-    pub built_versions: Vec<ReleaseVersion>,
+    pub names: &'a TagNames<'a>,
+    /// The image of each release tag in the build repository.
+    built_images: BTreeMap<Tag, Digest>,
+    /// The version of each version tag in the build repository.
+    built_versions: BTreeMap<Tag, ReleaseVersion>,
     /// The versions of the images in the public repository.
-    pub public_images: ImageVersions,
+    public_images: ImageVersions,
+    public_versions: Vec<ReleaseVersion>,
+}
+
+/// The release tags of one repository.
+#[derive(Clone, Copy)]
+pub struct TagListing<'a> {
+    pub listed: &'a BTreeSet<Tag>,
+    pub images: &'a BTreeMap<Tag, Digest>,
 }
 
 /// What follows from the verdict on an offered tag.
@@ -28,68 +41,115 @@ pub struct Publisher<'a> {
 pub enum OfferStep {
     /// The release may get these tags, as far as their plan permits.
     Plan(Vec<Tag>),
-    /// The tag moves together with the version of its release.
+    /// The tag moves together with the version of its release, or the policy leaves that version out.
     LeaveToVersion,
     Skip(OfferSkipCause),
     Refuse,
 }
 
-/// Why an offer only gets a note.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum OfferSkipCause {
-    Withdrawn,
-    /// Git lacks the git tag of the votes, or has it at another commit.
-    GitTagMissing,
-    /// The tag moves with a version, and the build repository lacks the tag of that version.
-    VersionTagMissing,
-    /// The public tag points to a newer release.
-    NotNewer,
-    /// The public repository has had this version with its votes before, so the tag may have been rolled back.
-    MayUndoRollback,
-    /// The version is refused, and lower than every approved version of the public repository.
-    BeforeQuorum,
-}
+impl<'a> Publisher<'a> {
+    pub fn new(names: &'a TagNames<'a>, build: TagListing<'_>, public: TagListing<'_>) -> Self {
+        let with_version = |tag: &Tag| Some((tag.clone(), names.find_version(tag)?));
+        let public_images = public.images.iter().map(|(tag, image)| (tag, *image));
+        Self {
+            names,
+            built_images: build.images.clone(),
+            built_versions: build.listed.iter().filter_map(with_version).collect(),
+            public_images: ImageVersions::from_tags(names.rules, public_images),
+            public_versions: public.listed.iter().filter_map(|tag| names.find_version(tag)).collect(),
+        }
+    }
 
-impl Publisher<'_> {
+    /// The version tags of the build repository.
+    pub fn built_versions(&self) -> &BTreeMap<Tag, ReleaseVersion> {
+        &self.built_versions
+    }
+
     /// The commit of the git tag that the votes in `verdict` state, if git gives the version several commits.
     pub fn select_commit<'o>(&self, offer: &'o VersionOffer, verdict: &Verdict) -> Option<&'o CommitHash> {
         let git_ref = verdict.approval().and_then(Approval::git_ref).or(verdict.git_ref.as_deref());
-        let stated = git_ref.and_then(|git_ref| self.git_tags.find_commit(git_ref));
+        let stated = git_ref.and_then(|git_ref| self.names.git_tags.find_commit(git_ref));
         offer.commits.iter().find(|commit| Some(*commit) == stated).or(offer.commits.first())
     }
 
     /// The step for a version, given the verdict on its version tag at the commit that git gives it.
     pub fn judge_version(&self, offer: &VersionOffer, verdict: &Verdict) -> OfferStep {
-        let Some(approval) = verdict.approval() else { return skip_if_withdrawn(verdict) };
-        if !self.git_tags.has_voted_tag(approval, &offer.version) {
+        let Some(approval) = verdict.approval() else {
+            return judge_refusal(verdict, offer.spelling == VersionSpelling::WithSuffix);
+        };
+        if !approval.refs_by_version().contains_key(&offer.version) {
+            return OfferStep::Skip(OfferSkipCause::NameUnconfirmed);
+        }
+        if !self.names.git_tags.has_voted_tag(approval, &offer.version) {
             return OfferStep::Skip(OfferSkipCause::GitTagMissing);
         }
 
         // `latest` is derived for a pre-release too, but does not accept it.
         let mut tags = approval.release_tags();
         tags.retain(|tag| !self.moves_alone(tag) && approval.release_order_for(tag).is_some());
+        // The image of `1.4.2-alpine` has the version 1.4.2 too, but must take neither `1.4.2` nor `latest`.
+        if offer.spelling != VersionSpelling::Plain {
+            tags.retain(|tag| self.built_images.get(tag) == Some(&approval.digest()));
+        }
         if !tags.contains(&offer.tag) {
             tags.push(offer.tag.clone());
         }
         OfferStep::Plan(tags)
     }
 
-    /// The step for a tag that is offered alone, given the verdict on its image under this tag.
-    pub fn judge_lone_tag(&self, tag: &Tag, verdict: &Verdict) -> OfferStep {
-        if let Some(version) = verdict.version.as_ref().filter(|_| !self.moves_alone(tag)) {
-            return if self.built_versions.contains(version) || version.is_release_line() {
+    /// Whether a tag that is offered without a version needs a verdict. The names show if it belongs to a version.
+    pub fn needs_verdict(&self, tag: &Tag) -> bool {
+        let belongs_to_version = self.only_follows_git_tags(tag) && !self.list_versions_under(tag).is_empty();
+        !belongs_to_version && !self.points_to_excluded_version(tag)
+    }
+
+    /// The step for a tag that is offered without a version, given the verdict on its image under this tag.
+    pub fn judge_single_tag(&self, tag: &Tag, verdict: &Verdict) -> OfferStep {
+        if verdict.version.as_ref().is_some_and(|version| is_excluded(self.names.rules, tag, version)) {
+            return OfferStep::LeaveToVersion;
+        }
+        if let Some(name @ (TagName::GitTag(_) | TagName::Commit)) = self.names.read(tag) {
+            return self.judge_spelled_name(tag, &name, verdict);
+        }
+
+        let moves_with_versions =
+            TagRoute::find(self.names.rules, tag) == Some(TagRoute::WithVersionsOrAlone);
+        if let Some(version) = verdict.version.as_ref().filter(|_| moves_with_versions) {
+            return if self.built_versions.values().any(|built| built == version) || version.is_release_line()
+            {
                 OfferStep::LeaveToVersion
             } else {
                 OfferStep::Skip(OfferSkipCause::VersionTagMissing)
             };
         }
 
-        let Some(approval) = verdict.approval() else { return skip_if_withdrawn(verdict) };
-        match find_version_under(approval, tag) {
-            Some(version) if !self.git_tags.has_voted_tag(approval, version) => {
-                OfferStep::Skip(OfferSkipCause::GitTagMissing)
-            }
-            _ => OfferStep::Plan(vec![tag.clone()]),
+        let needs_git_tag = self.only_follows_git_tags(tag);
+        let Some(approval) = verdict.approval() else {
+            return if needs_git_tag { OfferStep::LeaveToVersion } else { judge_refusal(verdict, false) };
+        };
+        let has_git_tag = match find_version_under(approval, tag) {
+            Some(version) => self.names.git_tags.has_voted_tag(approval, version),
+            None => !needs_git_tag || self.names.git_tags.list_voted_tags(approval).next().is_some(),
+        };
+        if has_git_tag {
+            OfferStep::Plan(vec![tag.clone()])
+        } else {
+            OfferStep::Skip(OfferSkipCause::GitTagMissing)
+        }
+    }
+
+    /// The step for an immutable tag that is named after a commit, or after a git tag without a version.
+    fn judge_spelled_name(&self, tag: &Tag, name: &TagName, verdict: &Verdict) -> OfferStep {
+        // Such names have no order, so nothing shows whether an image without votes is older than the quorum.
+        let Some(approval) = verdict.approval() else { return judge_refusal(verdict, true) };
+
+        let is_confirmed = spells_commit(tag, approval.commit())
+            || self.names.git_tags.list_voted_tags(approval).any(|git_ref| spells_git_tag(tag, git_ref))
+            || *name == TagName::Commit && !reads_as_version(tag.as_str());
+        if is_confirmed {
+            OfferStep::Plan(vec![tag.clone()])
+        } else {
+            OfferStep::Skip(OfferSkipCause::NameUnconfirmed)
         }
     }
 
@@ -122,29 +182,110 @@ impl Publisher<'_> {
         plan.0.iter().filter(is_completing).map(|tag| tag.name.clone()).collect()
     }
 
+    /// Whether `versions` in the rule of a tag leaves out the release that the tag has in the build repository.
+    pub fn points_to_excluded_version(&self, tag: &Tag) -> bool {
+        let own = self.built_versions.get(tag);
+        let versions = own.map_or_else(|| self.list_versions_under(tag), |own| vec![own]);
+        !versions.is_empty() && versions.iter().all(|version| is_excluded(self.names.rules, tag, version))
+    }
+
+    /// A tag rule that leaves one version tag out. `None` without tag rules, because a first rule replaces the defaults.
+    pub fn suggest_excluding_rule(&self, tag: &Tag) -> Option<String> {
+        let has_own_rules = self.find_rule(tag)?.tags != TagPattern::Version;
+        (has_own_rules && self.built_versions.contains_key(tag))
+            .then(|| format!("{{ name = \"{tag}\", rule = \"immutable\", versions = \"<0\" }}"))
+    }
+
+    /// Whether a tag moves from version to version, and so can have a ceiling.
+    pub fn follows_versions(&self, tag: &Tag) -> bool {
+        self.find_rule(tag)
+            .is_some_and(|rule| rule.kind != TagKind::Immutable && rule.feed.accepts_git_tags())
+    }
+
+    /// Whether the ceiling of a tag is worth the download of its image. A repository can have hundreds of lines, so a line
+    /// is only read if its image has no version tag, and if another version could take it.
+    pub fn needs_votes_for_ceiling(&self, tag: &Tag) -> bool {
+        let Some(rule) = self.find_rule(tag) else { return false };
+        let mut versions = self.built_versions.values().chain(&self.public_versions);
+        let is_needed = is_channel(self.names.rules, tag)
+            || self.list_versions_under(tag).is_empty() && versions.any(|one| takes_version(rule, tag, one));
+        is_needed && !self.points_to_excluded_version(tag)
+    }
+
+    /// The ceiling of a tag: by the approval of its image in the build repository, or else by the version tags of that image.
+    pub fn find_ceiling(&self, tag: &Tag, approval: Option<&Approval>) -> Option<Ceiling> {
+        let rule = self.find_rule(tag)?;
+        let tagged = self.list_versions_under(tag).into_iter();
+        let by_version_tag = tagged.max_by_key(|version| (takes_version(rule, tag, version), *version));
+
+        Some(Ceiling {
+            image: *self.built_images.get(tag)?,
+            version: approval.and_then(|approval| approval.version_for(tag)).or(by_version_tag)?.clone(),
+            sequence: approval.map(Approval::sequence).filter(|_| rule.kind == TagKind::Forward),
+            is_held: false,
+        })
+    }
+
+    /// Marks the ceilings that keep their tag from a version among the `public` tags.
+    pub fn mark_held_tags<'t>(&self, ceilings: &mut TagCeilings, public: impl Iterator<Item = &'t Tag>) {
+        let versions: Vec<_> =
+            public.filter_map(|tag| Some((self.find_rule(tag)?, self.names.find_version(tag)?))).collect();
+
+        for (tag, ceiling) in &mut ceilings.0 {
+            let Some(rule) = self.find_rule(tag) else { continue };
+            ceiling.is_held = versions.iter().any(|(other, version)| {
+                *version > ceiling.version
+                    && takes_version(rule, tag, version)
+                    && !other.feed.has_disjoint_targets(&rule.feed)
+            });
+        }
+    }
+
+    /// The versions in the version tags of the image that `tag` points to in the build repository.
+    fn list_versions_under(&self, tag: &Tag) -> Vec<&ReleaseVersion> {
+        let Some(image) = self.built_images.get(tag) else { return Vec::new() };
+        let same_image = self.built_images.iter().filter(|(_, other)| *other == image);
+        same_image.filter_map(|(other, _)| self.built_versions.get(other)).collect()
+    }
+
+    fn find_rule(&self, tag: &Tag) -> Option<&'a TagRule> {
+        Some(find_release_rule(self.names.rules, tag)?.1)
+    }
+
+    /// Whether a tag such as `latest` moves with versions, and accepts no branch. A release may still lack a version, if the
+    /// policy reads none from its git tag.
+    fn only_follows_git_tags(&self, tag: &Tag) -> bool {
+        let rules = self.names.rules;
+        TagRoute::find(rules, tag) == Some(TagRoute::WithVersionsOrAlone) && !accepts_branches(rules, tag)
+    }
+
     fn moves_alone(&self, tag: &Tag) -> bool {
-        TagRoute::find(self.rules, tag) == Some(TagRoute::Alone)
+        TagRoute::find(self.names.rules, tag) == Some(TagRoute::Alone)
+            || matches!(self.names.read(tag), Some(TagName::Free))
     }
 }
 
-/// Whether the move of a lone tag would undo a rollback, if the public repository has had the release with its votes before.
-/// Nothing shows the rollback of a branch.
+/// Whether the move of a single tag would undo a rollback, if the public repository has had the release with its votes
+/// before. Nothing shows the rollback of a branch.
 pub fn could_be_rolled_back(approval: &Approval, tag: &ReleaseTag) -> bool {
     tag.change == TagChange::Advance && find_version_under(approval, &tag.name).is_some()
 }
 
-/// Whether a refused version is from before the quorum. Its project may be another one, whose old releases cannot change.
-/// A public version that was not judged may be approved.
-pub fn is_before_quorum(
-    version: &ReleaseVersion,
-    approved: &[ReleaseVersion],
-    unread: &[ReleaseVersion],
-) -> bool {
-    !approved.is_empty() && approved.iter().chain(unread).all(|public| version < public)
+/// If the name of a tag `needs_votes` to show which release it is, the tag is no release without them.
+fn judge_refusal(verdict: &Verdict, needs_votes: bool) -> OfferStep {
+    let has_statements =
+        verdict.platforms.iter().any(|platform| platform.have > 0) || verdict.has_any_dispute();
+    if verdict.is_withdrawn() {
+        OfferStep::Skip(OfferSkipCause::Withdrawn)
+    } else if needs_votes && !has_statements {
+        OfferStep::Skip(OfferSkipCause::NameUnconfirmed)
+    } else {
+        OfferStep::Refuse
+    }
 }
 
-fn skip_if_withdrawn(verdict: &Verdict) -> OfferStep {
-    if verdict.is_withdrawn() { OfferStep::Skip(OfferSkipCause::Withdrawn) } else { OfferStep::Refuse }
+fn takes_version(rule: &TagRule, tag: &Tag, version: &ReleaseVersion) -> bool {
+    rule.accepted_version(tag, true, std::slice::from_ref(version)) == Ok(Some(version))
 }
 
 /// The version of a release, unless `tag` follows a branch. The head of a branch can have a version too.

@@ -1,14 +1,16 @@
 //! The tags that `publish` offers, and its decisions about them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::oci::{Digest, Tag};
 
 use crate::policy::model::version::ReleaseVersion;
+use crate::policy::plan::ceilings::TagCeilings;
 use crate::policy::plan::forge_tags::ForgeTags;
-use crate::policy::plan::offers::{ListedNames, Offers, TagRoute, VersionOffer, is_channel, list_versions};
-use crate::policy::plan::publisher::{OfferStep, Publisher, could_be_rolled_back, is_before_quorum};
-use crate::policy::plan::release_tags::{ImageVersions, ReleaseTag, ReleaseTags, TagChange};
+use crate::policy::plan::offers::{Offers, TagRoute, is_channel};
+use crate::policy::plan::publisher::{OfferStep, Publisher, TagListing, could_be_rolled_back};
+use crate::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange};
+use crate::policy::plan::tag_names::{TagName, TagNames, VersionOffer, VersionSpelling};
 use crate::policy::tests::samples::{SampleImage, sample_policy};
 use crate::policy::tests::vectors::sample_commit;
 use crate::policy::{Policy, ReleaseExpectations, Verdict, VerdictPurpose};
@@ -23,6 +25,12 @@ const RULES: &str = r#"environments = { staging = 1, production = 2 }
         { name = "nightly-*", rule = "immutable", refs = ["main"] },
         { name = "staging", rule = "forward", environment = "staging" },
     ]"#;
+const PATTERNS: &str = "quorum = 2
+    tag = [
+        { name = 'latest', rule = 'newest', refs = ['refs/tags/*'] },
+        { name = 'stable-*', rule = 'forward' },
+        { name = '*', rule = 'immutable' },
+    ]";
 
 fn tag(name: &str) -> Tag {
     name.parse().unwrap()
@@ -52,28 +60,41 @@ fn parse_git_tags(text: &str) -> ForgeTags {
 fn list_offers(rules: &str, git: &str, build: &str, public: &str, limit: usize) -> Offers {
     let policy = sample_policy(rules, "");
     let rules = [&policy.image_rules()[0]];
-    let git = parse_git_tags(git).list_versions(&rules);
-    Offers::list(
-        &rules,
-        &ListedNames { git: &git, build: &parse_tags(build), public: &parse_tags(public) },
-        limit,
-    )
+    let git_tags = parse_git_tags(git);
+    Offers::list(&TagNames::new(&rules, &git_tags), &parse_tags(build), &parse_tags(public), limit)
 }
 
 fn join_versions(offers: &Offers) -> String {
     join(offers.versions.iter().map(|offer| &offer.tag))
 }
 
-/// Runs `test` with a publisher whose public repository has 2.0.0 as the image `newer`.
+fn list_skipped(offers: &Offers) -> Vec<String> {
+    offers.skipped.iter().map(|skipped| format!("{} {:?}", skipped.tag, skipped.cause)).collect()
+}
+
 fn with_publisher(git: &str, build: &str, test: impl FnOnce(&Publisher<'_>, &Policy)) {
-    let policy = sample_policy(RULES, "");
+    with_rules(RULES, git, build, test);
+}
+
+/// Runs `test` with a publisher whose public repository has 2.0.0 as the image `newer`. In `build`, a tag may be followed by the
+/// name of its sample image: `1.5.0=app`.
+fn with_rules(rules: &str, git: &str, build: &str, test: impl FnOnce(&Publisher<'_>, &Policy)) {
+    let policy = sample_policy(rules, "");
     let rules = [&policy.image_rules()[0]];
-    let publisher = Publisher {
-        rules: &rules,
-        git_tags: &parse_git_tags(git),
-        built_versions: list_versions(&rules, &parse_tags(build)),
-        public_images: ImageVersions::from_tags(&rules, [(&tag("2.0.0"), Digest::of(b"newer"))]),
+    let git_tags = parse_git_tags(git);
+    let names = TagNames::new(&rules, &git_tags);
+
+    let to_entry = |entry: &str| {
+        let (name, image) = entry.split_once('=').unwrap_or((entry, entry));
+        (tag(name), SampleImage::new(image, &[""; 0]).candidate.digest())
     };
+    let built: BTreeMap<_, _> = build.split_whitespace().map(to_entry).collect();
+    let public = BTreeMap::from([(tag("2.0.0"), Digest::of(b"newer"))]);
+    let publisher = Publisher::new(
+        &names,
+        TagListing { listed: &built.keys().cloned().collect(), images: &built },
+        TagListing { listed: &public.keys().cloned().collect(), images: &public },
+    );
     test(&publisher, &policy);
 }
 
@@ -86,7 +107,12 @@ fn judge(policy: &Policy, votes: &str, offered: &str) -> Verdict {
 }
 
 fn offer(name: &str) -> VersionOffer {
-    VersionOffer { tag: tag(name), version: version(name), commits: ['a', 'b'].map(sample_commit).into() }
+    VersionOffer {
+        tag: tag(name),
+        version: version(name),
+        commits: ['a', 'b'].map(sample_commit).into(),
+        spelling: VersionSpelling::Plain,
+    }
 }
 
 fn describe(step: OfferStep) -> String {
@@ -99,21 +125,19 @@ fn describe(step: OfferStep) -> String {
 #[test]
 fn the_rule_of_a_tag_gives_its_route() {
     let only_latest = "quorum = 2\ntag = [{ name = 'latest', rule = 'newest' }]";
-    let with_globs = "quorum = 2\ntag = [{ name = 'release-*', rule = 'immutable' }]";
     for (rules, name, route) in [
-        (RULES, "1.4.2", Some(TagRoute::Version(version("1.4.2")))),
+        (RULES, "1.4.2", Some(TagRoute::ByName)),
         (RULES, "1.4", Some(TagRoute::WithVersions)),
-        (RULES, "stable", Some(TagRoute::WithVersions)),
+        (RULES, "stable", Some(TagRoute::WithVersionsOrAlone)),
         (RULES, "latest", Some(TagRoute::WithVersionsOrAlone)),
         (RULES, "edge", Some(TagRoute::Alone)),
         (RULES, "nightly-2026.3.1", Some(TagRoute::Alone)),
         (RULES, "staging", Some(TagRoute::Alone)),
         (RULES, "1.4.2-amd64", None),
         (RULES, "git-5f1c2d9", None),
-        ("quorum = 2", "91bcabc", None),
         (only_latest, "latest", Some(TagRoute::Alone)),
-        (with_globs, "release-1.4.2", Some(TagRoute::Version(version("1.4.2")))),
-        (with_globs, "release-spring", Some(TagRoute::Alone)),
+        (PATTERNS, "release-1.4.2", Some(TagRoute::ByName)),
+        (PATTERNS, "stable-eu", Some(TagRoute::Alone)),
     ] {
         assert_eq!(
             TagRoute::find(&[&sample_policy(rules, "").image_rules()[0]], &tag(name)),
@@ -140,7 +164,7 @@ fn a_version_is_offered_if_only_the_build_repository_has_its_tag() {
         list_offers(RULES, git, "1.0.0 1.9.0 1.10.0 1.10 1.50.0 v3.0.0 v4.0.0 git-1", "1.0.0 v4.0.0", 20);
     assert_eq!(join_versions(&offers), "1.10.0 1.9.0");
     assert_eq!(offers.versions[0].commits, [sample_commit('3')]);
-    assert_eq!(offers.without_git_tag, [(tag("1.50.0"), version("1.50.0"))]);
+    assert_eq!(list_skipped(&offers), ["1.50.0 GitTagMissing"]);
     assert_eq!(join(&offers.without_rule), "v3.0.0");
 }
 
@@ -157,7 +181,7 @@ fn a_line_is_only_offered_while_it_is_a_version_of_its_own() {
     ] {
         let offers = list_offers(rules, git, build, public, 20);
         assert_eq!(join_versions(&offers), expected, "{git}");
-        assert!(offers.without_git_tag.iter().all(|(name, _)| *name != tag("1.6")), "{git}");
+        assert!(!list_skipped(&offers).contains(&"1.6 GitTagMissing".to_owned()), "{git}");
     }
 }
 
@@ -171,7 +195,7 @@ fn the_limit_keeps_the_highest_versions_with_all_their_tags() {
 
     let offers =
         list_offers(RULES, "", "edge latest stable nightly-1 nightly-2 nightly-3", "edge nightly-3", 1);
-    assert_eq!((join(&offers.lone_tags).as_str(), offers.deferred), ("edge latest nightly-2", 1));
+    assert_eq!((join(&offers.single_tags).as_str(), offers.deferred), ("edge latest stable nightly-2", 1));
 }
 
 #[test]
@@ -209,7 +233,7 @@ fn a_version_needs_the_git_tag_of_its_votes() {
                 "{git}: {votes}"
             );
             let untagged =
-                verdict.approval().map(|approval| publisher.git_tags.list_untagged_versions(approval));
+                verdict.approval().map(|approval| publisher.names.git_tags.list_untagged_versions(approval));
             assert_eq!(
                 untagged == Some(vec![version("1.5.0")]),
                 expected.starts_with("Skip"),
@@ -228,7 +252,7 @@ fn a_version_needs_the_git_tag_of_its_votes() {
 }
 
 #[test]
-fn a_lone_tag_only_needs_git_if_it_follows_versions() {
+fn a_single_tag_only_needs_git_if_it_follows_versions() {
     for (name, votes, expected) in [
         ("latest", "a main main", "latest"),
         ("latest", "a main", "Refuse"),
@@ -239,7 +263,7 @@ fn a_lone_tag_only_needs_git_if_it_follows_versions() {
         ("staging", "b v1.6.0", "Skip(GitTagMissing)"),
     ] {
         with_publisher("a:v1.5.0", "1.5.0", |publisher, policy| {
-            let step = publisher.judge_lone_tag(&tag(name), &judge(policy, votes, name));
+            let step = publisher.judge_single_tag(&tag(name), &judge(policy, votes, name));
             assert_eq!(describe(step), expected, "{name}: {votes}");
         });
     }
@@ -290,16 +314,173 @@ fn no_write_undoes_a_rollback() {
 }
 
 #[test]
-fn a_refusal_is_only_from_before_the_quorum_if_a_higher_version_is_approved() {
-    let is_before = |approved: &[&str], unread: &[&str]| {
-        let [approved, unread] =
-            [approved, unread].map(|texts| texts.iter().copied().map(version).collect::<Vec<_>>());
-        is_before_quorum(&version("1.0.0"), &approved, &unread)
-    };
-    assert!(is_before(&["1.0.1", "2.0.0"], &["1.5.0"]));
-    assert!(!is_before(&[], &["1.5.0"]));
-    assert!(!is_before(&["1.0.0", "2.0.0"], &[]));
-    assert!(!is_before(&["2.0.0"], &["0.9.0"]));
+fn old_versions_keep_no_line_out() {
+    let git = "1:v1.9.0 2:v1.9.1 3:v2.0.0 4:v2.0.1 5:v2.0.2 6:v1.8.0 7:v1.8.1";
+    let list = |limit| list_offers(RULES, git, "1.8.0 1.8.1 1.9.0 1.9.1 2.0.0 2.0.1 2.0.2", "", limit);
+    assert_eq!(join_versions(&list(4)), "2.0.2 2.0.1 1.9.1 1.8.1");
+
+    let offers = list(2);
+    assert_eq!((join_versions(&offers).as_str(), offers.deferred), ("2.0.2 1.9.1", 5));
+    assert_eq!(join(offers.further_lines.iter().map(|offer| &offer.tag)), "1.8.1");
+}
+
+#[test]
+fn a_version_outside_its_range_is_neither_offered_nor_read() {
+    let rules = "quorum = 2\ntag = [{ name = '{version}', rule = 'immutable', versions = '^2' }, \
+                 { name = 'latest', rule = 'newest', versions = '^2' }]";
+    let git = "1:v1.0.0 2:v2.0.0 3:v2.1.0-rc.1 4:v3.0.0";
+    let offers = list_offers(rules, git, "0.9.0 1.0.0 2.0.0 2.1.0-rc.1 3.0.0", "", 1);
+    assert_eq!((join_versions(&offers).as_str(), offers.deferred, offers.skipped.len()), ("2.0.0", 0, 0));
+
+    for (build, is_read) in [("3.0.0=x latest=x", false), ("2.0.0=x latest=x", true), ("latest=x", true)] {
+        with_rules(rules, git, build, |publisher, _| {
+            assert_eq!(publisher.needs_votes_for_ceiling(&tag("latest")), is_read, "{build}");
+        });
+    }
+}
+
+#[test]
+fn a_note_only_misses_a_git_tag_that_is_missing() {
+    let git = "1:v1.0.0 2:web-v3.0.0 3:v2.0.0";
+    let offers =
+        list_offers("quorum = 2\nrefs = ['v2.*']", git, "1.0.0 2.0 2.0.0 3.0.0 4.0.0 812", "2.0.0", 20);
+    assert_eq!(
+        list_skipped(&offers),
+        [
+            "4.0.0 GitTagMissing",
+            "3.0.0 GitTagNotAccepted",
+            "2.0 NameUnconfirmed",
+            "1.0.0 GitTagNotAccepted",
+            "812 NameUnconfirmed"
+        ]
+    );
+}
+
+/// The result of a whole offer of `name`, whose image has these votes.
+fn judge_name(git: &str, build: &str, name: &str, votes: &str) -> String {
+    let mut result = String::new();
+    with_rules(PATTERNS, git, build, |publisher, policy| {
+        let judge_at = |commit| {
+            let purpose = VerdictPurpose::Promote(vec![tag(name)]);
+            let expected = ReleaseExpectations { commit, purpose, ..ReleaseExpectations::default() };
+            SampleImage::new("app", &[votes]).verdict(policy, &expected)
+        };
+        result = match publisher.names.read(&tag(name)) {
+            Some(TagName::Version(offer)) => {
+                describe(publisher.judge_version(&offer, &judge_at(offer.commits.first().cloned())))
+            }
+            Some(TagName::Unknown(_)) => "Unknown".to_owned(),
+            _ => describe(publisher.judge_single_tag(&tag(name), &judge_at(None))),
+        };
+    });
+    result
+}
+
+#[test]
+fn a_name_without_a_template_must_spell_its_release() {
+    const UNCONFIRMED: &str = "Skip(NameUnconfirmed)";
+    let (release, main) = ("a v1.0.0 v1.0.0", "a main main");
+    let dated = "a v2025-10-01 v2025-10-01";
+
+    for (git, name, votes, expected) in [
+        ("a:v1.0.0+k3s1", "v1.0.0-k3s1", "a v1.0.0+k3s1 v1.0.0+k3s1", "v1.0.0-k3s1"),
+        ("b:v1.0.0 a:v1.0.0+fix-01", "1.0.0-fix-01", "a v1.0.0+fix-01 v1.0.0+fix-01", "1.0.0-fix-01"),
+        ("a:v1.0.0 b:v1.0.0+fix-01", "1.0.0-fix-01", release, "Refuse"),
+        ("a:v1.0.0", "1.0.0-ubuntu22.04", release, "1.0.0-ubuntu22.04"),
+        ("a:v1.0.0", "s3-proxy-1.0.0", release, "latest s3-proxy-1.0.0"),
+        ("a:v1.0.0", "py3.12-1.0.0-slim", release, "py3.12-1.0.0-slim"),
+        ("a:v1.0.0", "1.0.0-alpine", "a v1.0.0", "Refuse"),
+        ("a:v1.0.0", "1.0.0-3-gbbbbbbb", "b main main", UNCONFIRMED),
+        ("a:v1.0.0", "1.0.0-rc.1", release, "Unknown"),
+        ("a:v1.0.0", "v9.9.9", release, "Unknown"),
+        ("a:v1.0.0", "9.9.9-1.0.0", release, "Unknown"),
+        ("a:v1.0.0", "v9-1.0.0", release, "Unknown"),
+        ("a:v1.0.0", "web-9.9-1.0.0", release, "Unknown"),
+        ("a:v1.0.0", "web9.9.9-1.0.0", release, "Unknown"),
+        ("a:v1.0.0", "web-9.9.9_x", release, "Unknown"),
+        ("a:v1.0.0 a:v9.9.9", "v9.9.9", release, UNCONFIRMED),
+        ("", "8.8.8", main, "Unknown"),
+        ("a:v8.8.8", "8.8.8", main, UNCONFIRMED),
+        ("a:v2025-10-01", "2025-10-01", dated, "2025-10-01"),
+        ("b:v2025-10-01", "2025-10-01", dated, UNCONFIRMED),
+        ("a:v2025-10-01", "2025-10-01", main, UNCONFIRMED),
+        ("a:v2025-10-01", "2025-10-01", "a - -", UNCONFIRMED),
+        ("a:v2025-10-01", "2025-10-01", "a v2025-10-01", "Refuse"),
+        ("", "sha-1111111", "1 main main", "sha-1111111"),
+        ("", "main-aaaaaaa-1763700000", main, "main-aaaaaaa-1763700000"),
+        ("", "sha-1111111", main, UNCONFIRMED),
+        ("", "5f1c2d9", main, UNCONFIRMED),
+        ("", "sha-5f1c2d9", main, "sha-5f1c2d9"),
+        ("", "sha-5f1c2da", "a - -", UNCONFIRMED),
+        ("", "9.9.9-aaaaaaa", main, "Unknown"),
+        ("", "v9-aaaaaaa", main, "Unknown"),
+        ("", "spring", main, "spring"),
+        ("a:v1.0.0", "stable-eu", release, "stable-eu"),
+        ("a:v2025-10-01", "latest", dated, "latest"),
+        ("", "latest", dated, "Skip(GitTagMissing)"),
+    ] {
+        assert_eq!(judge_name(git, "", name, votes), expected, "{name}: {votes}");
+    }
+}
+
+#[test]
+fn a_name_with_a_suffix_only_brings_the_tags_of_its_own_image() {
+    for (build, expected) in [("latest=app", "1.0.0-alpine latest"), ("latest=other", "1.0.0-alpine")] {
+        assert_eq!(judge_name("a:v1.0.0", build, "1.0.0-alpine", "a v1.0.0 v1.0.0"), expected);
+    }
+}
+
+#[test]
+fn a_listed_tag_gets_the_capitals_of_its_git_tag() {
+    with_publisher("a:v1.5.0-RC1 b:v1.6.0-RC1 c:v1.6.0-rc1 d:RELEASE.7", "", |publisher, _| {
+        let restored: Vec<_> = publisher
+            .names
+            .restore_capitals(parse_tags("1.5.0-rc1 1.5.0-rc1-cuda 1.6.0-rc1 latest release.7"));
+        assert_eq!(join(&restored), "1.5.0-RC1 1.5.0-RC1-cuda 1.6.0-rc1 latest RELEASE.7");
+    });
+}
+
+#[test]
+fn a_ceiling_is_the_version_by_the_votes_or_else_by_the_version_tag() {
+    let git = "1:v1.4.0 2:v1.5.0";
+    for (name, build, voted, expected) in [
+        ("latest", "latest=app 1.4.0=app", "5 v1.5.0 v1.5.0", "2.0.0"),
+        ("latest", "latest=app 1.4.0=app", "5 v1.5.0", "1.4.1 1.5.0 2.0.0"),
+        ("latest", "latest=app", "5 v1.5.0", ""),
+        ("latest", "latest=app", "5 main main", ""),
+        ("1.4", "1.4=app 1.4.0=app 1.5.0=app", "5 - -", "1.4.1"),
+        // The fix 1.4.1 is a later commit.
+        ("staging", "staging=app", "5 v1.5.0", "1.4.1 2.0.0"),
+    ] {
+        with_publisher(git, build, |publisher, policy| {
+            let verdict = judge(policy, voted, name);
+            let mut ceilings = TagCeilings::default();
+            if let Some(ceiling) = publisher.find_ceiling(&tag(name), verdict.approval()) {
+                ceilings.insert(tag(name), ceiling);
+            }
+
+            let exceeds = |(commit, version): &(u8, &str)| {
+                let image = SampleImage::new(version, &[format!("{commit} v{version} v{version}")]);
+                let verdict = image.verdict(policy, &ReleaseExpectations::default());
+                ceilings.is_exceeded(&tag(name), verdict.approval().unwrap())
+            };
+            let releases = [(4, "1.4.0"), (7, "1.4.1"), (5, "1.5.0"), (6, "2.0.0")];
+            let above: Vec<_> = releases.into_iter().filter(exceeds).map(|(_, version)| version).collect();
+            assert_eq!(above.join(" "), expected, "{build}: {voted}");
+
+            publisher.mark_held_tags(&mut ceilings, parse_tags("1.4.0 2.0.0 3.0.0-rc.1").iter());
+            assert_eq!(ceilings.is_held(&tag(name)), expected.ends_with("2.0.0"), "{build}: {voted}");
+        });
+    }
+}
+
+#[test]
+fn a_line_is_only_read_if_its_names_leave_a_doubt() {
+    for (build, is_read) in [("1.6=x 1.6.0=x", false), ("1.6=x", false), ("1.6=x 1.6.1", true)] {
+        with_publisher("", build, |publisher, _| {
+            assert_eq!(publisher.needs_votes_for_ceiling(&tag("1.6")), is_read, "{build}");
+        });
+    }
 }
 
 #[test]
@@ -311,6 +492,9 @@ fn only_git_tags_with_a_version_must_agree() {
     };
 
     assert_eq!(find("a:v1.0.0 c:other c:further"), None);
+    let mut common = own.clone();
+    common.retain_common(&parse_git_tags("a:v1.0.0 c:other"));
+    assert_eq!(common, parse_git_tags("a:v1.0.0"));
     assert_eq!(find("b:v1.0.0").as_deref(), Some("refs/tags/v1.0.0"));
     assert_eq!(find("a:v1.0.0 b:v2.0.0").as_deref(), Some("refs/tags/v2.0.0"));
     assert_eq!(

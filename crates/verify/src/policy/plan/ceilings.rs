@@ -1,0 +1,51 @@
+//! How far `publish` may move each tag: no further than to the release that the tag has in the build repository. A project
+//! may hold `stable` back, or have rolled `latest` back before the publisher saw the broken release.
+
+use std::collections::BTreeMap;
+
+use quorate_types::oci::{Digest, Tag};
+
+use crate::policy::decision::approval::Approval;
+use crate::policy::model::version::ReleaseVersion;
+
+/// The release under a moving tag of the build repository.
+#[derive(Debug, Clone)]
+pub struct Ceiling {
+    pub(super) image: Digest,
+    pub(super) version: ReleaseVersion,
+    /// Set for a `forward` tag, which a later fix of a lower version would take.
+    pub(super) sequence: Option<u64>,
+    /// Whether the public repository has a higher version that the tag would take otherwise.
+    pub(super) is_held: bool,
+}
+
+/// The ceiling of each moving tag that has one. Other tags only follow the policy.
+#[derive(Debug, Clone, Default)]
+pub struct TagCeilings(pub(super) BTreeMap<Tag, Ceiling>);
+
+impl TagCeilings {
+    pub const NONE: &'static Self = &Self(BTreeMap::new());
+
+    pub fn insert(&mut self, tag: Tag, ceiling: Ceiling) {
+        self.0.insert(tag, ceiling);
+    }
+
+    /// Whether a release is too new for `tag`.
+    pub fn is_exceeded(&self, tag: &Tag, release: &Approval) -> bool {
+        self.0.get(tag).filter(|ceiling| ceiling.image != release.digest()).is_some_and(|ceiling| {
+            release.version_for(tag) > Some(&ceiling.version)
+                || ceiling.sequence.is_some_and(|sequence| release.sequence() > sequence)
+        })
+    }
+
+    /// Whether `promote`, which knows no ceilings, would find a newer release for `tag`.
+    pub fn is_held(&self, tag: &Tag) -> bool {
+        self.0.get(tag).is_some_and(|ceiling| ceiling.is_held)
+    }
+
+    /// The tags that stay below a published version, each with its ceiling.
+    pub fn list_held_tags(&self) -> Vec<(Tag, ReleaseVersion)> {
+        let held = self.0.iter().filter(|(_, ceiling)| ceiling.is_held);
+        held.map(|(tag, ceiling)| (tag.clone(), ceiling.version.clone())).collect()
+    }
+}

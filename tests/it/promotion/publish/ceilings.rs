@@ -1,0 +1,83 @@
+//! No tag moves beyond the release that it has in the build repository.
+
+use quorate_bed::Fault;
+use serde_json::json;
+
+use super::project::{Project, VERSION_RULES, find_remedy, list_marks, list_offers};
+
+const WITH_STABLE: &str = r#"quorum = 2
+tag = [
+  { name = "{version}", rule = "immutable" },
+  { name = "latest", rule = "newest" },
+  { name = "stable", rule = "newest" },
+]"#;
+
+#[test]
+fn a_tag_that_ci_holds_back_only_follows_by_a_printed_command() {
+    let project = Project::start(WITH_STABLE);
+    let first = project.release("1.0.0");
+    let [second, third] = ["2.0.0", "3.0.0"]
+        .map(|name| project.release_as(&format!("refs/tags/v{name}"), &format!("{name},latest")));
+
+    project.run(&[]).exits(0).notes("`stable` is held at 1.0.0");
+    project.assert_public(&[("stable", Some(&first)), ("latest", Some(&third))]);
+    let report = project.publish_nothing(0, &["--all"]);
+    assert_eq!(report["check"]["heldTags"], json!([{ "tag": "stable", "version": "1.0.0" }]));
+
+    // The public tag may have been rolled back. The command must not pass it on to 3.0.0.
+    project.force_build_tag(&second, "stable");
+    let report = project.publish_nothing(1, &[]);
+    assert_eq!(list_marks(&report), ["stable behind"]);
+    project.follow(find_remedy(&report, "promote"));
+    project.assert_public(&[("stable", Some(&second)), ("latest", Some(&third))]);
+    project.publish_nothing(0, &[]);
+}
+
+#[test]
+fn a_release_that_the_project_has_rolled_back_gets_no_moving_tag() {
+    let project = Project::start(VERSION_RULES);
+    let good = project.release("1.0.0");
+    project.publish(0, &[]);
+
+    let broken = project.release("1.0.1");
+    for tag in ["1.0", "latest"] {
+        project.force_build_tag(&good, tag);
+    }
+    assert_eq!(list_offers(&project.publish(0, &[])), ["1.0.1 published"]);
+    project.assert_public(&[("1.0.1", Some(&broken)), ("1.0", Some(&good)), ("latest", Some(&good))]);
+
+    // Nor does the run that completes a release create the tag for it.
+    project.delete_public_tag("1.0");
+    project.publish(0, &[]);
+    project.assert_public(&[("1.0", Some(&good))]);
+}
+
+#[test]
+fn a_public_tag_that_is_ahead_stays_and_is_named() {
+    let project = Project::start(VERSION_RULES);
+    let [older, newest] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    project.publish(0, &[]);
+
+    project.force_build_tag(&older, "latest");
+    assert_eq!(project.publish_nothing(0, &[])["check"]["differingTags"], json!(["latest"]));
+    project.assert_public(&[("latest", Some(&newest))]);
+}
+
+#[test]
+fn an_unreadable_ceiling_is_not_a_missing_one() {
+    let project = Project::start(WITH_STABLE);
+    let first = project.release("1.0.0");
+    project.release_as("refs/tags/v2.0.0", "2.0.0,latest");
+
+    // The image comes first, because a run keeps the manifests that it has read.
+    for path in [format!("/manifests/{}", first.release.digest), "/manifests/stable".to_owned()] {
+        project.env.bed.registry.add_fault(Fault::status(403).path(&path));
+        assert_eq!(
+            list_offers(&project.publish_nothing(3, &[])),
+            ["stable undecided", "2.0.0 undecided", "1.0.0 undecided"]
+        );
+        project.env.bed.registry.clear_faults();
+    }
+    project.publish(0, &[]);
+    project.assert_public(&[("stable", Some(&first))]);
+}
