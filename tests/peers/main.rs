@@ -40,6 +40,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
         "peers",
         &[
             signing::service_faults::trials,
+            logs::rekor_v1::trials,
             builds::tutorial::trials,
             registries::two_years::trials,
             registries::release::trials,

@@ -124,7 +124,7 @@ fn run_whole_release(
 }
 
 /// Pushes and assembles images that contain `message`.
-fn assemble_candidate(
+pub(crate) fn assemble_candidate(
     project: &PeerProject,
     registry: &RealRegistry,
     message: &str,
@@ -244,12 +244,12 @@ fn cosign_votes(
     image
 }
 
-fn has_tag(registry: &RealRegistry, tag: &str) -> bool {
+pub(crate) fn has_tag(registry: &RealRegistry, tag: &str) -> bool {
     client::get_manifest(registry.host(), REPOSITORY, tag).unwrap().status == 200
 }
 
 /// The status of each builder, for each platform.
-fn builder_statuses(verdict: &Value) -> Vec<Vec<&str>> {
+pub(crate) fn builder_statuses(verdict: &Value) -> Vec<Vec<&str>> {
     let rows = verdict["platforms"].as_array().unwrap().iter();
     rows.map(|row| {
         let cells = row["cells"].as_array().unwrap().iter();
