@@ -1,4 +1,4 @@
-//! Runs the settings in `docs/upgrade.md` that restore an old result.
+//! Runs the settings in the changelog that restore an old result.
 //!
 //! `tests/peers/builds/nix_caches.rs` runs the line for the cache of a Forgejo job, because it needs Nix.
 
@@ -9,12 +9,12 @@ use quorate_support::webhook_client::{WebhookClient, pod_with_image};
 use quorate_support::{AMD64, ARM64, ProgramOutput, SOURCE, TestEnv, build_image};
 use serde_json::{Value, json};
 
-const UPGRADE_PAGE: &str = include_str!("../../../docs/upgrade.md");
-
-/// The code on the page that begins with this text.
+/// The setting in the changelog that begins with this text.
 fn printed_setting(begins: &str) -> String {
-    let found = UPGRADE_PAGE.split('`').skip(1).step_by(2).find(|code| code.starts_with(begins));
-    found.unwrap_or_else(|| panic!("the page has no line `{begins}`")).to_owned()
+    let changelog = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/CHANGELOG.md")).unwrap();
+    let (_, settings) = changelog.split_once("### Keep a result of 0.1.0").unwrap();
+    let found = settings.split('`').skip(1).step_by(2).find(|code| code.starts_with(begins));
+    found.unwrap_or_else(|| panic!("the changelog has no setting `{begins}`")).to_owned()
 }
 
 /// Writes a policy for images of one platform that one builder releases, with one more line.

@@ -36,14 +36,14 @@ fn split_into_words(text: &str) -> impl Iterator<Item = &str> {
         .filter(|word| !word.is_empty())
 }
 
-/// The name and the text of each help and page, except for the steps of an upgrade.
+/// The name and the text of each help and page.
 fn list_texts() -> Vec<(String, String)> {
     let mut texts: Vec<_> =
         all_commands().into_iter().map(|command| (command.clone(), help(&command))).collect();
     texts.push(("README.md".to_owned(), read("README.md")));
     for folder in ["docs", "docs/cli"] {
         for path in list_folder(project_path(folder)) {
-            if path.extension().is_some_and(|extension| extension == "md") && !path.ends_with("upgrade.md") {
+            if path.extension().is_some_and(|extension| extension == "md") {
                 texts.push((path.display().to_string(), fs::read_to_string(path).unwrap()));
             }
         }
@@ -66,8 +66,8 @@ fn no_help_or_page_has_the_former_name_of_an_option() {
 }
 
 #[test]
-fn the_steps_of_an_upgrade_list_each_former_name() {
-    let page = read("docs/upgrade.md");
+fn the_changelog_lists_each_former_name() {
+    let page = read("CHANGELOG.md");
     for renamed in &RENAMED {
         let names = [renamed.former.0, renamed.former.1, renamed.today.0, renamed.today.1];
         let has_all = |line: &str| names.iter().all(|name| split_into_words(line).any(|word| word == *name));

@@ -94,9 +94,9 @@ impl Machine {
         (fs::read_to_string(self.path("source/result")).unwrap(), combined_output(&output))
     }
 
-    /// Whether an Attic cache has the image. It runs the command that `docs/upgrade.md` advises for this check.
+    /// Whether an Attic cache has the image. It runs the command that the changelog advises for this check.
     fn is_kept(&self, attic: &str) -> bool {
-        let page = fs::read_to_string(Path::new(ROOT).join("docs/upgrade.md")).unwrap();
+        let page = fs::read_to_string(Path::new(ROOT).join("CHANGELOG.md")).unwrap();
         let line =
             page.split('`').find(|code| code.starts_with("nix ") && code.contains("path-info")).unwrap();
         let programs = [self.nix.parent().unwrap().to_owned()];
