@@ -5,10 +5,10 @@
 use std::ffi::OsStr;
 use std::io;
 use std::process::{ExitStatus, Output, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use quorate_types::text::to_printable_line;
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Pid, Signal, kill_process_group, test_kill_process_group};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{Child, Command};
 
@@ -62,6 +62,7 @@ pub struct ProgramRun<'a> {
     input: &'a [u8],
     time_limit: Option<Duration>,
     has_own_group: bool,
+    clean_up_limit: Option<Duration>,
 }
 
 impl<'a> ProgramRun<'a> {
@@ -72,7 +73,7 @@ impl<'a> ProgramRun<'a> {
 
     /// A run that is part of a larger step, whose time limit drops it.
     pub fn until_dropped(command: &'a mut Command) -> Self {
-        Self { command, input: &[], time_limit: None, has_own_group: false }
+        Self { command, input: &[], time_limit: None, has_own_group: false, clean_up_limit: None }
     }
 
     /// Writes `input` to stdin, and closes it. The program need not read it.
@@ -85,6 +86,12 @@ impl<'a> ProgramRun<'a> {
     pub fn in_own_group(self) -> Self {
         self.command.process_group(0);
         Self { has_own_group: true, ..self }
+    }
+
+    /// Like [`Self::in_own_group`], but a run that ends early sends SIGTERM first, and blocks until the group has ended, for
+    /// at most `limit`. A script can then remove what is outside of its group, such as a container.
+    pub fn with_time_to_clean_up(self, limit: Duration) -> Self {
+        Self { clean_up_limit: Some(limit), ..self.in_own_group() }
     }
 
     /// Runs the program, and returns its stdout. If stderr is a pipe, the result has its beginning.
@@ -112,10 +119,12 @@ impl<'a> ProgramRun<'a> {
         self,
         consume: impl FnMut(&[u8]) -> Result<(), ProgramError>,
     ) -> Result<Output, ProgramError> {
-        let mut child = start_program(self.command).map_err(ProgramError::NotStarted)?;
-        let _group = self.has_own_group.then(|| ProcessGroup::led_by(&child));
+        let child = start_program(self.command).map_err(ProgramError::NotStarted)?;
+        let group =
+            child.id().filter(|_| self.has_own_group).and_then(|id| Pid::from_raw(id.try_into().ok()?));
+        let mut program = RunningProgram { child, group, clean_up_limit: self.clean_up_limit };
 
-        let work = serve_pipes_until_exit(&mut child, self.input, consume);
+        let work = serve_pipes_until_exit(&mut program.child, self.input, consume);
         match self.time_limit {
             Some(limit) => {
                 tokio::time::timeout(limit, work).await.map_err(|_| ProgramError::Timeout(limit))?
@@ -205,20 +214,39 @@ async fn read_chunks(
     Ok(())
 }
 
-/// Kills a program and its children when it is dropped.
-struct ProcessGroup(Option<Pid>);
+/// Kills a program when it is dropped. If the program has its own group, that includes its children.
+struct RunningProgram {
+    child: Child,
+    group: Option<Pid>,
+    clean_up_limit: Option<Duration>,
+}
 
-impl ProcessGroup {
-    fn led_by(child: &Child) -> Self {
-        Self(child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?)))
+impl RunningProgram {
+    /// Asks the group to end, and waits for that.
+    fn terminate_group(&mut self, group: Pid, limit: Duration) {
+        const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+
+        let started = Instant::now();
+        let _ = kill_process_group(group, Signal::TERM);
+        // The program stays in its group until `try_wait` has collected its exit code.
+        while started.elapsed() < limit
+            && self.child.try_wait().is_ok()
+            && test_kill_process_group(group).is_ok()
+        {
+            std::thread::sleep(CHECK_INTERVAL);
+        }
     }
 }
 
-impl Drop for ProcessGroup {
+impl Drop for RunningProgram {
     fn drop(&mut self) {
-        if let Some(group) = self.0 {
-            let _ = kill_process_group(group, Signal::KILL);
+        let Some(group) = self.group else { return };
+        if let Some(limit) = self.clean_up_limit
+            && matches!(self.child.try_wait(), Ok(None))
+        {
+            self.terminate_group(group, limit);
         }
+        let _ = kill_process_group(group, Signal::KILL);
     }
 }
 
@@ -293,5 +321,23 @@ mod tests {
         );
         drop(parent);
         assert_eq!(io::read_to_string(reader).unwrap(), "");
+    }
+
+    /// Ends the run of a script at its first output, and returns all that it has written to stderr.
+    async fn stop_script(script: &str, clean_up_limit: Duration) -> String {
+        let (reader, writer) = io::pipe().unwrap();
+        let mut shell = shell_command(script);
+        let run = ProgramRun::until_dropped(shell.stderr(writer)).with_time_to_clean_up(clean_up_limit);
+        assert!(matches!(run.capture_output(0).await, Err(ProgramError::TooMuchOutput(0))));
+        drop(shell);
+        io::read_to_string(reader).unwrap()
+    }
+
+    #[tokio::test]
+    async fn a_stopped_script_can_clean_up_but_cannot_stay() {
+        let tidy = "trap 'sleep 0.2; echo cleaned >&2; exit' TERM; echo ready; while :; do :; done";
+        assert_eq!(stop_script(tidy, LONG_ENOUGH).await, "cleaned\n");
+        let deaf = "trap '' TERM; echo ready; sleep 300; echo survived >&2";
+        assert_eq!(stop_script(deaf, Duration::from_millis(50)).await, "");
     }
 }
