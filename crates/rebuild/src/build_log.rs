@@ -50,6 +50,12 @@ pub(crate) fn find_nix_error(lines: &[String]) -> Option<&str> {
     lines.iter().rev().find_map(|line| line.trim_start().strip_prefix("error: "))
 }
 
+/// The lines `error:` and `hint:` with which a build script has failed. Messages of its clean-up may follow them.
+pub(crate) fn find_script_failure(lines: &[String]) -> Option<(&str, &str)> {
+    let at = lines.iter().rposition(|line| line.starts_with("error: "))?;
+    Some((lines.get(at)?, lines.get(at + 1)?.strip_prefix("hint: ")?))
+}
+
 /// The program in a shell's message `sh: 1: make: not found`.
 pub(crate) fn find_missing_program(lines: &[String]) -> Option<&str> {
     lines.iter().rev().find_map(|line| {

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use quorate_system::files;
 
-use crate::build_log::find_missing_program;
+use crate::build_log::{find_missing_program, find_script_failure};
 
 /// Parts of messages in lower case, and the hint for their cause. The first match applies.
 const CAUSES: [(&[&str], &str); 3] = [
@@ -56,6 +56,9 @@ const NETWORK_ERRORS: [&str; 9] = [
 ];
 const MISSING_FILE_ERRORS: [&str; 2] = ["not found", "no such file"];
 const MISSING_VARIABLE_ERRORS: [&str; 2] = ["not set", "unbound variable"];
+/// The kernel answers these calls with "Invalid argument" if the user namespace lacks the ID.
+const CALLS_WITH_ID: [&str; 5] = ["chown", "chgrp", "ownership", "setgroups", "setup user"];
+const UNMAPPED_ID_ERRORS: [&str; 3] = ["unmapped user", "unmapped uid", "unmapped gid"];
 
 fn mentions_any(log: &[String], parts: &[&str]) -> bool {
     log.iter().map(|line| line.to_lowercase()).any(|line| parts.iter().any(|part| line.contains(part)))
@@ -63,7 +66,8 @@ fn mentions_any(log: &[String], parts: &[&str]) -> bool {
 
 /// The hint of the build script itself, or the hint for a known message.
 pub(crate) fn find_hint_in_log(log: &[String]) -> Option<&str> {
-    let of_script = log.last().and_then(|line| line.strip_prefix("hint: "));
+    let last_hint = log.last().and_then(|line| line.strip_prefix("hint: "));
+    let of_script = last_hint.or_else(|| find_script_failure(log).map(|(_, hint)| hint));
     of_script.or_else(|| CAUSES.iter().find(|(parts, _)| mentions_any(log, parts)).map(|(_, hint)| *hint))
 }
 
@@ -85,6 +89,13 @@ pub(crate) fn find_missing_script<'a>(command: &'a str, checkout: &Path, log: &[
     let is_missing = Path::new(script).is_relative() && files::is_absent(&checkout.join(script));
     // With `sh -c make`, the word is a program on `PATH`.
     (is_reported && is_missing && find_missing_program(log).is_none()).then_some(script)
+}
+
+/// Whether a build has used a user or group ID that it does not have.
+pub(crate) fn mentions_unmapped_id(log: &[String]) -> bool {
+    let is_refused_call =
+        |line: &[String]| mentions_any(line, &CALLS_WITH_ID) && mentions_any(line, &["invalid argument"]);
+    log.chunks(1).any(is_refused_call) || mentions_any(log, &UNMAPPED_ID_ERRORS)
 }
 
 /// The option that allows what the sandbox may have denied.
@@ -118,5 +129,29 @@ mod tests {
         let offline = ["Temporary failure resolving 'deb.debian.org'".to_owned()];
         assert!(find_sandbox_hint(&offline, false).unwrap().contains("--network"));
         assert_eq!(find_sandbox_hint(&offline, true), None);
+    }
+
+    #[test]
+    fn only_the_hint_of_the_last_error_outlasts_later_lines() {
+        let mut log =
+            ["error: no daemon", "hint: install it", "rm: cannot remove 'a'"].map(str::to_owned).to_vec();
+        assert_eq!(find_hint_in_log(&log), Some("install it"));
+        log.push("error: failed to solve".to_owned());
+        assert_eq!(find_hint_in_log(&log), None);
+    }
+
+    #[test]
+    fn a_refused_id_is_recognised() {
+        for (line, is_unmapped) in [
+            ("#6 0.1 chown: /srv: Invalid argument", true),
+            ("#6 0.1 chown: changing ownership of '/srv': Invalid argument", true),
+            ("error: failed to solve: lchown /srv/a: invalid argument", true),
+            ("unable to setup user: cannot set uid to unmapped user in user namespace", true),
+            ("unable to start container process: unable to setup user: invalid argument", true),
+            ("#6 0.1 chown: /srv: No such file or directory", false),
+            ("mount: invalid argument", false),
+        ] {
+            assert_eq!(mentions_unmapped_id(&[line.to_owned()]), is_unmapped, "{line}");
+        }
     }
 }

@@ -90,6 +90,16 @@ impl IdMapping {
 }
 
 impl SubordinateIds {
+    /// The hint for a build that has used a higher ID than it has.
+    pub(crate) fn describe_limit(&self) -> String {
+        let [last_user, last_group] = [&self.users, &self.groups]
+            .map(|ranges| ranges.iter().map(ExactSizeIterator::len).sum::<usize>());
+        format!(
+            "the build only has the user IDs 0 to {last_user}, and the group IDs 0 to {last_group}: use a lower ID, or give \
+             the user that runs `rebuild` a larger range in /etc/subuid and /etc/subgid"
+        )
+    }
+
     /// A program that may use and remove the files of a build, whichever of its IDs owns them.
     pub(crate) fn command_as_owner(&self, program: &str) -> Command {
         if is_root() {
@@ -204,6 +214,15 @@ mod tests {
         assert_eq!(format_id_map(1000, &ranges), "0 1000 1\n1 200000 1000\n1001 300000 64536");
         assert_eq!(format_id_map(0, &to_namespace_ranges(&ranges)), "0 0 1\n1 1 1000\n1001 1001 64536");
         assert!(find_own_ranges(FILE, ["guest", "1001"]).is_empty());
+    }
+
+    #[test]
+    fn the_limit_counts_all_ranges() {
+        let ids = SubordinateIds {
+            users: find_own_ranges(FILE, ["home", "1000"]),
+            groups: find_own_ranges(FILE, ["home", "1001"]),
+        };
+        assert!(ids.describe_limit().contains("user IDs 0 to 65536, and the group IDs 0 to 64536"));
     }
 
     #[test]

@@ -12,7 +12,7 @@ use quorate_types::oci::{Digest, NixSystem};
 use quorate_verify::attestation::CommitHash;
 use tokio::process::Command;
 
-use crate::build_log::find_nix_error;
+use crate::build_log::{find_nix_error, find_script_failure};
 use crate::caveat::BuildCaveat;
 use crate::checkout::CheckoutParts;
 use crate::failure_hint::{find_hint_in_log, find_missing_script};
@@ -246,7 +246,7 @@ impl BuildMachine {
         let last_line = log.iter().map(String::as_str).rfind(|line| !line.starts_with("hint: "));
         match self.recipe {
             BuildRecipe::Flake(_) => find_nix_error(log).or(last_line),
-            BuildRecipe::Command(_) => last_line,
+            BuildRecipe::Command(_) => find_script_failure(log).map(|(error, _)| error).or(last_line),
         }
     }
 

@@ -66,7 +66,10 @@ pub(crate) fn describe_namespace_fix() -> String {
         );
     }
 
-    format!("install bubblewrap and allow user namespaces; or {TWO_CONTAINERS}")
+    format!(
+        "install bubblewrap and allow user namespaces; or {TWO_CONTAINERS}. For a Dockerfile, the first container needs \
+         `--privileged --user 0` and a volume at /var/lib/buildkit, so keep the key on another host"
+    )
 }
 
 fn read_kernel_setting(name: &str) -> Option<String> {

@@ -11,7 +11,7 @@ use quorate_types::error::Error;
 use tokio::process::Command;
 
 use crate::build_log::find_missing_program;
-use crate::failure_hint::find_sandbox_hint;
+use crate::failure_hint::{find_sandbox_hint, mentions_unmapped_id};
 use crate::id_mapping::{IdMapping, NOBODY, is_root};
 use crate::machine_view::BindMount;
 use crate::output::{BuildFolder, to_result_variable};
@@ -162,6 +162,12 @@ impl Sandbox {
 
     /// The hint for a command that failed with these last lines.
     pub(crate) fn describe_limits(&self, log: &[String]) -> Option<String> {
+        if let Some(IdMapping::Subordinate(ids)) = &self.ids
+            && mentions_unmapped_id(log)
+        {
+            return Some(ids.describe_limit());
+        }
+
         let mount = self.describe_missing_mount(log);
         let ids = self.ids.as_ref().and_then(IdMapping::fix);
         let ids =

@@ -126,5 +126,8 @@ fn fail_to_build() {
         .exits(3)
         .notes("| no compiler")
         .notes("read the log");
+    let with_clean_up = "trap 'echo cleaning' EXIT; echo 'error: no daemon'; echo 'hint: start it'; exit 1";
+    check(&env, &["--build", with_clean_up]).exits(3).notes("\nhint: start it");
+    check(&env, &["--build", "chown 4000000000 ."]).exits(3).notes("only has the user IDs 0 to");
     check(&env, &["--every", "1m"]).exits(2).fails_with("cannot be used with");
 }
