@@ -60,17 +60,39 @@ fetch_available_submodules() {
             warn "the submodule $(printf %q "$path") cannot be fetched"
             rm -rf -- "$path" && mkdir -p -- "$path"
         elif [ -e "$path/.git" ]; then
-            (cd -- "$path"; fetch_available_submodules; fetch_lfs_files; reset_modes) </dev/null
+            (cd -- "$path"; fetch_available_submodules; fetch_lfs_files) </dev/null
         fi
     done < <(git ls-files --stage -z)
 }
 
-# Gives the tracked files of the repository in the current folder the modes of umask 022.
-reset_modes() {
-    local entry
-    git ls-tree -r -t -z HEAD | while IFS= read -rd '' entry; do
-        if [[ $entry != 120000* ]]; then printf '%s\0' "${entry#*$'\t'}"; fi
-    done | xargs -0 chmod u=rwX,go=rX,a-s -- . || warn 'resetting the modes of the checkout failed'
+# Prints the tracked files, folders and links, also in submodules, and the `.git` of each submodule. It follows no link:
+# list_tracked_paths FOLDER [OPTION OF git…]
+list_tracked_paths() {
+    local path rest
+    git -C "$@" ls-files -z | while IFS= read -rd '' rest; do
+        path="$1" rest+=/
+        while [[ -n $rest && ! -L $path ]]; do
+            path+="/${rest%%/*}" rest="${rest#*/}"
+            if [[ -e $path || -L $path ]]; then printf '%s\0' "$path"; fi
+        done
+        if [[ ! -L $path && -e $path/.git ]]; then
+            printf '%s\0' "$path/.git"
+            list_tracked_paths "$path" --git-dir=.git
+        fi
+    done
+}
+
+# Gives the checkout the modes of umask 022, and no time before the commit. Build tools only replace later times, and a runner
+# that keeps its checkout has older files.
+reset_modes_and_times() {
+    local stamp
+    stamp="$(mktemp)"
+    touch -d "@$(git log -1 --format=%ct)" "$stamp"
+    list_tracked_paths . | LC_ALL=C sort -zu | xargs -0 sh -ec '
+        find . "$@" -prune ! -type l -exec chmod u=rwX,go=rX,a-s {} +
+        find . "$@" -prune ! -newer "$0" -exec touch -h -r "$0" {} +' "$stamp" ||
+        warn 'resetting the modes and times of the checkout failed'
+    rm "$stamp"
 }
 
 has_flake_with_submodules() { [ -z "$BUILD" ] && [[ $OUTPUT == *[?\&]submodules=1* ]]; }
@@ -100,8 +122,9 @@ prepare_checkout() {
         fi
     fi
     while IFS= read -r repository; do
-        if [ -n "$repository" ]; then (cd "$repository"; fetch_lfs_files; reset_modes) </dev/null; fi
+        if [ -n "$repository" ]; then (cd "$repository"; fetch_lfs_files) </dev/null; fi
     done <<<"$repositories"
+    reset_modes_and_times
 }
 
 # The code of the commit gets no login that can write. A program can read the variables that its parents were started with,

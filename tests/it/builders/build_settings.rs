@@ -1,5 +1,7 @@
 //! `build-image --settings` prints the settings of the script for Docker's actions.
 
+use std::os::unix::fs::MetadataExt as _;
+
 use quorate_init::BUILDKIT_VERSION;
 use quorate_support::{ProgramOutput, run_git};
 
@@ -198,6 +200,15 @@ fn a_frontend_needs_a_digest() {
     let argument = "build-arg:BUILDKIT_SYNTAX=docker/dockerfile:1";
     project.run_with_option(argument).exits(1).notes("the frontend in build-arg:BUILDKIT_SYNTAX can change");
     project.run_with_option(&format!("{argument}@{DIGEST}")).exits(0);
+}
+
+#[test]
+fn the_checkout_gets_the_modes_of_a_second_builder() {
+    let project = Project::new();
+    let code = "touch untracked; chmod 600 Dockerfile untracked";
+    project.run(code, &[]).exits(0);
+    let read_mode = |file: &str| project.checkout.root().join(file).metadata().unwrap().mode() & 0o777;
+    assert_eq!(["Dockerfile", "untracked"].map(read_mode), [0o644, 0o600]);
 }
 
 #[test]

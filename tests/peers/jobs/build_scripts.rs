@@ -1,7 +1,7 @@
 //! The two scripts of a build: `build.sh` of the CI jobs, and the `build-image` that `init` writes.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,6 +13,7 @@ use quorate_support::{ProgramOutput, clean_command, run_git};
 use tempfile::TempDir;
 
 use super::hosted_runner::{DOCKER_HUB, HostedRunner};
+use super::manual::replace_printed;
 
 const JOB_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/.github/actions/build/build.sh");
 
@@ -20,6 +21,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let name = |name: &str| format!("build_scripts::{name}");
     vec![
         peers.trial(&name("jobs_reset_the_modes_of_tracked_files"), [Peer::Bash], |_| reset_modes()),
+        peers.trial(&name("only_old_times_of_tracked_paths_are_raised"), [Peer::Bash], |_| raise_times()),
         peers.trial(&name("the_result_is_outside_of_the_checkout"), [Peer::Bash], |_| place_result()),
         peers.trial(&name("a_build_gets_only_the_read_only_login"), [Peer::Bash], |_| pass_logins()),
         peers.trial(&name("a_flake_needs_only_the_programs_of_the_nix_image"), [Peer::Bash], |_| {
@@ -29,6 +31,8 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(&name("a_missing_lfs_file_stops_the_job"), [Peer::GitLfs], |_| require_lfs_files()),
         peers.trial(&name("each_system_gets_its_platform"), [Peer::Buildkit], select_platform),
         peers.trial(&name("another_version_of_buildkit_is_refused"), [Peer::Buildkit], check_version),
+        peers.trial(&name("another_snapshotter_is_refused"), [Peer::Buildkit], check_snapshotter),
+        peers.trial(&name("a_state_on_overlayfs_is_refused"), [Peer::Buildkit], build_on_overlay),
         peers.trial(
             &name("snapshotters_agree_on_removed_moved_and_linked_files"),
             [Peer::Buildkit],
@@ -95,12 +99,25 @@ impl Checkout {
 
     /// Runs `build-image`, which writes the image to `../NAME`.
     fn run_script(&self, buildkit: &Path, name: &str, variables: &[(&str, &str)]) -> ProgramOutput {
+        self.run_with_buildkit(
+            self.command("sh").arg("build-image").envs(variables.iter().copied()),
+            buildkit,
+            name,
+        )
+    }
+
+    fn run_with_buildkit(&self, command: &mut Command, buildkit: &Path, name: &str) -> ProgramOutput {
         let programs = tempfile::tempdir().unwrap();
         let path =
             path_with_programs(programs.path(), &[&buildkit.join("buildkitd"), &buildkit.join("buildctl")]);
-        let mut script = self.command("sh");
-        script.arg("build-image").env("PATH", path).env("RESULT", self.0.path().join(name));
-        ProgramOutput::from_command(script.envs(variables.iter().copied()))
+        ProgramOutput::from_command(command.env("PATH", path).env("RESULT", self.0.path().join(name)))
+    }
+
+    fn choose_snapshotter(&self, snapshotter: &str) {
+        let script = fs::read_to_string(self.path("build-image")).unwrap();
+        let chosen =
+            replace_printed(&script, "\nsnapshotter=overlayfs\n", &format!("\nsnapshotter={snapshotter}\n"));
+        fs::write(self.path("build-image"), chosen).unwrap();
     }
 }
 
@@ -117,6 +134,42 @@ fn reset_modes() {
     let run =
         checkout.run_job("touch \"$RESULT\"; stat --format=%a www www/-page run untracked \"$RESULT\"", &[]);
     assert_eq!(run.exits(0).stdout, "755\n644\n755\n600\n644\n");
+}
+
+fn raise_times() {
+    const RAISED: [&str; 9] =
+        [".", "www", "www/-a b\nc", "link", "dangling", "moved", "theme", "theme/.git", "theme/css/site.css"];
+    const UNTRACKED: [&str; 4] = ["www/untracked", "../outside", "../outside/file", ".git/HEAD"];
+
+    let theme = Checkout::with_files(&[("css/site.css", "")]);
+    let checkout = Checkout::with_dockerfile("FROM scratch\n");
+    let run_shell = |script: &str| {
+        run_successfully(checkout.command("sh").args(["-euc", script, "sh"]).arg(theme.path("")));
+    };
+    run_shell(
+        "mkdir www moved; touch 'www/-a b\nc' moved/file deleted new; ln -s ../outside link; ln -s absent dangling
+        git -c protocol.file.allow=always submodule --quiet add \"$1\" theme",
+    );
+    checkout.commit();
+    run_shell("rm deleted; touch www/untracked; mv moved ../outside; ln -s ../outside moved");
+
+    let commit_time: i64 = run_git(&checkout.path(""), &["log", "-1", "--format=%ct"]).parse().unwrap();
+    let read_time = |path: &str| fs::symlink_metadata(checkout.path(path)).unwrap().mtime();
+    let check_run = |run: &dyn Fn() -> ProgramOutput| {
+        run_successfully(checkout.command("touch").args(["-h", "--date=@1000"]).args(RAISED).args(UNTRACKED));
+        run_shell(&format!("touch --date=@{} new", commit_time + 1));
+        run();
+        assert_eq!(RAISED.map(read_time), [commit_time; RAISED.len()]);
+        assert_eq!(UNTRACKED.map(read_time), [1000; UNTRACKED.len()]);
+        assert_eq!(read_time("new"), commit_time + 1);
+    };
+    let run_script = |arguments: &[&str]| {
+        ProgramOutput::from_command(checkout.command("sh").arg("build-image").args(arguments))
+    };
+
+    check_run(&|| run_script(&["--settings"]).exits(0));
+    check_run(&|| run_script(&[]).exits(1).notes("RESULT is not set"));
+    check_run(&|| checkout.run_job("true", &[("KEEP", "")]).exits(0));
 }
 
 fn place_result() {
@@ -221,7 +274,46 @@ fn check_version([buildkit]: [&Path; 1]) {
     run.notes(&format!("the build needs BuildKit v0.1.0, and PATH has {installed}"));
 }
 
-/// BuildKit selects its snapshotter by the file system, so two builders can have different snapshotters.
+fn check_snapshotter([buildkit]: [&Path; 1]) {
+    let checkout = Checkout::with_dockerfile("FROM scratch\nCOPY Dockerfile /\n");
+    let run =
+        checkout.run_script(buildkit, "image", &[("BUILDKITD_FLAGS", "--oci-worker-snapshotter=native")]);
+    let run = run.exits(1).notes("needs the snapshotter overlayfs").notes("has native");
+    assert!(run.stderr.lines().last().unwrap().starts_with("hint: start buildkitd with"), "{}", run.stderr);
+    assert!(!checkout.path("../image").exists());
+
+    checkout.choose_snapshotter("auto");
+    checkout.run_script(buildkit, "image", &[]).exits(1).notes("set snapshotter=overlayfs");
+}
+
+/// As in a container, the temporary folder is on overlayfs.
+fn build_on_overlay([buildkit]: [&Path; 1]) {
+    const MOUNT_OVERLAY: &str = "mount -t tmpfs tmpfs /var/lib; cd /var/lib; mkdir lower upper work tmp
+        mount -t overlay -o lowerdir=lower,upperdir=upper,workdir=work overlay tmp; export TMPDIR=/var/lib/tmp; cd -";
+
+    let checkout = Checkout::with_dockerfile("FROM scratch\nCOPY Dockerfile /a\nCOPY Dockerfile /b\n");
+    let build = |preparation: &str| {
+        let script = format!("{MOUNT_OVERLAY}; {preparation}; sh build-image");
+        let mut container = checkout.command("unshare");
+        container.args(["--map-root-user", "--mount", "sh", "-euc", &script]);
+        checkout.run_with_buildkit(&mut container, buildkit, "image")
+    };
+
+    build("true")
+        .exits(1)
+        .notes("cannot mount the snapshotter overlayfs")
+        .notes("a volume at /var/lib/buildkit");
+    assert!(!checkout.path("../image").exists());
+
+    fs::create_dir(checkout.path("../volume")).unwrap();
+    build("mkdir /var/lib/buildkit; mount --bind ../volume /var/lib/buildkit").exits(0);
+    assert_eq!(fs::read_dir(checkout.path("../volume")).unwrap().count(), 0);
+
+    checkout.choose_snapshotter("native");
+    build("true").exits(0);
+}
+
+/// Without a base image, no folder is older than the commit, and both snapshotters give one image.
 fn compare_snapshotters([buildkit]: [&Path; 1]) {
     let checkout = Checkout::with_dockerfile(
         "FROM scratch\nCOPY root /\n\
@@ -234,10 +326,9 @@ fn compare_snapshotters([buildkit]: [&Path; 1]) {
         copy,
         "/bin/sh /bin/mkdir /bin/rm /bin/mv /bin/ln /bin/chmod",
     ]));
-    for snapshotter in ["overlayfs", "native"] {
-        let flags = format!("--oci-worker-snapshotter={snapshotter}");
-        checkout.run_script(buildkit, snapshotter, &[("BUILDKITD_FLAGS", &flags)]).exits(0);
-    }
+    checkout.run_script(buildkit, "overlayfs", &[]).exits(0);
+    checkout.choose_snapshotter("native");
+    checkout.run_script(buildkit, "native", &[]).exits(0);
     checkout.run_quorate(&["compare", "../overlayfs", "../native"]).exits(0);
 }
 
