@@ -66,8 +66,9 @@ impl KnownLines<'_> {
     fn has_fix(&self, fix: &SuggestedFix) -> bool {
         use FixAction::{
             AddBeforeStep, AddBuildOption, AddBuildahOption, AddBuildkitOption, AddToBuildStage,
-            AddToDockerignore, AddToGradle, AddToPom, AppendToStep, BeginCommandWith, BuildWith, PinVersion,
-            RemoveBeforeCopy, RunBeforeBuild, StartBuildkitWith, UpdateMavenPlugins,
+            AddToDockerignore, AddToGradle, AddToPom, AppendToStep, BeginCommandWith, BuildWith,
+            PinSnapshotter, PinVersion, RaiseFileTimes, RemoveBeforeCopy, RunBeforeBuild, StartBuildkitWith,
+            UpdateMavenPlugins,
         };
 
         let places: &[&str] = match fix.action {
@@ -78,9 +79,10 @@ impl KnownLines<'_> {
             BeginCommandWith if self.runs_program_of(fix) => &[self.step, self.stage],
             BeginCommandWith => &[self.step, self.stage, self.script, self.other_files],
             UpdateMavenPlugins => return has_maven_plugin(self.other_files, &fix.line),
+            PinSnapshotter if contains_words(self.script, "snapshotter=native") => return true,
             AddToPom | AddToGradle | AddToDockerignore => &[self.other_files],
             AddBuildOption | AddBuildkitOption | AddBuildahOption | StartBuildkitWith | RunBeforeBuild
-            | BuildWith => &[self.script],
+            | BuildWith | RaiseFileTimes | PinSnapshotter => &[self.script],
             _ => &[],
         };
         places.iter().any(|text| contains_words(text, find_essential_part(fix)))
@@ -129,6 +131,7 @@ fn find_essential_part(fix: &SuggestedFix) -> &str {
     match fix.action {
         // The value is free.
         FixAction::AddToPom => line.split_inclusive('>').next().unwrap_or(line),
+        FixAction::RaiseFileTimes => "touch -h",
         FixAction::AddToGradle => line.split(['{', '}']).nth(1).unwrap_or(line).trim(),
         _ => ["ARG ", "ENV ", "&& "].iter().find_map(|start| line.strip_prefix(start)).unwrap_or(line),
     }

@@ -77,6 +77,8 @@ actions! {
     ReplaceInPom = "replace-in-pom", "in pom.xml, replace it with";
     UseOwnBaseImage = "use-own-base-image", "to rule out a change, move this step to a base image that you push once";
     MoveToEndOfStage = "move-to-end-of-stage", "move it to the end of the stage from which the files are copied";
+    RaiseFileTimes = "raise-file-times", "if a runner keeps its checkout, run before each build";
+    PinSnapshotter = "pin-snapshotter", "if a builder runs in a container, generate build-image again, so that it has";
 }
 
 /// Whether text from an image may appear in a line that a user pastes into a shell or a Dockerfile.

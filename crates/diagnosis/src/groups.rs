@@ -216,7 +216,11 @@ fn is_for_other_tool(fix: &SuggestedFix, tool: BuildTool) -> bool {
     match tool {
         BuildTool::Buildah => matches!(
             fix.action,
-            FixAction::AddBuildOption | FixAction::AddBuildkitOption | FixAction::StartBuildkitWith
+            FixAction::AddBuildOption
+                | FixAction::AddBuildkitOption
+                | FixAction::StartBuildkitWith
+                | FixAction::RaiseFileTimes
+                | FixAction::PinSnapshotter
         ),
         BuildTool::BuildKit => {
             fix.action == FixAction::AddBuildahOption || (fix.action, fix.line.as_str()) == BUILDAH_STORAGE

@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::fix::FixAction::{
     AddBeforeStep, AddBuildOption, AddBuildahOption, AddBuildkitOption, AddToGradle, AddToPom, AppendToStep,
-    BeginCommandWith, BuildWith, CheckOutWith, RunBeforeBuild, StartBuildkitWith, UpdateMavenPlugins,
+    BeginCommandWith, BuildWith, CheckOutWith, PinSnapshotter, RaiseFileTimes, RunBeforeBuild,
+    StartBuildkitWith, UpdateMavenPlugins,
 };
 use crate::fix::{FixAction, SuggestedFix, is_safe_word};
 
@@ -282,8 +283,14 @@ causes! {
         lines: [(BeginCommandWith, "tar --owner=0 --group=0 --numeric-owner")];
     FileTimes = "file-times", Bytes,
         meaning: "Only the modification times of files differ.",
-        fix: "set `SOURCE_DATE_EPOCH`, add `rewrite-timestamp=true` to the output of BuildKit, and build with `--no-cache`, because cached layers keep their old times. Builds that overlap on one daemon can share a step despite `--no-cache`",
-        lines: [(AddBuildOption, "rewrite-timestamp=true"), (AddBuildkitOption, "--no-cache"), BUILDAH_TIMESTAMP];
+        fix: "use a new `build-image`. It raises the old times of a checkout that a runner keeps, and pins BuildKit's snapshotter, which can differ in a container. It also sets `SOURCE_DATE_EPOCH`, `rewrite-timestamp=true` and `--no-cache`. Builds that overlap on one daemon can share a step despite `--no-cache`",
+        lines: [
+            (RaiseFileTimes, "find . -exec touch -h {} +"),
+            (PinSnapshotter, "snapshotter=overlayfs"),
+            (AddBuildOption, "rewrite-timestamp=true"),
+            (AddBuildkitOption, "--no-cache"),
+            BUILDAH_TIMESTAMP,
+        ];
     ImageTimes = "image-times", Bytes,
         meaning: "The configuration contains the time of the build.",
         fix: "set `SOURCE_DATE_EPOCH` to the commit time, and use it for labels; in a flake, remove `created = \"now\"`",

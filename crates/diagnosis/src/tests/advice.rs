@@ -137,11 +137,18 @@ fn an_option_of_the_build_only_counts_in_its_script() {
         write_entry("a", b'0', 0o644, time.into(), b"")
     });
     let options = ["rewrite-timestamp=true", "--no-cache"];
-    assert_eq!(list_lines(&group), [&[][..], &options]);
+    let of_runner = ["find . -exec touch -h {} +", "snapshotter=overlayfs"];
+    let all = [of_runner, options].concat();
+    assert_eq!(list_lines(&group), [&[][..], &all]);
 
-    let script = "buildctl build --no-cache \\\n  --output type=oci,rewrite-timestamp=true".to_owned();
+    let script = "snapshotter=auto\nbuildctl build --no-cache \\\n  --output type=oci,rewrite-timestamp=true"
+        .to_owned();
     let group = with_sources(group, &BuildSources { script, ..BuildSources::default() });
-    assert_eq!(list_lines(&group), [&options[..], &[]]);
+    assert_eq!(list_lines(&group), [options, of_runner]);
+
+    let script = "snapshotter=native\nfind . -prune -exec touch -h -r stamp {} +".to_owned();
+    let group = with_sources(group, &BuildSources { script, ..BuildSources::default() });
+    assert_eq!(list_lines(&group), [[options, of_runner].concat(), Vec::new()]);
 }
 
 #[test]

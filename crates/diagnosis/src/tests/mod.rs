@@ -337,7 +337,8 @@ fn each_build_tool_gets_only_its_own_fixes() {
     for (step, for_times, for_repeated_file) in [
         (
             json!({ "comment": "buildkit.dockerfile.v0" }),
-            &["rewrite-timestamp=true", "--no-cache"][..],
+            &["find . -exec touch -h {} +", "snapshotter=overlayfs", "rewrite-timestamp=true", "--no-cache"]
+                [..],
             "BUILDKIT_DEBUG_FORCE_OVERLAY_DIFF=false",
         ),
         (
