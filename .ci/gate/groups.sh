@@ -23,7 +23,7 @@ declare -rA GROUP_TOOLS=(
         rekor-server timestamp-server'
     [dockerfiles]="golang npm docker-registry gitea gitea-runner node forge-modules buildah buildkit runc bwrap newuidmap
         mount nix $NEWER_NIX nix2container skopeo git-lfs mmdebstrap base-images go other-go dpkg rpm zip jar ssh-keygen gpg
-        dbus-uuidgen ko goreleaser dockerfile-parser"
+        dbus-uuidgen ko goreleaser dockerfile-parser docker-engine buildx busybox ip"
     [services]='debian-keys mmdebstrap mount systemd-nspawn'
     [cluster]='golang docker-registry etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl
         coredns helm prometheus containerd containerd-shim-runc-v2 runc cni-plugins ip iptables mount crictl gatekeeper
@@ -147,9 +147,10 @@ run_group_forge() {
 
 run_group_dockerfiles() {
     prepare_peer_tests
-    stage builds run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip dockerfiles::
+    stage builds run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip dockerfiles:: --skip runners::
     repeat_with_newer_nix rebuild_flake:: rebuild_store:: rebuild_machines::
     stage dockerfiles run_peer_tests dockerfiles::
+    stage runners with_docker_engine runners::
 }
 
 run_group_services() {

@@ -179,6 +179,20 @@ CONF
     apt-get -qq --config-file "$1/apt.conf" install --download-only --no-install-recommends "$3"
 }
 
+# Unpacks Docker from Debian unstable, so that no service is installed. Its runc would need a newer C library.
+make_docker_engine() {
+    local package
+    download_debian_package "$made/apt" sid tini-static
+    (cd "$made/apt/archives" && apt-get -qq --config-file ../apt.conf download docker.io docker-cli containerd)
+    for package in "$made"/apt/archives/*.deb; do dpkg-deb --extract "$package" "$made/apt/files"; done
+
+    mkdir "$made/programs"
+    mv "$made"/apt/files/usr/{sbin/docker{d,-proxy},bin/{docker,containerd,containerd-shim-runc-v2}} "$made/programs"
+    mv "$made/apt/files/usr/bin/tini-static" "$made/programs/docker-init"
+    rm -r "$made/apt"
+    "$made/programs/dockerd" --version
+}
+
 # Unpacks the Nix of another Debian release. It loads only the libraries that are unpacked with it: make_nix SUITE
 make_nix() {
     local package libraries
@@ -262,6 +276,10 @@ install_peer() {
         ;;
     stable-nix) install_nix "$1" trixie ;;
     current-nix) install_nix "$1" sid ;;
+    docker-engine)
+        made "$1" <(declare -f download_debian_package make_docker_engine) -- make_docker_engine
+        provide_peer "$1" "$made/programs"
+        ;;
     python-sigstore)
         install_python_packages "$1" "$SIGSTORE/requirements.txt"
         provide_peer "$1" "$made/bin/python"

@@ -157,6 +157,13 @@ with_cluster() {
     run_peer_tests "$1"
 }
 
+# Tests on a machine with Docker: with_docker_engine FILTER
+with_docker_engine() {
+    local obstacle
+    if ! obstacle="$(tests/peers/runners/machine check)"; then skip_stage "$obstacle"; fi
+    run_peer_tests "$1"
+}
+
 # Gives another target folder the dependencies that are compiled already, but not our own crates: share_dependencies FOLDER
 share_dependencies() {
     local built=${CARGO_TARGET_DIR:-target}

@@ -89,6 +89,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
         "dockerfiles",
         &[
             builds::dockerfiles::trials,
+            builds::runners::trials,
             builds::rebuild::trials,
             builds::rebuild_lfs::trials,
             builds::rebuild_sandbox::trials,

@@ -17,4 +17,5 @@ pub(crate) mod rebuild_lfs;
 pub(crate) mod rebuild_sandbox;
 pub(crate) mod rebuild_source;
 pub(crate) mod reproducible;
+pub(crate) mod runners;
 pub(crate) mod tutorial;

@@ -51,6 +51,8 @@ pub enum Peer {
     Buildx,
     /// The Docker client. Tests need no daemon.
     Docker,
+    /// A folder with `dockerd`, `docker`, and the programs that they start, except for runc.
+    DockerEngine,
     /// Nix 2.8 or later.
     Nix,
     /// Builds images from Nix store paths.
@@ -189,6 +191,7 @@ impl Peer {
         Self::GitLfs,
         Self::Buildx,
         Self::Docker,
+        Self::DockerEngine,
         Self::Nix,
         Self::Nix2container,
         Self::Just,
@@ -274,6 +277,7 @@ impl Peer {
             Self::GitLfs => "git-lfs",
             Self::Buildx => "buildx",
             Self::Docker => "docker",
+            Self::DockerEngine => "docker-engine",
             Self::Nix => "nix",
             Self::Nix2container => "nix2container",
             Self::Just => "just",
@@ -350,6 +354,7 @@ impl Peer {
                 | Self::WorkflowParser
                 | Self::ForgeModules
                 | Self::Buildkit
+                | Self::DockerEngine
                 | Self::BaseImages
                 | Self::Node
                 | Self::Python
