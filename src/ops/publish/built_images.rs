@@ -10,10 +10,10 @@ use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Tag};
-use quorate_verify::policy::ReleaseExpectations;
 use quorate_verify::policy::alarms::CheckedTag;
 use quorate_verify::policy::plan::ceilings::Ceiling;
 use quorate_verify::policy::plan::offers::{OfferSkipCause, is_channel};
+use quorate_verify::policy::{ReleaseExpectations, Verdict};
 
 use super::PublishRun;
 use super::release_tags::ComparedTags;
@@ -47,8 +47,7 @@ impl PublishRun<'_> {
                 self.judge_built_image(image, &ReleaseExpectations::for_tagged_release(tag)).await?.verdict,
             );
         }
-        let ceiling =
-            self.publisher.find_ceiling(tag, verdict.as_ref().and_then(|verdict| verdict.approval()));
+        let ceiling = self.publisher.find_ceiling(tag, verdict.as_ref().and_then(Verdict::approval));
 
         // An unreadable version tag may point to this image.
         let mut unread_versions =

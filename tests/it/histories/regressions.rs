@@ -550,3 +550,23 @@ fn publish_succeeds_if_the_registry_deletes_the_index_that_latest_leaves() {
     let setup = Setup { tag_rules: TagRules::InitOnlyBranch, registry: StoreKind::Gitea, ..simple_setup() };
     assert_keeps_all_promises(&History { setup, steps: steps.concat() });
 }
+
+#[test]
+fn publish_leaves_latest_where_the_origin_holds_it() {
+    let [first, held_back] = [build_of(0, "v1.4.2", 'A'), build_of(1, "v1.5.0", 'B')];
+    let only_version = Promotion { tags: vec!["1.5.0".to_owned()], ..Promotion::of_candidate(held_back) };
+    let publish = Action::Publish { covers_all: true };
+    let steps = [
+        run_jobs(first, [vote_by(0, first), promote_candidate(first)]),
+        run_jobs(held_back, [vote_by(0, held_back), Action::Promote(only_version), publish]),
+    ];
+
+    let history = History { setup: simple_setup(), steps: steps.concat() };
+    let playback = play_history(&Fixtures::new(find_program()), &history);
+    assert_eq!(
+        (&playback.violations[..], playback.publications),
+        (&[][..], 1),
+        "{}",
+        playback.transcript.join("\n")
+    );
+}

@@ -10,7 +10,7 @@ mod tags;
 use std::collections::BTreeSet;
 
 pub use holder::Holder;
-pub use image::{Completeness, Image};
+pub use image::{ApprovedCommit, Completeness, Image};
 use quorate_bed::{Store, StoredRepository};
 pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote, VoteNames};
 pub use tags::{Fit, Position, TagKind, TagRules};

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::scheduled_job::GitTags;
 use super::{CheckResult, check_exit_code};
 use crate::histories::git::{GitRef, Version};
-use crate::histories::model::{Fit, Image, Model};
+use crate::histories::model::{ApprovedCommit, Fit, Image, Model};
 use crate::histories::process::{Outcome, TagWrite};
 use crate::histories::steps::RepositoryRole;
 
@@ -80,7 +80,7 @@ pub fn check_nothing_is_lost(after: &Model, outcome: &Outcome) -> CheckResult {
         &report["check"]["differingVersions"],
         &report["check"]["differingTags"],
     ];
-    let entries = lists.into_iter().flat_map(|list| list.as_array().unwrap());
+    let entries = lists.into_iter().filter_map(Value::as_array).flatten();
     let named: Vec<_> = entries.map(|entry| entry.get("tag").unwrap_or(entry).as_str().unwrap()).collect();
 
     for (tag, digest) in after.list_release_tags(RepositoryRole::Origin) {
@@ -111,7 +111,7 @@ fn list_ceilings(model: &Model, tag: &str) -> Vec<Version> {
 
 /// The approved versions of an image that a tag accepts.
 fn list_voted_versions(image: &Image, tag: &str) -> impl Iterator<Item = Version> {
-    let versions = image.commits_for(tag).iter().flat_map(|commit| commit.list_versions());
+    let versions = image.commits_for(tag).iter().flat_map(ApprovedCommit::list_versions);
     versions.filter(move |version| image.tag_rules.accepts_ref(tag, GitRef::Tag(*version)))
 }
 
