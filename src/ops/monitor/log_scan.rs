@@ -1,5 +1,6 @@
 //! Proves that a log has only grown, and collects the signatures of builders from its new entries.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -315,11 +316,8 @@ impl TransparencyLogScan<'_> {
             );
         }
 
-        let IndexSearchResult { mut signatures, gap } =
+        let IndexSearchResult { signatures, gap } =
             search_rekor_index(reader, shard, self.context.policy, self.watch, from, state).await?;
-        signatures.retain(|(index, _)| {
-            !state.open.iter().any(|open| open.index == *index && open.log == self.log.name())
-        });
         self.add_open_signatures(state, 0, signatures);
 
         // The position stays, because these entries are not checked for every builder.
@@ -461,15 +459,23 @@ impl TransparencyLogScan<'_> {
         Ok((tree, signatures))
     }
 
-    /// Adds signatures to the open ones. Skips certificates that no trusted authority issued.
+    /// Adds signatures to the open ones. Skips certificates that no trusted authority issued, and signatures that are
+    /// open already: a search also finds entries of later shards, which are then read.
     fn add_open_signatures(
         &self,
         state: &mut MonitorState,
         index_offset: u64,
         found: Vec<(u64, BuilderSignature)>,
     ) {
+        let open_in_log = state.open.iter().filter(|open| open.log == self.log.name());
+        let known: BTreeSet<_> = open_in_log.map(|open| (open.index, open.signed)).collect();
+
         for (index, found) in found {
             let index = index_offset + index;
+            if known.contains(&(index, found.signed)) {
+                continue;
+            }
+
             let since = match &found.certificate {
                 None => clock::now(),
                 Some(certificate) => match self.context.trusts.verify_certificate_start(certificate) {

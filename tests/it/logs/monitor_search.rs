@@ -76,6 +76,17 @@ fn a_new_shard_is_searched_from_its_start() {
     project.monitor(&["--signature-list", "signed.json"]).exits(0);
 }
 
+#[test]
+fn a_vote_that_is_both_searched_and_read_is_one_finding() {
+    let project = MonitoredProject::start();
+    project.log.add_foreign_entries(TOO_MANY_TO_READ);
+    project.log.rotate_shard();
+    project.vote_with_stolen_key();
+
+    let report = project.monitor(&[]).exits(1).json();
+    assert_eq!(summarize(&report), json!([["searched", "read"], [["garnix", TOO_MANY_TO_READ]]]));
+}
+
 /// `init` writes such a pattern for a keyless job that releases git tags.
 #[test]
 fn a_builder_that_cannot_be_searched_for_hides_no_stolen_key() {
