@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use quorate_types::oci::{Digest, Tag};
 use quorate_types::reason::Reason;
 
-use super::remedy::RefusalCause;
+use super::refusal_cause::RefusalCause;
 use super::voted_releases::{Agreement, VotedRelease, list_voted_releases};
 use crate::policy::decision::candidate::Candidate;
 use crate::policy::decision::verdict::{Approval, Verdict, VerdictOutcome};
@@ -146,12 +146,14 @@ impl TagCheck<'_> {
             !has_version_in_name
                 || release.version.as_ref().is_some_and(|version| is_tag_named_after(name, version, rules))
         };
-        // `hear_all` and `distinct_by` require more than a number of operators.
+        // These rules require more than a number of operators. Otherwise, a quorum is only short if its votes have expired.
+        let has_further_rules =
+            rules.iter().any(|rule| rule.hear_all || rule.distinct_by.describe_extra_domains().is_some());
         let needs_further_votes = |release: &VotedRelease| {
-            matches!(verdict.outcome, VerdictOutcome::Short)
+            has_further_rules
+                && matches!(verdict.outcome, VerdictOutcome::Short)
                 && !release.is_withdrawn
                 && verdict.group.as_ref().is_some_and(|group| group.sequence == release.sequence)
-                && verdict.platforms.iter().all(|platform| platform.have > 0)
                 && verdict.version == release.version
         };
 

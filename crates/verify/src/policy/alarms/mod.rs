@@ -8,6 +8,7 @@
 
 mod checked_tag;
 mod first_releases;
+mod refusal_cause;
 mod remedy;
 mod voted_releases;
 

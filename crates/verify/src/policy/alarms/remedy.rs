@@ -3,10 +3,9 @@
 use quorate_types::reason::Reason;
 
 use super::checked_tag::{CheckedTag, RefusedImage};
-use crate::policy::decision::verdict::{Verdict, VerdictOutcome, VoteStatus};
+use super::refusal_cause::RefusalCause;
 use crate::policy::model::tag::TagKind;
 use crate::policy::model::version::ReleaseVersion;
-use crate::policy::question::ImageEvidence;
 use crate::policy::withdrawn_images::SafeWithdrawal;
 
 /// A refused release tag without an excuse, with the facts that its own check does not show.
@@ -66,66 +65,6 @@ pub enum AlarmRemedy {
     /// The image needs another tag before it loses this one.
     KeepImage,
     RemoveTag,
-}
-
-/// Why `verify` refuses a tag.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum RefusalCause {
-    /// By digest or by `min_sequence`.
-    Withdrawn {
-        can_get_votes: bool,
-    },
-    /// By its commit, or by the digests of only some images.
-    PartlyWithdrawn,
-    Dispute,
-    DeletedImage,
-    /// The trusted root lacks the log or the authority of a vote, which gives this reason.
-    UntrustedVotes(Reason),
-    /// With the reason of a builder's rejected vote, if there is one.
-    TooFewVotes(Option<Reason>),
-    /// The rule of the tag does not accept this kind of release.
-    WrongTag,
-    Other,
-}
-
-impl RefusalCause {
-    pub(super) fn find(verdict: &Verdict, evidence: &ImageEvidence, is_withdrawn_by_digest: bool) -> Self {
-        let has_refusal = |reason| verdict.refusals.iter().any(|refusal| refusal.reason == reason);
-        let cells = verdict.platforms.iter().flat_map(|platform| &platform.cells);
-        let rejection = cells.filter(|cell| cell.status == VoteStatus::Rejected).find_map(|cell| cell.reason);
-        let reason = verdict.refusals.first().map(|refusal| refusal.reason).or(rejection);
-
-        if is_withdrawn_by_digest || reason == Some(Reason::SequenceTooLow) {
-            let can_get_votes = !has_refusal(Reason::ChildAbsent) && !has_refusal(Reason::NotAnIndex);
-            return Self::Withdrawn { can_get_votes };
-        }
-
-        match (&verdict.outcome, reason) {
-            (VerdictOutcome::Dissent | VerdictOutcome::Equivocation, _) => Self::Dispute,
-            _ if verdict.is_withdrawal_disputed => Self::Dispute,
-            _ if verdict.is_withdrawn() => Self::PartlyWithdrawn,
-            _ if has_refusal(Reason::ChildAbsent) => Self::DeletedImage,
-            (VerdictOutcome::Short, _) | (_, Some(Reason::TagVersion)) => {
-                let mut unverified = evidence.rejections.iter().map(|rejection| rejection.reason);
-                unverified
-                    .find(|reason| depends_on_trusted_root(*reason))
-                    .map_or(Self::TooFewVotes(rejection), Self::UntrustedVotes)
-            }
-            (_, Some(Reason::TagFeed | Reason::TagPrerelease)) => Self::WrongTag,
-            _ => Self::Other,
-        }
-    }
-}
-
-fn depends_on_trusted_root(reason: Reason) -> bool {
-    matches!(
-        reason,
-        Reason::CertificateUntrusted
-            | Reason::CertificateSct
-            | Reason::LogUnknown
-            | Reason::LogTime
-            | Reason::TimestampInvalid
-    )
 }
 
 impl Alarm<'_> {

@@ -5,11 +5,13 @@ mod remedies;
 
 use std::collections::BTreeMap;
 
-use quorate_types::oci::Tag;
+use jiff::SignedDuration;
+use quorate_types::oci::{Digest, Tag};
 
 use super::sample_changes::WITH_PROVENANCES;
 use super::samples::{SampleImage, sample_policy, sample_time};
 use super::vectors::{SamplePlatformImage, sample_commit};
+use crate::attestation::Attestation;
 use crate::policy::alarms::{
     CheckedRepository, CheckedTag, find_excuses, find_highest_old_version, find_voted_spelling,
 };
@@ -329,6 +331,23 @@ fn a_builder_that_gets_the_first_release_refused_moves_no_limit() {
         let lines = format!("{withdrawn}\n{WITH_PROVENANCES}");
         assert_eq!(list_alarms_with(&lines, &images, &[], with_provenance), "1.0.0 1.2.1", "{first}");
     }
+}
+
+#[test]
+fn a_new_vote_for_an_expired_release_moves_no_limit() {
+    let expire_first_release = |mut image: SampleImage| {
+        let expired = sample_time() - SignedDuration::from_hours(48);
+        for vote in &mut image.evidence.attestations {
+            let statement = vote.statement().clone();
+            if statement.build.sequence == 2 && statement.build.builder == "garnix" {
+                let bundle = Digest::of(b"an expired vote");
+                *vote = Attestation::unsigned(statement, vote.signer().clone(), vec![expired], bundle);
+            }
+        }
+        image
+    };
+    let images = ["first: 1.0.0 = 2 v1.0.0 v1.0.0", "forged: 1.1.0 = 1 v1.1.0", APPROVED];
+    assert_eq!(list_alarms_with("verify_max_age = '1d'", &images, &[], expire_first_release), "1.0.0 1.1.0");
 }
 
 #[test]
