@@ -378,7 +378,7 @@ codes! {
                 cause: "an image from before `quorate`, or a newer release that has a dissent, has lost its votes, or no \
                     longer meets the policy",
                 fix: "leave the tag out with `--tag`, or restore or withdraw the newer release; for an image from before \
-                    `quorate`, add `--adopt DIGEST`",
+                    `quorate`, or a tag that was moved by hand, add `--adopt DIGEST`",
                 see: "promotion-rules.md#a-tag-names-an-unapproved-image";
             TagFeed = "tag-feed",
                 meaning: "The tag does not accept releases with this target, git ref or version.",
@@ -413,7 +413,8 @@ codes! {
             TagVersion = "tag-version",
                 meaning: "The votes do not state the version in the name of the tag.",
                 cause: "another release, votes without a git tag, or another form of git tags",
-                fix: "use the release of that version, or set `git_tags` in the policy",
+                fix: "use the release of that version, or set `git_tags` in the policy. A tag with a suffix, such as \
+                    `1.9.0-zarf-25`, needs a tag rule such as `{version}-zarf-25`",
                 see: "policy.md#versions";
             TagRaced = "tag-raced",
                 meaning: "The tag changed while it was being moved.",
@@ -459,7 +460,9 @@ codes! {
             PlatformUnknown = "platform-unknown",
                 meaning: "No Nix system builds for the platform in the configuration. Supported: Linux on amd64, arm64, \
                     arm/v7, arm/v6, 386, riscv64, ppc64le, s390x and loong64.",
-                fix: "use a platform that Nix builds for, such as `linux/amd64` or `linux/arm64`",
+                fix: "build for a supported platform, and state it by the name that OCI uses: `arm64` for \
+                    `aarch64`, `amd64` for `x86_64`. With Nix, set `arch` of nix2container or `architecture` \
+                    of dockerTools",
                 see: "policy.md#platforms";
             DuplicatePlatform = "duplicate-platform",
                 meaning: "Two sources are for the same platform.",
@@ -900,7 +903,7 @@ codes! {
             Short = "short",
                 meaning: "The release is refused, because a platform has fewer votes than the quorum.",
                 cause: "builders have not voted yet, or their votes are rejected or deleted",
-                fix: "run the `quorate attest` commands that `verify` prints; `quorate status` shows the next step";
+                fix: "have the missing builders run `quorate attest`, as `promote` prints it; `quorate status` shows the next step";
             Dissent = "dissent",
                 meaning: "A builder got another result, or signed a rejection. More votes do not approve the release.",
                 cause: "the build is not reproducible, or a builder is compromised",
