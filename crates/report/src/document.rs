@@ -216,7 +216,11 @@ fn describe_build(verdict: &Verdict) -> Vec<String> {
 }
 
 fn build_vote_table(verdict: &Verdict) -> ReportTable {
-    let Some(first) = verdict.platforms.first() else { return ReportTable::default() };
+    // Without an image, no vote was read. A table would show them all as missing.
+    let has_content = |row: &&PlatformRow| {
+        row.digest.is_some() || row.cells.iter().any(|cell| cell.status != VoteStatus::Missing)
+    };
+    let Some(first) = verdict.platforms.iter().find(has_content) else { return ReportTable::default() };
 
     let builder = |cell: &BuilderCell| TableCell {
         detail: Some(cell.operator.clone()),

@@ -158,7 +158,10 @@ impl DecisionInput<'_> {
         // The named release decides. The quorum of another commit does not help it (invariants 32 and 33).
         let selector = ReleaseSelector::new(rule, candidate, &releases, expected, hints);
         let Selection { release, also_named, refusal, awaited } = selector.select_release(extra.group);
-        refusals.extend(refusal);
+        // Without an image for the request, no vote was counted, so the votes say nothing about the tag.
+        if refusals.is_empty() || !requested_images.is_empty() {
+            refusals.extend(refusal);
+        }
 
         // Only a met quorum creates an `Approval`, and any refusal discards it (invariant 7).
         let judged = release.as_ref().and_then(|release| commits.get_key_value(&release.group));

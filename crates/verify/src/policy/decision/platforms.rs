@@ -82,7 +82,8 @@ impl<'a> PlatformRules<'a> {
             }
         }
 
-        for platform in self.expected.platforms.difference(&self.present_platforms) {
+        let absent = self.expected.platforms.difference(&self.present_platforms);
+        for platform in absent.filter(|_| self.scope != VerdictScope::Unreadable) {
             let detail = format!("the image does not have the requested platform {platform}");
             refusals.push(new_refusal(Reason::PlatformMissing, detail));
         }
