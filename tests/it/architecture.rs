@@ -19,6 +19,7 @@ const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
     ("crates/verify/src/monitor", &["crate::anchor"]),
     ("crates/cluster", &["quorate_verify::attestation"]),
     ("crates/diagnosis/src/history.rs", &["crate::applied_fixes"]),
+    ("crates/report/src/verdict.rs", &["crate::check_advice"]),
     ("crates/clients/src/http", &["crate::registry", "crate::sigstore"]),
     ("crates/clients/src/registry", &["crate::sigstore"]),
     ("crates/clients/src/registry/host.rs", &["super::presence"]),

@@ -2,11 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use quorate_types::error::Error;
 use quorate_types::reason::{Reason, VerdictNoteCode};
 use quorate_verify::policy::{BuilderCell, Verdict, VerdictOutcome, VoteStatus};
 
 use crate::missing_votes::{lacks_active_builders, lacks_required_platform};
-use crate::verdict::{has_vote_from_future, is_only_about_nar_hashes, refusal_reason_and_hint};
+use crate::split::advise_on_unread_images;
+use crate::verdict::{
+    VerifiedImage, has_vote_from_future, is_only_about_nar_hashes, refusal_reason_and_hint,
+    to_error_with_hint,
+};
 
 const DISSENT_ADVICE: &str = "do not use this image until the project's maintainers have found the cause. If a vote is a \
     mistake, they add a waiver (`[[waive]]`), which you get with a new copy of the policy";
@@ -14,8 +19,29 @@ const DO_NOT_USE: &str = "do not use this image unless the project's current pol
 const OTHER_REPOSITORY_ADVICE: &str = "If the project names a further repository for votes, or you use a mirror that lacks \
     them, add `--votes-from REPOSITORY`";
 
+impl VerifiedImage {
+    /// The error if the image is not approved, with advice for a reader who cannot vote.
+    #[doc(hidden)]
+    pub fn to_refusal_error(&self) -> Option<Error> {
+        let options = &self.user_options;
+        let hint = advise_image_user(&self.verdict, &self.notes)?;
+        let error =
+            to_error_with_hint(&self.verdict, &self.verdict.repository, &hint)?.with_user_options(options);
+        let (Some(splits), VerdictOutcome::Dissent | VerdictOutcome::Equivocation) =
+            (&self.split, &self.verdict.outcome)
+        else {
+            return Some(error);
+        };
+
+        Some(match advise_on_unread_images(splits, &self.verdict, options) {
+            Some(advice) => error.hint(format!("{hint}. {advice}")),
+            None => error.hint(hint),
+        })
+    }
+}
+
 /// What the user of a refused image can do; `None` if the image is approved. `notes` are the limits of the check.
-pub(crate) fn advise_image_user(verdict: &Verdict, notes: &[VerdictNoteCode]) -> Option<String> {
+fn advise_image_user(verdict: &Verdict, notes: &[VerdictNoteCode]) -> Option<String> {
     let (_, for_maintainers) = refusal_reason_and_hint(verdict)?;
     let reason = verdict.refusals.first().map(|refusal| refusal.reason);
     let lacks_platform = verdict.platforms.iter().any(|row| lacks_required_platform(verdict, row));

@@ -14,12 +14,11 @@ use quorate_verify::policy::{
     BuilderCell, Candidate, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus,
 };
 
-use crate::check_advice::advise_image_user;
 use crate::missing_votes::{
     MissingVotesText, find_missing_votes, has_vote_to_fix, lacks_active_builders, lacks_required_platform,
 };
 use crate::printed_command::{KEY_PLACEHOLDER, PrintedCommand, UserOptions};
-use crate::split::{PlatformDifferences, advise_on_unread_images};
+use crate::split::PlatformDifferences;
 use crate::style::{ReportHeadline, ResultTone, join_with_conjunction};
 
 /// The media type of `verify`'s JSON document.
@@ -77,25 +76,6 @@ impl VerifiedImage {
             release,
             user_options: UserOptions::default(),
         }
-    }
-
-    /// The error if the image is not approved, with advice for a reader who cannot vote.
-    #[doc(hidden)]
-    pub fn to_refusal_error(&self) -> Option<Error> {
-        let options = &self.user_options;
-        let hint = advise_image_user(&self.verdict, &self.notes)?;
-        let error =
-            to_error_with_hint(&self.verdict, &self.verdict.repository, &hint)?.with_user_options(options);
-        let (Some(splits), VerdictOutcome::Dissent | VerdictOutcome::Equivocation) =
-            (&self.split, &self.verdict.outcome)
-        else {
-            return Some(error);
-        };
-
-        Some(match advise_on_unread_images(splits, &self.verdict, options) {
-            Some(advice) => error.hint(format!("{hint}. {advice}")),
-            None => error.hint(hint),
-        })
     }
 }
 
@@ -188,7 +168,7 @@ pub fn to_refusal_error_at(verdict: &Verdict, source: &Repository) -> Option<Err
 }
 
 /// The error of a release that is not approved. The changes of the policy and the next command follow `hint`.
-fn to_error_with_hint(verdict: &Verdict, source: &Repository, hint: &str) -> Option<Error> {
+pub(crate) fn to_error_with_hint(verdict: &Verdict, source: &Repository, hint: &str) -> Option<Error> {
     let (what, _) = refusal_reason_and_hint(verdict)?;
     let message = match (&verdict.outcome, describe_refusal_cause(verdict)) {
         (VerdictOutcome::Short, _) => describe_missing_votes(verdict),
