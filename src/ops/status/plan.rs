@@ -2,7 +2,7 @@
 //! writes a tag.
 
 use quorate_report::printed_command::PrintedCommand;
-use quorate_report::promote::{PromoteReport, PromotionOutcome, TagAction, TagReport};
+use quorate_report::promote::{PromoteReport, PromotionOutcome, TagReport};
 use quorate_report::status::{PlannedTag, Promotion};
 use quorate_types::error::Error;
 use quorate_types::reason::Reason;
@@ -100,14 +100,7 @@ impl StatusRun<'_> {
             let adopt = unverified.iter().filter_map(|tag| tag.before).collect();
             let command = self.try_command(&PromoteArguments { adopt, ..arguments.clone() }).await;
 
-            // `promote` writes version tags first. So it has not moved the tag to a version that lacks its own tag.
-            let has_version_tag =
-                promotion.tags.iter().any(|tag| tag.is_immutable && tag.action == TagAction::Unchanged);
-            let was_moved_by_hand = |tag: &&TagReport| {
-                !tag.named_former_release()
-                    || has_version_tag && tag.before_version.is_some() && !tag.named_higher_version()
-            };
-            if unverified.iter().all(was_moved_by_hand) {
+            if report.were_blocking_tags_moved_by_hand() {
                 promotion.command = command;
             } else {
                 promotion.rollback_command = command;

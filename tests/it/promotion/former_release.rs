@@ -24,7 +24,7 @@ fn a_tag_leaves_an_older_release_but_not_a_newer_one() {
         release
     });
 
-    let refused = promote(&env, &fix, &[]).exits(1).notes("to get 1.5.0 approved again").notes("--tag 1.4.3");
+    let refused = promote(&env, &fix, &[]).exits(1).notes("to get 1.5.0 approved").notes("--tag 1.4.3");
     assert_eq!(tag_result(&refused.json(), "latest")["reason"], "tag-unverified");
     assert!(!refused.stderr.contains("--adopt"), "{}", refused.stderr);
     promote(&env, &fix, &["--tag", "1.4.3"]).exits(0);
@@ -49,7 +49,7 @@ fn a_version_tag_shows_a_newer_release_whose_votes_are_lost() {
 
         let fix = voted_build(&env, "refs/tags/v1.4.3", "20");
         let image = format!("{}@{}", env.repository(), lost.digest);
-        let refused = promote(&env, &fix, &[]).exits(1).notes("to get 2.0.0 approved again").notes(&image);
+        let refused = promote(&env, &fix, &[]).exits(1).notes("to get 2.0.0 approved").notes(&image);
         assert!(!refused.stderr.contains("--adopt"), "{}", refused.stderr);
         assert_eq!(env.tag_digest("latest"), Some(lost.digest));
 

@@ -7,7 +7,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::policy::plan::CurrentTag;
 use quorate_verify::policy::plan::former_release::suggest_repair;
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
-use quorate_verify::policy::{Verdict, VoteStatus};
+use quorate_verify::policy::{TagKind, Verdict, VoteStatus};
 
 use super::{PromoteReport, TagAction, TagReport};
 use crate::printed_command::PrintedCommand;
@@ -72,6 +72,7 @@ impl PromoteReport {
     /// A note for each former release that a tag has left.
     pub(super) fn describe_left_releases(&self) -> BTreeSet<String> {
         let moved = self.tags.iter().filter(|tag| tag.action == TagAction::Moved || tag.after != tag.before);
+        let moved = moved.filter(|tag| tag.allowed != Some("adopt") || !self.was_moved_by_hand(tag));
 
         let mut notes = BTreeSet::new();
         for image in moved.filter_map(|tag| tag.unapproved_before.as_ref()) {
@@ -86,6 +87,28 @@ impl PromoteReport {
         notes
     }
 
+    /// Whether no release job has moved the tags that cannot leave their unapproved images. The remedy is `--adopt` then,
+    /// in `promote` and in `status`. Otherwise, such an image may be a newer release that has lost its approval.
+    #[doc(hidden)]
+    pub fn were_blocking_tags_moved_by_hand(&self) -> bool {
+        let mut blocked = self.tags.iter().filter(|tag| tag.is_blocked_by_unapproved_image());
+        blocked.all(|tag| self.was_moved_by_hand(tag))
+    }
+
+    /// `promote` writes version tags first. So it has not moved the tag to a version that lacks its own tag.
+    fn was_moved_by_hand(&self, tag: &TagReport) -> bool {
+        !tag.named_former_release()
+            || self.has_version_tag() && tag.before_version.is_some() && !tag.named_higher_version()
+    }
+
+    /// Whether the promoted release had its version tag before this run.
+    fn has_version_tag(&self) -> bool {
+        let kind = |tag: &TagReport| self.verdict.approval()?.permitted_tag_kind(&tag.tag);
+        self.tags
+            .iter()
+            .any(|tag| tag.action == TagAction::Unchanged && kind(tag) == Some(TagKind::Immutable))
+    }
+
     /// The next step if tags cannot leave unapproved images.
     pub fn advise_on_unapproved_images(&self) -> String {
         let blocked = self.tags.iter().filter(|tag| tag.is_blocked_by_unapproved_image());
@@ -93,7 +116,7 @@ impl PromoteReport {
             blocked.filter_map(|tag| tag.unapproved_before.as_ref()).collect();
 
         // `--adopt` would move the tag back from a newer release.
-        for image in &images {
+        for image in images.iter().filter(|_| !self.were_blocking_tags_moved_by_hand()) {
             if let Some(name) = &image.release_name {
                 return self.advise_on_newer_release(name, image);
             }
@@ -113,20 +136,29 @@ impl PromoteReport {
     fn advise_on_newer_release(&self, name: &str, image: &UnapprovedImage) -> String {
         let withdraw =
             PrintedCommand::new("policy withdraw", self.verdict.repository.at_digest(image.digest));
-        let advice = format!(
-            "to get {name} approved again, {}. To give it up, add the output of `{}` to the policy",
+        let mut advice = format!(
+            "to get {name} approved, {}. To give it up, add the output of `{}` to the policy",
             image.repair.as_deref().unwrap_or(VOTE_AGAIN),
             self.vote_commands.user_options.format(withdraw)
         );
 
-        let free_tags: Vec<&str> =
-            self.tags.iter().filter(|tag| tag.refusal.is_none()).map(|tag| tag.tag.as_str()).collect();
-        if free_tags.is_empty() {
+        let free_tags: Vec<&TagReport> = self.tags.iter().filter(|tag| tag.refusal.is_none()).collect();
+        let mut separator = ". ";
+        if free_tags.iter().any(|tag| tag.action != TagAction::Unchanged) {
+            let tags = free_tags.iter().map(|tag| tag.tag.as_str()).collect::<Vec<_>>().join(",");
+            advice = format!(
+                "{advice}. To release now, and leave the tags of {name} where they are, use:\n--tag {tags}"
+            );
+            separator = "\n";
+        }
+
+        // A new fix of an older line is no place to return to from a tagged version.
+        if image.has_higher_version_tag && !self.has_version_tag() {
             return advice;
         }
         format!(
-            "{advice}. To release now, and leave the tags of {name} where they are, use:\n--tag {}",
-            free_tags.join(",")
+            "{advice}{separator}If {name} is no release, and the tag was moved by hand, add this option:\n--adopt {}",
+            self.format_adopt_value()
         )
     }
 
@@ -148,8 +180,7 @@ impl TagReport {
     }
 
     /// Whether the tag named an unapproved image that also has the tag of a higher version.
-    #[doc(hidden)]
-    pub fn named_higher_version(&self) -> bool {
+    fn named_higher_version(&self) -> bool {
         self.unapproved_before.as_ref().is_some_and(|image| image.has_higher_version_tag)
     }
 

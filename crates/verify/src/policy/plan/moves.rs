@@ -278,7 +278,7 @@ pub fn plan_tag_move(
                 Err(_) if allowances.rollback => Ok(TagMove::Rollback),
                 // The tag can neither move back, nor stay on an image that `verify` refuses.
                 Err((_, detail)) if matches!(current, CurrentTagTarget::Former { .. }) => {
-                    Err((Reason::TagUnverified, format!("{detail}; the newer release is no longer approved")))
+                    Err((Reason::TagUnverified, format!("{detail}; the newer release is not approved")))
                 }
                 Err(refusal) => Err(refusal),
             }
