@@ -20,6 +20,7 @@ mod nar_hash;
 mod new_policy_hint;
 mod node;
 mod option_files;
+mod outdated_policy;
 mod output;
 mod pack;
 mod policy;

@@ -13,7 +13,9 @@ use quorate_clients::registry::Access;
 use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_report::printed_command::KEY_PLACEHOLDER;
 use quorate_report::promote::{self as report, PromoteReport, PromotionOutcome};
+use quorate_report::waivers::add_waivers_to_hint;
 use quorate_system::ci::git;
+use quorate_system::clock;
 use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
@@ -129,6 +131,7 @@ impl CliCommand for PromoteArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.approval.rules.read_given_or_local_policy(session)?;
+        let later_policy = self.approval.rules.warn_of_outdated_policy(session).await;
         let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
 
         let access = if self.dry_run { Access::Pull } else { Access::Push };
@@ -177,6 +180,7 @@ impl CliCommand for PromoteArgs {
             journal: self.journal.clone(),
             untag,
             dry_run: self.dry_run,
+            later_policy: later_policy.as_ref(),
             user_options: session.typed.to_user_options(),
             interrupt: &session.interrupt,
         };
@@ -226,7 +230,9 @@ fn to_command_output(report: PromoteReport, policy: &Policy) -> CommandOutput {
             return CommandOutput::success(report).with_notes(notes);
         }
         PromotionOutcome::Undecided => report.unfinished.clone(),
-        PromotionOutcome::Refused => Some(report.to_refusal_error(policy)),
+        PromotionOutcome::Refused => {
+            Some(add_waivers_to_hint(report.to_refusal_error(policy), &report.verdict, clock::now()))
+        }
     };
     CommandOutput::new(report, error)
 }

@@ -73,6 +73,7 @@ impl CliCommand for StatusArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.rules.read_given_or_local_policy(session)?;
+        self.rules.warn_of_outdated_policy(session).await;
         let new_policy = self.new_policy.as_deref().map(|path| session.read_policy(path)).transpose()?;
         let policies: Vec<&Policy> = std::iter::once(&policy).chain(&new_policy).collect();
         let repositories = self.select_repositories(&policies, session)?;
@@ -222,10 +223,12 @@ impl StatusArgs {
         ))
     }
 
-    /// `verify` takes no policy from the current folder, so the printed commands name it.
+    /// `verify` takes no policy from the current folder, so the printed commands name it, unless it is outdated.
     fn to_user_options(&self, session: &CommandSession) -> UserOptions {
         let typed = session.typed.to_user_options();
-        match files::find_default_policy().filter(|_| self.rules.policy.is_none()) {
+        match files::find_default_policy()
+            .filter(|_| self.rules.policy.is_none() && !session.typed.is_local_policy_replaced())
+        {
             Some(policy) => typed.with_derived_option("--policy", format_path(&policy)),
             None => typed,
         }

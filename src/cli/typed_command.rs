@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::fmt::Display;
 use std::path::Path;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 
 use clap::CommandFactory as _;
 use quorate_report::printed_command::{CommandOption, UserOptions};
@@ -41,13 +41,28 @@ const SHARED_SWITCH: &str = "--offline";
 pub(super) struct TypedCommand {
     /// Empty if an argument is not UTF-8.
     words: Vec<String>,
+    /// The path of the current policy, if the policy in the current folder is outdated.
+    current_policy: OnceLock<String>,
 }
 
 impl TypedCommand {
     pub(super) fn new(arguments: &[OsString]) -> Self {
         let words: Option<Vec<String>> =
             arguments.iter().skip(1).map(|word| word.to_str().map(str::to_owned)).collect();
-        Self { words: words.unwrap_or_default() }
+        Self::from_words(words.unwrap_or_default())
+    }
+
+    fn from_words(words: Vec<String>) -> Self {
+        Self { words, current_policy: OnceLock::new() }
+    }
+
+    /// From now on, printed checks name this policy instead of the policy in the current folder.
+    pub(super) fn replace_local_policy(&self, path: String) {
+        let _ = self.current_policy.set(path);
+    }
+
+    pub(super) fn is_local_policy_replaced(&self) -> bool {
+        self.current_policy.get().is_some()
     }
 
     /// The options that each printed command gets, if it accepts them.
@@ -70,7 +85,8 @@ impl TypedCommand {
         // A check takes no policy from the current folder, as the running command has.
         let has_policy = is_variable_set("QUORATE_POLICY") || !self.list_values(&["--policy"]).is_empty();
         if !has_policy && let Some(policy) = files::find_default_policy() {
-            options = options.with_option_for_checks("--policy", format_path(&policy));
+            let policy = self.current_policy.get().cloned().unwrap_or_else(|| format_path(&policy));
+            options = options.with_option_for_checks("--policy", policy);
         }
 
         for name in ["--cluster", "--votes"] {
@@ -129,14 +145,14 @@ impl TypedCommand {
                 kept.push(word.clone());
             }
         }
-        Self { words: kept }
+        Self::from_words(kept)
     }
 
     /// This command with a further argument before the typed argument `next`.
     pub(super) fn with_argument_before(&self, next: &str, argument: &str) -> Option<Self> {
         let mut words = self.words.clone();
         words.insert(words.iter().position(|word| word == next)?, argument.to_owned());
-        Some(Self { words })
+        Some(Self::from_words(words))
     }
 
     /// This command for another image, with further options.
@@ -149,7 +165,7 @@ impl TypedCommand {
         let is_image = |word: &str| parse_image_name::<Reference>(word).is_ok_and(|image| image == *typed);
         let words =
             self.words.iter().map(|word| if is_image(word) { other.to_string() } else { word.clone() });
-        Self { words: words.collect() }.with_options(options)
+        Self::from_words(words.collect()).with_options(options)
     }
 }
 

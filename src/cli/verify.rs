@@ -9,8 +9,9 @@ use quorate_clients::registry::{Access, Registry};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::verdict as report;
 use quorate_report::verify::VerifyReport;
-use quorate_system::files;
+use quorate_report::waivers::add_waivers_to_hint;
 use quorate_system::files::BundleFiles;
+use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Reference, Repository};
@@ -146,6 +147,10 @@ impl CliCommand for VerifyArgs {
                     if matches!(source, VerifySource::Registry) && is_refused_as_platform_image(verified) =>
                 {
                     Some(add_parent_index_hint(error, &registry, &verified.verdict).await)
+                }
+                // The maintainers run `--explain-dissent`. Other readers cannot change the policy.
+                Some(error) if self.explain_dissent => {
+                    Some(add_waivers_to_hint(error, &verified.verdict, clock::now()))
                 }
                 error => error,
             },

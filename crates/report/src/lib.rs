@@ -51,6 +51,7 @@ pub mod transaction;
 pub mod verdict;
 pub mod verify;
 pub mod vote_command;
+pub mod waivers;
 pub mod webhook;
 
 use quorate_types::error::Error;

@@ -88,7 +88,8 @@ impl VoteCommands<'_> {
         let (Some(system), Some(digest)) = (row.system, row.digest) else { return Vec::new() };
 
         let is_due = |cell: &&BuilderCell| {
-            cell.status == VoteStatus::Missing || cell.reason == Some(Reason::VersionMissing)
+            matches!(cell.status, VoteStatus::Missing | VoteStatus::Waived)
+                || cell.reason == Some(Reason::VersionMissing)
         };
         let due = row.cells.iter().filter(|cell| cell.can_vote_now()).filter(is_due);
 

@@ -1,5 +1,6 @@
 //! `quorate attest`.
 
+mod edited_policy;
 mod hints;
 
 use std::path::{Path, PathBuf};
@@ -176,7 +177,10 @@ impl CliCommand for AttestArgs {
             let policy = self.read_policy_or_warn(session);
             match Box::pin(self.sign_votes(&registry, vote_repository, policy.as_ref(), session)).await {
                 Ok(reports) => reports,
-                Err(error) => return Err(self.add_working_command(error, policy.as_ref(), session).await),
+                Err(error) => {
+                    let error = self.advise_on_edited_policy(error, session).await;
+                    return Err(self.add_working_command(error, policy.as_ref(), session).await);
+                }
             }
         };
 

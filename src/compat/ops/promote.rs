@@ -84,6 +84,7 @@ impl<'a> From<&'a Request<'a>> for PromoteRequest<'a> {
             journal: request.journal.clone(),
             untag: request.untag.clone(),
             dry_run: request.dry_run,
+            later_policy: None,
             user_options: UserOptions::default(),
             interrupt: request.interrupt,
         }

@@ -221,6 +221,9 @@ impl<'a> VoteInputs<'a> {
     ) -> Option<String> {
         let finder = VoteRefFinder { commit, git_tags: &self.release.git_tags, warn };
         let git_ref = found.map(|name| finder.expand_ref(name));
+        if let Some(candidate) = &self.release.candidate_tag {
+            finder.warn_of_other_candidate(candidate, self.stated.may_infer).await;
+        }
         if !self.stated.may_infer {
             return git_ref;
         }

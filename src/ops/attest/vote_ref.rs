@@ -4,8 +4,14 @@ use quorate_system::ci::git;
 use quorate_types::oci::Tag;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::decision::promotion::parse_commit_in_candidate_tag;
 use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
 use quorate_verify::policy::model::version::{GitTagTemplate, list_versions_in_candidate_tag};
+
+/// The length of a short hash of git.
+const MIN_HASH_DIGITS: usize = 7;
+/// The fewest digits by which git abbreviates a hash on request.
+const MIN_OWN_HASH_DIGITS: usize = 4;
 
 /// Finds and checks the git ref of a vote for one commit.
 pub(super) struct VoteRefFinder<'a> {
@@ -66,6 +72,56 @@ impl VoteRefFinder<'_> {
                 self.commit
             ));
         }
+    }
+
+    /// Warns if the tag of the candidate names another commit. `promote` would not count the vote for this candidate.
+    pub(super) async fn warn_of_other_candidate(&self, candidate: &Tag, may_use_git: bool) {
+        let mut words = candidate.as_str().split(['-', '_', '.']);
+        if words.any(|word| word.len() >= MIN_OWN_HASH_DIGITS && self.commit.as_str().starts_with(word)) {
+            return;
+        }
+
+        let in_checkout = if may_use_git { self.find_commit_of_candidate(candidate).await } else { None };
+        let named = match in_checkout {
+            Some(commit) if commit == *self.commit => return,
+            Some(commit) => commit.to_string(),
+            None => match parse_commit_in_candidate_tag(candidate) {
+                Some(hash) => hash.to_owned(),
+                None => return,
+            },
+        };
+        self.warn(&format!(
+            "the tag `{candidate}` names the commit {named}, but the vote is for {}. To vote for the commit of this \
+             candidate, check out {named}, and build and attest again",
+            self.commit
+        ));
+    }
+
+    /// The commit that the checkout has for the hash or the version in the tag of a candidate.
+    async fn find_commit_of_candidate(&self, candidate: &Tag) -> Option<CommitHash> {
+        let words = candidate.as_str().split(['-', '_', '.']);
+        for word in words
+            .filter(|word| word.len() >= MIN_HASH_DIGITS && word.bytes().all(|byte| byte.is_ascii_hexdigit()))
+        {
+            if let Some(commit) = git::find_commit_by_hash(word).await {
+                return Some(commit);
+            }
+        }
+
+        let versions = list_versions_in_candidate_tag(candidate);
+        if versions.is_empty() {
+            return None;
+        }
+        if self.find_tag_of_candidate(candidate).await.is_some() {
+            return Some(self.commit.clone());
+        }
+
+        let tags: Vec<String> =
+            git::list_git_tags().await.iter().map(|name| format!("refs/tags/{name}")).collect();
+        let git_tag = versions.iter().find_map(|version| {
+            tags.iter().find(|tag| self.git_tags.parse_version(tag).as_ref() == Some(version))
+        })?;
+        git::find_commit_of_ref(git_tag).await
     }
 
     async fn list_version_tags(&self) -> Vec<String> {

@@ -17,6 +17,7 @@ use quorate_verify::policy::{Approval, TagKind};
 use super::blocked_image::RegistryBlock;
 use super::newer_release::{NewerRelease, RepositoryTagList};
 use super::{ApprovedImage, PromotionRun};
+use crate::judge::image_parts::GatheredImage;
 use crate::judge::log_check::RegistryLogSource;
 use crate::judge::tagged_release::{PositionVotes, ReleasePosition, TagReader};
 use crate::judge::version_tags::fetch_tag_digests;
@@ -324,6 +325,10 @@ fn find_unreadable_immutable_tag<'a>(
 }
 
 impl ApprovedImage {
+    pub(super) fn new(approval: &Approval, GatheredImage { candidate, evidence, .. }: GatheredImage) -> Self {
+        Self { approval: approval.clone(), candidate, evidence }
+    }
+
     pub(super) fn manifest(&self) -> RawManifest {
         let Self { candidate, .. } = self;
         let bytes = candidate.bytes().to_vec();

@@ -16,7 +16,7 @@ use quorate_system::files::journal::Journal;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag, TagOrDigest};
 use quorate_verify::attestation::CommitHash;
-use quorate_verify::policy::{ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, decide};
+use quorate_verify::policy::{ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use quorate_verify::unread_votes::{is_valid_without_unread_votes, lacks_votes};
 use serde_json::json;
 
@@ -32,7 +32,6 @@ use crate::ops::promote::copy;
 /// An approved release, with the report so far.
 pub(super) struct JudgedRelease {
     pub(super) image: Arc<ApprovedImage>,
-    pub(super) evidence: ImageEvidence,
     pub(super) report: PromoteReport,
 }
 
@@ -88,9 +87,8 @@ impl PromotionRun<'_> {
                 Either::Left((judgement, presence)) => (judgement?, Either::Left(presence)),
                 Either::Right((present, judgement)) => (judgement.await?, Either::Right(ready(present))),
             };
-        if judgement.judged.verdict.approval().is_none() {
-            return Ok((judgement, None));
-        }
+        let Some(approval) = judgement.judged.verdict.approval() else { return Ok((judgement, None)) };
+        Box::pin(self.check_plan_before_copy(approval, &judgement.judged.gathered)).await?;
 
         journal.append_step("copying", json!({ "from": self.request.image.repository.to_string() }))?;
         Box::pin(self.copy_with_attachments(&mut judgement, &presence.await?)).await?;
@@ -173,8 +171,8 @@ impl PromotionRun<'_> {
         let Some(approval) = report.verdict.approval().cloned() else {
             return Err(PromotionEarlyEnd::Reported(Box::new(report)));
         };
-        let image = Arc::new(ApprovedImage { approval, candidate: gathered.candidate });
-        Ok(JudgedRelease { image, evidence: gathered.evidence, report })
+        let image = Arc::new(ApprovedImage::new(&approval, gathered));
+        Ok(JudgedRelease { image, report })
     }
 
     /// If the source has lost votes, an earlier copy at the destination may still have them.
@@ -241,6 +239,12 @@ impl PromotionRun<'_> {
         let commit = Some(commit.clone());
         let purpose = VerdictPurpose::Promote(tags);
         let expected = ReleaseExpectations { commit, purpose, ..self.expected.clone() };
-        decide(self.context.policy, &release.image.candidate, &release.evidence, clock::now(), &expected)
+        decide(
+            self.context.policy,
+            &release.image.candidate,
+            &release.image.evidence,
+            clock::now(),
+            &expected,
+        )
     }
 }

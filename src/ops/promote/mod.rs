@@ -9,6 +9,7 @@
 //! | `other_versions` | notes about further versions with the same images |
 //! | `current_tags`, `newer_release` | the reads that the planner asks for: the images under the tags, and newer releases |
 //! | `blocked_image` | an image under a tag that the registry refuses to serve |
+//! | `later_policy` | the objections of the default branch, if the policy is outdated |
 //! | `steps` | the steps after the verdict, and the state that they pass on |
 //! | `tag_write` | the state of one tag, from its planned step to its report |
 //! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
@@ -22,6 +23,7 @@ mod blocked_image;
 mod copy;
 mod current_tags;
 mod judge;
+mod later_policy;
 mod newer_release;
 mod other_versions;
 mod preview;
@@ -34,6 +36,7 @@ mod untag;
 mod wait;
 
 pub(crate) use advice::PromotionAdvisor;
+pub(crate) use later_policy::LaterPolicy;
 pub(crate) use preview::{PromoteArguments, preview_promotion};
 use quorate_clients::registry::{RawManifest, Registry};
 use quorate_report::promote::PromoteReport;
@@ -43,7 +46,9 @@ use quorate_types::oci::Tag;
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::plan::ceilings::TagCeilings;
-use quorate_verify::policy::{Approval, Candidate, Policy, ReleaseExpectations, TagKind, VerdictPurpose};
+use quorate_verify::policy::{
+    Approval, Candidate, ImageEvidence, Policy, ReleaseExpectations, TagKind, VerdictPurpose,
+};
 pub(crate) use request::PromoteRequest;
 use serde_json::json;
 
@@ -69,6 +74,7 @@ struct PromotionRun<'a> {
 struct ApprovedImage {
     approval: Approval,
     candidate: Candidate,
+    evidence: ImageEvidence,
 }
 
 /// Why a promotion ends before its last step.

@@ -152,7 +152,7 @@ impl PromotionRun<'_> {
         let hints = CommitHints { only_versions, ..CommitHints::default() };
         let verdict = self.context.clone().with_commit_hints(&hints).decide(&gathered, &expected);
         if let Some(approval) = verdict.approval().filter(|newer| newer.is_newer_than(promoted, tag)) {
-            let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate: gathered.candidate });
+            let image = Arc::new(ApprovedImage::new(approval, gathered));
             return Ok(NewerRelease { tag: found_by, image, checked });
         }
 

@@ -74,6 +74,7 @@ impl PromoteArguments {
             journal: None,
             untag: Vec::new(),
             dry_run: true,
+            later_policy: None,
             user_options: UserOptions::default(),
             interrupt,
         }

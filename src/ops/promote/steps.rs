@@ -9,7 +9,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Tag};
 use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
 use quorate_verify::policy::plan::newest_release::SearchRequest;
-use quorate_verify::policy::{Refusal, TagSearchScope};
+use quorate_verify::policy::{Approval, Refusal, TagSearchScope};
 use serde_json::{Value, json};
 
 use super::current_tags::PlannedTags;
@@ -19,6 +19,7 @@ use super::tag_write::TagWrite;
 use super::tag_writes::{TagWriteOutcome, TagWriter};
 use super::untag::remove_candidate_tags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
+use crate::judge::image_parts::GatheredImage;
 use crate::ops::anchor::ensure_release_logged;
 use crate::ops::record::sign_and_attach_record;
 use crate::ops::withdraw::find_version_tags_of_images;
@@ -106,12 +107,37 @@ impl PromotionState {
 }
 
 impl PromotionRun<'_> {
+    /// The copy of `--to` is the first write, and usually precedes the plan. Under an outdated policy, the tags are planned
+    /// before it too.
+    pub(super) async fn check_plan_before_copy(
+        &self,
+        approval: &Approval,
+        gathered: &GatheredImage,
+    ) -> Result<(), Error> {
+        if self.request.later_policy.is_none() {
+            return Ok(());
+        }
+
+        let (candidate, evidence) = (gathered.candidate.clone(), gathered.evidence.clone());
+        let image = Arc::new(ApprovedImage { approval: approval.clone(), candidate, evidence });
+        // Many registries deny reads of a repository before its first copy. The plan after the copy is checked in any case.
+        let Ok(tags) = self.read_and_plan_tags(&image, None).await else { return Ok(()) };
+        self.check_plan(&TagWritePlan::new(&image, tags))
+    }
+
+    /// A refused plan writes nothing, so it keeps its own reason.
+    fn check_plan(&self, plan: &TagWritePlan) -> Result<(), Error> {
+        if plan.is_refused { Ok(()) } else { self.check_with_later_policy(&plan.writes) }
+    }
+
     /// Signs the record, and ensures that the release logs contain the release. Both precede any tag move.
     pub(super) async fn record_release(
         &self,
         PlannedPromotion(mut state): PlannedPromotion,
         journal: &mut Journal,
     ) -> Result<RecordedPromotion, PromotionEarlyEnd> {
+        self.check_plan(&state.plan)?;
+
         let recorded = async {
             let promoted = state.release.image.clone();
             state.release.report.record = Box::pin(self.sign_record(&promoted, journal)).await?;
@@ -170,7 +196,7 @@ impl PromotionRun<'_> {
         let Some(recording) = self.request.record_signer else { return Ok(None) };
         recording.signing.service.restart_time_limit(self.request.step_timeout);
 
-        let ApprovedImage { approval, candidate } = image;
+        let ApprovedImage { approval, candidate, .. } = image;
         let context = self.step_context();
         let signed = sign_and_attach_record(
             &context,
@@ -238,6 +264,7 @@ impl PromotionRun<'_> {
         if !request.dry_run && !request.allow_rollback {
             let tags = Box::pin(self.read_and_plan_tags(&image, None)).await?;
             *plan = TagWritePlan::new(&image, tags);
+            self.check_plan(plan)?;
         }
         plan.checked_releases.extend(checked);
         Ok(())
@@ -310,6 +337,7 @@ impl PromotionRun<'_> {
         Box::pin(self.sign_record(&newer.image, journal)).await?;
 
         let mut plan = TagWritePlan::new(&newer.image, self.plan_tag_for_newest(&newer.image, tag).await?);
+        self.check_plan(&plan)?;
         let checked = std::slice::from_ref(&newer.checked);
         let result = self.tag_writer(checked).write_due_tags(&mut plan.writes, journal).await;
         self.confirm_writes(&mut plan, result, journal).await?;

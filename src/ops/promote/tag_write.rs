@@ -224,7 +224,7 @@ impl TagWrite {
         };
 
         self.state = TagWriteState::Sent { is_acknowledged: false, seen: ReadBack::NotRead };
-        let ApprovedImage { approval, candidate } = &*self.target;
+        let ApprovedImage { approval, candidate, .. } = &*self.target;
         let write = ReleaseTagWrite {
             release,
             approval,

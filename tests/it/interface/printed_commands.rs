@@ -6,6 +6,8 @@ use std::path::Path;
 
 use quorate_support::{ProgramOutput, TestEnv, build_image, run_git};
 
+use crate::promotion::latest_tag::move_tag_by_hand;
+
 /// A checkout of the git tag `v1.4.2` with its build results. Jobs have pushed `1.4.2-amd64` and `1.4.2-arm64`.
 pub(super) struct NewUser {
     pub(super) env: TestEnv,
@@ -332,4 +334,153 @@ fn a_preview_without_the_rule_of_a_repository_does_not_ask_for_votes() {
 
     env.write("raised.toml", env.policy_text(3));
     env.quorate(&["status", "--new-policy", "raised.toml"]).exits(1).notes("missing votes");
+}
+
+/// A project whose checkout of `v1.4.3` has the policy, with the vote of `ci`.
+fn start_with_committed_policy() -> NewUser {
+    let user = NewUser::start();
+    user.create_policy();
+    user.run("git add quorate.toml *.pub").exits(0);
+    user.build_version("1.4.3");
+    user.run("git checkout -q v1.4.3").exits(0);
+    user.assemble_and_vote("1.4.3", &["ci"]);
+    user
+}
+
+#[track_caller]
+fn assert_clean_status(user: &NewUser, options: &str) {
+    let status = user.run(&format!("quorate status APP -o json {options}")).exits(0);
+    let report = status.json();
+    assert!(report["next"].is_null() && !status.stderr.contains("warning"), "{report}\n{}", status.stderr);
+    assert_eq!(report["repositories"][0]["remedies"], serde_json::json!([]));
+    assert_eq!(user.env.tag_digest("latest"), user.env.tag_digest("git-v1.4.3"));
+}
+
+#[test]
+fn the_hints_lead_from_a_mistaken_dissent_to_a_clean_status() {
+    let user = start_with_committed_policy();
+    user.env.write("app/other", build_image("amd64", "other").docker_archive());
+    user.follow("quorate attest APP:git-v1.4.3 --key ../home.key --result other", "config-differs");
+
+    let promote = "quorate promote APP:git-v1.4.3";
+    let read_waiver = |refusal: &ProgramOutput| {
+        let lines = refusal.stderr.lines().skip_while(|line| *line != "[[waive]]");
+        lines.collect::<Vec<_>>().join("\n")
+    };
+    let waiver = read_waiver(&user.run(promote).exits(1));
+    let explained = read_waiver(&user.run(&user.ask_status().remove(0)).exits(1));
+    assert_eq!(waiver.lines().count(), 4, "{waiver}");
+    assert_eq!(explained.lines().nth(1), waiver.lines().nth(1));
+    user.run(&format!("echo '{waiver}' >> quorate.toml")).exits(0);
+
+    let votes = list_printed_commands(&user.run(promote).exits(1));
+    let [for_waived, for_other] = votes.try_into().unwrap();
+    assert!(for_waived.contains("result-amd64") && for_other.contains("result-arm64"), "{for_waived}");
+
+    let stop = user.run(&for_waived).exits(2).notes("a copy outside the checkout").stderr;
+    let (_, commands) = stop.split_once("also for `promote`:\n").unwrap();
+    user.run(commands).exits(0);
+
+    let with_copy = "--policy ../edited-policy/quorate.toml";
+    user.run(&for_other).exits(0);
+    user.run(&format!("{promote} {with_copy}")).exits(0);
+    assert_clean_status(&user, with_copy);
+}
+
+#[test]
+fn a_vote_for_another_commit_than_the_candidate_gets_a_warning() {
+    let user = start_with_committed_policy();
+    let tagged = run_git(&user.env.path("app"), &["rev-parse", "HEAD"]);
+    let by_hash = format!("git-{}", &tagged[..7]);
+    for candidate in [by_hash.as_str(), "git-abcdef0", "git-v9.9.9", "build-1234567"] {
+        user.run(&format!("quorate assemble APP:{candidate} --from-tags 1.4.3")).exits(0);
+    }
+    let is_warned = |candidate: &str| {
+        let run =
+            user.run(&format!("quorate attest APP:{candidate} --key ../home.key --result result-amd64"));
+        run.exits(0).stderr.contains(&format!("warning: the tag `{candidate}` names the commit"))
+    };
+
+    let candidates = [by_hash.as_str(), "git-v1.4.3", "git-abcdef0", "git-v9.9.9", "build-1234567"];
+    assert_eq!(candidates.map(is_warned), [false, false, true, false, false]);
+
+    user.run("echo '# edited' >> quorate.toml; echo new > other; git add other").exits(0);
+    let attest = "quorate attest APP:git-v1.4.3 --key ../home.key --result result-amd64";
+    user.run(attest).exits(2).notes("needs a candidate of its own");
+    run_git(&user.env.path("app"), &["commit", "-q", "-a", "-m", "policy"]);
+    assert_eq!(candidates.map(is_warned), [true, true, true, false, false]);
+}
+
+#[test]
+fn the_hints_lead_from_a_moved_latest_to_a_clean_status() {
+    let user = start_with_committed_policy();
+    user.assemble_and_vote("1.4.3", &["home"]);
+    user.run("quorate promote APP:git-v1.4.3").exits(0);
+    user.build_version("1.5.0");
+    user.assemble_and_vote("1.5.0", &["ci"]);
+    let adopt = format!("--adopt {}", user.env.tag_digest("git-v1.5.0").unwrap());
+
+    for follows_status in [false, true] {
+        move_tag_by_hand(&user.env, "git-v1.5.0", "latest", "");
+        let promote = "quorate promote APP:1.4.3";
+        let refused = user.run(promote).exits(1);
+        let of_status = user.ask_status().remove(0);
+        assert!(refused.stderr.trim_end().ends_with(&adopt) && of_status.contains(&adopt), "{of_status}");
+
+        let remedy = if follows_status { of_status } else { format!("{promote} {adopt}") };
+        let restored = user.run(&remedy).exits(0);
+        for text in [refused.stdout, refused.stderr, restored.stderr] {
+            assert!(!text.contains("no longer") && !text.contains("withdraw"), "{text}");
+        }
+
+        // Only the candidate is left, which waits for its second vote.
+        let status = user.run("quorate status APP").exits(0);
+        let [wait] = list_printed_commands(&status).try_into().unwrap();
+        assert!(!status.stdout.contains('✗') && wait.contains("--wait"), "{}", status.stdout);
+        assert_eq!(user.env.tag_digest("latest"), user.env.tag_digest("1.4.3"));
+    }
+}
+
+#[test]
+fn promote_and_status_offer_the_same_choice_for_a_tagged_version_without_a_quorum() {
+    let user = start_with_committed_policy();
+    user.assemble_and_vote("1.4.3", &["home"]);
+    user.run("quorate promote APP:git-v1.4.3").exits(0);
+    user.build_version("1.5.0");
+    user.assemble_and_vote("1.5.0", &["ci"]);
+    for tag in ["1.5.0", "latest"] {
+        move_tag_by_hand(&user.env, "git-v1.5.0", tag, "");
+    }
+
+    let adopt = format!("--adopt {}", user.env.tag_digest("1.5.0").unwrap());
+    let refused = user.run("quorate promote APP:1.4.3").exits(1).stderr;
+    for text in [refused, user.run("quorate status APP").exits(0).stdout] {
+        let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(
+            ["missing builders", "moved by hand", &adopt].iter().all(|part| text.contains(part)),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn a_refusal_without_counted_votes_has_one_reason() {
+    let user = start_with_committed_policy();
+    user.assemble_and_vote("1.4.3", &["home"]);
+    user.run("quorate promote APP:git-v1.4.3").exits(0);
+
+    for (request, reason) in [
+        ("1.4.3-amd64", "not-an-index"),
+        ("1.4.3-amd64 --platform amd64", "not-an-index"),
+        ("1.4.3 --platform riscv64", "platform-missing"),
+    ] {
+        let verify = format!("quorate verify APP:{request} --policy quorate.toml");
+        let report = user.run(&format!("{verify} -o json")).exits(1).json();
+        let reasons: Vec<_> =
+            report["refusals"].as_array().unwrap().iter().map(|one| &one["reason"]).collect();
+        assert_eq!(reasons, [reason], "{request}");
+
+        let text = user.run(&verify).exits(1).stdout;
+        assert!(text.contains(reason) && !text.contains("needed"), "{text}");
+    }
 }

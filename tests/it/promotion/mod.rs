@@ -7,6 +7,7 @@ mod git_host;
 pub(crate) mod interrupt;
 pub(crate) mod journal;
 pub(crate) mod latest_tag;
+mod outdated_policy;
 pub(crate) mod promote;
 pub(crate) mod promote_faults;
 pub(crate) mod promote_record;

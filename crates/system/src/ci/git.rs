@@ -9,6 +9,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use quorate_verify::attestation::CommitHash;
+use tokio::process::Command;
 
 use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
 use crate::program_messages::describe_messages;
@@ -17,6 +18,8 @@ use crate::program_messages::describe_messages;
 const GIT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The most bytes read from the output of `git`.
 const MAX_GIT_OUTPUT_BYTES: usize = 64 * 1024;
+/// The most bytes read for a file of a commit: as many as for a file on disk, and the header of `git cat-file`.
+const MAX_COMMITTED_FILE_BYTES: usize = (4 << 20) + 128;
 /// The arguments of `git` that list changed tracked files, each as `XY PATH`.
 const LIST_CHANGES_ARGUMENTS: [&str; 4] =
     ["status", "--porcelain", "--untracked-files=no", "--ignore-submodules=untracked"];
@@ -72,10 +75,43 @@ pub async fn find_commit_of_ref(git_ref: &str) -> Option<CommitHash> {
     read_git_line(&["rev-parse", "--verify", &format!("{git_ref}^{{commit}}")]).await.ok()?.parse().ok()
 }
 
+/// The commit that the checkout has for a full or short hash.
+pub async fn find_commit_by_hash(hash: &str) -> Option<CommitHash> {
+    let commit = format!("{hash}^{{commit}}");
+    read_git_line(&["rev-parse", "--verify", "--end-of-options", &commit]).await.ok()?.parse().ok()
+}
+
+/// Whether the history of `commit` contains `ancestor`.
+pub(super) async fn is_ancestor(ancestor: &CommitHash, commit: &CommitHash) -> bool {
+    let run = run_git(&["merge-base", "--is-ancestor", ancestor.as_str(), commit.as_str()]).await;
+    run.is_ok_and(|output| output.is_success)
+}
+
+/// The content of a file in a commit, by its path from the current folder. `None` if the commit has no such file, or if the
+/// checkout has not downloaded it.
+pub(super) async fn read_file_at(commit: &str, path: &str) -> Result<Option<Vec<u8>>, String> {
+    if Path::new(path).is_absolute() || path.contains('\n') {
+        return Ok(None);
+    }
+
+    let mut git = new_git_command(&["cat-file", "--batch", "--follow-symlinks"]);
+    // Before version 2.44, git ignores `GIT_NO_LAZY_FETCH`. An empty list allows no protocol.
+    git.env("GIT_ALLOW_PROTOCOL", "");
+    let request = format!("{commit}:./{path}\n");
+    let run = ProgramRun::new(&mut git, GIT_TIMEOUT).with_input(request.as_bytes());
+    let output =
+        run.capture_output(MAX_COMMITTED_FILE_BYTES).await.map_err(|error| format!("`git` {error}"))?;
+
+    // The answer for a file is the line `HASH blob SIZE`, the content, and a line end.
+    let mut parts = output.stdout.splitn(2, |byte| *byte == b'\n');
+    let kind = parts.next().and_then(|header| header.split(|byte| *byte == b' ').nth(1));
+    let content = parts.next().filter(|_| kind == Some(b"blob".as_slice()));
+    Ok(content.and_then(|content| content.strip_suffix(b"\n")).map(<[u8]>::to_vec))
+}
+
 /// The commit of an annotated tag, if `id` is the ID of such a tag in the current checkout.
 pub(super) async fn find_commit_of_tag_object(id: &CommitHash) -> Option<CommitHash> {
-    let commit = read_git_line(&["rev-parse", "--verify", &format!("{id}^{{commit}}")]).await.ok()?;
-    commit.parse().ok().filter(|commit| commit != id)
+    find_commit_by_hash(id.as_str()).await.filter(|commit| commit != id)
 }
 
 /// Whether the full or short `hash` is the ID of an annotated tag of `commit`. A shallow checkout may lack that object, so
@@ -280,7 +316,8 @@ async fn run_git(arguments: &[&str]) -> Result<GitOutput, String> {
     try_run_git(arguments).await?.ok_or_else(|| "`git` is not installed any more".to_owned())
 }
 
-async fn find_git_line(arguments: &[&str]) -> Result<Option<String>, String> {
+/// The only line that `git` prints; `None` if it exits with an error.
+pub(super) async fn find_git_line(arguments: &[&str]) -> Result<Option<String>, String> {
     let output = run_git(arguments).await?;
     if output.is_success { output.single_line().map(Some) } else { Ok(None) }
 }
@@ -290,10 +327,9 @@ async fn read_git_line(arguments: &[&str]) -> Result<String, String> {
     if output.is_success { output.single_line() } else { Err(output.describe_failure()) }
 }
 
-/// Runs `git`; `None` if it is not installed.
-async fn try_run_git(arguments: &[&str]) -> Result<Option<GitOutput>, String> {
+/// A run of `git` without a pager, a file system monitor, signature checks and replaced commits.
+fn new_git_command(arguments: &[&str]) -> Command {
     let mut git = new_command("git");
-    // No pager, no file system monitor, no signature checks, no replaced commits.
     git.args(["--no-optional-locks", "--no-replace-objects", "--no-pager"])
         .args(["-c", "core.fsmonitor=false", "-c", "log.showSignature=false"])
         .args(arguments)
@@ -301,7 +337,12 @@ async fn try_run_git(arguments: &[&str]) -> Result<Option<GitOutput>, String> {
         .env("GIT_TERMINAL_PROMPT", "0")
         .env("GIT_NO_LAZY_FETCH", "1")
         .stderr(Stdio::piped());
+    git
+}
 
+/// Runs `git`; `None` if it is not installed.
+async fn try_run_git(arguments: &[&str]) -> Result<Option<GitOutput>, String> {
+    let mut git = new_git_command(arguments);
     let mut stdout = Vec::new();
     let run = ProgramRun::new(&mut git, GIT_TIMEOUT)
         .stream_output(|chunk| append_up_to(MAX_GIT_OUTPUT_BYTES, &mut stdout, chunk));

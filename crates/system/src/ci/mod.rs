@@ -1,6 +1,7 @@
 //! Output for a CI job: step outputs, a summary and annotations. GitHub Actions, Forgejo and Gitea use the
 //! same files and commands.
 
+pub mod default_branch;
 pub mod git;
 pub mod origin;
 

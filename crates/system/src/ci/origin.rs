@@ -3,6 +3,8 @@
 //! Missing values come from the CI job and the checkout. Each is only used if it is at the commit that was
 //! built. Otherwise a job that rebuilds a foreign commit would record its own repository.
 
+use std::fmt;
+
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{CommitHash, remove_url_logins, to_source_uri};
@@ -36,6 +38,23 @@ pub struct BuildOrigin {
     /// Messages about a checkout that cannot be read, or that has changes.
     pub notes: Vec<String>,
 }
+
+/// The cause of the error about a changed checkout: the paths of its changed files, below its top folder.
+#[derive(Debug)]
+pub struct ChangedFiles(pub Vec<String>);
+
+impl fmt::Display for ChangedFiles {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        const MAX_LISTED: usize = 5;
+
+        let listed: Vec<String> =
+            self.0.iter().take(MAX_LISTED).map(|file| format!("`{}`", to_printable_line(file))).collect();
+        let more = if self.0.len() > MAX_LISTED { " and more" } else { "" };
+        write!(f, "changed files: {}{more}", listed.join(", "))
+    }
+}
+
+impl std::error::Error for ChangedFiles {}
 
 /// The origin of a build, as the variables of a CI job describe it.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -182,10 +201,11 @@ async fn derive_built_commit(
         )
         .hint("name the commit that was built with `--commit`")),
         (_, Some(checkout)) if checkout.changed => {
-            let head = &checkout.head;
-            let files = describe_changed_files().await;
-            Err(Error::invalid_request(format!("the checkout has changes that are not in {head}: {files}")).hint(
-                "undo or commit them, and build again; if the build was not made from them, give `--commit`",
+            let error =
+                Error::invalid_request(format!("the checkout has changes that are not in {}", checkout.head));
+            Err(error.caused_by(ChangedFiles(git::list_changed_files().await)).hint(
+                "undo them, and build again. If you commit them, the new commit needs a candidate of its own. If the build \
+                 was not made from them, give `--commit`",
             ))
         }
         (Some((commit, _)), _) => Ok(commit.clone()),
@@ -193,15 +213,6 @@ async fn derive_built_commit(
         (None, None) => Err(Error::invalid_request("`--commit` must be given")
             .hint("or run `quorate` in the checkout that was built, or in its CI job")),
     }
-}
-
-/// The first changed files of the checkout, as a list for an error message.
-async fn describe_changed_files() -> String {
-    const MAX_LISTED: usize = 5;
-    let files = git::list_changed_files().await;
-    let listed: Vec<String> =
-        files.iter().take(MAX_LISTED).map(|file| format!("`{}`", to_printable_line(file))).collect();
-    listed.join(", ") + if files.len() > MAX_LISTED { " and more" } else { "" }
 }
 
 /// The CI job to which the variables belong; `None` if they belong to two CI systems.

@@ -1,5 +1,6 @@
 //! The verdict for a promotion: which environment applies, and whether the version of the release has all its votes.
 
+pub use super::release_names::parse_commit_in_candidate_tag;
 use super::verdict::Verdict;
 use super::{Decision, DecisionInput, ExtraRequirements};
 pub use crate::policy::question::CommitHints;

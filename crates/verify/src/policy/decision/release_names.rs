@@ -12,6 +12,11 @@ const MIN_HASH_DIGITS: usize = 4;
 /// The same limit for a word without a letter, which may be a year or a build number.
 const MIN_DECIMAL_HASH_DIGITS: usize = 7;
 
+/// The commit in a candidate tag such as `git-5f1c2d9`, which names it even before its first vote.
+pub fn parse_commit_in_candidate_tag(tag: &Tag) -> Option<&str> {
+    tag.as_str().strip_prefix("git-").filter(|digits| is_commit_hash(digits))
+}
+
 /// A part of a request that names a release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ReleaseName<'a> {
@@ -45,7 +50,7 @@ impl<'a> ReleaseName<'a> {
 
         Self::in_release_tag(tag, rule, releases)
             .or_else(|| Self::of_version_in_name(tag.as_str(), releases))
-            .or_else(|| after_git.filter(|digits| is_commit_hash(digits)).map(Self::Commit))
+            .or_else(|| parse_commit_in_candidate_tag(tag).map(Self::Commit))
     }
 
     /// The version that the tag of a promoted image names, also beside a commit, as in `git-5f1c2d9-v1.4.3`.

@@ -3,6 +3,7 @@
 pub mod ceilings;
 pub mod forge_tags;
 pub mod former_release;
+pub mod later_policy;
 pub mod moves;
 pub mod newest_release;
 pub mod offers;

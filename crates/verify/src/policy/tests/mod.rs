@@ -6,6 +6,7 @@ mod approvals;
 mod complete_checks;
 mod dissents;
 mod explanations;
+mod later_policy;
 mod model_rules;
 mod newest_releases;
 mod offers;
