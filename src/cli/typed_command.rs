@@ -209,13 +209,14 @@ fn may_be_secret(option: &str, value: &str) -> bool {
         }
         "--creds-env" => !is_variable(value.split_once('=').map_or(value, |(_, variable)| variable)),
         "--notify-url" => true,
-        _ => value.contains("-----BEGIN") || url::Url::parse(value).is_ok_and(|url| has_login(&url)),
+        _ => value.contains("-----BEGIN") || url::Url::parse(value).is_ok_and(|url| may_have_login(&url)),
     }
 }
 
-/// Over HTTP, the user in a URL may be a token. Over SSH, it is an account such as `git`.
-fn has_login(url: &url::Url) -> bool {
-    url.password().is_some() || !url.username().is_empty() && !url.scheme().ends_with("ssh")
+/// Over HTTP, the user or the query of a URL may be a token. Over SSH, the user is an account such as `git`.
+fn may_have_login(url: &url::Url) -> bool {
+    let has_web_query = url.query().is_some() && matches!(url.scheme(), "http" | "https");
+    has_web_query || url.password().is_some() || !url.username().is_empty() && !url.scheme().ends_with("ssh")
 }
 
 #[cfg(test)]
@@ -264,6 +265,7 @@ mod tests {
             "--creds-env r.example=PATH",
             "--tsa-url https://a",
             "--source ssh://git@a/b",
+            "--source-uri git+https://a/b?dir=c",
         ] {
             assert!(is_printed(option), "{option}");
         }
@@ -273,6 +275,7 @@ mod tests {
             "--identity-token=eyJ.eyJ.c2ln",
             "--creds-env user:password",
             "--tsa-url https://user:password@a",
+            "--policy https://a/quorate.toml?private_token=c2VjcmV0",
             "--notify-url https://a/hooks/c2VjcmV0",
         ] {
             assert!(!is_printed(option), "{option}");

@@ -340,7 +340,7 @@ fn a_preview_without_the_rule_of_a_repository_does_not_ask_for_votes() {
 fn start_with_committed_policy() -> NewUser {
     let user = NewUser::start();
     user.create_policy();
-    user.run("git add quorate.toml *.pub").exits(0);
+    user.run("git add quorate.toml").exits(0);
     user.build_version("1.4.3");
     user.run("git checkout -q v1.4.3").exits(0);
     user.assemble_and_vote("1.4.3", &["ci"]);
