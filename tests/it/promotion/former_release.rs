@@ -61,6 +61,26 @@ fn a_version_tag_shows_a_newer_release_whose_votes_are_lost() {
 }
 
 #[test]
+fn the_advised_withdrawal_spares_an_image_of_the_promoted_release() {
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
+    env.push("other-arm64", "arm64", "other");
+    let [index, amd64, arm64] = ["git-2", "git-1-amd64", "other-arm64"].map(|tag| env.reference(tag));
+    env.quorate(&["assemble", &index, &amd64, &arm64]).exits(0);
+    for tag in ["2.0.0", "latest"] {
+        move_tag_by_hand(&env, "git-2", tag, "");
+    }
+
+    let tags = ["--tag", "1.0.0,latest"];
+    let hint = promote(&env, &release, &tags).exits(1).stderr;
+    let withdraw = hint.split_once("add the output of `").unwrap().1.split('`').next().unwrap();
+    assert!(env.example_command(&format!("{withdraw} >> quorate.toml")).status().unwrap().success());
+
+    promote(&env, &release, &tags).exits(0);
+    assert_eq!(env.tag_digest("latest"), Some(release.digest));
+}
+
+#[test]
 fn the_note_names_the_field_that_keeps_an_earlier_release() {
     let env = start_env("optional = [\"linux/arm64\"]");
     let with_arm = env.approved_release("git-1", "1");

@@ -7,10 +7,11 @@ use quorate_types::reason::Reason;
 use quorate_verify::policy::plan::CurrentTag;
 use quorate_verify::policy::plan::former_release::suggest_repair;
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
+use quorate_verify::policy::withdrawn_images::ReleaseImages;
 use quorate_verify::policy::{TagKind, Verdict, VoteStatus};
 
 use super::{PromoteReport, TagAction, TagReport};
-use crate::printed_command::PrintedCommand;
+use crate::status::Remedy;
 use crate::style::format_short_digest;
 use crate::verdict::describe_refusal;
 
@@ -21,6 +22,7 @@ const VOTE_AGAIN: &str = "have the missing builders attest it";
 #[derive(Debug, Clone)]
 pub struct UnapprovedImage {
     digest: Digest,
+    images: ReleaseImages,
     /// The name of the release, if its votes or a version tag show that the image is one.
     release_name: Option<String>,
     has_higher_version_tag: bool,
@@ -40,6 +42,7 @@ impl UnapprovedImage {
         };
 
         let digest = verdict.digest;
+        let images = verdict.images.clone();
         let has_higher_version_tag = current.higher_version_tag.is_some();
         let release_name = current.higher_version_tag.as_ref().map(ToString::to_string).or(name_in_votes);
 
@@ -48,10 +51,11 @@ impl UnapprovedImage {
             let may_hide_votes = (verdict.refusals.first())
                 .is_some_and(|refusal| matches!(refusal.reason, Reason::NotAnIndex | Reason::ChildAbsent));
             let cause = if may_hide_votes { describe_refusal(verdict) } else { "it has no votes".to_owned() };
-            return Some(Self { digest, has_higher_version_tag, release_name, cause, repair: None });
+            return Some(Self { digest, images, has_higher_version_tag, release_name, cause, repair: None });
         }
         Some(Self {
             digest,
+            images,
             has_higher_version_tag,
             release_name,
             cause: describe_refusal(verdict),
@@ -134,13 +138,13 @@ impl PromoteReport {
     }
 
     fn advise_on_newer_release(&self, name: &str, image: &UnapprovedImage) -> String {
-        let withdraw =
-            PrintedCommand::new("policy withdraw", self.verdict.repository.at_digest(image.digest));
-        let mut advice = format!(
-            "to get {name} approved, {}. To give it up, add the output of `{}` to the policy",
-            image.repair.as_deref().unwrap_or(VOTE_AGAIN),
-            self.vote_commands.user_options.format(withdraw)
-        );
+        let mut advice = format!("to get {name} approved, {}", image.repair.as_deref().unwrap_or(VOTE_AGAIN));
+        if let Some(withdrawal) = image.images.find_safe_withdrawal([&self.verdict.images]) {
+            let reference = self.verdict.repository.at_digest(image.digest);
+            let Remedy { command, .. } =
+                Remedy::withdrawal("", withdrawal, &reference, &self.vote_commands.user_options);
+            advice = format!("{advice}. To give it up, add the output of `{command}` to the policy");
+        }
 
         let free_tags: Vec<&TagReport> = self.tags.iter().filter(|tag| tag.refusal.is_none()).collect();
         let mut separator = ". ";
