@@ -31,6 +31,7 @@ use quorate_init::{ExistingCiJobs, ForgeRepository, GitTagFormat, find_flake_ima
 use quorate_types::git_address::GitAddress;
 use quorate_types::nix::Installables;
 use quorate_types::oci::layer::ElfMachineScanner;
+use quorate_types::oci::schema_1::remove_signatures;
 use quorate_types::oci::{Digest, ImageConfig, ImageIndex, Manifest, Repository, Tag};
 use quorate_verify::anchor::{ReleaseLog, ReleaseRecord};
 use quorate_verify::attestation::verify::verify_attestation;
@@ -177,11 +178,12 @@ pub fn index(bytes: &[u8]) -> bool {
     true
 }
 
-/// A manifest, whose bytes are kept, or the kept votes of a cluster.
+/// A manifest, whose bytes are kept, a signed manifest in Docker's schema 1, or the kept votes of a cluster.
 pub fn manifest(bytes: &[u8]) -> bool {
     for kept in KeptVotes::parse_concatenated(bytes) {
         assert_eq!(KeptVotes::parse(&kept.to_bytes().unwrap()).unwrap(), kept);
     }
+    assert!(remove_signatures(bytes).is_none_or(|content| content.len() <= 2 * bytes.len()));
     let Ok(manifest) = Manifest::parse(bytes.to_vec()) else { return false };
     assert_eq!((manifest.bytes(), manifest.digest()), (bytes, Digest::of(bytes)));
     true

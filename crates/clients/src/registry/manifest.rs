@@ -10,6 +10,7 @@ use quorate_system::interrupt::Interrupt;
 use quorate_system::sync::lock;
 use quorate_types::limits::MAX_MANIFEST_BYTES;
 use quorate_types::oci::media_type::MediaTypeError;
+use quorate_types::oci::schema_1::{is_schema_1, remove_signatures};
 use quorate_types::oci::{Digest, Reference, Repository, Tag, TagOrDigest, media_type};
 use reqwest::Method;
 
@@ -20,7 +21,6 @@ use super::host::{Access, RegistryHost};
 use super::payload::RequestPayload;
 use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest, format_origin};
 use super::response::{AbsenceProof, Presence, RegistryResponse};
-use super::schema_1::{is_schema_1, remove_signatures};
 use super::transport::unexpected_status_error;
 
 /// A manifest or index with verified digest and media type.

@@ -57,7 +57,6 @@ mod request;
 mod response;
 mod retention;
 mod run_error;
-mod schema_1;
 mod snapshot;
 mod stored_content;
 mod tag_list;

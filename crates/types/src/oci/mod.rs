@@ -17,6 +17,7 @@ pub mod pack;
 pub mod pattern;
 pub mod platform;
 pub mod reference;
+pub mod schema_1;
 pub mod slot;
 pub mod tar;
 

@@ -29,13 +29,14 @@ struct ProtectedHeader {
     format_tail: String,
 }
 
-pub(super) fn is_schema_1(media_type: &str) -> bool {
+/// Whether this is the media type of schema 1, with or without signatures.
+pub fn is_schema_1(media_type: &str) -> bool {
     MEDIA_TYPES.contains(&media_type)
 }
 
 /// The bytes that the digest of a signed manifest covers. A registry can sign it again for each request. `None` if the
 /// document has no readable signature.
-pub(super) fn remove_signatures(document: &[u8]) -> Option<Vec<u8>> {
+pub fn remove_signatures(document: &[u8]) -> Option<Vec<u8>> {
     let decode = |text: &str| BASE64URL_NOPAD.decode(text.trim_end_matches('=').as_bytes()).ok();
 
     let manifest: SignedManifest = serde_json::from_slice(document).ok()?;
