@@ -121,8 +121,16 @@ impl PublishRun<'_> {
                 .rows
                 .iter()
                 .filter(|row| row.has_approved_tag() && row.version.as_ref() != Some(version));
-            let withdrawal =
-                plan.verdict.images.find_safe_withdrawal(others.filter_map(|row| row.images.as_ref()));
+            let withdrawal = (plan.verdict.images)
+                .find_safe_withdrawal(others.filter_map(|row| row.images.as_ref()))
+                // An unread release may share the image of a platform.
+                .map(|how| {
+                    if status.left_out.releases == 0 {
+                        how
+                    } else {
+                        SafeWithdrawal::Index(plan.verdict.digest)
+                    }
+                });
             let lead = format!("if you have rolled back `{tag}`, withdraw {version}");
             status.remedies.extend(
                 withdrawal.map(|how| Remedy::withdrawal(&lead, how, &arguments.image, &request.user_options)),

@@ -9,7 +9,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::offers::OfferSkipCause;
-use quorate_verify::policy::plan::publisher::{OfferStep, could_be_rolled_back};
+use quorate_verify::policy::plan::publisher::OfferStep;
 use quorate_verify::policy::plan::tag_names::{TagName, VersionOffer};
 use quorate_verify::policy::requested_quorum::RequestedQuorum;
 use quorate_verify::policy::{ReleaseExpectations, VerdictPurpose};
@@ -143,7 +143,8 @@ impl PublishRun<'_> {
         }
 
         let arguments = PromoteArguments { commit: Some(approval.commit().clone()), ..arguments };
-        let could_undo = planned.to_release_tags().0.iter().any(|tag| could_be_rolled_back(approval, tag));
+        let could_undo =
+            planned.to_release_tags().0.iter().any(|tag| self.publisher.needs_person(approval, tag));
         if could_undo && self.is_approved_by_public_votes(image, &arguments).await? {
             let arguments =
                 PromoteArguments { image: self.request.public.at_digest(image), to: None, ..arguments };

@@ -235,7 +235,8 @@ impl StatusRun<'_> {
             let lead = format!("to give up this version, withdraw it{}", approved.advise_preview(withdrawal));
             ("resolve the dissent", self.advise_withdrawal(&lead, repository, row, withdrawal))
         } else {
-            let version_tag = row.tags.iter().find(|tag| tag.kind == Some(TagKind::Immutable));
+            let version_tag =
+                row.tags.iter().find(|tag| tag.kind == Some(TagKind::Immutable) && tag.refusal.is_some());
             let removal = version_tag.map(|tag| Remedy {
                 detail: "to give up this version, also remove only its tag".to_owned(),
                 command: format!("regctl tag delete {}", repository.at_tag(tag.name.clone())),

@@ -122,9 +122,11 @@ impl StatusRun<'_> {
             name_release(row)
         );
         let completion = completing_command.map(|command| Remedy { detail, command: command.to_string() });
-        let lead = format!("if you have rolled back {tags}, withdraw {}", name_release(row));
-        let withdrawal = (approved.find_withdrawal_after_rollback(row))
-            .and_then(|withdrawal| self.advise_withdrawal(&lead, repository, row, withdrawal));
+        let withdrawal = approved.find_withdrawal_after_rollback(row).and_then(|withdrawal| {
+            let preview = approved.advise_preview(withdrawal);
+            let lead = format!("if you have rolled back {tags}, withdraw {}{preview}", name_release(row));
+            self.advise_withdrawal(&lead, repository, row, withdrawal)
+        });
         completion.into_iter().chain(withdrawal).collect()
     }
 
@@ -145,7 +147,7 @@ impl StatusRun<'_> {
     }
 }
 
-/// The releases that no advised withdrawal may end.
+/// The releases that no advised withdrawal may end, including the candidates that are ready for their tags.
 pub(super) struct ApprovedReleases {
     releases: Vec<(Digest, Option<CommitHash>, ReleaseImages)>,
     has_unread_releases: bool,
@@ -153,7 +155,8 @@ pub(super) struct ApprovedReleases {
 
 impl ApprovedReleases {
     pub(super) fn list(status: &RepositoryStatus) -> Self {
-        let approved = status.rows.iter().filter(|row| row.has_approved_tag());
+        let approved =
+            status.rows.iter().filter(|row| row.has_approved_tag() || row.state == ReleaseState::Ready);
         let releases =
             approved.filter_map(|row| Some((row.digest?, row.commit.clone(), row.images.clone()?)));
         Self { releases: releases.collect(), has_unread_releases: status.left_out.releases > 0 }

@@ -119,7 +119,17 @@ fn a_tag_behind_a_release_fails_the_job_with_the_choices_of_status() {
     };
     let of_job = list_details(&list_rows(&run_status(&env, 0, &PLAN[3..]))[1]["job"]["remedies"]);
     assert_eq!(of_job.len(), 2);
-    assert_eq!(of_job, list_details(&run_status(&env, 0, &[])["repositories"][0]["remedies"]));
+    let of_status = list_details(&run_status(&env, 0, &[])["repositories"][0]["remedies"]);
+    // Only the job has left a release unread.
+    let preview =
+        ". Older releases may share its images, so preview the change with `status --all --new-policy`.";
+    assert_eq!(
+        of_job,
+        [
+            of_status[0].clone(),
+            json!(of_status[1].as_str().unwrap().replacen(". ", &format!("{preview} "), 1))
+        ]
+    );
 
     withdraw(&env, &worse);
     assert_eq!(plan_job(&env, &[]), ["1.4.1 promote 1.4.1", "1.5.0 fail tags-behind"]);
@@ -359,6 +369,19 @@ fn a_disputed_version_on_the_index_of_an_approved_release_is_not_withdrawn() {
 
     assert_eq!(plan_job(&env, &[]), ["1.5.0 fail dissent"]);
     assert_eq!(find_command_to_give_up(&env), format!("regctl tag delete {}", env.reference("1.5.0")));
+}
+
+#[test]
+fn a_disputed_version_on_the_index_of_an_approved_candidate_is_not_withdrawn() {
+    let env = start_with_quorum_of_two();
+    let approved = approve(&env, "1.6.0", "30");
+    vote(&env, &approved, "github", "refs/tags/v1.5.0", "20");
+    dissent(&env, &approved, "1.5.0", "20");
+    move_tag_by_hand(&env, &approved.digest, "1.5.0", "");
+
+    assert_eq!(plan_job(&env, &[]), ["1.6.0 promote 1.6.0,latest", "1.5.0 fail dissent"]);
+    let report = run_status(&env, 0, &PLAN[3..]).to_string();
+    assert!(!report.contains("policy withdraw") && !report.contains("Otherwise, withdraw"), "{report}");
 }
 
 #[test]

@@ -53,6 +53,27 @@ fn a_release_that_the_project_has_rolled_back_gets_no_moving_tag() {
 }
 
 #[test]
+fn a_rebuild_of_the_same_version_is_beyond_the_ceiling_too() {
+    let project = Project::start("quorum = 2");
+    let good = project.release_as("refs/tags/v1.30.2+k3s1", "v1.30.2-k3s1,latest");
+    let rebuilt = project.release_as("refs/tags/v1.30.2+k3s2", "v1.30.2-k3s2,latest");
+    project.force_build_tag(&good, "latest");
+
+    project.publish(0, &[]);
+    project.publish_nothing(0, &["--all"]);
+    project.delete_public_tag("latest");
+    project.publish(0, &[]);
+    project.assert_public(&[("latest", Some(&good))]);
+
+    project.force_build_tag(&rebuilt, "latest");
+    let report = project.publish_nothing(1, &[]);
+    assert_eq!(list_marks(&report), ["latest behind"]);
+    project.follow(find_remedy(&report, "promote"));
+    project.publish_nothing(0, &[]);
+    project.assert_public(&[("latest", Some(&rebuilt)), ("1.30.2", None)]);
+}
+
+#[test]
 fn a_public_tag_that_is_ahead_stays_and_is_named() {
     let project = Project::start(VERSION_RULES);
     let [older, newest] = ["1.0.0", "1.1.0"].map(|version| project.release(version));

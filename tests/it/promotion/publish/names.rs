@@ -59,6 +59,34 @@ fn ci_cannot_choose_the_version_of_a_public_tag() {
 }
 
 #[test]
+fn a_rule_for_a_branch_gives_no_version() {
+    let project = Project::start(
+        &VERSION_RULES.replace("\"edge\", rule = \"forward\"", "\"v*\", rule = \"immutable\""),
+    );
+    let head = project.release_as(MAIN, "v8.8.8,vnext");
+
+    assert_eq!(list_offers(&project.publish(0, &[])), ["vnext published", "v8.8.8 skipped name-unconfirmed"]);
+    project.assert_public(&[("vnext", Some(&head)), ("v8.8.8", None)]);
+}
+
+#[test]
+fn a_variant_with_a_prefix_leaves_the_version_tag_to_the_plain_image() {
+    let project = Project::start(
+        &VERSION_RULES.replace("tag = [", "tag = [{ name = 'alpine-*', rule = 'immutable' },"),
+    );
+    project.release("1.4.1");
+    let plain = project.build("refs/tags/v1.4.2");
+    let alpine = project.build_variant(&plain, "alpine");
+    project.approve_as(&alpine, "alpine-1.4.2");
+    project.publish(0, &[]);
+    project.assert_public(&[("alpine-1.4.2", Some(&alpine)), ("1.4.2", None)]);
+
+    project.approve_as(&plain, "1.4.2,1.4,latest");
+    project.publish(0, &[]);
+    project.assert_public(&[("1.4.2", Some(&plain)), ("1.4", Some(&plain)), ("latest", Some(&plain))]);
+}
+
+#[test]
 fn a_git_tag_without_a_version_and_a_commit_are_names_too() {
     let project = Project::start(PATTERNS);
     let [old, name] = ["RELEASE.2024-01-05T01-02-03Z", "RELEASE.2025-07-21T05-28-08Z"];

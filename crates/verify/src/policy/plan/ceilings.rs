@@ -1,11 +1,13 @@
 //! How far `publish` may move each tag: no further than to the release that the tag has in the build repository. A project
 //! may hold `stable` back, or have rolled `latest` back before the publisher saw the broken release.
 
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 
 use quorate_types::oci::{Digest, Tag};
 
 use crate::policy::decision::approval::Approval;
+use crate::policy::model::tag::TagKind;
 use crate::policy::model::version::ReleaseVersion;
 
 /// The release under a moving tag of the build repository.
@@ -13,8 +15,9 @@ use crate::policy::model::version::ReleaseVersion;
 pub struct Ceiling {
     pub(super) image: Digest,
     pub(super) version: ReleaseVersion,
-    /// Set for a `forward` tag, which a later fix of a lower version would take.
+    /// Not set if the image is unapproved, or if another commit has replaced it in git.
     pub(super) sequence: Option<u64>,
+    pub(super) kind: TagKind,
     /// Whether the public repository has a higher version that the tag would take otherwise.
     pub(super) is_held: bool,
 }
@@ -33,8 +36,14 @@ impl TagCeilings {
     /// Whether a release is too new for `tag`.
     pub fn is_exceeded(&self, tag: &Tag, release: &Approval) -> bool {
         self.0.get(tag).filter(|ceiling| ceiling.image != release.digest()).is_some_and(|ceiling| {
-            release.version_for(tag) > Some(&ceiling.version)
-                || ceiling.sequence.is_some_and(|sequence| release.sequence() > sequence)
+            let is_later = ceiling.sequence.is_some_and(|sequence| release.sequence() > sequence);
+            match release.version_for(tag).cmp(&Some(&ceiling.version)) {
+                Ordering::Greater => true,
+                // `v1.30.2+k3s2` has the version of `v1.30.2+k3s1`.
+                Ordering::Equal => is_later,
+                // A `forward` tag would also take a later fix of a lower version.
+                Ordering::Less => is_later && ceiling.kind == TagKind::Forward,
+            }
         })
     }
 

@@ -24,6 +24,8 @@ pub struct Publisher<'a> {
     built_images: BTreeMap<Tag, Digest>,
     /// The version of each version tag in the build repository.
     built_versions: BTreeMap<Tag, ReleaseVersion>,
+    /// The image of each release tag in the public repository.
+    public_tags: BTreeMap<Tag, Digest>,
     /// The versions of the images in the public repository.
     public_images: ImageVersions,
     public_versions: Vec<ReleaseVersion>,
@@ -55,6 +57,7 @@ impl<'a> Publisher<'a> {
             names,
             built_images: build.images.clone(),
             built_versions: build.listed.iter().filter_map(with_version).collect(),
+            public_tags: public.images.clone(),
             public_images: ImageVersions::from_tags(names.rules, public_images),
             public_versions: public.listed.iter().filter_map(|tag| names.find_version(tag)).collect(),
         }
@@ -87,20 +90,29 @@ impl<'a> Publisher<'a> {
         // `latest` is derived for a pre-release too, but does not accept it.
         let mut tags = approval.release_tags();
         tags.retain(|tag| !self.moves_alone(tag) && approval.release_order_for(tag).is_some());
-        // The image of `1.4.2-alpine` has the version 1.4.2 too, but must take neither `1.4.2` nor `latest`.
-        if offer.spelling != VersionSpelling::Plain {
-            tags.retain(|tag| self.built_images.get(tag) == Some(&approval.digest()));
-        }
+        tags.retain(|tag| self.comes_with(offer, approval.digest(), tag));
         if !tags.contains(&offer.tag) {
             tags.push(offer.tag.clone());
         }
         OfferStep::Plan(tags)
     }
 
+    /// Whether an offer brings a further tag. The images of `1.4.2-alpine` and `alpine-1.4.2` have the version 1.4.2 too, but
+    /// must take neither `1.4.2` nor its `latest`.
+    fn comes_with(&self, offer: &VersionOffer, image: Digest, tag: &Tag) -> bool {
+        let may_bring = match offer.spelling {
+            VersionSpelling::Plain => true,
+            VersionSpelling::WithPrefix => self.follows_versions(tag),
+            VersionSpelling::GitTag | VersionSpelling::WithSuffix => false,
+        };
+        self.built_images.get(tag) == Some(&image)
+            || may_bring && !self.list_versions_under(tag).contains(&&offer.version)
+    }
+
     /// Whether a tag that is offered without a version needs a verdict. The names show if it belongs to a version.
     pub fn needs_verdict(&self, tag: &Tag) -> bool {
         let belongs_to_version = self.only_follows_git_tags(tag) && !self.list_versions_under(tag).is_empty();
-        !belongs_to_version && !self.points_to_excluded_version(tag)
+        (!belongs_to_version || self.is_left_behind(tag)) && !self.points_to_excluded_version(tag)
     }
 
     /// The step for a tag that is offered without a version, given the verdict on its image under this tag.
@@ -112,8 +124,9 @@ impl<'a> Publisher<'a> {
             return self.judge_spelled_name(tag, &name, verdict);
         }
 
-        let moves_with_versions =
-            TagRoute::find(self.names.rules, tag) == Some(TagRoute::WithVersionsOrAlone);
+        let moves_with_versions = TagRoute::find(self.names.rules, tag)
+            == Some(TagRoute::WithVersionsOrAlone)
+            && !self.is_left_behind(tag);
         if let Some(version) = verdict.version.as_ref().filter(|_| moves_with_versions) {
             return if self.built_versions.values().any(|built| built == version) || version.is_release_line()
             {
@@ -136,6 +149,30 @@ impl<'a> Publisher<'a> {
         } else {
             OfferStep::Skip(OfferSkipCause::GitTagMissing)
         }
+    }
+
+    /// Whether a tag such as `latest` belongs to a release that is public already, but only under names such as
+    /// `v1.30.2-k3s1`. No rule derives these, so `status` would not miss the tag, and it is offered alone.
+    fn is_left_behind(&self, tag: &Tag) -> bool {
+        let Some(image) = self.built_images.get(tag) else { return false };
+        let [built, public] = [&self.built_images, &self.public_tags].map(|tags| {
+            let own = tags.iter().filter(|(_, other)| *other == image);
+            own.filter_map(|(name, _)| Some((name, self.names.find_version(name)?)))
+                .collect::<BTreeMap<_, _>>()
+        });
+        let is_derived = |(name, version): (&&Tag, &ReleaseVersion)| {
+            self.find_rule(name).and_then(|rule| rule.derive_tag(Some(version))).as_ref() == Some(*name)
+        };
+
+        TagRoute::find(self.names.rules, tag) == Some(TagRoute::WithVersionsOrAlone)
+            && !built.is_empty()
+            && built.keys().all(|name| public.contains_key(name))
+            && !public.iter().any(is_derived)
+    }
+
+    /// Whether only a person may move a single tag, if the public repository has had the release with its votes before.
+    pub fn needs_person(&self, approval: &Approval, tag: &ReleaseTag) -> bool {
+        could_be_rolled_back(approval, tag) || tag.may_undo_rollback(self.is_left_behind(&tag.name))
     }
 
     /// The step for an immutable tag that is named after a commit, or after a git tag without a version.
@@ -217,11 +254,16 @@ impl<'a> Publisher<'a> {
         let rule = self.find_rule(tag)?;
         let tagged = self.list_versions_under(tag).into_iter();
         let by_version_tag = tagged.max_by_key(|version| (takes_version(rule, tag, version), *version));
+        let version = approval.and_then(|approval| approval.version_for(tag)).or(by_version_tag)?;
+        let is_current = |approval: &&Approval| {
+            rule.kind == TagKind::Forward || self.names.git_tags.has_voted_tag(approval, version)
+        };
 
         Some(Ceiling {
             image: *self.built_images.get(tag)?,
-            version: approval.and_then(|approval| approval.version_for(tag)).or(by_version_tag)?.clone(),
-            sequence: approval.map(Approval::sequence).filter(|_| rule.kind == TagKind::Forward),
+            version: version.clone(),
+            sequence: approval.filter(is_current).map(Approval::sequence),
+            kind: rule.kind,
             is_held: false,
         })
     }
@@ -267,7 +309,7 @@ impl<'a> Publisher<'a> {
 
 /// Whether the move of a single tag would undo a rollback, if the public repository has had the release with its votes
 /// before. Nothing shows the rollback of a branch.
-pub fn could_be_rolled_back(approval: &Approval, tag: &ReleaseTag) -> bool {
+pub(crate) fn could_be_rolled_back(approval: &Approval, tag: &ReleaseTag) -> bool {
     tag.change == TagChange::Advance && find_version_under(approval, &tag.name).is_some()
 }
 

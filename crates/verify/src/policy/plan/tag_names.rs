@@ -12,7 +12,7 @@ use super::forge_tags::{ForgeTags, TaggedVersions};
 use crate::attestation::CommitHash;
 use crate::policy::model::ImageRule;
 use crate::policy::model::tag::{TagKind, TagRule, is_commit_hash};
-use crate::policy::model::tag_role::{TagRole, find_tag_role, restore_capitals};
+use crate::policy::model::tag_role::{TagRole, find_tag_role, is_final_version_tag, restore_capitals};
 use crate::policy::model::version::{ReleaseVersion, list_versions_in_tag};
 
 const SEPARATORS: [char; 2] = ['-', '_'];
@@ -55,8 +55,10 @@ pub struct VersionOffer {
 /// How a tag has its version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum VersionSpelling {
-    /// By a template, or at the end of its name, as in `release-1.4.2`.
+    /// By a template, or as its whole name, with an optional `v`.
     Plain,
+    /// At the end of its name, as in `release-1.4.2` or `alpine-1.4.2`.
+    WithPrefix,
     /// As the whole git tag: `v1.30.2-k3s1` for `v1.30.2+k3s1`.
     GitTag,
     /// Before a suffix, as in `1.4.2-alpine`. The name may also belong to a later commit, as `1.4.2-3-g5f1c2d9` does.
@@ -68,11 +70,17 @@ impl<'a> TagNames<'a> {
         Self { rules, git_tags, git_versions: git_tags.list_versions(rules) }
     }
 
-    /// `None` unless the tag is immutable, and its rule accepts git tags.
+    /// `None` for a moving tag, and for the tag of a branch's build.
     pub fn read(&self, tag: &Tag) -> Option<TagName> {
         let (image, rule) = find_release_rule(self.rules, tag)?;
-        if rule.kind != TagKind::Immutable || !rule.feed.accepts_git_tags() {
+        if rule.kind != TagKind::Immutable {
             return None;
+        }
+        if !rule.feed.accepts_git_tags() {
+            // Beside the tags of versions, a build of `main` must not be named `v8.8.8`.
+            let has_versions = (image.tag_rules().iter())
+                .any(|other| other.kind == TagKind::Immutable && other.feed.accepts_git_tags());
+            return (has_versions && is_final_version_tag(tag)).then_some(TagName::Unknown(None));
         }
         if !rule.is_template() {
             return Some(self.read_without_template(image, tag));
@@ -91,13 +99,16 @@ impl<'a> TagNames<'a> {
         let has_hash = list_commit_words(name).any(is_commit_hash);
 
         let in_git = versions.iter().filter(|_| !has_hash).find_map(|version| {
-            let is_at_end = name.ends_with(&version.to_string());
-            let spelling = if is_at_end { VersionSpelling::Plain } else { VersionSpelling::WithSuffix };
+            let spelling = match name.strip_suffix(&version.to_string()) {
+                Some("" | "v") => VersionSpelling::Plain,
+                Some(_) => VersionSpelling::WithPrefix,
+                None => VersionSpelling::WithSuffix,
+            };
             self.offer(tag, version.clone(), spelling)
         });
 
         match (in_git, self.read_as_git_tag(image, tag)) {
-            (Some(offer), _) if offer.spelling == VersionSpelling::Plain => TagName::Version(offer),
+            (Some(offer), _) if offer.spelling != VersionSpelling::WithSuffix => TagName::Version(offer),
             (_, Some(as_git_tag)) => as_git_tag,
             (Some(offer), None) => TagName::Version(offer),
             _ if may_be_commit => TagName::Commit,
@@ -207,8 +218,7 @@ fn list_commit_words(name: &str) -> impl Iterator<Item = &str> {
     };
     let words = name.split(|c: char| !c.is_ascii_alphanumeric());
 
-    let has_dotted_numbers =
-        name.as_bytes().windows(3).any(|bytes| matches!(bytes, [b'0'..=b'9', b'.', b'0'..=b'9']));
+    let has_dotted_numbers = find_dotted_numbers(name, 2).is_some();
     let begins_with_number = begins_with_version(name) && !words.clone().take(1).any(|word| is_hex(&word));
     words.filter(is_hex).filter(move |_| !has_dotted_numbers && !begins_with_number)
 }
@@ -219,11 +229,23 @@ fn list_versions_in_name(name: &str) -> Vec<ReleaseVersion> {
     rest.map(|rest| list_versions_in_tag(&rest)).unwrap_or_default()
 }
 
-/// The position of the first word that is a version, or of a version that follows a letter, as in `release1.4.2`.
+/// The position of the first word that is a version, or of a version within a word, as in `release.1.4.2`. Two numbers within
+/// a word only count if there is no other version, because of names such as `py3.12-1.4.2`.
 fn find_version_start(name: &str) -> Option<usize> {
     let mut words = std::iter::once(0).chain(name.match_indices(SEPARATORS).map(|(at, _)| at + 1));
     let first_word = words.find(|at| begins_with_version(&name[*at..]));
-    first_word.into_iter().chain(ReleaseVersion::find_in_name(name).map(|(at, _)| at)).min()
+    let at_end = ReleaseVersion::find_in_name(name).map(|(at, _)| at);
+    let first = [first_word, at_end, find_dotted_numbers(name, 3)].into_iter().flatten().min();
+    first.or_else(|| find_dotted_numbers(name, 2))
+}
+
+/// The first position at which dots join at least `count` numbers.
+fn find_dotted_numbers(name: &str, count: usize) -> Option<usize> {
+    let mut digits = name.match_indices(|c: char| c.is_ascii_digit()).map(|(at, _)| at);
+    digits.find(|at| {
+        let numbers = name[*at..].split(|c: char| !c.is_ascii_digit() && c != '.').next().unwrap_or_default();
+        numbers.split('.').take_while(|number| !number.is_empty()).count() >= count
+    })
 }
 
 /// Whether the first word is a number, or begins with a number and a dot. `3proxy` does not.

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use proptest::prelude::*;
 use quorate_types::oci::{Digest, Tag};
 
 use crate::policy::model::version::ReleaseVersion;
@@ -398,6 +399,10 @@ fn a_name_without_a_template_must_spell_its_release() {
         ("a:v1.0.0", "web-9.9-1.0.0", release, "Unknown"),
         ("a:v1.0.0", "web9.9.9-1.0.0", release, "Unknown"),
         ("a:v1.0.0", "web-9.9.9_x", release, "Unknown"),
+        ("a:v1.0.0", "V9.9.9_1.0.0", release, "Unknown"),
+        ("a:v1.0.0", "release.9.9.9", release, "Unknown"),
+        ("a:v1.0.0", "release.9.9", main, "Unknown"),
+        ("a:v1.0.0", "release.1.0.0", release, "latest release.1.0.0"),
         ("a:v1.0.0 a:v9.9.9", "v9.9.9", release, UNCONFIRMED),
         ("", "8.8.8", main, "Unknown"),
         ("a:v8.8.8", "8.8.8", main, UNCONFIRMED),
@@ -427,6 +432,27 @@ fn a_name_without_a_template_must_spell_its_release() {
 fn a_name_with_a_suffix_only_brings_the_tags_of_its_own_image() {
     for (build, expected) in [("latest=app", "1.0.0-alpine latest"), ("latest=other", "1.0.0-alpine")] {
         assert_eq!(judge_name("a:v1.0.0", build, "1.0.0-alpine", "a v1.0.0 v1.0.0"), expected);
+    }
+}
+
+#[test]
+fn a_name_with_a_prefix_takes_no_tag_of_another_image_of_its_version() {
+    for (build, expected) in [
+        ("alpine-1.0.0=app latest=app", "alpine-1.0.0 latest"),
+        ("alpine-1.0.0=app latest=other web-1.0.0=other", "alpine-1.0.0"),
+        ("alpine-1.0.0=app latest=other web-2.0.0=other", "alpine-1.0.0 latest"),
+    ] {
+        assert_eq!(judge_name("a:v1.0.0", build, "alpine-1.0.0", "a v1.0.0 v1.0.0"), expected, "{build}");
+    }
+}
+
+proptest! {
+    #[test]
+    fn no_name_hides_a_version_that_git_lacks(before in "[a-z][a-zV._-]{0,6}", after in "[a-z0-9._-]{0,8}") {
+        let name = format!("{before}9.9.9{after}");
+        let offers = list_offers(PATTERNS, "a:v1.0.0", &format!("{name} {name}_1.0.0"), "", 20);
+        prop_assume!(!name.starts_with("stable-"));
+        prop_assert!(offers.versions.is_empty() && offers.single_tags.is_empty(), "{:?}", offers);
     }
 }
 
