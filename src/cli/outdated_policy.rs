@@ -44,6 +44,12 @@ impl PolicySourceArgs {
             quote_for_shell(&current)
         ));
 
+        if !outdated.has_common_commit {
+            session.print_note(&format!(
+                "this clone shares no commit with `{branch}`, whose policy may be the older one. Run `git fetch --unshallow` first"
+            ));
+        }
+
         let request = session.typed.with_options(&["--policy", &current]);
         let commands: Vec<String> = checkout.into_iter().chain(request).collect();
         let hint = format!("use the current policy, with `--policy`:\n{}", commands.join("\n"));

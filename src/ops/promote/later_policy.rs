@@ -19,12 +19,12 @@ pub(crate) struct LaterPolicy {
 }
 
 impl PromotionRun<'_> {
-    /// Fails if a tag would move to a release that the later policy withdraws, or if the release of a tag needs a vote that
-    /// the later policy revokes.
+    /// Fails if a tag would move to a release that the later policy withdraws, or that needs a vote that the later policy
+    /// revokes.
     pub(super) fn check_with_later_policy(&self, writes: &[TagWrite]) -> Result<(), Error> {
         let Some(later) = self.request.later_policy else { return Ok(()) };
 
-        for write in writes.iter().filter(|write| write.is_due() || write.is_in_place()) {
+        for write in writes.iter().filter(|write| write.is_due()) {
             let ApprovedImage { approval, candidate, evidence } = &**write.target();
             let policy = self.context.policy;
             let input =
@@ -34,9 +34,7 @@ impl PromotionRun<'_> {
 
             let release =
                 approval.version_for(tag).map_or_else(|| approval.digest().to_string(), ToString::to_string);
-            if write.is_due()
-                && let Some(refusal) = check.find_withdrawal()
-            {
+            if let Some(refusal) = check.find_withdrawal() {
                 return Err(
                     later.to_error(&format!("withdraws {release}, to which `{tag}` would move"), &refusal)
                 );

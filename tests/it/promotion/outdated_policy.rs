@@ -147,6 +147,17 @@ fn a_revoked_vote_stops_a_release_that_needs_it() {
 }
 
 #[test]
+fn a_promotion_that_moves_no_tag_only_warns() {
+    let hotfix = Hotfix::start();
+    hotfix.change_policy("operator = \"Garnix\"", "operator = \"Garnix\"\nrevoked = \"compromised\"");
+    hotfix.check_out_fix();
+
+    let line = "quorate promote APP:git-30 --tag 1.4.4";
+    hotfix.run("clone", &format!("{line} --policy quorate.toml")).exits(0);
+    hotfix.run("clone", line).exits(0).notes(WARNING);
+}
+
+#[test]
 fn other_changes_and_an_unreadable_policy_only_warn() {
     for (to, remark) in
         [("quorum = 3", "`origin/main`. To use"), ("quorum = 2\nnew_field = 1", "cannot be read")]
@@ -228,6 +239,7 @@ fn the_default_branch_is_found_in_each_kind_of_checkout() {
     );
     hotfix.git("shallow", "checkout -q v1.4.3");
     hotfix.assert_stops("shallow", line, "withdrawn");
+    hotfix.run("shallow", line).exits(2).notes("git fetch --unshallow");
 
     hotfix.git("project", "branch -m trunk");
     hotfix.git(".", "clone -q project behind");

@@ -18,6 +18,8 @@ pub struct OutdatedPolicy {
     pub branch: String,
     /// The last commit of the default branch.
     pub commit: CommitHash,
+    /// Whether the checkout shares a commit with the branch. If not, the policy of the branch may be the older one.
+    pub has_common_commit: bool,
     /// The path of the policy below the top folder of the checkout.
     pub path_in_checkout: PathBuf,
     /// The relative path to the top folder of the checkout.
@@ -51,7 +53,8 @@ pub async fn find_outdated_policy(name: &str) -> Result<Option<OutdatedPolicy>, 
 
     let folder = git::find_git_line(&["rev-parse", "--show-prefix"]).await.ok().flatten();
     let path_in_checkout = Path::new(&folder.unwrap_or_default()).join(name);
-    Ok(Some(OutdatedPolicy { branch, commit, path_in_checkout, checkout_root, later }))
+    let has_common_commit = base.is_some();
+    Ok(Some(OutdatedPolicy { branch, commit, has_common_commit, path_in_checkout, checkout_root, later }))
 }
 
 /// The short name and the last commit of `origin/HEAD`, or else of `main` or `master`.
