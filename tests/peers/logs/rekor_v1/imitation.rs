@@ -208,7 +208,7 @@ impl BothLogs {
         &self,
         request: impl AsyncFn(&LogClient) -> Result<T, Error>,
     ) -> Result<T, Refusal> {
-        let [real, imitation] = self.clients.each_ref().map(|client| {
+        let [real, imitation] = self.clients.each_ref().map(move |client| {
             self.runtime.block_on(request(client)).map_err(|error| {
                 let message = error.to_string_with_causes();
                 let status =
