@@ -85,7 +85,8 @@ beside() {
 }
 
 joined() {
-    wait "${besides[$1]}"
+    # bash can forget a child that ended long ago. `note` reads the result of the stage from its file.
+    wait "${besides[$1]}" 2>/dev/null || :
     printf '\n=== %s\n' "$1"
     cat "$scratch/$1.log"
     note "$1"
