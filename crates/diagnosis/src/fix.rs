@@ -79,6 +79,7 @@ actions! {
     MoveToEndOfStage = "move-to-end-of-stage", "move it to the end of the stage from which the files are copied";
     RaiseFileTimes = "raise-file-times", "if a runner keeps its checkout, run before each build";
     PinSnapshotter = "pin-snapshotter", "if a builder runs in a container, generate build-image again, so that it has";
+    TouchFiles = "touch-files", "BuildKit keeps times from before the commit, so end the step that writes these files with";
 }
 
 /// Whether text from an image may appear in a line that a user pastes into a shell or a Dockerfile.

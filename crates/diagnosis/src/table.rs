@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use crate::fix::FixAction::{
     AddBeforeStep, AddBuildOption, AddBuildahOption, AddBuildkitOption, AddToGradle, AddToPom, AppendToStep,
     BeginCommandWith, BuildWith, CheckOutWith, PinSnapshotter, RaiseFileTimes, RunBeforeBuild,
-    StartBuildkitWith, UpdateMavenPlugins,
+    StartBuildkitWith, TouchFiles, UpdateMavenPlugins,
 };
 use crate::fix::{FixAction, SuggestedFix, is_safe_word};
 
@@ -19,6 +19,7 @@ pub(super) const NO_UV_METADATA: FixLine = (AddBeforeStep, "ENV UV_NO_INSTALLER_
 const BUILDAH_TIMESTAMP: FixLine = (AddBuildahOption, "--timestamp \"$SOURCE_DATE_EPOCH\"");
 pub(super) const BUILDAH_STORAGE: FixLine = (RunBeforeBuild, "export STORAGE_DRIVER=vfs");
 const ONE_BUILD_TOOL: FixLine = (BuildWith, "sh ./build-image");
+const RAISE_FILE_TIMES: FixLine = (RaiseFileTimes, "find . -exec touch -h {} +");
 const MAVEN_TIMESTAMP: FixLine =
     (AddToPom, "<project.build.outputTimestamp>2020-01-01T00:00:00Z</project.build.outputTimestamp>");
 const RPM_FIXES: &[FixLine] = &[
@@ -285,7 +286,7 @@ causes! {
         meaning: "Only the modification times of files differ.",
         fix: "use a new `build-image`. It raises the old times of a checkout that a runner keeps, and pins BuildKit's snapshotter, which can differ in a container. It also sets `SOURCE_DATE_EPOCH`, `rewrite-timestamp=true` and `--no-cache`. Builds that overlap on one daemon can share a step despite `--no-cache`",
         lines: [
-            (RaiseFileTimes, "find . -exec touch -h {} +"),
+            RAISE_FILE_TIMES,
             (PinSnapshotter, "snapshotter=overlayfs"),
             (AddBuildOption, "rewrite-timestamp=true"),
             (AddBuildkitOption, "--no-cache"),
@@ -306,7 +307,9 @@ causes! {
 }
 
 /// A cause, its usual fix, and the fix for a build that has the usual fix already.
-const NEXT_FIXES: [(DifferenceCause, FixLine, FixLine); 2] = [
+const NEXT_FIXES: [(DifferenceCause, FixLine, FixLine); 3] = [
+    // A step can unpack or download files with old times.
+    (DifferenceCause::FileTimes, RAISE_FILE_TIMES, (TouchFiles, "touch -h FILE...")),
     // An import ignores `SOURCE_DATE_EPOCH`. Unlike `ENV`, an `ARG` does not change the containers.
     (DifferenceCause::PycTimes, EPOCH_ARGUMENT, (AddBeforeStep, "ARG PYTHONDONTWRITEBYTECODE=1")),
     // The default plugins of Maven 3.8 ignore the property.

@@ -148,7 +148,7 @@ fn an_option_of_the_build_only_counts_in_its_script() {
 
     let script = "snapshotter=native\nfind . -prune -exec touch -h -r stamp {} +".to_owned();
     let group = with_sources(group, &BuildSources { script, ..BuildSources::default() });
-    assert_eq!(list_lines(&group), [[options, of_runner].concat(), Vec::new()]);
+    assert_eq!(list_lines(&group), [[options, of_runner].concat(), vec!["touch -h FILE..."]]);
 }
 
 #[test]
