@@ -79,7 +79,8 @@ impl PublishRun<'_> {
         let judged: BTreeSet<_> = judged.map(|offer| &offer.tag).collect();
         let other_versions = self.publisher.built_versions().keys().filter(|tag| !judged.contains(tag));
         let indexes = (other_versions.filter_map(|tag| self.tags.build.find_digest(tag)))
-            .chain(self.tags.public.list_images().map(|(_, image)| image));
+            .chain(self.tags.public.list_images().map(|(_, image)| image))
+            .chain(self.other_releases.iter().copied());
         public.chain(offered).chain(indexes.map(|index| ReleaseImages::from_manifests(index, []))).collect()
     }
 

@@ -41,6 +41,8 @@ impl PublishRun<'_> {
         }
 
         Some(state.map(|state| {
+            self.other_releases =
+                state.offered.iter().filter_map(CheckedTag::find_image_of_other_release).collect();
             self.skip_versions_before_quorum(&state);
             self.to_check(state)
         }))

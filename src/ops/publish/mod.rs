@@ -90,6 +90,8 @@ struct PublishRun<'a> {
     /// The results so far.
     offers: Vec<OfferReport>,
     pending_moves: Vec<PendingMove>,
+    /// The images of refused offers that a quorum has built as other releases.
+    other_releases: Vec<Digest>,
     /// The time for which the next promotion waits. One outage that outlasts it ends the waiting of the whole run.
     wait: Option<Duration>,
 }
@@ -122,6 +124,7 @@ pub(crate) async fn publish_releases(request: &PublishRequest<'_>) -> Result<Pub
         unknown_ceilings: BTreeMap::new(),
         offers: Vec::new(),
         pending_moves: Vec::new(),
+        other_releases: Vec::new(),
         wait: Some(request.wait),
     };
 

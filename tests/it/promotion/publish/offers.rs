@@ -252,3 +252,26 @@ fn a_moved_git_tag_is_reported_as_the_cause() {
     project.git(&["tag", "--force", "v1.0.0", &release.commit]);
     assert_eq!(list_offers(&project.publish(0, &[])), ["1.0.0 published"]);
 }
+
+#[test]
+fn no_remedy_withdraws_an_approved_candidate_that_has_no_tag_yet() {
+    let project = Project::start(VERSION_RULES);
+    project.release("1.0.0");
+    project.publish(0, &[]);
+    let unvoted = project.force_version("1.1.0");
+    let next = project.build("refs/tags/v1.2.0");
+    project.vote(&next, "github");
+    project.vote(&next, "garnix");
+
+    project.force_build_tag(&next, "1.1.0");
+    let report = project.publish_nothing(1, &[]);
+    assert_eq!(list_offers(&report), ["1.1.0 refused commit-unexpected"]);
+    let command = report["offers"][0]["remedy"]["command"].as_str().unwrap();
+    assert!(command.starts_with("quorate inspect"), "{command}");
+
+    project.force_build_tag(&unvoted, "1.1.0");
+    project.follow(&project.publish_nothing(1, &[])["offers"][0]["remedy"]);
+    project.promote_in_ci(&next);
+    project.publish(0, &[]);
+    project.assert_public(&[("1.1.0", None), ("latest", Some(&next))]);
+}

@@ -38,6 +38,7 @@ pub struct CheckedTag {
 }
 
 #[derive(Debug, Clone)]
+#[allow(clippy::struct_excessive_bools, reason = "each is an independent fact")]
 pub(super) struct RefusedImage {
     pub(super) cause: RefusalCause,
     pub(super) is_withdrawn_by_digest: bool,
@@ -49,6 +50,8 @@ pub(super) struct RefusedImage {
     pub(super) release_without_quorum: Option<(u64, ReleaseVersion)>,
     /// Whether the image has a dissent, or the quorum for a release that is not withdrawn. A clean-up must not delete these.
     pub(super) has_needed_statements: bool,
+    /// Whether only the tag is wrong, because the image has the quorum for another release that is not withdrawn.
+    is_other_release: bool,
 }
 
 impl CheckedTag {
@@ -102,6 +105,11 @@ impl CheckedTag {
         self.refusal.as_ref().is_some_and(|image| !image.withdrawn_versions.is_empty())
     }
 
+    /// The image of a refused tag, if a quorum has built it as another release. That release may have no tag yet.
+    pub fn find_image_of_other_release(&self) -> Option<Digest> {
+        self.refusal.as_ref().filter(|image| image.is_other_release).map(|_| self.image)
+    }
+
     /// The version in the name, and the refusal. `None` for an approved tag, and for `latest`, which is never excused.
     pub(super) fn to_versioned_refusal(&self) -> Option<(&ReleaseVersion, &RefusedImage)> {
         self.version_in_name.as_ref().zip(self.refusal.as_ref())
@@ -141,11 +149,8 @@ impl TagCheck<'_> {
     }
 
     fn list_quorum_releases(&self, has_version_in_name: bool) -> Vec<VotedRelease> {
-        let Self { name, rules, verdict, .. } = *self;
-        let fits_tag = |release: &&VotedRelease| {
-            !has_version_in_name
-                || release.version.as_ref().is_some_and(|version| is_tag_named_after(name, version, rules))
-        };
+        let Self { rules, verdict, .. } = *self;
+        let fits_tag = |release: &&VotedRelease| !has_version_in_name || self.is_named_after(release);
         // These rules require more than a number of operators. Otherwise, a quorum is only short if its votes have expired.
         let has_further_rules =
             rules.iter().any(|rule| rule.hear_all || rule.distinct_by.describe_extra_domains().is_some());
@@ -181,6 +186,8 @@ impl TagCheck<'_> {
             _ => false,
         };
 
+        let is_about_tag =
+            |reason| matches!(reason, Reason::TagVersion | Reason::TagFeed | Reason::TagPrerelease);
         RefusedImage {
             cause: RefusalCause::find(verdict, evidence, is_withdrawn_by_digest),
             is_withdrawn_by_digest,
@@ -188,7 +195,13 @@ impl TagCheck<'_> {
             only_lacks_votes,
             release_without_quorum: self.find_release_of_version_tag().filter(|_| only_lacks_votes),
             has_needed_statements: verdict.has_any_dispute() || !valid.is_empty(),
+            is_other_release: verdict.refusals.iter().all(|refusal| is_about_tag(refusal.reason))
+                && valid.iter().any(|release| !self.is_named_after(release)),
         }
+    }
+
+    fn is_named_after(&self, release: &VotedRelease) -> bool {
+        release.version.as_ref().is_some_and(|version| is_tag_named_after(self.name, version, self.rules))
     }
 
     /// The release whose version tag this is, if it has a vote on each platform.
