@@ -157,8 +157,8 @@ impl PromoteReport {
                 format!("`verify` refuses {tags} until the newer release is withdrawn")
             };
             format!(
-                "{risk}. To make the rollback last, withdraw each newer release. This command prints the lines for the \
-                 policy:\n{}",
+                "{risk}. To make the rollback last, withdraw each newer release. Releases can share images, so preview \
+                 that change with `status --all --new-policy`. This command prints the lines for the policy:\n{}",
                 self.vote_commands.user_options.format(withdraw)
             )
         };
