@@ -47,6 +47,8 @@ impl StatusRun<'_> {
                 has_votes: row.has_votes,
                 is_promotable: rows_of_image.clone().any(|row| row.promotion.is_some()),
                 has_other_tag: rows_of_image.flat_map(|row| &row.tags).any(|tag| !tag.is_alarm()),
+                is_from_before_votes: tag.is_from_before_votes && row.candidate_tag().is_none(),
+                has_newer_alarm: row.tags.iter().any(|tag| tag.is_alarm() && !tag.is_from_before_votes),
                 withdrawal: approved.find_safe_withdrawal(row),
                 is_public_copy: build.is_some(),
             };
@@ -250,14 +252,9 @@ fn is_version_tag(tag: &RowTag) -> bool {
     tag.kind == Some(TagKind::Immutable)
 }
 
-/// The alarms that need a remedy. A version from before the first vote is excused once its image has lost its other tags.
 fn list_alarms(status: &RepositoryStatus) -> impl Iterator<Item = AlarmedTag<'_>> {
     let rows = status.rows.iter().filter(|row| !row.is_artifact);
-    rows.flat_map(|row| row.tags.iter().map(move |tag| (row, tag))).filter(|(row, tag)| {
-        let is_old = tag.is_from_before_votes && !row.has_votes && row.candidate_tag().is_none();
-        let has_other_alarm = row.tags.iter().any(|other| other.is_alarm() && !other.is_from_before_votes);
-        tag.is_alarm() && !(is_old && has_other_alarm)
-    })
+    rows.flat_map(|row| row.tags.iter().filter(|tag| tag.is_alarm()).map(move |tag| (row, tag)))
 }
 
 /// The plans that would give a tag to their release, if nothing blocked it. The newest release comes first.

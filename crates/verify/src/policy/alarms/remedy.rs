@@ -19,6 +19,10 @@ pub struct Alarm<'a> {
     pub is_promotable: bool,
     /// Whether the image also has a tag without an alarm. A clean-up deletes images without tags.
     pub has_other_tag: bool,
+    /// Whether the tag has a version from before the first vote, and its image is no candidate.
+    pub is_from_before_votes: bool,
+    /// Whether the image has an alarm under a tag that is not from before the first vote.
+    pub has_newer_alarm: bool,
     /// `None` if each withdrawal of the image would end an approved release.
     pub withdrawal: Option<SafeWithdrawal>,
     /// Whether `publish` fills the repository. Its owner may have no key that votes, and a run offers a removed tag again.
@@ -68,12 +72,15 @@ pub enum AlarmRemedy {
 }
 
 impl Alarm<'_> {
-    /// The steps that can resolve the alarm. The list is empty if the next promotion resolves it.
+    /// The steps that can resolve the alarm. The list is empty if the next promotion, or the remedy of another alarm,
+    /// resolves it.
     pub fn choose_remedies(&self) -> Vec<AlarmRemedy> {
         let Some(image) = &self.tag.refusal else { return Vec::new() };
         let has_successor = self.successor != Successor::None;
 
         match image.cause {
+            // This tag is excused once its image has lost the newer tags.
+            _ if self.is_from_before_votes && self.has_newer_alarm && !self.has_votes => Vec::new(),
             // A corrected git tag gives the version of a withdrawn commit to another image.
             cause if self.is_immutable() && has_successor && cause != RefusalCause::PartlyWithdrawn => {
                 vec![AlarmRemedy::RestoreTag]

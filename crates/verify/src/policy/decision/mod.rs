@@ -158,7 +158,7 @@ impl DecisionInput<'_> {
         // The named release decides. The quorum of another commit does not help it (invariants 32 and 33).
         let selector = ReleaseSelector::new(rule, candidate, &releases, expected, hints);
         let Selection { release, also_named, refusal, awaited } = selector.select_release(extra.group);
-        // Without an image for the request, no vote was counted, so the votes say nothing about the tag.
+        // Without an image for the request, no vote was counted, so its tag cannot be judged.
         if refusals.is_empty() || !requested_images.is_empty() {
             refusals.extend(refusal);
         }

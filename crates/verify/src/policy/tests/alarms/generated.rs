@@ -165,7 +165,7 @@ impl World {
                     None => tag.starts_with("latest") || version.starts_with(&format!("{tag}.")),
                 };
                 if fits && self.is_withdrawn(image, sequence) == is_withdrawn {
-                    releases.push((sequence, parse(version)));
+                    releases.push((sequence, parse_version(version)));
                 }
             }
         }
@@ -195,12 +195,12 @@ impl World {
     }
 
     fn protects_version_tag(&self, tag: &str) -> bool {
-        find_version(tag).is_some_and(|version| self.protects(&parse(version)))
+        find_version(tag).is_some_and(|version| self.protects(&parse_version(version)))
             && !self.is_withdrawn_release(tag)
     }
 }
 
-fn parse(version: &str) -> ReleaseVersion {
+fn parse_version(version: &str) -> ReleaseVersion {
     ReleaseVersion::parse(version).unwrap()
 }
 
@@ -225,7 +225,7 @@ fn find_broken_promise(
 
     let mut approved = results.iter().filter_map(|(name, result)| {
         let approval = result.verdict.approval()?;
-        find_version(name).map(parse).or(approval.version().cloned())
+        find_version(name).map(parse_version).or(approval.version().cloned())
     });
     approved
         .any(|version| !version.is_prerelease() && version.to_string().starts_with(&format!("{tag}.")))
@@ -249,7 +249,7 @@ proptest! {
 
             let results = world.judge();
             let limit = FirstApprovals::find(results.values().map(|result| &result.check));
-            for version in VERSIONS.map(parse) {
+            for version in VERSIONS.map(parse_version) {
                 prop_assert_eq!(limit.protects(&version), world.protects(&version), "{} after {:?}", version, step);
             }
             for (tag, _) in results.iter().filter(|(_, result)| result.is_excused) {
@@ -276,7 +276,7 @@ proptest! {
 
                 for (tag, after) in world.judge() {
                     let was_protected = !before[&tag].is_excused
-                        && find_version(&tag).is_some_and(|version| limit.protects(&parse(version)));
+                        && find_version(&tag).is_some_and(|version| limit.protects(&parse_version(version)));
                     prop_assert!(!(was_protected && after.is_excused), "`{}` after {:?}", tag, statement);
                 }
             }

@@ -14,7 +14,12 @@ use crate::policy::tests::samples::{SampleImage, sample_policy};
 use crate::policy::withdrawn_images::SafeWithdrawal;
 
 /// The remedies for the only tag of an image. `change` sets the facts that differ from a repository without other images.
-fn choose(lines: &str, tag: &str, image: &SampleImage, change: fn(&mut Alarm<'_>)) -> Vec<AlarmRemedy> {
+fn choose_remedies(
+    lines: &str,
+    tag: &str,
+    image: &SampleImage,
+    change: fn(&mut Alarm<'_>),
+) -> Vec<AlarmRemedy> {
     let results =
         judge_tags(&sample_policy(&format!("quorum = 2\n{LINES}\n{lines}"), ""), &[(tag, image)], &[]);
     let mut alarm = Alarm {
@@ -23,6 +28,8 @@ fn choose(lines: &str, tag: &str, image: &SampleImage, change: fn(&mut Alarm<'_>
         has_votes: !image.evidence.attestations.is_empty(),
         is_promotable: false,
         has_other_tag: false,
+        is_from_before_votes: false,
+        has_newer_alarm: false,
         withdrawal: Some(SafeWithdrawal::Images),
         is_public_copy: false,
     };
@@ -37,29 +44,52 @@ fn new_image(commits: &[&str]) -> SampleImage {
 #[test]
 fn only_a_tag_with_a_version_is_removed() {
     let image = &new_image(&["5 v1.5.0"]);
-    assert_eq!(choose("", "1.5.0", image, |_| ()), [Vote, RemoveTag]);
-    assert_eq!(choose("", "1.5", image, |_| ()), [Vote, RemoveTag]);
-    assert_eq!(choose("", "latest", image, |_| ()), [Vote, NextRelease]);
-    assert_eq!(choose("", "latest", &new_image(&[]), |_| ()), [NextRelease]);
-    assert_eq!(choose(&withdraw(["app"]), "1.5.0", image, |_| ()), [VoteForWithdrawn, RemoveTag]);
-    assert_eq!(choose(&withdraw(["app"]), "latest", image, |_| ()), [NextRelease]);
+    assert_eq!(choose_remedies("", "1.5.0", image, |_| ()), [Vote, RemoveTag]);
+    assert_eq!(choose_remedies("", "1.5", image, |_| ()), [Vote, RemoveTag]);
+    assert_eq!(choose_remedies("", "latest", image, |_| ()), [Vote, NextRelease]);
+    assert_eq!(choose_remedies("", "latest", &new_image(&[]), |_| ()), [NextRelease]);
+    assert_eq!(choose_remedies(&withdraw(["app"]), "1.5.0", image, |_| ()), [VoteForWithdrawn, RemoveTag]);
+    assert_eq!(choose_remedies(&withdraw(["app"]), "latest", image, |_| ()), [NextRelease]);
 }
 
 #[test]
 fn a_tag_with_a_successor_is_moved_and_not_removed() {
     let image = &new_image(&["5 v1.5.0"]);
-    assert_eq!(choose("", "1.5.0", image, |alarm| alarm.successor = Successor::Blocked), [RestoreTag]);
-    assert_eq!(choose("", "1.5", image, |alarm| alarm.successor = Successor::Blocked), [MoveBack, Vote]);
-    assert_eq!(choose("", "1.5", image, |alarm| alarm.successor = Successor::Ready), []);
+    assert_eq!(
+        choose_remedies("", "1.5.0", image, |alarm| alarm.successor = Successor::Blocked),
+        [RestoreTag]
+    );
+    assert_eq!(
+        choose_remedies("", "1.5", image, |alarm| alarm.successor = Successor::Blocked),
+        [MoveBack, Vote]
+    );
+    assert_eq!(choose_remedies("", "1.5", image, |alarm| alarm.successor = Successor::Ready), []);
+}
+
+#[test]
+fn an_old_version_stays_if_only_a_newer_tag_of_its_image_causes_the_alarm() {
+    let beside_newer_alarm =
+        |alarm: &mut Alarm<'_>| (alarm.is_from_before_votes, alarm.has_newer_alarm) = (true, true);
+    let [unvoted, voted] = &[new_image(&[]), new_image(&["5 v0.9.0"])];
+    assert_eq!(choose_remedies("", "0.9.0", unvoted, beside_newer_alarm), []);
+    assert_eq!(choose_remedies("", "0.9.0", voted, beside_newer_alarm), [Vote, RemoveTag]);
+    assert_eq!(
+        choose_remedies("", "0.9.0", unvoted, |alarm| alarm.has_newer_alarm = true),
+        [Vote, RemoveTag]
+    );
+    assert_eq!(
+        choose_remedies("", "0.9.0", unvoted, |alarm| alarm.is_from_before_votes = true),
+        [Vote, RemoveTag]
+    );
 }
 
 #[test]
 fn an_approved_image_keeps_a_tag() {
     let image = &new_image(&["5 v1.5.0 v1.5.0"]);
-    assert_eq!(choose("", "9.0.0", image, |_| ()), [Vote, KeepImage]);
-    assert_eq!(choose("", "9.0.0", image, |alarm| alarm.has_other_tag = true), [Vote, RemoveTag]);
+    assert_eq!(choose_remedies("", "9.0.0", image, |_| ()), [Vote, KeepImage]);
+    assert_eq!(choose_remedies("", "9.0.0", image, |alarm| alarm.has_other_tag = true), [Vote, RemoveTag]);
     assert_eq!(
-        choose("", "1.5.0", &new_image(&["5 v1.5.0"]), |alarm| alarm.is_promotable = true),
+        choose_remedies("", "1.5.0", &new_image(&["5 v1.5.0"]), |alarm| alarm.is_promotable = true),
         [Vote, KeepImage]
     );
 }
@@ -67,9 +97,9 @@ fn an_approved_image_keeps_a_tag() {
 #[test]
 fn a_disputed_release_is_only_withdrawn_if_it_shares_no_image() {
     let image = &new_image(&["5 v1.5.0 v1.5.0 !v1.5.0"]);
-    assert_eq!(choose("", "1.5.0", image, |_| ()), [SettleDispute { can_withdraw: true }]);
+    assert_eq!(choose_remedies("", "1.5.0", image, |_| ()), [SettleDispute { can_withdraw: true }]);
     assert_eq!(
-        choose("", "1.5.0", image, |alarm| alarm.withdrawal = None),
+        choose_remedies("", "1.5.0", image, |alarm| alarm.withdrawal = None),
         [SettleDispute { can_withdraw: false }]
     );
 }
@@ -77,7 +107,7 @@ fn a_disputed_release_is_only_withdrawn_if_it_shares_no_image() {
 #[test]
 fn the_fix_for_rejected_votes_comes_first() {
     let image = new_image(&["5 v1.5.0 v1.5.0"]);
-    let remedies = choose("refs = ['refs/tags/v2*']", "1.5.0", &image, |_| ());
+    let remedies = choose_remedies("refs = ['refs/tags/v2*']", "1.5.0", &image, |_| ());
     assert_eq!(remedies, [FixVotes(Reason::RefNotAllowed), Vote, RemoveTag]);
 }
 
@@ -96,10 +126,10 @@ fn votes_that_the_trusted_root_cannot_verify_keep_their_tags() {
         });
 
         for tag in ["1.5.0", "1.5", "latest"] {
-            assert_eq!(choose("", tag, &image, |_| ()), [UseTrustedRoot(reason)]);
+            assert_eq!(choose_remedies("", tag, &image, |_| ()), [UseTrustedRoot(reason)]);
         }
         assert_eq!(
-            choose("", "latest", &image, |alarm| alarm.successor = Successor::Blocked),
+            choose_remedies("", "latest", &image, |alarm| alarm.successor = Successor::Blocked),
             [UseTrustedRoot(reason)]
         );
     }
@@ -110,11 +140,11 @@ fn a_public_copy_withdraws_a_version_before_it_removes_the_tag() {
     let in_copy = |alarm: &mut Alarm<'_>| alarm.is_public_copy = true;
     let image = new_image(&["5 v1.5.0"]);
     let stop_offers = StopOffers(SafeWithdrawal::Index(image.candidate.digest()));
-    assert_eq!(choose("", "1.5.0", &image, in_copy), [Vote, stop_offers, RemoveTag]);
-    assert_eq!(choose("", "1.5.0", &new_image(&[]), in_copy), [Vote, RemoveTag]);
+    assert_eq!(choose_remedies("", "1.5.0", &image, in_copy), [Vote, stop_offers, RemoveTag]);
+    assert_eq!(choose_remedies("", "1.5.0", &new_image(&[]), in_copy), [Vote, RemoveTag]);
 
     let deleted = &new_image(&[]).with_deleted_images(1);
-    assert_eq!(choose("", "1.5.0", deleted, in_copy), [CopyImage, stop_offers, RemoveTag]);
-    assert_eq!(choose("", "latest", deleted, in_copy), [CopyImage]);
-    assert_eq!(choose("", "1.5.0", deleted, |_| ()), [ReadRefusal, RemoveTag]);
+    assert_eq!(choose_remedies("", "1.5.0", deleted, in_copy), [CopyImage, stop_offers, RemoveTag]);
+    assert_eq!(choose_remedies("", "latest", deleted, in_copy), [CopyImage]);
+    assert_eq!(choose_remedies("", "1.5.0", deleted, |_| ()), [ReadRefusal, RemoveTag]);
 }
