@@ -1,12 +1,18 @@
 //! The readers of versions, and of the names that contain them.
 
+use std::sync::OnceLock;
+
 use quorate_init::ImageVariant;
 use quorate_types::oci::Tag;
+use quorate_verify::policy::Policy;
 use quorate_verify::policy::model::version::{
     GitTagTemplate, ReleaseVersion, list_versions_in_candidate_tag,
 };
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
 use quorate_verify::policy::plan::scheduled_job::split_candidate_tag;
+use quorate_verify::policy::plan::tag_names::{TagName, TagNames};
+
+use crate::{THREE_BUILDERS, derive_key};
 
 /// A version, a git ref or an image tag.
 ///
@@ -23,6 +29,7 @@ pub fn version(bytes: &[u8]) -> bool {
         versions.push(version);
     }
     if let Ok(tag) = text.parse::<Tag>() {
+        check_name_for_publish(&tag);
         versions.extend(ReleaseVersion::from_tag(&tag));
         versions.extend(list_versions_in_candidate_tag(&tag));
         if let Some((prefix, commit)) = split_candidate_tag(&tag) {
@@ -37,4 +44,22 @@ pub fn version(bytes: &[u8]) -> bool {
         assert_eq!(*version < release, version.is_prerelease(), "{version} and {release}");
     }
     !versions.is_empty()
+}
+
+/// Under a rule with `*`, `publish` only takes a name for a version that the name contains, and never overlooks a version.
+fn check_name_for_publish(tag: &Tag) {
+    static POLICY: OnceLock<Policy> = OnceLock::new();
+    let policy = POLICY.get_or_init(|| {
+        let text = format!("{THREE_BUILDERS}\n[[image.tag]]\nname = \"*\"\nrule = \"immutable\"");
+        Policy::parse(&text, derive_key).unwrap()
+    });
+    let git_tags = format!("{:040} refs/tags/v1.4.2", 1).parse().unwrap();
+
+    match TagNames::new(&[&policy.image_rules()[0]], &git_tags).read(tag) {
+        Some(TagName::Version(offer)) => assert!(tag.as_str().contains(&offer.version.to_string()), "{tag}"),
+        Some(TagName::GitTag(_) | TagName::Commit | TagName::Free) => {
+            assert!(!tag.as_str().contains("9.9.9"), "{tag}")
+        }
+        Some(TagName::Unknown(_)) | None => {}
+    }
 }
