@@ -33,6 +33,7 @@ tool (
 require (
 	github.com/google/certificate-transparency-go v1.4.0
 	github.com/google/trillian v1.8.0
+	github.com/nlewo/nix2container v1.1.0
 	github.com/opencontainers/image-spec v1.1.1
 	github.com/sigstore/rekor-tiles/v2 v2.3.0
 	github.com/sigstore/sigstore v1.10.9
@@ -389,7 +390,6 @@ require (
 	github.com/mozillazg/docker-credential-acr-helper v0.4.0 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/natefinch/atomic v1.0.1 // indirect
-	github.com/nlewo/nix2container v1.1.0 // indirect
 	github.com/nozzle/throttler v0.0.0-20180817012639-2ea982251481 // indirect
 	github.com/oklog/ulid/v2 v2.1.2 // indirect
 	github.com/olareg/olareg v0.2.2 // indirect
