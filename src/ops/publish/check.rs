@@ -154,6 +154,9 @@ impl PublishRun<'_> {
         let judged = status.rows.iter().filter(|row| row.error.is_none()).filter_map(|row| row.digest);
         let judged_count = judged.collect::<BTreeSet<_>>().len();
         let (other_versions, differing_tags) = self.list_differences(&tags);
+        let approved: Vec<_> =
+            status.list_checked_tags().filter_map(CheckedTag::find_approved_release).collect();
+        let held_tags = self.ceilings.list_held_tags(&approved);
 
         add_next_commands(&mut status);
         add_rollbacks_by_git(&mut status, tasks);
@@ -170,7 +173,7 @@ impl PublishRun<'_> {
             judged: judged_count,
             other_versions,
             differing_tags,
-            held_tags: self.ceilings.list_held_tags(),
+            held_tags,
             error: tags
                 .find_error()
                 .or(unknown_ceiling)

@@ -60,6 +60,8 @@ fn a_rebuild_of_the_same_version_is_beyond_the_ceiling_too() {
     project.force_build_tag(&good, "latest");
 
     project.publish(0, &[]);
+    let report = project.publish_nothing(0, &[]);
+    assert_eq!(report["check"]["heldTags"], json!([{ "tag": "latest", "version": "1.30.2" }]));
     project.publish_nothing(0, &["--all"]);
     project.delete_public_tag("latest");
     project.publish(0, &[]);
@@ -69,7 +71,7 @@ fn a_rebuild_of_the_same_version_is_beyond_the_ceiling_too() {
     let report = project.publish_nothing(1, &[]);
     assert_eq!(list_marks(&report), ["latest behind"]);
     project.follow(find_remedy(&report, "promote"));
-    project.publish_nothing(0, &[]);
+    assert_eq!(project.publish_nothing(0, &[])["check"]["heldTags"], json!([]));
     project.assert_public(&[("latest", Some(&rebuilt)), ("1.30.2", None)]);
 }
 

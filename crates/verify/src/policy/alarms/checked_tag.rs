@@ -105,6 +105,11 @@ impl CheckedTag {
         self.refusal.as_ref().is_some_and(|image| !image.withdrawn_versions.is_empty())
     }
 
+    /// The sequence and the version of an approved tag.
+    pub fn find_approved_release(&self) -> Option<&(u64, ReleaseVersion)> {
+        self.stated_release.as_ref().filter(|_| self.refusal.is_none())
+    }
+
     /// The image of a refused tag, if a quorum has built it as another release. That release may have no tag yet.
     pub fn find_image_of_other_release(&self) -> Option<Digest> {
         self.refusal.as_ref().filter(|image| image.is_other_release).map(|_| self.image)

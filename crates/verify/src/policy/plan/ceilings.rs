@@ -22,6 +22,12 @@ pub struct Ceiling {
     pub(super) is_held: bool,
 }
 
+impl Ceiling {
+    fn precedes(&self, sequence: u64) -> bool {
+        self.sequence.is_some_and(|own| own < sequence)
+    }
+}
+
 /// The ceiling of each moving tag that has one. Other tags only follow the policy.
 #[derive(Debug, Clone, Default)]
 pub struct TagCeilings(pub(super) BTreeMap<Tag, Ceiling>);
@@ -36,7 +42,7 @@ impl TagCeilings {
     /// Whether a release is too new for `tag`.
     pub fn is_exceeded(&self, tag: &Tag, release: &Approval) -> bool {
         self.0.get(tag).filter(|ceiling| ceiling.image != release.digest()).is_some_and(|ceiling| {
-            let is_later = ceiling.sequence.is_some_and(|sequence| release.sequence() > sequence);
+            let is_later = ceiling.precedes(release.sequence());
             match release.version_for(tag).cmp(&Some(&ceiling.version)) {
                 Ordering::Greater => true,
                 // `v1.30.2+k3s2` has the version of `v1.30.2+k3s1`.
@@ -52,9 +58,15 @@ impl TagCeilings {
         self.0.get(tag).is_some_and(|ceiling| ceiling.is_held)
     }
 
-    /// The tags that stay below a published version, each with its ceiling.
-    pub fn list_held_tags(&self) -> Vec<(Tag, ReleaseVersion)> {
-        let held = self.0.iter().filter(|(_, ceiling)| ceiling.is_held);
+    /// The tags that stay below a published release, each with its ceiling. `public` has the sequence and the version of
+    /// each approved release, because the name of a rebuild such as `v1.30.2-k3s2` does not show that it is newer.
+    pub fn list_held_tags(&self, public: &[&(u64, ReleaseVersion)]) -> Vec<(Tag, ReleaseVersion)> {
+        let has_rebuild = |ceiling: &Ceiling| {
+            public
+                .iter()
+                .any(|(sequence, version)| *version == ceiling.version && ceiling.precedes(*sequence))
+        };
+        let held = self.0.iter().filter(|(_, ceiling)| ceiling.is_held || has_rebuild(ceiling));
         held.map(|(tag, ceiling)| (tag.clone(), ceiling.version.clone())).collect()
     }
 }
