@@ -58,7 +58,7 @@ fn check_name_for_publish(tag: &Tag) {
     match TagNames::new(&[&policy.image_rules()[0]], &git_tags).read(tag) {
         Some(TagName::Version(offer)) => assert!(tag.as_str().contains(&offer.version.to_string()), "{tag}"),
         Some(TagName::GitTag(_) | TagName::Commit | TagName::Free) => {
-            assert!(!tag.as_str().contains("9.9.9"), "{tag}")
+            assert!(!tag.as_str().contains("9.9.9"), "{tag}");
         }
         Some(TagName::Unknown(_)) | None => {}
     }
