@@ -1,15 +1,13 @@
 //! The released paths and signatures. CONTRIBUTING.md states what they promise. The program uses nothing from here.
 //!
 //! - `edge`, `page`, `report` and `webhook` list the released items of internal crates and private modules.
-//! - `kept_votes` and `wrappers` have the functions that today's code no longer needs.
+//! - `wrappers` has the functions that today's code no longer needs.
 //! - `ops` completes the public module of this name, which imports each part with one line.
 
 #![allow(missing_docs, reason = "these paths are hidden, and the items have their comments")]
 
 #[cfg(feature = "cli")]
 pub mod edge;
-#[cfg(feature = "cli")]
-mod kept_votes;
 #[cfg(feature = "cli")]
 pub(crate) mod ops;
 #[cfg(feature = "cli")]

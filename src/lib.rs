@@ -66,20 +66,14 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 #[cfg(feature = "cli")]
-mod admission;
-#[cfg(feature = "cli")]
 #[cfg_attr(not(internal_docs), doc(hidden))]
 pub mod cli;
 mod compat;
 #[cfg(all(test, feature = "cli"))]
 mod generated;
 #[cfg(feature = "cli")]
-mod judge;
-#[cfg(feature = "cli")]
 #[cfg_attr(not(internal_docs), doc(hidden))]
 pub mod ops;
-#[cfg(feature = "cli")]
-mod terminal;
 #[cfg(feature = "cli")]
 mod verifier;
 

@@ -8,6 +8,7 @@ use quorate_clients::registry::{Registry, RegistryClientOptions};
 use quorate_clients::sigstore::policy_trusts::{load_policy_trusts, locate_trusted_roots};
 use quorate_clients::sigstore::trust::{TrustedRootLoader, TrustedRootLocation};
 use quorate_image::place::normalize_image_name;
+use quorate_judge::shared_checks::RunLogCache;
 use quorate_report::verdict::{VerifiedImage, to_refusal_error};
 use quorate_system::files;
 use quorate_system::files::BundleFiles;
@@ -17,7 +18,6 @@ use quorate_types::oci::{Reference, Repository};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 
-use crate::judge::shared_checks::RunLogCache;
 use crate::ops::verify::{ImageCheck, VerifyRequest, VerifySource, check_images, verify_image};
 
 /// The time limit for one image.

@@ -268,7 +268,8 @@ print_version() {
 # Installs `quorate` from a crate and from a repository, for the stage `elsewhere`. Debug builds take a fifth of the time.
 install_with_cargo() {
     local here="$PWD" away="$scratch/away" built="${CARGO_TARGET_DIR:-$PWD/target}/elsewhere" version install name crate=()
-    local libraries=(quorate-{clients,cluster,core,diagnosis,image,init,rebuild,report,storage,system,types,verify,version})
+    local libraries=(quorate-{admission,clients,cluster,core,diagnosis,image,init,judge}
+        quorate-{rebuild,report,storage,system,terminal,types,verify,version})
     version="$(print_version)"
     install=(cargo install "${UNOPTIMISED[@]}" --debug --locked --target-dir "$built")
     # Without the test servers, these crates have other features or dependencies, and are compiled again.

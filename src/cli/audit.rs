@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_admission::api_store::audit_dissents::store_audit_dissents;
 use quorate_clients::kubernetes::pods::NamespaceFilter;
 use quorate_clients::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
 use quorate_clients::registry::Access;
@@ -14,6 +15,7 @@ use quorate_cluster::{
     AdmissionDecision, ClusterSettings, ImageCoverage, KubernetesObjectError, KubernetesObjects, Workload,
     find_image_coverage,
 };
+use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_report::audit::{self as report, AuditReport, AuditResult, ExemptionsReport};
 use quorate_report::style::quote_for_shell;
 use quorate_system::files::manifests;
@@ -32,8 +34,6 @@ use super::policy_args::ApprovalArgs;
 use super::session::CommandSession;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
-use crate::admission::api_store::audit_dissents::store_audit_dissents;
-use crate::judge::context::{JudgingContext, VotePurpose};
 use crate::ops::audit::cluster_pods::ClusterPods;
 use crate::ops::audit::{AuditRules, audit_workloads};
 use crate::ops::verify::{VerifyRequest, VerifySource};

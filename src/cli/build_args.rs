@@ -7,6 +7,7 @@ use clap::builder::BoolishValueParser;
 use jiff::Timestamp;
 use quorate_storage::build_output::BuildOutput;
 use quorate_system::ci::origin::GivenBuildOrigin;
+use quorate_terminal::Printer;
 use quorate_types::nix::NarHash;
 use quorate_types::oci::{Digest, NixSystem};
 use quorate_types::text::to_printable_line;
@@ -14,7 +15,6 @@ use quorate_verify::attestation::{BuildPredicate, CommitHash};
 
 use super::option_files::format_path;
 use crate::ops::attest::stated_build::{PerSystem, StatedBuild};
-use crate::terminal::Printer;
 
 /// Reports show this much of a commit.
 const SHORT_COMMIT_CHARS: usize = 12;

@@ -7,6 +7,10 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use jiff::SignedDuration;
+use quorate_admission::admit::{AdmissionGuard, ImageDecision};
+use quorate_admission::containerd::{self, ContainerdHostProbe};
+use quorate_admission::vote_store::VoteFolder;
+use quorate_admission::{rules, syslog};
 use quorate_clients::credentials::Credentials;
 use quorate_clients::registry::Registry;
 use quorate_cluster::containerd::ContainerdConfig;
@@ -25,10 +29,6 @@ use super::policy_args::PolicySourceArgs;
 use super::session::CommandSession;
 use super::timeouts;
 use super::trust::TrustArgs;
-use crate::admission::admit::{AdmissionGuard, ImageDecision};
-use crate::admission::containerd::{self, ContainerdHostProbe};
-use crate::admission::vote_store::VoteFolder;
-use crate::admission::{rules, syslog};
 
 /// The answer comes this much before the time limit.
 const DEADLINE_MARGIN: Duration = Duration::from_millis(250);

@@ -17,6 +17,7 @@ use quorate_report::waivers::add_waivers_to_hint;
 use quorate_system::ci::git;
 use quorate_system::clock;
 use quorate_system::interrupt::Interrupt;
+use quorate_terminal::Printer;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::reference::ReferenceError;
@@ -37,7 +38,6 @@ use super::signing::SigningArgs;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_page_url};
 use crate::ops::promote::{PromoteRequest, promote_release};
-use crate::terminal::Printer;
 
 /// The most steps of a promotion that have the time limit [`timeouts::CHECK_SECONDS`].
 const MAX_TIMED_STEPS: u32 = 10;

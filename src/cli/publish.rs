@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use clap::builder::{BoolishValueParser, NonEmptyStringValueParser};
 use quorate_clients::registry::Access;
+use quorate_judge::requirements::build_requirements;
 use quorate_report::publish::MEDIA_TYPE;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository};
@@ -22,7 +23,6 @@ use super::session::CommandSession;
 use super::signing::SigningArgs;
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists, parse_duration, parse_image_name};
-use crate::judge::requirements::build_requirements;
 use crate::ops::publish::{GitSource, PublishRequest, publish_releases};
 
 /// Copy approved releases to the repository from which users pull

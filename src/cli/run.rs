@@ -11,6 +11,8 @@ use clap::error::ContextKind;
 use quorate_report::UndecidedReport;
 use quorate_system::ci;
 use quorate_system::ci::CiOutput;
+use quorate_terminal::progress::clear_progress;
+use quorate_terminal::{ColorChoice, Printer, fit_reports_to_stdout};
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::text::to_printable_line;
 
@@ -20,8 +22,6 @@ use super::session::CommandSession;
 use super::typed_command::TypedCommand;
 use super::usage_tips::improve_tips;
 use super::{AnyCommand, Cli, former_names, node};
-use crate::terminal::progress::clear_progress;
-use crate::terminal::{ColorChoice, Printer, fit_reports_to_stdout};
 
 /// The process ends this long after its time limit. Requests end first, with a more precise error.
 const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(2);

@@ -12,6 +12,7 @@ use clap::builder::TypedValueParser;
 use clap::{Arg, Args, Command};
 use futures_util::FutureExt as _;
 use hyper::{Method, StatusCode};
+use quorate_admission::server::{HttpServer, RequestHandler, ServerResponse};
 use quorate_clients::http::SecretUrl;
 use quorate_clients::http::plain_http::require_secure_secret_url;
 use quorate_clients::http::service::ServiceClient;
@@ -27,7 +28,6 @@ use url::Url;
 use super::command::CommandOutput;
 use super::session::{CommandSession, OutputFormat};
 use super::value_parsers::parse_duration;
-use crate::admission::server::{HttpServer, RequestHandler, ServerResponse};
 
 #[derive(Args)]
 pub(super) struct ServiceArgs {

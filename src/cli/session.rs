@@ -15,6 +15,7 @@ use quorate_report::style::quote_for_shell;
 use quorate_report::vote_command::VoteCommandSettings;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::{ci, files};
+use quorate_terminal::{ColorChoice, Printer};
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::text::to_printable_line;
@@ -27,7 +28,6 @@ use super::option_files::format_path;
 use super::policy_url::refuse_policy_url;
 use super::typed_command::TypedCommand;
 use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_timeout};
-use crate::terminal::{ColorChoice, Printer};
 
 /// Options of every command.
 #[derive(Args)]

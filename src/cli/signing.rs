@@ -13,6 +13,7 @@ use quorate_clients::sigstore::signer::{KeyPair, KeySource};
 use quorate_clients::sigstore::signing_config::SigningServices;
 use quorate_clients::sigstore::trust::BuiltInInstance;
 use quorate_system::clock;
+use quorate_terminal::Printer;
 use quorate_types::error::Error;
 use quorate_verify::policy::TransparencyLevel;
 use sigstore_crypto::KeyAlgorithm;
@@ -21,7 +22,6 @@ use url::Url;
 use super::option_files::read_option_file;
 use super::value_parsers::transparency_parser;
 use crate::ops::sign::SigningMethod;
-use crate::terminal::Printer;
 
 /// The default environment variable for the passphrase of an encrypted key.
 pub(super) const DEFAULT_PASSPHRASE_VARIABLE: &str = "QUORATE_KEY_PASSPHRASE";

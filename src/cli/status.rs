@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_clients::registry::Access;
+use quorate_judge::context::{JudgingContext, VotePurpose};
+use quorate_judge::shared_checks::SharedChecks;
 use quorate_report::printed_command::{PrintedCommand, UserOptions};
 use quorate_report::status::{
     ApprovalChange, MEDIA_TYPE, ReleaseRow, ReleaseState, RepositoryStatus, RowTag, StatusReport,
@@ -27,8 +29,6 @@ use super::scheduled_job::ScheduledJobArgs;
 use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
 use super::value_parsers::parse_image_name;
-use crate::judge::context::{JudgingContext, VotePurpose};
-use crate::judge::shared_checks::SharedChecks;
 use crate::ops::status::{StatusRun, ends_soon};
 
 /// Show the releases and candidates of repositories
@@ -93,7 +93,7 @@ impl CliCommand for StatusArgs {
             registry.announce_access(repository, Access::Pull)?;
         }
         let snapshot = &registry.with_snapshot(files::cache_folder("manifests"));
-        let (checks, new_checks) = (SharedChecks::new(), SharedChecks::new());
+        let (checks, new_checks) = (SharedChecks::default(), SharedChecks::default());
         let to_context = |policy, trusts, checks| {
             JudgingContext::new(snapshot, policy, trusts, &evidence_from, VotePurpose::Check)
                 .with_shared_checks(checks)

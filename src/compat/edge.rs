@@ -88,7 +88,7 @@ pub mod files {
 
     /// Writes files that must not exist yet.
     pub mod new_files {
-        pub use quorate_system::files::new_files::{check_can_create as free, create_all_or_none as write};
+        pub use crate::ops::init::new_files::{check_can_create as free, create_all_or_none as write};
     }
 }
 
@@ -164,7 +164,7 @@ pub mod notify {
 
 /// Output to the terminal.
 pub mod output {
-    pub use crate::terminal::{ColorChoice as Color, Printer, is_interactive as is_attended};
+    pub use quorate_terminal::{ColorChoice as Color, Printer, is_interactive as is_attended};
 
     /// Signals that stop a command.
     pub mod interrupt {
@@ -196,7 +196,7 @@ pub mod registry {
 
 /// The HTTP server of the webhook.
 pub mod server {
-    pub use crate::admission::server::{
+    pub use quorate_admission::server::{
         HttpServer as Server, RequestHandler as Answers, ServerIdentity as Identity, ServerRequest as Asked,
         ServerResponse as Reply,
     };

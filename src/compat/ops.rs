@@ -68,12 +68,12 @@ pub(crate) mod pack {
 
 pub(crate) mod verify {
     use quorate_clients::registry::Registry;
+    use quorate_judge::shared_checks::RunLogCache;
     use quorate_report::verdict::VerifiedImage;
     use quorate_types::error::Error;
     use quorate_verify::attestation::NamedTrusts;
     use quorate_verify::policy::Policy;
 
-    use crate::judge::shared_checks::RunLogCache;
     use crate::ops::verify::{ImageCheck, VerifyRequest, check_images, verify_image};
 
     /// Judges an image.

@@ -2,6 +2,4 @@
 //!
 //! A public module imports its old names with one line. An old method calls the new one.
 
-mod admission;
 pub(crate) mod ops;
-mod terminal;

@@ -19,10 +19,6 @@ use quorate_types::oci::{Digest, ImageConfig, Manifest, Repository};
 use sigstore_types::{DsseEnvelope, TransparencyLogEntry};
 use url::Url;
 
-use crate::admission;
-use crate::admission::AdmissionWebhook;
-use crate::admission::admit::AdmissionGuard;
-
 /// Compares all layers of `manifest` with the `diff_ids` of `config`. The inner error is the first mismatch.
 ///
 /// # Errors
@@ -98,13 +94,6 @@ pub async fn write_candidates(
     bytes: &[u8],
 ) -> Vec<Result<(), Error>> {
     write_candidate_tags(registry, repository, tags, media_type, bytes).await.results
-}
-
-impl AdmissionWebhook {
-    /// Creates a webhook that decides with `guard` and reports to `log`.
-    pub fn new(guard: Arc<AdmissionGuard>, log: admission::ReviewLogger) -> Arc<Self> {
-        Self::with_refusal_scope(guard, log, false)
-    }
 }
 
 /// The files in a layer. Its first bytes determine the compression. `None` if the store does not have the

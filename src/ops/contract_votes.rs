@@ -5,6 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_clients::ethereum::{fetch_key_operators, to_prefixed_hex};
 use quorate_clients::http::service::ServiceClient;
 use quorate_clients::registry::Registry;
+use quorate_judge::context::{JudgedImage, JudgingContext, VotePurpose};
+use quorate_judge::contract_check::{MAX_RELEASE_RECORDS, parse_release_records};
+use quorate_judge::image_parts::{AnyAttestation, GatheredImage, fetch_required_manifest};
+use quorate_judge::requirements::build_requirements;
 use quorate_types::error::Error;
 use quorate_types::oci::media_type::{LOG_PROOF, LOG_RECORD};
 use quorate_types::oci::{Descriptor, Digest, Manifest, NixSystem, Reference, Repository};
@@ -14,11 +18,6 @@ use quorate_verify::anchor::{ReleaseRecord, contract, vote};
 use quorate_verify::attestation::{NamedTrusts, PublicKey, Signer};
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::{Policy, Verdict, VerdictPurpose, VoteStatus};
-
-use crate::judge::context::{JudgedImage, JudgingContext, VotePurpose};
-use crate::judge::contract_check::{MAX_RELEASE_RECORDS, parse_release_records};
-use crate::judge::image_parts::{AnyAttestation, GatheredImage, fetch_required_manifest};
-use crate::judge::requirements::build_requirements;
 
 /// A transaction that makes a contract store a release.
 #[derive(Debug)]

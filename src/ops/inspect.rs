@@ -23,7 +23,7 @@ use tokio::sync::OnceCell;
 
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::inspect::*;
-use crate::judge::image_parts::{
+use quorate_judge::image_parts::{
     VOTE_PREDICATE_TYPES, accepted_predicate_types, fetch_required_manifest, verify_any_bundle,
 };
 

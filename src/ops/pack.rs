@@ -18,10 +18,10 @@ use quorate_verify::policy::{Policy, RequiredQuorum, VerdictOutcome, VerdictPurp
 pub use crate::compat::ops::pack::*;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::pack::*;
-use crate::judge::context::{JudgingContext, VotePurpose};
-use crate::judge::image_parts::{fetch_required_manifest, verify_bundle_signer};
-use crate::judge::log_check::{RegistryLogSource, ReleaseLogCheck, check_release_logs};
-use crate::judge::requirements::{build_requirements, refuse_quorum_below_policy};
+use quorate_judge::context::{JudgingContext, VotePurpose};
+use quorate_judge::image_parts::{fetch_required_manifest, verify_bundle_signer};
+use quorate_judge::log_check::{RegistryLogSource, ReleaseLogCheck, check_release_logs};
+use quorate_judge::requirements::{build_requirements, refuse_quorum_below_policy};
 
 /// An offline bundle to make.
 #[derive(Debug)]

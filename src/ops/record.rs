@@ -20,7 +20,7 @@ use quorate_verify::policy::{Approval, Builder, Candidate, Policy};
 use super::sign::{BundleTarget, SigningSetup, attach_bundle, find_legacy_signatures, slot_for_builder};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::record::*;
-use crate::judge::context::JudgingContext;
+use quorate_judge::context::JudgingContext;
 
 /// The slot of the record in registries without the referrers API.
 const RECORD_SLOT: &str = "record";

@@ -6,6 +6,8 @@ use jiff::Timestamp;
 use quorate_clients::registry::{
     CollectedBundles, RegistryError, UnlistedVotes, VoteSearch, annotate_bundle, build_bundle_manifest,
 };
+use quorate_judge::context::JudgingContext;
+use quorate_judge::image_parts::{AnyAttestation, accepted_predicate_types, verify_bundle_signer};
 use quorate_report::attest::AttachedBundleReport;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Manifest, Repository, Slot};
@@ -13,8 +15,6 @@ use quorate_verify::attestation::Signer;
 use quorate_verify::gathered_image::VerifiedBundle;
 
 use super::sign::{report_attachment, slot_for_builder};
-use crate::judge::context::JudgingContext;
-use crate::judge::image_parts::{AnyAttestation, accepted_predicate_types, verify_bundle_signer};
 
 /// The image of one platform, and the repository that gets its votes.
 #[derive(Clone, Copy)]

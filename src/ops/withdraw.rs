@@ -16,7 +16,7 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::withdraw::*;
-use crate::judge::image_parts::fetch_required_manifest;
+use quorate_judge::image_parts::fetch_required_manifest;
 
 /// The most version tags that are read to find the tags of an image.
 const MAX_VERSION_TAGS: usize = 16;

@@ -8,8 +8,6 @@ use quorate_support::source_tree::{list_files_below, list_folder, list_names};
 
 /// The layers inside a crate, which the compiler does not know: a folder, and the modules that it must not name.
 const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
-    ("src/judge", &["crate::admission", "crate::ops", "crate::cli"]),
-    ("src/admission", &["crate::ops", "crate::cli"]),
     ("src/ops", &["crate::cli"]),
     ("crates/verify/src/attestation", &["crate::policy"]),
     ("crates/verify/src/tlog", &["crate::policy", "crate::anchor", "crate::monitor"]),

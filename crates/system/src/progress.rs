@@ -1,4 +1,4 @@
-//! Counts the long work of this process. `terminal::progress` shows it.
+//! Counts the long work of this process. `quorate_terminal` shows it.
 
 use std::io::{self, Write};
 use std::sync::Mutex;

@@ -6,13 +6,13 @@ use clap::ValueEnum;
 use quorate_init::{BUILD_SCRIPT, Forge, GeneratedFile};
 use quorate_report::init::{InitReport, InitRun, render_file_previews, render_script_advice};
 use quorate_system::ci::git;
-use quorate_system::files::new_files::create_all_or_none;
 use quorate_types::error::Error;
 
 use super::InitArgs;
 use super::review::{Proposal, SettingsReview};
 use crate::cli::command::CommandOutput;
 use crate::cli::session::CommandSession;
+use crate::ops::init::new_files::create_all_or_none;
 use crate::ops::init::{
     DetectedProject, FreshCopies, PrivateSigstore, detect_forge, find_checkout, list_forges_with_copies,
     require_files_absent,

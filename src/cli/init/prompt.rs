@@ -9,6 +9,7 @@ use quorate_init::{
 };
 use quorate_report::style::quote_for_shell;
 use quorate_system::ci;
+use quorate_terminal::{Printer, is_interactive};
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 
@@ -16,7 +17,6 @@ use super::{COPIES, PiecesArg};
 use crate::cli::option_files::read_public_key;
 use crate::cli::value_parsers::parse_image_name;
 use crate::ops::init::{DetectedProject, InitRequest, MissingValue, is_named_like_dockerfile};
-use crate::terminal::{Printer, is_interactive};
 
 /// The most questions of a run. If more values are missing, it lists the options instead.
 const MAX_QUESTIONS: usize = 3;

@@ -17,6 +17,7 @@ use machine::BuildMachineArgs;
 use quorate_clients::http::service::ServiceClient;
 use quorate_clients::registry::{Access, ContentStore, Registry};
 use quorate_clients::sigstore::signer::KeySource;
+use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::machine::BuildMachine;
 use quorate_rebuild::state::StateFolder;
@@ -45,7 +46,6 @@ use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::value_parsers::{flatten_lists, parse_image_name};
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
-use crate::judge::context::{JudgingContext, VotePurpose};
 use crate::ops::attest;
 use crate::ops::rebuild::{
     RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, WorkingRequest, uncounted_vote_error,

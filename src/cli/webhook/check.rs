@@ -4,6 +4,8 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
+use quorate_admission::certificate::ServerCertificateFiles;
+use quorate_admission::certificate::check_server_certificate;
 use quorate_clients::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
 use quorate_clients::sigstore::trust::TrustedRootLoader;
 use quorate_cluster::install::WEBHOOK_NAME;
@@ -14,8 +16,6 @@ use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_verify::attestation::NamedTrusts;
 
-use crate::admission::certificate::ServerCertificateFiles;
-use crate::admission::certificate::check_server_certificate;
 use crate::cli::command::CommandOutput;
 use crate::cli::policy_args::PolicySourceArgs;
 use crate::cli::session::CommandSession;

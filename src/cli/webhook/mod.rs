@@ -8,6 +8,13 @@ use std::path::{Path, PathBuf};
 use check::WebhookCheckArgs;
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand, value_parser};
+use quorate_admission::certificate;
+use quorate_admission::certificate::ServerCertificateFiles;
+use quorate_admission::install::{
+    DEFAULT_WEBHOOK_PORT, WebhookInstallPlan, WebhookInstallRequest, plan_webhook_install,
+};
+use quorate_admission::rules_loader::{AdmissionRulesSource, WebhookSettings};
+use quorate_admission::serve::{WebhookServeRequest, serve_webhook};
 use quorate_cluster::install::WEBHOOK_NAME;
 use quorate_report::ServiceEndedReport;
 use quorate_report::webhook::{self as report, CertificateReport, ManifestsReport};
@@ -24,13 +31,6 @@ use super::session::CommandSession;
 use super::signing::{parse_service_url, require_secure_url};
 use super::value_parsers::MAX_TIMEOUT_SECONDS;
 use super::value_parsers::{NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_image_name};
-use crate::admission::certificate;
-use crate::admission::certificate::ServerCertificateFiles;
-use crate::admission::install::{
-    DEFAULT_WEBHOOK_PORT, WebhookInstallPlan, WebhookInstallRequest, plan_webhook_install,
-};
-use crate::admission::rules_loader::{AdmissionRulesSource, WebhookSettings};
-use crate::admission::serve::{WebhookServeRequest, serve_webhook};
 
 /// Check images when Kubernetes creates objects
 #[derive(Args)]

@@ -16,6 +16,7 @@ use quorate_clients::registry::Registry;
 use quorate_clients::registry::tag_writer::AttachmentTag;
 use quorate_clients::sigstore::signer::KeyPair;
 use quorate_clients::sigstore::witness::{WitnessResponse, request_cosignature};
+use quorate_judge::log_check::{ReleaseLogProblem, fetch_release_log, fetch_release_log_at};
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, TagOrDigest};
@@ -25,8 +26,6 @@ use quorate_verify::anchor::log::{ReleaseLog, verify_checkpoint_time};
 use quorate_verify::policy::{AgreementLevel, ReleaseLogRule};
 use quorate_verify::tlog::SignedCheckpoint;
 use quorate_verify::tlog::policy::PolicyWitness;
-
-use crate::judge::log_check::{ReleaseLogProblem, fetch_release_log, fetch_release_log_at};
 
 const WITNESS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Once enough witnesses have signed, the others have this much time.

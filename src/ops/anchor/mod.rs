@@ -29,15 +29,15 @@ use quorate_verify::tlog::InclusionProof;
 use self::log_writer::{LogWriteError, ReleaseLogWriter, WitnessConflict, find_release_index};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::anchor::*;
-use crate::judge::context::{JudgedImage, JudgingContext, VotePurpose};
-use crate::judge::image_parts::fetch_required_manifest;
+use quorate_judge::context::{JudgedImage, JudgingContext, VotePurpose};
+use quorate_judge::image_parts::fetch_required_manifest;
 #[cfg(feature = "anchor-evm")]
-use crate::judge::log_check::check_contracts;
-use crate::judge::log_check::{
+use quorate_judge::log_check::check_contracts;
+use quorate_judge::log_check::{
     RegistryLogSource, ReleaseLogProblem, check_release_logs, collect_repository_names, fetch_release_log,
     parse_log_proof,
 };
-use crate::judge::requirements::build_requirements;
+use quorate_judge::requirements::build_requirements;
 
 const MISSING_LOG_HINT: &str = "the first promotion with `--release-log-key` creates the log";
 

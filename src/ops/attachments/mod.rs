@@ -13,6 +13,8 @@ use quorate_clients::registry::tag_writer::AttachmentTag;
 use quorate_clients::registry::{Referrers, Registry};
 use quorate_image::ImageStore;
 use quorate_image::attachment::{Attachment, AttachmentError, ReferrerBudget, to_referrer_descriptor};
+use quorate_judge::context::JudgingContext;
+use quorate_judge::image_parts::{GatheredImage, accepted_predicate_types};
 use quorate_report::attachments::{AttachmentAction, AttachmentResult};
 use quorate_storage::images;
 use quorate_storage::layout::ImageLayout;
@@ -21,8 +23,6 @@ use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Tag};
 use quorate_verify::attestation::summary::SUMMARY_V1;
 
 use self::search::{AttachmentSearch, FoundAttachment, is_quorate_artifact, to_obstacle};
-use crate::judge::context::JudgingContext;
-use crate::judge::image_parts::{GatheredImage, accepted_predicate_types};
 
 /// The most subjects, and the most attachments of one subject, that are written at a time.
 const MAX_CONCURRENT_WRITES: usize = 4;

@@ -7,12 +7,11 @@ use quorate_image::attachment::{
     Attachment, AttachmentError, MAX_ATTACHMENT_BYTES, MAX_ATTACHMENTS, PREDICATE_TYPE_ANNOTATION,
     find_attested_image, list_cosign_tags,
 };
+use quorate_judge::image_parts::VOTE_PREDICATE_TYPES;
 use quorate_report::attachments::{AttachmentAction, AttachmentIdentity, AttachmentResult};
 use quorate_storage::images;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Repository, media_type};
-
-use crate::judge::image_parts::VOTE_PREDICATE_TYPES;
 
 /// An attachment that can be copied, or the reason why it cannot.
 pub(super) type FoundAttachment = Result<Attachment, Box<AttachmentResult>>;

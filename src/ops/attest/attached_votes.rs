@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use futures_util::future::try_join;
 use quorate_clients::registry::{CollectedBundles, Referrers, Registry, UnlistedVotes, VoteSearch};
+use quorate_judge::image_parts::VOTE_PREDICATE_TYPES;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Repository, Slot, media_type};
 
 use super::AttestRequest;
-use crate::judge::image_parts::VOTE_PREDICATE_TYPES;
 use crate::ops::sign::find_legacy_signatures;
 
 /// After this time, a dissent is signed without the votes that could not be read.

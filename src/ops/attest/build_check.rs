@@ -2,6 +2,7 @@
 
 use quorate_clients::registry::{RawManifest, Registry};
 use quorate_image::{ImageLocation, ImageStore};
+use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_report::attest::BuildMismatch;
 use quorate_storage::layer_cache::LayerCache;
 use quorate_storage::layers;
@@ -12,7 +13,6 @@ use quorate_types::oci::{
 use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::{BuildContent, BuildPredicate};
 
-use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::compare::{CompareSource, compare_platform_images};
 
 /// The manifest for a system: a child of the index, or the image itself.

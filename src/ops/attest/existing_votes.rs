@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use futures_util::future::join_all;
 use quorate_clients::registry::{CollectedBundles, Registry, RegistryError, UnlistedVotes, VoteSearch};
+use quorate_judge::context::ORIGIN_TIMEOUT;
+use quorate_judge::image_parts::{accepted_predicate_types, verify_any_bundle};
 use quorate_types::error::Error;
 use quorate_verify::attestation::{Bundle, NamedTrusts, Statement};
 use quorate_verify::policy::{ImageEvidence, ImageRule, Policy};
 
 use super::attached_votes::limit_wait_for_votes;
 use super::{AttestRequest, PreparedVote};
-use crate::judge::context::ORIGIN_TIMEOUT;
-use crate::judge::image_parts::{accepted_predicate_types, verify_any_bundle};
 
 /// Bundles that are not verified yet.
 pub(super) struct ExistingVotes {

@@ -50,7 +50,7 @@ pub use self::signed_bundle::{AttachBundleRequest, attach_signed_bundle};
 use super::sign::{BundleTarget, SigningSetup, attach_bundle};
 #[doc(hidden)]
 pub use crate::compat::{ops::attest::*, renamed::ops::attest::*};
-use crate::judge::image_parts::fetch_required_manifest;
+use quorate_judge::image_parts::fetch_required_manifest;
 
 /// The builds to attest, and where their votes go.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]

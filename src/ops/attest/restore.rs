@@ -1,5 +1,7 @@
 //! Restores lost votes from an offline bundle.
 
+use quorate_judge::context::JudgingContext;
+use quorate_judge::image_parts::{AnyAttestation, fetch_required_manifest, verify_image_parts};
 use quorate_report::attest::{AttachedBundleReport, AttestOutcome};
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
@@ -10,8 +12,6 @@ use quorate_verify::attestation::bundle::Bundle;
 use quorate_verify::gathered_image::VerifiedBundle;
 
 use super::to_signed_vote_report;
-use crate::judge::context::JudgingContext;
-use crate::judge::image_parts::{AnyAttestation, fetch_required_manifest, verify_image_parts};
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
 
 /// Attaches the votes of an offline bundle that builders of the policy signed, unless `vote_repository` has them.

@@ -1,6 +1,7 @@
 //! Attaches a bundle that was signed elsewhere.
 
 use quorate_clients::registry::Registry;
+use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_report::attest::AttestOutcome;
 use quorate_storage::layer_cache::LayerCache;
 use quorate_types::error::Error;
@@ -17,7 +18,6 @@ use super::build_check::{compare_build_with_image, fetch_platform_manifest};
 use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use super::room::count_platforms;
 use super::{PreparedVote, to_signed_vote_report};
-use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::sign::slot_for_builder;
 
 /// A bundle that was signed elsewhere and is to be attached.

@@ -24,7 +24,7 @@ use super::parent_index::{find_parent_indexes, is_refused_as_platform_image};
 use super::verify::{self, ImageCheck, check_images};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::audit::*;
-use crate::judge::answer::{answer_from_error, describe_verdict};
+use quorate_judge::answer::{answer_from_error, describe_verdict};
 
 /// The time limit for one image.
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(60);

@@ -7,6 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use quorate_admission::api_store::fetch_kept_parts;
 use quorate_clients::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
 use quorate_clients::kubernetes::workloads::{fetch_checked_namespaces, visit_workloads};
 use quorate_clients::kubernetes::{KubernetesClient, ResourceCollection};
@@ -31,7 +32,6 @@ use quorate_verify::policy::Policy;
 use tokio::time::{Instant, timeout_at};
 
 use super::{AuditRules, audit_workloads};
-use crate::admission::api_store::fetch_kept_parts;
 use crate::ops::verify::{VerifyRequest, VerifySource};
 
 /// The settings that decide which images a webhook admits.

@@ -4,11 +4,11 @@ use std::path::Path;
 
 use quorate_init::{Forge, GeneratedFile};
 use quorate_system::files;
-use quorate_system::files::new_files::{check_can_create, create_all_or_none};
 use quorate_types::error::Error;
 
 use super::pieces::{ci_file_copies, fetch_released_archives, find_installation_origin};
 use super::search::read_checkout_file;
+use crate::ops::init::new_files::{check_can_create, create_all_or_none};
 
 /// The copies of this version, before they are written.
 pub(crate) struct FreshCopies {

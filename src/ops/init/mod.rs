@@ -6,6 +6,7 @@ mod detect;
 pub(crate) mod earlier_setup;
 mod forge_settings;
 mod fresh_copies;
+pub(crate) mod new_files;
 mod pieces;
 mod plan;
 mod private_sigstore;

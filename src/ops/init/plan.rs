@@ -11,8 +11,6 @@ use quorate_rebuild::committed_files::list_tracked_links;
 use quorate_report::init::{DerivedSettingRow, ForgeChanges, InitAdvice, InitCommand, InitReport, InitRun};
 use quorate_system::ci::git;
 use quorate_system::files;
-use quorate_system::files::new_files;
-use quorate_system::files::new_files::create_all_or_none;
 use quorate_types::error::Error;
 use quorate_verify::policy::Policy;
 
@@ -23,6 +21,8 @@ use super::forge_settings::ForgeApi;
 use super::pieces::{ProgramOrigin, ci_file_copies};
 use super::request::InitRequest;
 use super::settings::InitSettings;
+use crate::ops::init::new_files;
+use crate::ops::init::new_files::create_all_or_none;
 
 /// A new project, before anything is written.
 pub(crate) struct InitPlan {

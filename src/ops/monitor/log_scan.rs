@@ -8,6 +8,7 @@ use futures_util::stream::{self, StreamExt as _};
 use jiff::{SignedDuration, Timestamp};
 use quorate_clients::http::service::{ServiceClient, ServiceFailureKind};
 use quorate_clients::sigstore::reader::{RekorReader, UnverifiedTreeHead};
+use quorate_judge::context::JudgingContext;
 use quorate_report::monitor::{LogInconsistency, LogScanOutcome, LogScanReport};
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
@@ -24,7 +25,6 @@ use url::Url;
 
 use super::MonitorRequest;
 use super::log_search::{IndexSearchResult, search_rekor_index};
-use crate::judge::context::JudgingContext;
 
 /// How many batches of entries are read concurrently.
 const MAX_CONCURRENT_READS: usize = 8;

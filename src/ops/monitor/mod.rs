@@ -29,7 +29,7 @@ use self::log_scan::TransparencyLogScan;
 use self::signatures as audit_signatures;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::monitor::*;
-use crate::judge::context::{JudgingContext, VotePurpose};
+use quorate_judge::context::{JudgingContext, VotePurpose};
 
 /// The time between searches for a signature that was not found. Each search reads all images.
 const SEARCH_AGAIN_AFTER: SignedDuration = SignedDuration::from_hours(1);

@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 
 use futures_util::future::{join_all, try_join_all};
 use quorate_clients::registry::{Access, Registry, UnlistedVotes, VoteSearch, tag_writer};
+use quorate_judge::context::JudgingContext;
+use quorate_judge::image_parts::{AnyAttestation, verify_any_bundle};
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_INDEX_MANIFESTS;
@@ -15,9 +17,6 @@ use quorate_verify::monitor::repositories::require_searchable_rules;
 use quorate_verify::monitor::{OpenSignature, SignedDigest};
 use quorate_verify::policy::consent::{AnyStatement, is_confirmed_by_other_operator};
 use quorate_verify::policy::{ImageEvidence, Policy};
-
-use crate::judge::context::JudgingContext;
-use crate::judge::image_parts::{AnyAttestation, verify_any_bundle};
 
 const MAX_CONCURRENT_TAGS: usize = 16;
 /// After this many errors, the search stops: the registry is at fault.

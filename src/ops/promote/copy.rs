@@ -6,6 +6,8 @@ use std::collections::BTreeSet;
 
 use futures_util::future::{try_join, try_join_all, try_join3};
 use quorate_clients::registry::{RawManifest, Registry, RegistryError};
+use quorate_judge::context::JudgingContext;
+use quorate_judge::image_parts::{GatheredImage, VerifiedBundle};
 use quorate_report::promote::CopySummary;
 use quorate_storage::images;
 use quorate_types::error::Error;
@@ -14,8 +16,6 @@ use quorate_types::limits::MAX_INDEX_MANIFESTS;
 use quorate_types::oci::Descriptor;
 use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository};
 
-use crate::judge::context::JudgingContext;
-use crate::judge::image_parts::{GatheredImage, VerifiedBundle};
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
 
 /// The index and those of its manifests that the destination has.

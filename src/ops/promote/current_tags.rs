@@ -5,6 +5,10 @@ use std::sync::Arc;
 
 use futures_util::future::{join, try_join_all};
 use quorate_clients::registry::{HeldManifests, RawManifest, RegistryError};
+use quorate_judge::image_parts::GatheredImage;
+use quorate_judge::log_check::RegistryLogSource;
+use quorate_judge::tagged_release::{PositionVotes, ReleasePosition, TagReader};
+use quorate_judge::version_tags::fetch_tag_digests;
 use quorate_report::promote::UnapprovedImage;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
@@ -17,10 +21,6 @@ use quorate_verify::policy::{Approval, TagKind};
 use super::blocked_image::RegistryBlock;
 use super::newer_release::{NewerRelease, RepositoryTagList};
 use super::{ApprovedImage, PromotionRun};
-use crate::judge::image_parts::GatheredImage;
-use crate::judge::log_check::RegistryLogSource;
-use crate::judge::tagged_release::{PositionVotes, ReleasePosition, TagReader};
-use crate::judge::version_tags::fetch_tag_digests;
 
 /// A tag, and the image that it names before the promotion.
 pub(super) struct ImageUnderTag {

@@ -7,6 +7,10 @@ use std::sync::Arc;
 
 use futures_util::future::{Either, join, ready, select, try_join};
 use quorate_clients::registry::{RawManifest, RegistryError};
+use quorate_judge::context::{ImageRepositories, JudgedImage, JudgingContext, ReadVotes};
+use quorate_judge::image_parts::fetch_required_manifest;
+use quorate_judge::requirements::refuse_quorum_below_policy;
+use quorate_judge::version_tags::VersionTags;
 use quorate_report::attachments::AttachmentResult;
 use quorate_report::promote::{CopySummary, PromoteReport};
 use quorate_report::verdict::VerdictNoteCode;
@@ -22,10 +26,6 @@ use serde_json::json;
 
 use super::current_tags::EarlyTags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
-use crate::judge::context::{ImageRepositories, JudgedImage, JudgingContext, ReadVotes};
-use crate::judge::image_parts::fetch_required_manifest;
-use crate::judge::requirements::refuse_quorum_below_policy;
-use crate::judge::version_tags::VersionTags;
 use crate::ops::attachments::{copy_attachments, find_release_attachments};
 use crate::ops::promote::copy;
 

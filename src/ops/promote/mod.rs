@@ -56,8 +56,8 @@ use self::request::ProgressCallback;
 use self::steps::PlannedPromotion;
 use self::wait::PromotionWait;
 pub use crate::compat::ops::promote::*;
-use crate::judge::context::{JudgingContext, VotePurpose};
-use crate::judge::requirements::build_requirements;
+use quorate_judge::context::{JudgingContext, VotePurpose};
+use quorate_judge::requirements::build_requirements;
 
 /// A request, and the settings that all its steps share.
 struct PromotionRun<'a> {

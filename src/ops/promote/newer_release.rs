@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use quorate_clients::registry::is_registry_limit_error;
 use quorate_clients::registry::tag_writer::is_attachment_tag;
+use quorate_judge::tagged_release::{CheckedRival, JudgedRival, TagReader};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::verdict::describe_refusal;
 use quorate_types::error::Error;
@@ -18,7 +19,6 @@ use quorate_verify::policy::plan::newest_release::{
 use quorate_verify::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictPurpose};
 
 use super::{ApprovedImage, PromotionRun};
-use crate::judge::tagged_release::{CheckedRival, JudgedRival, TagReader};
 
 /// The most tags that a message lists.
 const MAX_TAGS_IN_MESSAGE: usize = 100;

@@ -1,11 +1,11 @@
 //! The notes about further versions that have the promoted images.
 
+use quorate_judge::context::JudgedImage;
+use quorate_judge::version_tags::{VersionTagReader, VersionTags};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_verify::policy::{Candidate, OtherVersion};
 
 use super::PromotionRun;
-use crate::judge::context::JudgedImage;
-use crate::judge::version_tags::{VersionTagReader, VersionTags};
 
 impl PromotionRun<'_> {
     pub(super) fn version_tag_reader(&self) -> VersionTagReader<'_> {

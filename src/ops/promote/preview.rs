@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use quorate_judge::context::JudgingContext;
+use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_report::printed_command::{PrintedCommand, UserOptions};
 use quorate_report::promote::PromoteReport;
 use quorate_system::files::journal::Journal;
@@ -14,8 +16,6 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::steps::PlannedPromotion;
 use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun};
-use crate::judge::context::JudgingContext;
-use crate::judge::image_parts::fetch_required_manifest;
 
 /// The arguments of `promote` that `status` can suggest, and that `publish` uses.
 #[derive(Clone)]

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use quorate_judge::image_parts::GatheredImage;
 use quorate_report::promote::{PromoteReport, PromotionRecordOutcome};
 use quorate_system::files::journal::Journal;
 use quorate_types::error::Error;
@@ -19,7 +20,6 @@ use super::tag_write::TagWrite;
 use super::tag_writes::{TagWriteOutcome, TagWriter};
 use super::untag::remove_candidate_tags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
-use crate::judge::image_parts::GatheredImage;
 use crate::ops::anchor::ensure_release_logged;
 use crate::ops::record::sign_and_attach_record;
 use crate::ops::withdraw::find_version_tags_of_images;

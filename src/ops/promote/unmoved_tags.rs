@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_judge::tagged_release::TagReader;
 use quorate_types::oci::Tag;
 use quorate_verify::policy::{ImageRule, TagKind, Verdict};
 
 use super::PromotionRun;
-use crate::judge::tagged_release::TagReader;
 
 /// A refusal is reported without the tags if they take longer to read.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);

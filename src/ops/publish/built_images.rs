@@ -5,6 +5,8 @@ use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
 use quorate_clients::registry::are_pulls_reserved;
+use quorate_judge::context::{ImageRepositories, JudgedImage};
+use quorate_judge::image_parts::{GatheredImage, fetch_required_manifest, list_child_manifests};
 use quorate_report::publish::{OfferReport, OfferResult};
 use quorate_system::clock;
 use quorate_types::error::Error;
@@ -17,8 +19,6 @@ use quorate_verify::policy::{ReleaseExpectations, Verdict};
 
 use super::PublishRun;
 use super::release_tags::ComparedTags;
-use crate::judge::context::{ImageRepositories, JudgedImage};
-use crate::judge::image_parts::{GatheredImage, fetch_required_manifest, list_child_manifests};
 
 impl PublishRun<'_> {
     pub(super) async fn read_ceilings(&mut self) {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_report::publish::LaterVotes;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
@@ -10,7 +11,6 @@ use quorate_verify::gathered_image::VerifiedBundle;
 use quorate_verify::policy::ReleaseExpectations;
 
 use super::PublishRun;
-use crate::judge::context::{JudgingContext, VotePurpose};
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes, list_missing_votes};
 
 impl PublishRun<'_> {

@@ -40,10 +40,11 @@ use quorate_verify::policy::plan::publisher::Publisher;
 use quorate_verify::policy::plan::tag_names::{TagNames, VersionOffer};
 
 pub(crate) use self::git_tags::GitSource;
+use quorate_judge::context::{JudgingContext, VotePurpose};
+use quorate_judge::shared_checks::SharedChecks;
+
 use self::offer::PendingMove;
 use self::release_tags::ComparedTags;
-use crate::judge::context::{JudgingContext, VotePurpose};
-use crate::judge::shared_checks::SharedChecks;
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::record::PromotionRecordSigner;
 
@@ -153,7 +154,7 @@ pub(crate) async fn publish_releases(request: &PublishRequest<'_>) -> Result<Pub
 impl PublishRequest<'_> {
     fn take_snapshot(&self) -> Snapshot {
         let registry = self.registry.with_snapshot(files::cache_folder("manifests"));
-        Snapshot { registry, checks: SharedChecks::new() }
+        Snapshot { registry, checks: SharedChecks::default() }
     }
 
     /// The result of work that only reads. After its first write, a run must notice an interrupt itself.

@@ -8,6 +8,7 @@ use std::cmp::Reverse;
 use futures_util::future::{join, join_all};
 use quorate_clients::registry::{Registry, UnlistedVotes, VoteSearch};
 use quorate_image::ImageStore;
+use quorate_judge::image_parts::VOTE_PREDICATE_TYPES;
 use quorate_storage::compression::CompressionPlan;
 use quorate_storage::compressor::Compressor;
 use quorate_storage::layer_cache::LayerCache;
@@ -20,7 +21,6 @@ use tokio::sync::SetOnce;
 
 use super::destination::{ImageToPush, PushDestination, may_hide_an_image};
 use super::request::PushRequest;
-use crate::judge::image_parts::VOTE_PREDICATE_TYPES;
 
 /// The shortest abbreviation of a commit in a tag.
 const MIN_COMMIT_DIGITS: usize = 7;

@@ -12,6 +12,7 @@ use quorate_diagnosis::{
     BuildSources, DriftContext, PathSelection, adapt_fixes_to_nix, check_shadow_day, find_drifting_inputs,
     find_own_layers,
 };
+use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_rebuild::caveat::BuildCaveat;
 use quorate_rebuild::committed_files::{list_tracked_files, read_committed_file};
 use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder, BuildRecipe};
@@ -23,7 +24,6 @@ use quorate_storage::build_output::BuildOutput;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Reference};
 
-use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::compare::open_built_image;
 use crate::ops::difference::ComparedImage;
 

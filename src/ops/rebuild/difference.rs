@@ -5,6 +5,7 @@ use std::path::Path;
 
 use quorate_diagnosis::{CauseGroup, adapt_fixes_to_nix};
 use quorate_image::ImageStore;
+use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::output::BuildFolder;
 use quorate_rebuild::state::BuildRecord;
@@ -17,7 +18,6 @@ use quorate_types::error::Error;
 use quorate_types::oci::Manifest;
 
 use super::RebuildRun;
-use crate::judge::image_parts::fetch_required_manifest;
 use crate::ops::compare::{CompareSource, compare_images};
 
 /// How two images on this machine differ.

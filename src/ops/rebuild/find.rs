@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use futures_util::stream::{self, StreamExt as _};
 use jiff::Timestamp;
 use quorate_clients::registry::RawManifest;
+use quorate_judge::image_parts::{GatheredImage, fetch_required_manifest};
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::mirror::{GitMirror, GitRef};
 use quorate_rebuild::source_check::SourceCheck;
@@ -24,7 +25,6 @@ use quorate_verify::policy::withdrawn_images::find_platform_withdrawal;
 use quorate_verify::policy::{AgreementLevel, Glob};
 
 use super::{RebuildProject, RebuildRun, RebuildTask, TagTimeLimit};
-use crate::judge::image_parts::{GatheredImage, fetch_required_manifest};
 use crate::ops::attest::fetch_platform_manifest;
 
 const MAX_CONCURRENT_CANDIDATES: usize = 4;

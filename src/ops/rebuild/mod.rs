@@ -34,7 +34,7 @@ use quorate_verify::policy::{AgreementLevel, Glob};
 pub(crate) use since::TagTimeLimit;
 pub(crate) use vote::{SignVoteCallback, VoterSettings, uncounted_vote_error};
 
-use crate::judge::context::JudgingContext;
+use quorate_judge::context::JudgingContext;
 
 /// A build that no run has needed for this long is removed, with its images.
 const REMOVE_UNUSED_BUILD_AFTER: SignedDuration = SignedDuration::from_hours(30 * 24);

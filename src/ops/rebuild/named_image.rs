@@ -4,6 +4,7 @@
 use std::cmp::Reverse;
 
 use futures_util::future::try_join_all;
+use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_rebuild::mirror::{GitMirror, GitRef};
 use quorate_report::rebuild::short_ref_name;
 use quorate_types::error::Error;
@@ -11,7 +12,6 @@ use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
 use quorate_verify::attestation::CommitHash;
 
 use super::{RebuildProject, RebuildRun};
-use crate::judge::image_parts::fetch_required_manifest;
 
 /// The fewest digits of a commit in the tag of a candidate, as git abbreviates it.
 const MIN_COMMIT_DIGITS: usize = 7;

@@ -2,6 +2,7 @@
 
 use futures_util::future::LocalBoxFuture;
 use quorate_clients::registry::is_denied;
+use quorate_judge::context::JudgingContext;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::mirror::GitMirror;
 use quorate_report::attest::AttestOutcome;
@@ -15,7 +16,6 @@ use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, Pu
 use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
 
 use super::RebuildRun;
-use crate::judge::context::JudgingContext;
 use crate::ops::attest::{AttestRequest, needs_contract_signature};
 
 /// Runs `attest` with a fresh login and identity token.

@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 
 use quorate_clients::registry::are_pulls_reserved;
+use quorate_judge::context::{JudgedImage, JudgingContext};
+use quorate_judge::image_parts::{GatheredImage, fetch_required_manifest};
+use quorate_judge::tagged_release::TagReader;
 use quorate_report::status::{ApprovalChange, Promotion, RefusalSummary, RowTag};
 use quorate_system::clock;
 use quorate_types::error::Error;
@@ -17,9 +20,6 @@ use quorate_verify::policy::{ImageEvidence, Policy, ReleaseExpectations, TagKind
 
 use super::tags::{ListedTag, TaggedImage};
 use super::{StatusRun, read_concurrently};
-use crate::judge::context::{JudgedImage, JudgingContext};
-use crate::judge::image_parts::{GatheredImage, fetch_required_manifest};
-use crate::judge::tagged_release::TagReader;
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 
 /// The releases that the tags of an image name.

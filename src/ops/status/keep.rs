@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::{try_join_all, try_join3};
 use futures_util::stream::{self, StreamExt as _, TryStreamExt as _};
 use quorate_clients::registry::{Referrers, Registry, referrers_tag_for};
+use quorate_judge::log_check::{RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _};
 use quorate_report::status::{KeepList, ReleaseRow, RepositoryStatus, RowTag};
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_KEPT_MANIFESTS;
@@ -18,7 +19,6 @@ use serde::Deserialize;
 
 use super::tags::RepositoryTags;
 use super::{ReadRepository, StatusRun, read_concurrently};
-use crate::judge::log_check::{RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _};
 
 /// The most manifests of one release whose attachments are listed at a time.
 const MAX_CONCURRENT_MANIFESTS: usize = 8;

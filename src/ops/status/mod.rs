@@ -50,8 +50,9 @@ pub(crate) use self::job::JobOptions;
 use self::judge::ImageReleases;
 pub(crate) use self::public_images::PublicImages;
 pub(crate) use self::state::ends_soon;
+use quorate_judge::context::JudgingContext;
+
 use self::tags::{RepositoryTags, TaggedImage};
-use crate::judge::context::JudgingContext;
 use crate::ops::promote::PromotionAdvisor;
 
 /// Enough to read the releases that are shown by default, and some candidates, in one round.

@@ -1,6 +1,7 @@
 //! The plan of `promote` for a release, and the command that advances it. A command is only suggested if its own dry run
 //! writes a tag.
 
+use quorate_judge::log_check::{RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::{PromoteReport, PromotionOutcome, TagReport};
 use quorate_report::status::{PlannedTag, Promotion};
@@ -10,7 +11,6 @@ use quorate_verify::anchor::release::ReleaseRecord;
 use quorate_verify::policy::{Refusal, TagKind, Verdict};
 
 use super::StatusRun;
-use crate::judge::log_check::{RegistryLogSource, ReleaseLogProblem, ReleaseLogSource as _};
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 
 impl StatusRun<'_> {

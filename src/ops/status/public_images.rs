@@ -3,6 +3,8 @@
 
 use std::collections::BTreeSet;
 
+use quorate_judge::context::ImageRepositories;
+use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_report::status::RepositoryStatus;
 use quorate_types::limits::MAX_STATUS_RELEASES;
 use quorate_types::oci::{Digest, Repository, Tag};
@@ -13,8 +15,6 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::tags::{RepositoryTags, TaggedImage};
 use super::{MAX_CONCURRENT_IMAGES, StatusRun, read_concurrently};
-use crate::judge::context::ImageRepositories;
-use crate::judge::image_parts::fetch_required_manifest;
 
 /// The images to read in a public repository.
 pub(crate) struct PublicImages<'a> {

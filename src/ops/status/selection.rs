@@ -5,6 +5,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
+use quorate_judge::context::VotePurpose;
+use quorate_judge::image_parts::{fetch_required_manifest, list_child_manifests};
 use quorate_report::status::{LeftOut, RepositoryStatus};
 use quorate_types::error::Error;
 use quorate_types::limits::{MAX_STATUS_CANDIDATES, MAX_STATUS_OTHER_IMAGES, MAX_STATUS_RELEASES};
@@ -16,8 +18,6 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::tags::{ListedTag, RepositoryTags, TaggedImage, is_candidate_tag};
 use super::{MAX_CONCURRENT_IMAGES, StatusRun, read_concurrently};
-use crate::judge::context::VotePurpose;
-use crate::judge::image_parts::{fetch_required_manifest, list_child_manifests};
 
 pub(super) struct ImageSelection {
     /// The images to judge. The most important ones come first, because pulls can run out.

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt as _};
 use quorate_clients::registry::tag_writer::is_attachment_tag;
+use quorate_judge::context::ORIGIN_TIMEOUT;
 use quorate_system::progress;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_STATUS_TAGS;
@@ -15,7 +16,6 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};
 
 use super::StatusRun;
-use crate::judge::context::ORIGIN_TIMEOUT;
 
 const MAX_CONCURRENT_TAGS: usize = 128;
 

@@ -29,11 +29,11 @@ use self::disagreements::explain_disagreements;
 pub use crate::compat::ops::verify::*;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::verify::*;
-use crate::judge::context::{JudgingContext, VotePurpose};
-use crate::judge::image_parts::{fetch_required_manifest, read_parts_without_votes, verify_image_parts};
-use crate::judge::log_check::{RegistryLogSource, check_release_logs};
-use crate::judge::requirements::{build_requirements, refuse_quorum_below_policy};
-use crate::judge::shared_checks::RunLogCache;
+use quorate_judge::context::{JudgingContext, VotePurpose};
+use quorate_judge::image_parts::{fetch_required_manifest, read_parts_without_votes, verify_image_parts};
+use quorate_judge::log_check::{RegistryLogSource, check_release_logs};
+use quorate_judge::requirements::{build_requirements, refuse_quorum_below_policy};
+use quorate_judge::shared_checks::RunLogCache;
 
 /// An image to verify.
 #[derive(Debug)]

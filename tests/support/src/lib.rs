@@ -9,6 +9,7 @@ pub mod peers;
 pub mod promote_faults;
 mod run;
 pub mod schema;
+mod snapshot;
 pub mod source_tree;
 mod test_env;
 pub mod timed;

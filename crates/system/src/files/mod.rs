@@ -3,7 +3,6 @@
 pub mod build_outputs;
 pub mod journal;
 pub mod manifests;
-pub mod new_files;
 mod unwritable;
 
 use std::fs::File;

@@ -1,0 +1,346 @@
+//! `webhook` and `node verify`: whether a cluster may run an image.
+//!
+//! Votes are kept, not verdicts: the current rules and the current time decide.
+
+#[cfg(feature = "anchor-evm")]
+use std::collections::BTreeSet;
+#[cfg(feature = "anchor-evm")]
+use std::sync::Mutex;
+use std::sync::{Arc, RwLock};
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+use quorate_clients::registry::Registry;
+use quorate_cluster::namespaces::{ModeSet, NamespaceMode};
+use quorate_cluster::review::DecidedImage;
+use quorate_cluster::{AdmissionDecision, ImagePull, ImageUse, Workload};
+use quorate_judge::answer::{answer_from_error, describe_verdict};
+use quorate_judge::log_check::{ReleaseLogCheck, check_release_logs};
+use quorate_system::clock;
+use quorate_system::sync::{lock_for_reading, lock_for_writing};
+use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::Reference;
+use quorate_types::oci::image_name::ImageName;
+#[cfg(feature = "anchor-evm")]
+use quorate_verify::policy::ContractRule;
+
+use super::log_cache::{ClusterLogSource, ReleaseLogCache};
+use super::rules::{AdmissionRules, digest_in};
+use super::used_images::UsedImages;
+use super::vote_cache::{
+    CachedImage, ImageVotes, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache,
+};
+use super::vote_store::VoteFolder;
+
+/// The answer for one image.
+pub struct ImageDecision {
+    pub decision: AdmissionDecision,
+    /// The reason for the answer, in one line. For an approval by kept votes, it is the failure of the registry.
+    pub reason: String,
+    /// Whether the registry cannot be read, so that kept votes decided.
+    pub uses_kept_votes: bool,
+}
+
+impl ImageDecision {
+    /// The answer for an image that could not be judged.
+    pub fn from_error(error: &Error) -> Self {
+        let (decision, reason) = answer_from_error(error);
+        Self { decision, reason, uses_kept_votes: false }
+    }
+
+    fn new(decision: AdmissionDecision, mut reason: String, access_failure: Option<&Error>) -> Self {
+        if let (AdmissionDecision::Met(_), Some(failure)) = (decision, access_failure) {
+            reason = failure.to_string_with_causes();
+        }
+        Self { decision, reason, uses_kept_votes: access_failure.is_some() }
+    }
+}
+
+/// Decides for a cluster which images may run.
+pub struct AdmissionGuard {
+    generation: RwLock<Arc<RulesGeneration>>,
+    pub(super) votes: Arc<VoteCache>,
+    pub(super) used_images: UsedImages,
+    logs: ReleaseLogCache,
+    /// Contracts that have counted the votes on an image.
+    #[cfg(feature = "anchor-evm")]
+    counted_by_contract: Mutex<BTreeSet<(ContractRule, Reference)>>,
+}
+
+impl AdmissionGuard {
+    /// A guard that reads votes from `registry` and keeps them in `folder`.
+    pub fn new(rules: AdmissionRules, registry: Registry, folder: VoteFolder) -> Arc<Self> {
+        Arc::new(Self {
+            generation: RwLock::new(RulesGeneration::new(rules)),
+            votes: VoteCache::new(registry, folder),
+            used_images: UsedImages::default(),
+            logs: ReleaseLogCache::default(),
+            #[cfg(feature = "anchor-evm")]
+            counted_by_contract: Mutex::default(),
+        })
+    }
+
+    pub(super) fn generation(&self) -> Arc<RulesGeneration> {
+        lock_for_reading(&self.generation).clone()
+    }
+
+    /// The current rules.
+    pub fn rules(&self) -> Arc<AdmissionRules> {
+        self.generation().rules.clone()
+    }
+
+    pub(crate) fn vote_folder(&self) -> &VoteFolder {
+        &self.votes.folder
+    }
+
+    /// Why votes could not be kept since the last call.
+    pub fn take_storage_error(&self) -> Option<Error> {
+        self.votes.take_storage_error()
+    }
+
+    /// Replaces the rules from the next request on. All votes are verified again.
+    pub fn replace_rules(&self, rules: AdmissionRules) {
+        *lock_for_writing(&self.generation) = RulesGeneration::new(rules);
+    }
+
+    /// Reloads logins, and forgets the detected features of registries.
+    pub fn reset_registry_state(&self) {
+        self.votes.reset_client();
+    }
+
+    /// The answer for each image of an object, within `time_limit`.
+    pub async fn decide_workload<'a>(
+        self: &Arc<Self>,
+        workload: &'a Workload,
+        namespace: &str,
+        time_limit: Duration,
+    ) -> (Arc<AdmissionRules>, Vec<DecidedImage<'a>>) {
+        let generation = self.generation();
+        let deadline = tokio::time::Instant::now() + time_limit;
+
+        let decide_use = async |one: &'a ImageUse| match &one.image {
+            Ok(image) => {
+                let requested_name = &ImageName::new(image.clone(), &one.written);
+                let request = ImageAdmissionRequest { image, requested_name, namespace, deadline };
+                let ImageDecision { decision, reason, uses_kept_votes } =
+                    self.decide_image(&generation, request).await;
+                DecidedImage { one, answer: decision, why: reason, late: uses_kept_votes }
+            }
+            Err(error) => DecidedImage {
+                one,
+                answer: AdmissionDecision::Undecided(ErrorKind::Request),
+                why: error.to_string(),
+                late: false,
+            },
+        };
+
+        let decisions = join_all(workload.uses.iter().map(decide_use)).await;
+        (generation.rules.clone(), decisions)
+    }
+
+    /// The answer for an image that a node is about to pull, within `time_limit`. `is_pinned` tells whether the Pod
+    /// names the digest. Otherwise the node has resolved the tag.
+    pub async fn decide_pull(
+        &self,
+        pull: &ImagePull,
+        is_pinned: bool,
+        time_limit: Duration,
+    ) -> ImageDecision {
+        let deadline = tokio::time::Instant::now() + time_limit;
+        let ImagePull { image, tag } = pull;
+        let requested_name = &match tag {
+            Some(tag) if !is_pinned => image.repository.at_tag(tag.clone()).into(),
+            _ => ImageName { reference: image.clone(), pinned_tag: tag.clone() },
+        };
+
+        let request = ImageAdmissionRequest { image, requested_name, namespace: "", deadline };
+        let answer = self.decide_image(&self.generation(), request).await;
+        self.record_start(requested_name, answer.decision, answer.uses_kept_votes, ModeSet::default()).await;
+        answer
+    }
+
+    /// Records that a Pod starts with these images. They are refreshed from now on, and their tags keep these digests.
+    pub(super) async fn record_pod_start(&self, decisions: &[DecidedImage<'_>], namespace: &str) {
+        let mode = NamespaceMode::from(self.rules().enforcement_mode(namespace));
+        for DecidedImage { one: image_use, answer, late, .. } in decisions {
+            if let Ok(image) = &image_use.image {
+                let name = ImageName::new(image.clone(), &image_use.written);
+                self.record_start(&name, *answer, *late, mode.into()).await;
+            }
+        }
+    }
+
+    async fn record_start(
+        &self,
+        name: &ImageName,
+        decision: AdmissionDecision,
+        uses_kept_votes: bool,
+        modes: ModeSet,
+    ) {
+        let (AdmissionDecision::Met(digest) | AdmissionDecision::Exempt(Some(digest))) = decision else {
+            return;
+        };
+        let image = name.reference.repository.at_digest(digest);
+
+        // The author of a Pod can write any tag before a digest, so only a resolved tag counts.
+        if let Some(tag) = name.resolved_tag()
+            && !uses_kept_votes
+        {
+            self.votes.keep_tag(&self.rules(), tag, &image, clock::now()).await;
+            self.used_images.update(name, |used| used.record_answer(Ok(digest)));
+        }
+        self.used_images.record_use(&ImageName { reference: image, pinned_tag: name.tag().cloned() }, modes);
+    }
+
+    async fn decide_image(
+        &self,
+        generation: &Arc<RulesGeneration>,
+        request: ImageAdmissionRequest<'_>,
+    ) -> ImageDecision {
+        let ImageAdmissionRequest { image, requested_name, .. } = request;
+        let admission = generation.rules.admission_for(&image.repository);
+        if let Some((decision, reason)) = admission.decide_without_votes(digest_in(image)) {
+            return ImageDecision::new(decision, reason, None);
+        }
+
+        let answer = match self.votes.find_recent_approval(generation, requested_name) {
+            // A node has resolved the tag itself, perhaps to another digest.
+            Some((digest, outage)) if digest_in(image).is_none_or(|pulled| pulled == digest) => {
+                ImageDecision::new(AdmissionDecision::Met(digest), String::new(), outage.as_deref())
+            }
+            _ => self.fetch_and_decide(generation, request).await,
+        };
+
+        if answer.decision.is_allowed() {
+            self.used_images.record_use(requested_name, ModeSet::default());
+        }
+        answer
+    }
+
+    async fn fetch_and_decide(
+        &self,
+        generation: &Arc<RulesGeneration>,
+        request: ImageAdmissionRequest<'_>,
+    ) -> ImageDecision {
+        let ImageAdmissionRequest { image, requested_name, namespace, deadline } = request;
+
+        // A version in the tag selects the votes that must be found, also if a node has resolved the tag.
+        let pinned_tag = digest_in(image).and(requested_name.tag()).cloned();
+        let name = ImageName { reference: image.clone(), pinned_tag };
+        match self.votes.get_or_fetch_votes(generation, &name, namespace, deadline).await {
+            Ok(votes) => self.decide_by_votes(generation, request, &votes).await,
+            Err(error) => ImageDecision::from_error(&error),
+        }
+    }
+
+    /// The answer for an image that the refresh has read, or has taken from the kept votes.
+    pub(super) async fn decide_refreshed_image(
+        &self,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        image: Arc<CachedImage>,
+    ) -> ImageDecision {
+        let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
+        let request =
+            ImageAdmissionRequest { image: &name.reference, requested_name: name, namespace: "", deadline };
+        self.decide_by_votes(generation, request, &ImageVotes { image, access_failure: None }).await
+    }
+
+    async fn decide_by_votes(
+        &self,
+        generation: &Arc<RulesGeneration>,
+        request: ImageAdmissionRequest<'_>,
+        votes: &ImageVotes,
+    ) -> ImageDecision {
+        let name = request.requested_name;
+        let rules = &*generation.rules;
+
+        let (decision, reason) = match self.judge_with_logs(generation, request, votes).await {
+            Err(error) => answer_from_error(&error),
+            Ok(check) => {
+                let is_origin_unread = votes.image.source.completeness == ReadCompleteness::WithoutOrigin;
+                let description = describe_verdict(&check.verdict, is_origin_unread);
+                let release = check.to_checked_release(&rules.policy);
+                let admission = rules.admission_for(&name.reference.repository);
+                admission.decide_judged_image(check.verdict.digest, release.as_ref(), description)
+            }
+        };
+
+        if votes.access_failure.is_none() {
+            self.keep_new_tag(rules, name, &votes.image, decision).await;
+        }
+        ImageDecision::new(decision, reason, votes.access_failure.as_deref())
+    }
+
+    /// Keeps the registry's digest for a tag with which no Pod has started, such as the tag of an idle `CronJob`.
+    async fn keep_new_tag(
+        &self,
+        rules: &AdmissionRules,
+        name: &ImageName,
+        image: &CachedImage,
+        decision: AdmissionDecision,
+    ) {
+        let Some(tag) = name.resolved_tag() else { return };
+        let is_new =
+            !self.votes.is_importing() && self.vote_folder().find_tag_digest(&name.reference).is_none();
+
+        // In an outage, a kept tag replaces the check of the release logs.
+        let logs_allow_tag =
+            decision.is_allowed() || !rules.policy.requires_log_or_contract(&name.reference.repository);
+        if is_new && logs_allow_tag {
+            self.votes.keep_tag(rules, tag, &image.reference(), clock::now()).await;
+        }
+    }
+
+    /// The verdict on an image, with the checks of the release logs.
+    async fn judge_with_logs(
+        &self,
+        generation: &Arc<RulesGeneration>,
+        request: ImageAdmissionRequest<'_>,
+        votes: &ImageVotes,
+    ) -> Result<ReleaseLogCheck, Error> {
+        let ImageAdmissionRequest { requested_name, namespace, deadline, .. } = request;
+        let image = &votes.image;
+        let uses_kept_votes = votes.access_failure.is_some();
+        let policy = &generation.rules.policy;
+
+        let verdict = image.judge_as(&generation.rules, requested_name)?;
+        if !policy.requires_log_or_contract(&requested_name.reference.repository) {
+            return Ok(ReleaseLogCheck::new(verdict));
+        }
+
+        // While the registry cannot be read, a tag keeps the digest that the logs allowed before.
+        let kept_image = self.votes.resolve_kept(&generation.rules, &requested_name.reference);
+        let was_tag_allowed = uses_kept_votes && kept_image == Some(image.reference());
+        let tag_to_check = if was_tag_allowed { None } else { requested_name.resolved_tag() };
+
+        let kept_proofs = uses_kept_votes.then_some(&image.proofs);
+        let logs = ClusterLogSource {
+            votes: &self.votes,
+            logs: &self.logs,
+            #[cfg(feature = "anchor-evm")]
+            counted_by_contract: &self.counted_by_contract,
+            generation,
+            namespace,
+            deadline,
+            kept_proofs,
+        };
+
+        // Without a boxed future, the proof that the callers are `Send` exceeds the recursion limit of the compiler.
+        let check = check_release_logs(&logs, policy, tag_to_check, verdict).boxed();
+        let too_late = "the checks of `[[anchor]]` in the policy took too long; the next request may succeed";
+        tokio::time::timeout_at(deadline, check).await.unwrap_or_else(|_| Err(Error::undecided(too_late)))
+    }
+}
+
+/// A request to check one image.
+#[derive(Clone, Copy)]
+struct ImageAdmissionRequest<'a> {
+    image: &'a Reference,
+    /// The name in the request, which can have a tag where `image` has a digest.
+    requested_name: &'a ImageName,
+    /// Empty if it is not known.
+    namespace: &'a str,
+    deadline: tokio::time::Instant,
+}

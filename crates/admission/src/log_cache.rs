@@ -1,0 +1,278 @@
+//! The release logs that a cluster reads. The last log that was read serves while its registry cannot be read.
+
+#[cfg(feature = "anchor-evm")]
+use std::collections::BTreeSet;
+use std::collections::HashMap;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use quorate_clients::registry::Registry;
+#[cfg(feature = "anchor-evm")]
+use quorate_judge::contract_check::{ContractAnswer, query_contract};
+use quorate_judge::log_check::{ReleaseLogProblem, ReleaseLogSource, fetch_release_log};
+use quorate_system::sync::lock;
+use quorate_types::error::Error;
+use quorate_types::oci::{Reference, Tag};
+use quorate_verify::anchor::ReleaseLog;
+#[cfg(feature = "anchor-evm")]
+use quorate_verify::policy::ContractRule;
+#[cfg(feature = "anchor-evm")]
+use quorate_verify::policy::Policy;
+use quorate_verify::policy::{ReleaseLogRule, Verdict};
+use quorate_verify::tlog::InclusionProof;
+
+use super::shared_read::SharedRead;
+use super::vote_cache::{READ_TIMEOUT, RulesGeneration, VoteCache, is_access_failure};
+
+/// After this, a request waits until the log is read again.
+const LOG_MAX_AGE: Duration = Duration::from_secs(60);
+/// If the log lacks a release, a request waits for a new read after this: the release may be new.
+const LOG_MAX_AGE_IF_MISSING: Duration = Duration::from_secs(5);
+/// After an outage of its registry, the last log is used for this long without a read.
+const LOG_RETRY_AFTER: Duration = Duration::from_secs(30);
+
+#[derive(Default)]
+struct CachedLog {
+    log: Option<(Arc<ReleaseLog>, Instant)>,
+    pending_read: Option<SharedRead<ReleaseLog, ReleaseLogProblem>>,
+    /// When its registry was last down, if it has not answered since.
+    last_outage: Option<Instant>,
+}
+
+/// How old a log may be, and how long a request waits for it.
+struct LogCacheLimits {
+    max_age: Duration,
+    max_age_in_outage: Duration,
+    timeout: Duration,
+}
+
+/// The logs that were read, by their verifier keys.
+#[derive(Default)]
+pub(super) struct ReleaseLogCache(Mutex<HashMap<String, Arc<Mutex<CachedLog>>>>);
+
+impl ReleaseLogCache {
+    /// The log of an anchor. An old copy is used only after an access failure: bad content may hide a release.
+    async fn get_or_fetch(
+        &self,
+        registry: Registry,
+        anchor: &ReleaseLogRule,
+        limits: LogCacheLimits,
+    ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
+        let cached = lock(&self.0).entry(anchor.key().to_verifier_key()).or_default().clone();
+        let (old_copy, read) = {
+            let mut entry = lock(&cached);
+            let old_copy = entry.log.clone().filter(|(_, at)| at.elapsed() < limits.max_age_in_outage);
+            let is_down = entry.last_outage.is_some_and(|at| at.elapsed() < LOG_RETRY_AFTER);
+            if let Some((log, at)) = &old_copy
+                && (is_down || at.elapsed() < limits.max_age)
+            {
+                return Ok(log.clone());
+            }
+
+            let pending = entry.pending_read.clone().filter(SharedRead::is_pending);
+            let read = pending.unwrap_or_else(|| start_log_read(registry, anchor, cached.clone()));
+            entry.pending_read = Some(read.clone());
+            (old_copy.map(|(log, _)| log), read)
+        };
+
+        let problem = match read.wait_until(tokio::time::Instant::now() + limits.timeout).await {
+            Some(Ok(log)) => return Ok(log),
+            Some(Err(unread)) => unread,
+            None => {
+                let why = format!("the log `{}` could not be read in time", anchor.key());
+                Arc::new(ReleaseLogProblem::Unavailable(
+                    Error::outage(why).hint("the next request may find it read"),
+                ))
+            }
+        };
+
+        match (&*problem, old_copy) {
+            (ReleaseLogProblem::Unavailable(error), Some(log)) if is_access_failure(error) => Ok(log),
+            (ReleaseLogProblem::Unavailable(error), _) => Err(ReleaseLogProblem::Unavailable(error.clone())),
+            (ReleaseLogProblem::Refused(refusal), _) => Err(ReleaseLogProblem::Refused(refusal.clone())),
+        }
+    }
+}
+
+/// Begins to read a log into the cache.
+fn start_log_read(
+    registry: Registry,
+    anchor: &ReleaseLogRule,
+    cached: Arc<Mutex<CachedLog>>,
+) -> SharedRead<ReleaseLog, ReleaseLogProblem> {
+    let anchor = anchor.clone();
+    let task = async move {
+        let found = fetch_release_log(&registry, &anchor).await.map(Arc::new);
+
+        let mut cached = lock(&cached);
+        let is_outage = matches!(&found, Err(ReleaseLogProblem::Unavailable(error)) if error.is_outage());
+        cached.last_outage = is_outage.then(Instant::now);
+
+        let found = found.map(|log| match &cached.log {
+            // A log never becomes shorter: the registry returned an old one.
+            Some((before, _)) if !log.begins_with(before) => before.clone(),
+            _ => {
+                cached.log = Some((log.clone(), Instant::now()));
+                log
+            }
+        });
+        found.map_err(Arc::new)
+    };
+
+    SharedRead::start(task, || {
+        ReleaseLogProblem::Unavailable(Error::undecided("reading the log was interrupted"))
+    })
+}
+
+/// Data for the release log check of a request from a cluster.
+pub(super) struct ClusterLogSource<'a> {
+    pub(super) votes: &'a Arc<VoteCache>,
+    pub(super) logs: &'a ReleaseLogCache,
+    /// Contracts that have counted the votes on an image.
+    #[cfg(feature = "anchor-evm")]
+    pub(super) counted_by_contract: &'a Mutex<BTreeSet<(ContractRule, Reference)>>,
+    pub(super) generation: &'a Arc<RulesGeneration>,
+    pub(super) namespace: &'a str,
+    pub(super) deadline: tokio::time::Instant,
+    /// While the registry of the image cannot be read: the log proofs that were kept.
+    pub(super) kept_proofs: Option<&'a Vec<InclusionProof>>,
+}
+
+impl ReleaseLogSource for ClusterLogSource<'_> {
+    async fn fetch_log(
+        &self,
+        anchor: &ReleaseLogRule,
+        lacks_release: bool,
+    ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
+        if self.kept_proofs.is_some() {
+            let key = anchor.key();
+            let why =
+                format!("the registry cannot be read, and no kept proof shows what the log `{key}` has");
+            return Err(ReleaseLogProblem::Unavailable(
+                Error::outage(why).hint("try again when the registry answers"),
+            ));
+        }
+
+        let registry = self.votes.client(&self.generation.rules, READ_TIMEOUT);
+        let limits = LogCacheLimits {
+            max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
+            max_age_in_outage: self.generation.rules.stale_period(),
+            // Afterwards there is time to read the proofs that are attached to the image.
+            timeout: self.deadline.saturating_duration_since(tokio::time::Instant::now()) / 2,
+        };
+        self.logs.get_or_fetch(registry, anchor, limits).await
+    }
+
+    async fn fetch_proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
+        if let Some(kept) = self.kept_proofs {
+            return Ok(kept.clone());
+        }
+
+        let found = self
+            .votes
+            .get_or_fetch_votes(self.generation, &image.clone().into(), self.namespace, self.deadline)
+            .await;
+        Ok(found.map(|found| found.image.proofs.clone()).unwrap_or_default())
+    }
+
+    async fn judge_previous_release(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
+        match self
+            .votes
+            .get_or_fetch_votes(self.generation, &image.clone().into(), self.namespace, self.deadline)
+            .await
+        {
+            Ok(found) => Ok(Some(found.image.judge_as_leaving(&self.generation.rules, tag))),
+            Err(error) if error.is_not_found() => Ok(None),
+            Err(error) => Err(Error::clone(&error)),
+        }
+    }
+
+    #[cfg(feature = "anchor-evm")]
+    async fn ask_contract(
+        &self,
+        policy: &Policy,
+        contract: &ContractRule,
+        verdict: &Verdict,
+    ) -> Result<ContractAnswer, Error> {
+        let cache_key = (contract.clone(), verdict.repository.at_digest(verdict.digest));
+        if lock(self.counted_by_contract).contains(&cache_key) {
+            return Ok(ContractAnswer::Counted);
+        }
+
+        let time_limit = self.deadline.saturating_duration_since(tokio::time::Instant::now());
+        let registry = self.votes.client(&self.generation.rules, time_limit);
+        let answer = query_contract(&registry, policy, contract, verdict).await?;
+
+        if matches!(answer, ContractAnswer::Counted) {
+            // A contract never removes a release.
+            lock(self.counted_by_contract).insert(cache_key);
+        }
+        Ok(answer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use base64::Engine as _;
+    use base64::engine::general_purpose::STANDARD;
+    use quorate_bed::{Fault, FaultAction, RegistryOptions};
+    use quorate_clients::registry::RegistryClientOptions;
+    use quorate_types::oci::Digest;
+    use quorate_verify::policy::Policy;
+
+    use super::*;
+
+    /// A verifier key (C2SP signed-note) of this name.
+    fn verifier_key(name: &str, kind: u8) -> String {
+        // The base point of Ed25519 is a valid public key.
+        let key = [&[kind, 0x58][..], &[0x66; 31]].concat();
+        let hash = Digest::of(&[name.as_bytes(), b"\n", &key].concat()).to_hex();
+        format!("{name}+{}+{}", &hash[..8], STANDARD.encode(key))
+    }
+
+    #[tokio::test]
+    async fn an_old_log_serves_only_while_its_registry_gives_no_access() {
+        quorate_clients::install_crypto_providers().unwrap();
+        let bed = quorate_bed::Registry::start(RegistryOptions::default());
+        let name = format!("{}/app", bed.host());
+        let log = format!(
+            "log {}\nwitness one {} http://127.0.0.1:9/\nquorum one\n",
+            verifier_key(&name, 1),
+            verifier_key("one.test", 4)
+        );
+        let builder = "[[builder]]\nname = \"a\"\noperator = \"a\"\nkey = \"a.pub\"\n";
+        let public = quorate_clients::sigstore::signer::KeyPair::generate().unwrap().0.public().to_pem();
+        let policy = format!(
+            "version = 1\n[[image]]\nrepository = \"{name}\"\nplatforms = [\"linux/amd64\"]\nquorum = 1\n{builder}\
+             [[anchor]]\nlog = \"log\"\nmax_age = \"7d\"\n"
+        );
+        let read = |file: &str| Ok(if file == "log" { log.clone() } else { public.clone() }.into_bytes());
+        let policy = Policy::parse(&policy, read).unwrap();
+        let anchor = &policy.release_logs()[0];
+        let limits = || LogCacheLimits {
+            max_age: Duration::ZERO,
+            max_age_in_outage: Duration::from_secs(3_600),
+            timeout: READ_TIMEOUT,
+        };
+        let registry = Registry::new(RegistryClientOptions::default()).unwrap();
+        for (fault, is_served) in [
+            (Fault::status(503), true),
+            (Fault::new(FaultAction::Reset), true),
+            (Fault::proxy_not_found(), true),
+            (Fault::new(FaultAction::Html), false),
+            (Fault::status(403), true),
+            (Fault::manifest_unknown(), false),
+        ] {
+            let logs = ReleaseLogCache::default();
+            let known = CachedLog { log: Some((Arc::default(), Instant::now())), ..CachedLog::default() };
+            lock(&logs.0).insert(anchor.key().to_verifier_key(), Arc::new(Mutex::new(known)));
+            bed.add_fault(fault.clone());
+            // The first answer has no influence on the second.
+            for _ in 0..2 {
+                let found = logs.get_or_fetch(registry.clone(), anchor, limits()).await;
+                assert_eq!(found.is_ok(), is_served, "{fault:?}");
+            }
+            bed.clear_faults();
+        }
+    }
+}

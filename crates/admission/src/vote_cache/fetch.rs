@@ -1,0 +1,293 @@
+//! Reads the votes on one image from its registries, and adds them to the kept votes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use quorate_clients::registry::{
+    ContentStore, RawManifest, Registry, annotate_bundle, build_bundle_manifest,
+};
+use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
+use quorate_judge::context::{JudgingContext, VotePurpose};
+use quorate_judge::image_parts::verify_image_parts;
+use quorate_judge::requirements::build_requirements;
+use quorate_storage::images::missing_image_error;
+use quorate_system::clock;
+use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::pack::ImageParts;
+use quorate_types::oci::{Digest, Reference, Repository, media_type};
+use quorate_verify::policy::VerdictPurpose;
+
+use super::memory::{CacheFreshness, CachedImage, ReadCompleteness, RulesGeneration, VoteSource};
+use super::registry_state::{MAX_CONCURRENT_READS, is_access_failure};
+use super::{PROBE_TIMEOUT, READ_TIMEOUT, VoteCache};
+use crate::kept_proofs;
+use crate::rules::AdmissionRules;
+use crate::vote_import::import_foreign_dissent;
+use crate::vote_store::{NewVotes, VoteFileRevision, VoteOrigin};
+use crate::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
+
+impl VoteCache {
+    /// Reads an image for a request.
+    pub(super) async fn fetch_for_request(
+        &self,
+        generation: &RulesGeneration,
+        name: &ImageName,
+    ) -> Result<Arc<CachedImage>, Error> {
+        let rules = &*generation.rules;
+        let registry = self.client(rules, READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
+
+        // The manifest of a new tag is probably new too, so a HEAD request would only add a round trip.
+        let mut image = name.reference.clone();
+        if self.folder.find_tag_digest(&image).is_some() {
+            image = self.fetch_tag(&registry, &image).await?;
+            if let Some(cached) = self.find_fresh(generation, &image, name) {
+                return Ok(cached);
+            }
+        }
+
+        let result = self.fetch_unless_fresh(&registry, generation, name, &image).await;
+        if result.is_ok() || !registry.is_over_memory_limit() {
+            return result;
+        }
+
+        // An image with many votes gets the whole limit of `verify`, but only one image at a time.
+        let state = self.state_of(&image.repository);
+        let _turn = state.large_read.lock().await;
+        self.fetch_unless_fresh(&self.client(rules, READ_TIMEOUT), generation, name, &image).await
+    }
+
+    /// Reads `image`, which `name` leads to. For a new tag of an image in memory, the index is enough.
+    async fn fetch_unless_fresh(
+        &self,
+        registry: &Registry,
+        generation: &RulesGeneration,
+        name: &ImageName,
+        image: &Reference,
+    ) -> Result<Arc<CachedImage>, Error> {
+        let (registry, index) = self.fetch_index(registry, &generation.rules, image).await?;
+        match self.find_fresh(generation, &image.repository.at_digest(index.digest), name) {
+            Some(cached) => Ok(cached),
+            None => Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index)).await,
+        }
+    }
+
+    /// Reads an image, even if it is in memory.
+    pub(super) async fn fetch_for_refresh(
+        &self,
+        registry: &Registry,
+        generation: &RulesGeneration,
+        name: &ImageName,
+    ) -> Result<Arc<CachedImage>, Error> {
+        let image = match name.resolved_tag() {
+            Some(_) => self.fetch_tag(registry, &name.reference).await?,
+            None => name.reference.clone(),
+        };
+
+        // The manifests of an image without votes are in no file.
+        let registry = registry.with_manifest_store(&self.known_manifests);
+        let (registry, index) = self.fetch_index(&registry, &generation.rules, &image).await?;
+        Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index)).await
+    }
+
+    /// The votes in memory for a tag that the registry has resolved to `image`, if they need no refresh.
+    fn find_fresh(
+        &self,
+        generation: &RulesGeneration,
+        image: &Reference,
+        name: &ImageName,
+    ) -> Option<Arc<CachedImage>> {
+        name.resolved_tag()?;
+        let reload = || self.reload_approved_votes(generation, image, name);
+        let cached = self.find_in_memory(generation, image).or_else(reload)?;
+        (cached.freshness(&generation.rules, name) == CacheFreshness::Fresh).then_some(cached)
+    }
+
+    /// The image that a tag names. Docker Hub does not count this HEAD request as a pull.
+    async fn fetch_tag(&self, registry: &Registry, tag: &Reference) -> Result<Reference, Error> {
+        match registry.fetch_manifest_head(tag).await? {
+            Some(head) => Ok(tag.repository.at_digest(head.digest)),
+            None => Err(self.explain_absence(registry, tag).await),
+        }
+    }
+
+    /// The index of an image, and a client that does not download its kept manifests again.
+    async fn fetch_index(
+        &self,
+        registry: &Registry,
+        rules: &AdmissionRules,
+        image: &Reference,
+    ) -> Result<(Registry, RawManifest), Error> {
+        let mut registry = registry.clone();
+        if self.folder.file_summary(image).is_some()
+            && let Some(kept) = self.folder.read_votes(image)?
+        {
+            add_kept_manifests(&self.known_manifests, rules, kept);
+            registry = registry.with_manifest_store(&self.known_manifests);
+        }
+
+        match registry.fetch_manifest(image).await? {
+            Some(index) => Ok((registry, index)),
+            None => Err(self.explain_absence(&registry, image).await),
+        }
+    }
+
+    /// The error for a 404. If the cluster may know the image, it matters whether the 404 is from a proxy.
+    async fn explain_absence(&self, registry: &Registry, image: &Reference) -> Error {
+        let may_be_kept = self.is_importing() || self.folder.last_read(image).is_some();
+        if may_be_kept && let Err(error) = Box::pin(registry.confirm_missing_image(image)).await {
+            return error.into();
+        }
+        missing_image_error(image)
+    }
+
+    async fn fetch_and_keep_votes(
+        &self,
+        registry: &Registry,
+        generation: &RulesGeneration,
+        name: &ImageName,
+        index: RawManifest,
+    ) -> Result<Arc<CachedImage>, Error> {
+        let rules = &*generation.rules;
+        let repository = &name.reference.repository;
+        let by_digest = repository.at_digest(index.digest);
+
+        let context = JudgingContext::new(
+            registry,
+            &rules.policy,
+            &rules.trusts,
+            &rules.evidence_from,
+            VotePurpose::Check,
+        );
+        let fetched = context.fetch_image_parts(repository.into(), index.clone()).await;
+        if fetched.as_ref().is_err_and(is_access_failure) {
+            Box::pin(self.keep_readable_dissents(registry, rules, repository, &index)).await;
+        }
+        let (mut parts, skipped) = fetched?;
+
+        let revision = self.folder.votes_revision(&by_digest);
+        let earlier = self.folder.read_votes(&by_digest)?;
+        let last_complete_read = earlier.as_ref().map(|earlier| earlier.about.answered);
+        for proof in earlier.iter().flat_map(|earlier| kept_proofs::log_proof_parts(&earlier.parts)) {
+            parts.add_child(proof.clone());
+        }
+        let kept_bundles = earlier.map(|earlier| earlier.parts.bundles).unwrap_or_default();
+        let kept_digests: BTreeSet<Digest> = kept_bundles.keys().copied().collect();
+
+        let expected = build_requirements(&rules.policy, repository, None, None, VerdictPurpose::Verify)?;
+        let expected_for_name = expected.clone().with_tag_of(name);
+        let judged = context
+            .judge_parts(repository.into(), &mut parts, &skipped, kept_bundles, &expected_for_name)
+            .await?;
+
+        let completeness = match judged.unread_origin {
+            None => ReadCompleteness::Complete,
+            Some(_) if judged.is_approved_without_origin() => ReadCompleteness::WithoutOrigin,
+            Some(_) => ReadCompleteness::Partial,
+        };
+        let last_complete_read = match last_complete_read {
+            Some(time) if completeness == ReadCompleteness::Partial || rules.is_recent(time) => time,
+            _ => clock::now(),
+        };
+
+        // The kept votes serve all names of the image.
+        let gathered = judged.gathered;
+        let verdict = context.decide(&gathered, &expected);
+        kept_proofs::add_log_proofs(registry, &rules.policy, &verdict, &mut parts).await;
+
+        let selection =
+            select_votes_to_keep(&parts, &kept_digests, &gathered.verified_bundles, MAX_ENTRY_BYTES);
+        let has_dissent = has_dissent_or_conflict(&verdict, &gathered.verified_bundles);
+        let about = KeptVotesHeader {
+            repository: repository.clone(),
+            digest: parts.digest(),
+            answered: last_complete_read,
+            tags: BTreeMap::new(),
+        };
+        let written = self.write_votes(about, &parts, selection, has_dissent).await;
+
+        // Another replica may have added votes that this read has not judged.
+        let is_judged =
+            |file: &&VoteFileRevision| file.bundles.iter().all(|digest| parts.bundles.contains_key(digest));
+        let revision = written.as_ref().filter(is_judged).map_or(revision, |file| file.number);
+        let source =
+            VoteSource { read_at: Some(clock::monotonic_now()), completeness, last_complete_read, revision };
+        let image = CachedImage::new(gathered, &parts, source);
+
+        // Otherwise, requests only get the result of a refresh through the folder.
+        if has_dissent && written.is_none() {
+            generation.lock_memory().insert_image(&image);
+        }
+        Ok(image)
+    }
+
+    /// Reads the repositories of `--votes-from` one by one, after one of them has failed. The kept votes decide
+    /// next, and must include a dissent in the other repositories.
+    async fn keep_readable_dissents(
+        &self,
+        registry: &Registry,
+        rules: &AdmissionRules,
+        repository: &Repository,
+        index: &RawManifest,
+    ) {
+        if rules.evidence_from.is_empty() {
+            return;
+        }
+        let Some(mut kept) = self.folder.get(&repository.at_digest(index.digest)) else { return };
+
+        let none: &[Repository] = &[];
+        let selections: Vec<_> = [none].into_iter().chain(rules.evidence_from.chunks(1)).collect();
+        for others in selections {
+            let context =
+                JudgingContext::new(registry, &rules.policy, &rules.trusts, others, VotePurpose::Check);
+            let context = context.with_deadline(PROBE_TIMEOUT);
+            let Ok((parts, _)) = context.fetch_image_parts(repository.into(), index.clone()).await else {
+                continue;
+            };
+
+            kept.parts.bundles.extend(parts.bundles);
+            if let Err(error) = import_foreign_dissent(&self.folder, rules, &kept) {
+                self.report_storage_error(error);
+            }
+        }
+    }
+
+    /// Adds the selected votes to the file of an image. `None` if there are none, or if they cannot be written.
+    async fn write_votes(
+        &self,
+        about: KeptVotesHeader,
+        parts: &ImageParts,
+        selection: VoteSelection,
+        has_dissent: bool,
+    ) -> Option<VoteFileRevision> {
+        let VoteSelection { bundles_to_keep: bundles, bundles_to_remove } = selection;
+        if bundles.is_empty() {
+            return None;
+        }
+
+        let kept = KeptVotes { about, parts: ImageParts { bundles, ..parts.clone() } };
+        let votes = NewVotes { kept, bundles_to_remove, has_dissent, origin: VoteOrigin::Registry };
+        let folder = self.folder.clone();
+        let written = tokio::task::spawn_blocking(move || folder.add_votes(votes)).await.ok()?;
+        written.map_err(|error| self.report_storage_error(error)).ok()
+    }
+}
+
+/// Adds the manifests of a kept image and of its votes. The manifest of a vote is not kept, but follows from its bundle.
+fn add_kept_manifests(known: &ContentStore, rules: &AdmissionRules, kept: KeptVotes) {
+    let gathered =
+        verify_image_parts(&kept.about.repository, &kept.parts, Vec::new(), &rules.policy, &rules.trusts);
+    for vote in gathered.verified_bundles {
+        let time = vote.attestation.verified_time_range().map(|(first, _)| first);
+        let annotations = annotate_bundle(vote.attestation.predicate_type(), time);
+        if let Ok(manifest) = build_bundle_manifest(&vote.subject, &vote.bundle_bytes, annotations) {
+            known.insert(manifest.bytes());
+        }
+    }
+
+    known.insert(&kept.parts.root.bytes);
+    for child in kept.parts.children.into_values().filter(|child| media_type::is_manifest(&child.media_type))
+    {
+        known.insert(&child.bytes);
+    }
+}

@@ -1,0 +1,132 @@
+//! Answers requests while a new replica still imports the kept votes of the cluster.
+//!
+//! The votes that are not imported yet may have a dissent. So a request first imports the entries of its own image
+//! and tag, or waits for the end of the import.
+
+use std::collections::HashSet;
+use std::sync::{Arc, Mutex};
+
+use quorate_system::sync::lock;
+use quorate_types::error::Error;
+use quorate_types::oci::Reference;
+use quorate_types::oci::image_name::ImageName;
+use tokio::time::{Instant, timeout_at};
+
+use super::{ImageVotes, RulesGeneration, VoteCache, is_access_failure};
+use crate::api_store::KubernetesVoteStore;
+
+/// The state of a replica until it has all kept votes.
+pub(super) struct FirstImport {
+    store: Option<Arc<KubernetesVoteStore>>,
+    has_other_replicas: bool,
+    /// The images and tags whose entries were imported for requests.
+    imported: Mutex<HashSet<Reference>>,
+}
+
+impl VoteCache {
+    pub(crate) fn begin_first_import(
+        &self,
+        store: Option<Arc<KubernetesVoteStore>>,
+        has_other_replicas: bool,
+    ) {
+        let import = FirstImport { store, has_other_replicas, imported: Mutex::default() };
+        self.first_import.send_replace(Some(Arc::new(import)));
+    }
+
+    pub(crate) fn end_first_import(&self) {
+        self.first_import.send_replace(None);
+    }
+
+    pub(crate) fn is_importing(&self) -> bool {
+        self.first_import.borrow().is_some()
+    }
+
+    /// Whether requests should go to other replicas, because these have all kept votes already.
+    pub(crate) fn is_behind_other_replicas(&self) -> bool {
+        self.first_import.borrow().as_ref().is_some_and(|import| import.has_other_replicas)
+    }
+
+    /// The votes on an image, by `deadline`, with all votes that the cluster has kept.
+    pub(crate) async fn get_or_fetch_votes(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        namespace: &str,
+        deadline: Instant,
+    ) -> Result<ImageVotes, Arc<Error>> {
+        let import = self.first_import.borrow().clone();
+        let votes = match import {
+            None => self.find_votes(generation, name, namespace, deadline).await,
+            Some(import) => {
+                Box::pin(self.find_during_import(&import, generation, name, namespace, deadline)).await
+            }
+        }?;
+
+        generation.remember_approval(name, &votes.image);
+        Ok(votes)
+    }
+
+    async fn find_during_import(
+        self: &Arc<Self>,
+        import: &FirstImport,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        namespace: &str,
+        deadline: Instant,
+    ) -> Result<ImageVotes, Arc<Error>> {
+        let find_votes = |deadline| self.find_votes(generation, name, namespace, deadline);
+
+        let mut image = Some(name.reference.clone());
+        if name.resolved_tag().is_some() {
+            // If the registry hangs, the other half of the time is for the store.
+            let halfway = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+            image = match find_votes(halfway).await {
+                Ok(ImageVotes { image, access_failure: None }) => Some(image.reference()),
+                Err(error) if !is_access_failure(&error) => return Err(error),
+                _ if self.try_import(import, generation, &name.reference, deadline).await => {
+                    self.resolve_kept(&generation.rules, &name.reference)
+                }
+                _ => None,
+            };
+        }
+
+        if let Some(image) = image
+            && self.try_import(import, generation, &image, deadline).await
+            && let Ok(votes) = find_votes(deadline).await
+            && votes.image.reference() == image
+        {
+            return Ok(votes);
+        }
+
+        let mut state = self.first_import.subscribe();
+        if timeout_at(deadline, state.wait_for(Option::is_none)).await.is_err() {
+            let message =
+                "the webhook has just started, and still reads its kept votes; the next request may succeed";
+            return Err(Arc::new(Error::undecided(message)));
+        }
+
+        find_votes(deadline).await
+    }
+
+    /// Returns whether the folder has all votes that the store has on an image, or all digests of a tag.
+    async fn try_import(
+        &self,
+        import: &FirstImport,
+        generation: &RulesGeneration,
+        image: &Reference,
+        deadline: Instant,
+    ) -> bool {
+        let Some(store) = &import.store else { return false };
+        if lock(&import.imported).contains(image) {
+            return true;
+        }
+
+        let result =
+            timeout_at(deadline, Box::pin(store.import_image(image, &self.folder, &generation.rules))).await;
+        let is_imported = matches!(result, Ok(Ok(true)));
+        if is_imported {
+            lock(&import.imported).insert(image.clone());
+        }
+        is_imported
+    }
+}
