@@ -1,6 +1,11 @@
 # Gatekeeper asks the webhook of quorate about the images of Pods, and refuses or warns by its answers.
 #
-# `caBundle` is the authority of `quorate webhook certificate`: base64 -w0 webhook/ca.crt
+# 1. Apply `quorate.yaml` without its ValidatingWebhookConfiguration and MutatingWebhookConfiguration.
+# 2. Set each `caBundle` to the output of `base64 -w0 webhook/ca.crt`, and apply this file. Gatekeeper only warns until you
+#    set `enforcementAction` to `deny`.
+# 3. In the cluster file, give the protected namespaces the mode `enforce`. The alert for running images covers only that mode.
+#
+# Gatekeeper then writes the digests into new Pods. Its cache delays a dissent by up to three more minutes.
 apiVersion: externaldata.gatekeeper.sh/v1beta1
 kind: Provider
 metadata:

@@ -17,6 +17,7 @@ use super::rebuild::new_project;
 
 const OPERATIONS_PAGE: &str = include_str!("../../../docs/operations.md");
 const BUILDER_PAGE: &str = include_str!("../../../docs/rebuilder.md");
+const MERGE_JOB_PAGE: &str = include_str!("../../../docs/merge-job.md");
 const DISSENT_PAGE: &str = include_str!("../../../docs/dissent.md");
 
 /// The words with which `status` raises an alarm about a tag.
@@ -119,7 +120,9 @@ impl Project {
         self.run_round().exits(0);
 
         self.run("mkdir -p main; cp quorate.toml main; echo '# an edit' >> quorate.toml").exits(0);
-        self.run(&find_line(BUILDER_PAGE, "quorate status").replace("../main", "main")).exits(0);
+        let preview = find_line(BUILDER_PAGE, "quorate status");
+        assert_eq!(preview, find_line(MERGE_JOB_PAGE, "quorate status"));
+        self.run(&preview.replace("../main", "main")).exits(0);
 
         for tag in tags {
             let verified =

@@ -1,4 +1,4 @@
-//! Runs the code blocks of the tutorial, with Nix, nix2container, a registry and Rekor.
+//! Runs the code blocks of the tutorial in "Set up a project", with Nix, nix2container, a registry and Rekor.
 //!
 //! [`CREATE_POLICY`] and [`WORKFLOW`] stand in for the files of `init`. The steps run on [`HostedRunner::github`].
 
@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::nix_machines::{CHECKOUT, NixMachines};
 use crate::jobs::hosted_runner::{HostedRunner, JOB_TOKEN};
-use crate::jobs::manual::{assert_output_is_shown, list_blocks_with_languages};
+use crate::jobs::manual::{assert_output_is_shown, list_blocks_of_chapter};
 
 const GIT_TAG: &str = "v1.4.2";
 
@@ -133,7 +133,7 @@ fn read_code_and_outputs(machines: &NixMachines) -> (Vec<String>, Vec<String>) {
         block.replace("ghcr.io", machines.registry.host()).replace("https://github.com/acme/app", &url)
     };
     let (mut code, mut outputs) = (Vec::new(), Vec::new());
-    for (language, block) in list_blocks_with_languages("tutorial.md") {
+    for (language, block) in list_blocks_of_chapter("init.md", "From a git tag to a release") {
         if language == "text" { &mut outputs } else { &mut code }.push(adapt(block));
     }
     (code, outputs)

@@ -371,7 +371,7 @@ fn run_steps_of_bots() {
     run_git(folder.path(), &["tag", "v1.4.2"]);
 
     for bot in ["release-please", "semantic-release"] {
-        let steps = read_printed_block("release-bots.md", bot);
+        let steps = read_printed_block("late-votes.md", bot);
         let (_, script) = steps.rsplit_once("run: ").unwrap();
         let mut step = clean_command("bash");
         step.args(["-ec", &format!("gh() {{ echo \"$@\"; }}; {script}")]).current_dir(folder.path());

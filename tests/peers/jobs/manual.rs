@@ -7,16 +7,25 @@ use quorate::policy::Glob;
 
 pub(crate) const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs");
 
-/// The code blocks of a page, each with its language.
-pub(crate) fn list_blocks_with_languages(page: &str) -> Vec<(String, String)> {
-    let text = fs::read_to_string(Path::new(MANUAL).join(page)).unwrap();
+fn read_page(page: &str) -> String {
+    fs::read_to_string(Path::new(MANUAL).join(page)).unwrap()
+}
+
+/// The code blocks below a heading of the second level, each with its language.
+pub(crate) fn list_blocks_of_chapter(page: &str, heading: &str) -> Vec<(String, String)> {
+    let text = read_page(page);
+    let (_, rest) = text.split_once(&format!("\n## {heading}\n")).unwrap();
+    list_blocks_with_languages(rest.split("\n## ").next().unwrap())
+}
+
+fn list_blocks_with_languages(text: &str) -> Vec<(String, String)> {
     let blocks = text.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap());
     blocks.map(|(language, code)| (language.to_owned(), code.to_owned())).collect()
 }
 
 /// The code blocks of a page.
 pub(crate) fn list_printed_blocks(page: &str) -> Vec<String> {
-    list_blocks_with_languages(page).into_iter().map(|(_, code)| code).collect()
+    list_blocks_with_languages(&read_page(page)).into_iter().map(|(_, code)| code).collect()
 }
 
 /// The first code block of a page that contains a text.

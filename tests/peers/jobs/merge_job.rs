@@ -71,7 +71,7 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
     project.add_dockerfile(buildkit);
     let workflow = release_twice_with_one_vote(&mut project, &read_block("imagetools create"));
 
-    add_to_image_rule(&project, BUILDER_PAGE, "sources = ");
+    add_to_image_rule(&project, "sources = ");
     let workflow = take_settings_from_script(&project, &workflow);
     project.release(&workflow, "v1.5.0").exits(0);
 
@@ -118,15 +118,14 @@ fn follow_guide_with_flake(
         &replace_build_steps(&read_block("imagetools create"), &steps),
     );
 
-    add_to_image_rule(&project, BUILDER_PAGE, "sources = ");
+    add_to_image_rule(&project, "sources = ");
     add_second_builder(&mut project, &workflow);
     let gitea = Gitea::start(gitea, modules);
     let _runner = gitea.start_runner(runner, &RUNNER_LABELS);
     set_up_builder_job(&project, &gitea);
     run_builder_job(&project, &gitea);
 
-    let setting =
-        read_printed_block("vote-repository.md", "QUORATE_VOTES_FROM").replace("ghcr.io", gitea.host());
+    let setting = read_printed_block(BUILDER_PAGE, "QUORATE_VOTES_FROM").replace("ghcr.io", gitea.host());
     let workflow = replace_printed(&workflow, "      CANDIDATE:", &format!("{setting}      CANDIDATE:"));
     let with_votes = |script: &str| format!("export {}\n{script}", setting.trim().replace(": ", "="));
     project.edit_policy("quorum = 1", "quorum = 2");
@@ -165,7 +164,7 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
 
     let workflow = add_policy_and_merge_job(&mut project, &before);
     project.edit_policy("name = \"{", "name = \"v{");
-    add_to_image_rule(&project, PAGE, "git_tags = ");
+    add_to_image_rule(&project, "git_tags = ");
     let workflow = replace_line(&workflow, "CANDIDATE: ", "");
     let workflow = replace_line(&workflow, "quorate assemble", &read_block("GITHUB_ENV"));
     project.release(&workflow, "web/v1.4.2").exits(0);
@@ -182,7 +181,7 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
     let branch_settings = read_printed_block("versions.md", "refs/heads/main");
     let rule = &branch_settings[branch_settings.find("[[image.tag]]").unwrap()..];
     project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), rule);
-    add_to_image_rule(&project, BUILDER_PAGE, "sources = ");
+    add_to_image_rule(&project, "sources = ");
     project.edit_policy(r#"["refs/tags/*"]"#, r#"["refs/tags/*", "refs/heads/main"]"#);
     add_second_builder(&mut project, &workflow);
     project.run_workflow().exits(0);
@@ -325,9 +324,9 @@ fn read_block(text: &str) -> String {
     read_printed_block(PAGE, text)
 }
 
-/// Adds the block of `page` with `text` below `[[image]]`.
-fn add_to_image_rule(project: &MergeProject<'_>, page: &str, text: &str) {
-    project.edit_policy("[[image]]\n", &format!("[[image]]\n{}", read_printed_block(page, text)));
+/// Adds the block of the guide with `text` below `[[image]]`.
+fn add_to_image_rule(project: &MergeProject<'_>, text: &str) {
+    project.edit_policy("[[image]]\n", &format!("[[image]]\n{}", read_block(text)));
 }
 
 fn replace_build_steps(workflow: &str, steps: &str) -> String {

@@ -30,10 +30,10 @@ type PrintedJob = (&'static str, &'static str, fn(&mut PrintedProject<'_>, &str)
 const MANUAL_JOBS: [PrintedJob; 6] = [
     (GITHUB_PAGE, "vars.RELEASE_TAGS", release_one_image),
     ("actions.md", "take-build@", sign_in_own_workflow),
-    ("own-build.md", "build-metadata:", keep_own_build),
-    ("forgejo-actions.md", "flake-output:", sign_on_forgejo),
+    ("merge-job.md", "build-metadata:", keep_own_build),
+    ("other-ci.md", "flake-output:", sign_on_forgejo),
     ("monitor.md", "monitor.yml@", monitor_log),
-    ("seeds.md", "build-in-seed.yml@", build_in_seed),
+    ("nix.md", "build-in-seed.yml@", build_in_seed),
 ];
 
 const PULL_REQUEST_JOB: (&str, &str) = ("reproducible.md", "on: pull_request");

@@ -127,7 +127,7 @@ fn assert_small_change(before: &str, after: &str) {
 }
 
 fn release_twice_with_two_votes(project: &mut MergeProject<'_>, workflow: &str) {
-    add_to_image_rule(project, BUILDER_PAGE, "sources = ");
+    add_to_image_rule(project, "sources = ");
     let log = project.release(workflow, "v1.5.0").exits(0).log;
     assert_shown(project, "not passed on", &log);
     add_second_builder(project, workflow);
