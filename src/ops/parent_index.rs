@@ -34,7 +34,11 @@ pub(crate) async fn find_parent_indexes(
     platform_images: &BTreeSet<Digest>,
 ) -> BTreeMap<Digest, Vec<Digest>> {
     let mut parents_by_image: BTreeMap<Digest, Vec<Digest>> = BTreeMap::new();
-    let Ok(Some(tags)) = registry.list_tags(repository).await else { return parents_by_image };
+    let list_tags = |client: Registry| async move { client.list_tags(repository).await };
+    let Ok(Some((supplier, tags))) = registry.find_supplier(repository, list_tags).await else {
+        return parents_by_image;
+    };
+    let registry = &supplier;
 
     let tags = tags.into_iter().filter(|tag| !is_attachment_tag(tag));
     let mut tags: Vec<_> = tags.map(|tag| (ReleaseVersion::from_tag(&tag), tag)).collect();

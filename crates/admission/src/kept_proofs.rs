@@ -1,6 +1,7 @@
 //! The proofs from release logs that a cluster keeps together with the votes on an image.
 
 use quorate_clients::registry::Registry;
+use quorate_judge::image_parts::fetch_attached_proofs;
 use quorate_judge::log_check::{
     collect_log_proofs, collect_repository_names, fetch_release_log, parse_log_proofs,
 };
@@ -40,7 +41,7 @@ pub(super) async fn add_log_proofs(
     }
 
     // If a read fails, the proofs are read again when they are needed.
-    let attached = registry.fetch_proofs(repository, parts.digest()).await.ok().flatten();
+    let attached = fetch_attached_proofs(registry, repository, parts.digest()).await.ok().flatten();
     let attached = attached.map(parse_log_proofs).unwrap_or_default();
 
     for anchor in unproven_anchors {

@@ -153,7 +153,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
             ));
         }
 
-        let registry = self.votes.client(&self.generation.rules, READ_TIMEOUT);
+        let registry = self.votes.client(self.generation, READ_TIMEOUT);
         let limits = LogCacheLimits {
             max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
             max_age_in_outage: self.generation.rules.stale_period(),
@@ -200,7 +200,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
         }
 
         let time_limit = self.deadline.saturating_duration_since(tokio::time::Instant::now());
-        let registry = self.votes.client(&self.generation.rules, time_limit);
+        let registry = self.votes.client(self.generation, time_limit);
         let answer = query_contract(&registry, policy, contract, verdict).await?;
 
         if matches!(answer, ContractAnswer::Counted) {

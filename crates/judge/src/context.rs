@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join_all, try_join, try_join_all};
+use futures_util::{FutureExt as _, TryFutureExt as _};
 use quorate_clients::parallel::join_until_error;
 use quorate_clients::registry::{
     CollectedBundles, RawManifest, Registry, SkippedManifest, UnlistedVotes, VoteSearch, is_denied,
@@ -12,8 +13,8 @@ use quorate_clients::registry::{
 use quorate_image::ImageStore;
 use quorate_system::clock;
 use quorate_types::error::Error;
-use quorate_types::oci::pack::ImageParts;
-use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::oci::pack::{ImagePart, ImageParts};
+use quorate_types::oci::{Descriptor, Digest, Repository, Tag};
 use quorate_verify::attestation::{BundleRejection, NamedTrusts};
 use quorate_verify::policy::decision::promotion::{CommitHints, decide_promotion};
 use quorate_verify::policy::plan::ceilings::TagCeilings;
@@ -22,8 +23,8 @@ use quorate_verify::unread_votes;
 use quorate_verify::unread_votes::UnreadVotes;
 
 use super::image_parts::{
-    GatheredImage, accepted_predicate_types, find_withheld_vote_error, list_child_manifests,
-    read_manifest_and_config, verify_bundle_signer, verify_image_parts_with,
+    GatheredImage, accepted_predicate_types, find_withheld_vote_error, lacks_manifest_or_config,
+    list_child_manifests, read_manifest_and_config, verify_bundle_signer, verify_image_parts_with,
 };
 use super::shared_checks::{RunLogCache, SharedChecks};
 
@@ -160,6 +161,11 @@ impl<'a> JudgingContext<'a> {
         Self { registry: self.registry.with_memory_share(parts), ..*self }
     }
 
+    /// A context that reads with another client, such as the client of an origin that replaces its mirror.
+    pub fn with_client(&self, registry: Registry) -> Self {
+        Self { registry, ..*self }
+    }
+
     /// A context that reads each repository at its own registry.
     fn without_mirrors(&self) -> Self {
         Self { registry: self.registry.with_mirrors(None), ..*self }
@@ -273,23 +279,23 @@ impl<'a> JudgingContext<'a> {
 
         let mut parts = ImageParts::from_root(&image.media_type, image.bytes);
         let children = list_child_manifests(&parts, self.policy, location.judged_as);
-        let store = ImageStore::Repository(location.stored_in.clone());
-        let repositories = self.vote_repositories(location.stored_in);
+        let mut repositories = self.vote_repositories(location.stored_in);
+        repositories.remove(location.stored_in);
 
         let reads = children.iter().map(|child| {
             let votes = repositories
                 .iter()
                 .map(|repository| self.collect_required_votes(location, repository, child.digest));
-            try_join(read_manifest_and_config(&self.registry, &store, &parts, child), try_join_all(votes))
+            try_join(self.fetch_child(location, &parts, child), try_join_all(votes))
         });
         let found = join_until_error(reads.collect()).await?;
 
         let mut skipped = Vec::new();
-        for (child, (content, votes_by_repository)) in children.iter().zip(found) {
+        for (child, ((content, own_votes), further_votes)) in children.iter().zip(found) {
             for part in content {
                 parts.add_child(part);
             }
-            for collected in votes_by_repository {
+            for collected in std::iter::once(own_votes).chain(further_votes) {
                 for bundle in collected.bundles {
                     parts.add_bundle(bundle);
                 }
@@ -299,10 +305,43 @@ impl<'a> JudgingContext<'a> {
         Ok((parts, skipped))
     }
 
+    /// The manifest, the configuration and the votes of one platform. They all come from the mirror, or all from the origin:
+    /// the empty list of a registry without the image must not replace votes that could not be read.
+    async fn fetch_child(
+        &self,
+        location: ImageRepositories<'_>,
+        parts: &ImageParts,
+        child: &Descriptor,
+    ) -> Result<(Vec<ImagePart>, CollectedBundles), Error> {
+        let repository = location.stored_in;
+        let store = &ImageStore::Repository(repository.clone());
+        let read = |client: Registry| {
+            async move {
+                let context = self.with_client(client);
+                let content = read_manifest_and_config(&context.registry, store, parts, child);
+                try_join(content, context.collect_votes(location, repository, child.digest)).await
+            }
+            .boxed()
+        };
+
+        let read_whole = |client| {
+            read(client)
+                .map_ok(|(content, votes)| (!lacks_manifest_or_config(&content)).then_some((content, votes)))
+        };
+        if self.registry.find_mirror(repository).is_some()
+            && let Some(whole) = self.registry.read_mirror_or_origin(repository, read_whole).await?
+        {
+            return Ok(whole);
+        }
+
+        // If a part is absent, the decision names it.
+        read(self.registry.clone()).await
+    }
+
     /// The second half of [`Self::fetch_and_judge`], for callers that add or remove bundles first.
     ///
-    /// It adds the votes in the repositories of the policy's `names` to `parts`: a mirror does not get later dissents, and a
-    /// pull-through cache gets no votes at all. The bundles in `cached_bundles` come from earlier reads, and are added too.
+    /// It adds the votes in the repositories of the policy's `names` to `parts`: a copy does not get later dissents, and a
+    /// pull-through cache can miss them. The bundles in `cached_bundles` come from earlier reads, and are added too.
     ///
     /// # Errors
     /// If a repository cannot be read, unless the verdict [stands](unread_votes::is_valid_without_unread_votes) without its votes.
@@ -424,7 +463,7 @@ impl<'a> JudgingContext<'a> {
         Ok(self.verify_and_decide(location, parts, skipped, expected))
     }
 
-    /// The bundles in the image's own repository, or in one of `--votes-from`. A builder's repository only exists after
+    /// The bundles in a repository of `--votes-from`. A builder's repository only exists after
     /// its first vote, and its name may be mistyped.
     async fn collect_required_votes(
         &self,
@@ -433,7 +472,7 @@ impl<'a> JudgingContext<'a> {
         image: Digest,
     ) -> Result<CollectedBundles, Error> {
         let collected = self.collect_votes(location, repository, image).await;
-        if repository == location.stored_in || repository == location.judged_as {
+        if repository == location.judged_as {
             return collected;
         }
 
@@ -502,7 +541,8 @@ impl<'a> JudgingContext<'a> {
         let mut reads = Vec::new();
         for image in list_child_manifests(parts, self.policy, location.judged_as) {
             for &origin in origins {
-                reads.push(async move { (origin, self.collect_votes(location, origin, image.digest).await) });
+                let read = self.collect_votes(location, origin, image.digest).boxed();
+                reads.push(async move { (origin, self.registry.read_unless_silent(origin, read).await) });
             }
         }
 

@@ -15,6 +15,8 @@ use quorate_verify::anchor::{ReleaseRecord, RepositoryNameHashes};
 use quorate_verify::policy::{ContractRule, Policy, Refusal, Verdict};
 use quorate_verify::tlog;
 
+use super::image_parts::fetch_attached_proofs;
+
 pub const MAX_RELEASE_RECORDS: usize = 16;
 
 /// Whether a contract has counted the votes of a release.
@@ -63,7 +65,8 @@ pub async fn query_contract(
 
     // The contract may have counted the same builds for another commit, or in another repository.
     let names = collect_repository_names(policy, verdict);
-    let attached = registry.fetch_proofs(&verdict.repository, verdict.digest).await?.unwrap_or_default();
+    let attached =
+        fetch_attached_proofs(registry, &verdict.repository, verdict.digest).await?.unwrap_or_default();
     let matching = parse_release_records(attached)
         .into_iter()
         .filter(|release| is_record_of_verdict(release, &names, verdict));

@@ -8,7 +8,7 @@ use quorate_image::ImageStore;
 use quorate_storage::images::{self, missing_image_error};
 use quorate_types::error::Error;
 use quorate_types::oci::pack::{ImagePart, ImageParts};
-use quorate_types::oci::{Descriptor, ImageConfig, Manifest, Reference, Repository};
+use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest, Reference, Repository};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::BundleRejection;
 use quorate_verify::attestation::predicate::{BUILD_V1, DISSENT_V1};
@@ -26,7 +26,32 @@ pub async fn fetch_required_manifest(
     registry: &Registry,
     reference: &Reference,
 ) -> Result<RawManifest, Error> {
-    registry.fetch_manifest(reference).await?.ok_or_else(|| missing_image_error(reference))
+    Ok(locate_manifest(registry, reference).await?.1)
+}
+
+/// Like [`fetch_required_manifest`], and also returns the client of the mirror or origin that has supplied the manifest.
+pub async fn locate_manifest(
+    registry: &Registry,
+    reference: &Reference,
+) -> Result<(Registry, RawManifest), Error> {
+    let read = |client: Registry| async move { client.fetch_manifest(reference).await };
+    registry.find_supplier(&reference.repository, read).await?.ok_or_else(|| missing_image_error(reference))
+}
+
+/// The digest to which a tag points now, in the mirror or else at the origin.
+pub async fn resolve_current_digest(registry: &Registry, tag: &Reference) -> Result<Option<Digest>, Error> {
+    let read = |client: Registry| async move { client.fetch_current_digest(tag).await };
+    registry.read_mirror_or_origin(&tag.repository, read).await
+}
+
+/// The manifest with the log proofs of an image, in the mirror or else at the origin.
+pub async fn fetch_attached_proofs(
+    registry: &Registry,
+    repository: &Repository,
+    image: Digest,
+) -> Result<Option<Vec<u8>>, Error> {
+    let read = |client: Registry| async move { client.fetch_proofs(repository, image).await };
+    registry.read_mirror_or_origin(repository, read).await
 }
 
 /// The error if the policy requires the votes of all builders, and the registry lists a bundle but does not return it.
@@ -83,17 +108,28 @@ pub(super) async fn read_manifest_and_config(
     };
 
     // The parsed manifest does not count towards the memory limit, so it must not wait for the download.
-    let descriptor = Manifest::parse(manifest.bytes.clone()).map(|parsed| parsed.config);
-    let config = match descriptor {
-        // The decision refuses a larger configuration.
-        Ok(config) if config.size <= ImageConfig::MAX_BYTES => {
-            images::fetch_blob_by_digest(registry, store, config.digest, ImageConfig::MAX_BYTES)
-                .await?
-                .map(|bytes| ImagePart { media_type: config.media_type, bytes })
-        }
-        _ => None,
+    let config = match select_config_to_fetch(&manifest) {
+        Some(config) => images::fetch_blob_by_digest(registry, store, config.digest, ImageConfig::MAX_BYTES)
+            .await?
+            .map(|bytes| ImagePart { media_type: config.media_type, bytes }),
+        None => None,
     };
     Ok([manifest].into_iter().chain(config).collect())
+}
+
+/// The decision refuses a malformed manifest, and a larger configuration.
+fn select_config_to_fetch(manifest: &ImagePart) -> Option<Descriptor> {
+    let config = Manifest::parse(manifest.bytes.clone()).ok()?.config;
+    (config.size <= ImageConfig::MAX_BYTES).then_some(config)
+}
+
+/// Whether the store lacked a part of this result of [`read_manifest_and_config`].
+pub(super) fn lacks_manifest_or_config(content: &[ImagePart]) -> bool {
+    match content {
+        [] => true,
+        [manifest] => select_config_to_fetch(manifest).is_some(),
+        _ => false,
+    }
 }
 
 /// The predicate types that can be votes on an image of `repository`.

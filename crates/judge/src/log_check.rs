@@ -8,7 +8,7 @@ use quorate_clients::registry::Registry;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::media_type::LOG_PROOF;
-use quorate_types::oci::{Digest, Manifest, Reference, Repository, Tag};
+use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::anchor::check::{
     MAX_NEWER_RELEASES_JUDGED, ReleaseLogQuery, TagToConfirm, can_pass_without_log,
@@ -27,6 +27,7 @@ use quorate_verify::tlog::InclusionProof;
 use super::context::JudgingContext;
 #[cfg(feature = "anchor-evm")]
 use super::contract_check::{ContractAnswer, query_contract};
+use super::image_parts::{fetch_attached_proofs, locate_manifest};
 use super::shared_checks::RunLogCache;
 
 const MAX_LOG_LAYER_BYTES: u64 = 4 << 20;
@@ -303,16 +304,20 @@ impl ReleaseLogSource for RegistryLogSource<'_> {
 
     async fn fetch_proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
         let quorate_types::oci::TagOrDigest::Digest(digest) = &image.target else { return Ok(Vec::new()) };
-        let found = self.context.registry.fetch_proofs(&image.repository, *digest).await?;
+        let found = fetch_attached_proofs(&self.context.registry, &image.repository, *digest).await?;
         Ok(found.map(parse_log_proofs).unwrap_or_default())
     }
 
     async fn judge_previous_release(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
         let context = self.context.with_own_memory();
-        let Some(raw) = context.registry.fetch_manifest(image).await? else { return Ok(None) };
+        let (supplier, raw) = match locate_manifest(&context.registry, image).await {
+            Err(error) if error.is_not_found() => return Ok(None),
+            located => located?,
+        };
 
         let expected = ReleaseExpectations::for_tagged_release(tag);
-        let judged = context.fetch_and_judge((&image.repository).into(), raw, &expected).await?;
+        let judged =
+            context.with_client(supplier).fetch_and_judge((&image.repository).into(), raw, &expected).await?;
         Ok(Some(judged.verdict))
     }
 
@@ -359,18 +364,22 @@ pub async fn fetch_release_log_at(
 
     // A log may be as large as all votes on an image, so it gets a memory limit of its own.
     let registry = &registry.with_memory_share(1);
-    let found = registry.fetch_tagged_artifact(location).await.map_err(|error| unavailable(error.into()))?;
-    let Some(bytes) = found else {
+    let repository = &location.repository;
+    let read = |client: Registry| async move { client.fetch_tagged_artifact(location).await };
+    let found = registry.find_supplier(repository, read).await.map_err(unavailable)?;
+    let Some((supplier, bytes)) = found else {
         let detail = format!("there is no log `{key}` at `{location}`");
         return Err(ReleaseLogProblem::Refused(Refusal { reason: Reason::AnchorMissing, detail }));
     };
     let manifest = Manifest::parse(bytes).map_err(|error| invalid(error.into()))?;
 
     let parts = ReleaseLog::layers_to_fetch(&manifest).map_err(invalid)?.into_iter().map(async |layer| {
-        let found = registry
-            .fetch_blob(&location.repository, layer.digest, Some(layer.size), MAX_LOG_LAYER_BYTES)
-            .await?;
-        Ok::<_, Error>(found.map(|bytes| (layer.digest, bytes)))
+        let Descriptor { digest, size, .. } = *layer;
+        let read = |client: Registry| async move {
+            client.fetch_blob(repository, digest, Some(size), MAX_LOG_LAYER_BYTES).await
+        };
+        let found = supplier.read_mirror_or_origin(repository, read).await?;
+        Ok::<_, Error>(found.map(|bytes| (digest, bytes)))
     });
     let parts = try_join_all(parts).await.map_err(unavailable)?;
     let parts: BTreeMap<Digest, Vec<u8>> = parts.into_iter().flatten().collect();

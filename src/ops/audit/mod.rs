@@ -11,6 +11,7 @@ use quorate_clients::registry::Registry;
 use quorate_cluster::{
     AdmissionDecision, ClusterSettings, ImageUse, RepositoryAdmission, RunningImageId, Workload,
 };
+use quorate_judge::image_parts::resolve_current_digest;
 use quorate_report::audit::{AuditResult, AuditedImage};
 use quorate_report::verdict::{VerdictNoteCode, VerifiedImage};
 use quorate_system::clock;
@@ -248,11 +249,8 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
             checks.iter().filter_map(|check| self.select_tag_to_resolve(check)).collect();
 
         let resolutions = stream::iter(tags).map(|tag| async {
-            let digest = self
-                .registry
-                .with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()))
-                .fetch_current_digest(&tag.reference)
-                .await;
+            let registry = self.registry.with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()));
+            let digest = resolve_current_digest(&registry, &tag.reference).await;
             Some((tag, digest.ok()?.map_or(TagState::Gone, TagState::At)))
         });
         resolutions.buffered(MAX_CONCURRENT_TAGS).filter_map(async |known| known).collect().await

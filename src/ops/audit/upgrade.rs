@@ -290,7 +290,7 @@ pub(crate) async fn compare_answers(
         }
     }
 
-    // If only the new settings fail to read an image, twice, they are the cause: for example a mistyped mirror.
+    // If only the new settings fail to read an image, twice, they are the cause: for example a mistyped host.
     let (answers, is_in_time) = new.judge(&doubtful, &VerifySource::Registry).await;
     let (installed_answers, _) = installed.judge(&doubtful, &VerifySource::Registry).await;
     for (before, after) in installed_answers.into_iter().zip(answers) {

@@ -30,7 +30,9 @@ pub use crate::compat::ops::verify::*;
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::verify::*;
 use quorate_judge::context::{JudgingContext, VotePurpose};
-use quorate_judge::image_parts::{fetch_required_manifest, read_parts_without_votes, verify_image_parts};
+use quorate_judge::image_parts::{
+    locate_manifest, read_parts_without_votes, resolve_current_digest, verify_image_parts,
+};
 use quorate_judge::log_check::{RegistryLogSource, check_release_logs};
 use quorate_judge::requirements::{build_requirements, refuse_quorum_below_policy};
 use quorate_judge::shared_checks::RunLogCache;
@@ -149,8 +151,10 @@ pub(crate) async fn verify_image(
 ) -> Result<VerifiedImage, Error> {
     let verified = verify_once(registry, policy, trusts, request, pinned_tag, logs).await?;
     let is_outdated = verified.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagOutdated);
-    if is_outdated && registry.fetch_current_digest(&request.image).await? != Some(verified.verdict.digest) {
-        return verify_once(registry, policy, trusts, request, pinned_tag, logs).await;
+    if is_outdated
+        && resolve_current_digest(registry, &request.image.reference).await? != Some(verified.verdict.digest)
+    {
+        return verify_once(registry, policy, trusts, request, logs).await;
     }
     Ok(verified)
 }
@@ -179,11 +183,14 @@ async fn verify_once(
 
     let context = &JudgingContext::new(registry, policy, trusts, &request.evidence_from, VotePurpose::Check);
     let log_source = RegistryLogSource { context, logs: logs.clone() };
+    // If the origin replaces a mirror, the votes come from there too.
+    let mut supplier = context.clone();
     let (mut parts, mut skipped, mut notes) = match &request.source {
         VerifySource::Registry => {
             let fetched = async {
-                let raw = fetch_required_manifest(registry, image).await?;
-                context.fetch_image_parts(repository.into(), raw).await
+                let (client, raw) = locate_manifest(registry, image).await?;
+                supplier = context.with_client(client);
+                supplier.fetch_image_parts(repository.into(), raw).await
             };
             let (fetched, ()) = join(fetched, log_source.prefetch_logs(policy, repository)).await;
             let (parts, skipped) = fetched?;
@@ -228,7 +235,7 @@ async fn verify_once(
         (gathered, logs)
     } else {
         let (gathered, verdict) = if matches!(request.source, VerifySource::Registry) {
-            let judged = context
+            let judged = supplier
                 .judge_parts(repository.into(), &mut parts, &skipped, BTreeMap::new(), &expected)
                 .await?;
             if judged.is_approved_without_origin() {

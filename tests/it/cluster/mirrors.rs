@@ -1,6 +1,6 @@
 //! `[[mirror]]` in the cluster file: images and votes are read where the nodes pull them.
 
-use quorate_bed::Fault;
+use quorate_bed::{CannedResponse, Fault, FaultAction};
 use quorate_support::{AMD64, NAR_HASH, ProgramOutput, Release, TestEnv};
 
 /// A project, and a second registry with a copy of its release below the path `cache`.
@@ -41,6 +41,16 @@ impl MirroredRelease {
         Self { env, mirror, release }
     }
 
+    /// Points the tag of the Pod to the release at the origin too.
+    fn promote_at_origin(&self) {
+        self.env.quorate(&["promote", &self.release.reference, "--tag", "latest"]).exits(0);
+    }
+
+    fn dissent_at_origin(&self) {
+        let other = NAR_HASH.replace("pQpa", "aaaa");
+        self.env.attest(&self.release, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
+    }
+
     fn audit(&self, more: &[&str]) -> ProgramOutput {
         self.env.quorate(&[&["audit", "pod.yaml", "--cluster", "cluster.toml"], more].concat())
     }
@@ -67,7 +77,7 @@ fn a_mirror_with_a_quorum_needs_no_origin_that_is_down() {
 
     origin.clear_faults();
     mirrored.mirror.bed.registry.add_fault(Fault::status(503));
-    mirrored.audit(&[]).exits(3);
+    mirrored.audit(&[]).exits(3).shows(snapbox::str![""]);
 }
 
 #[test]
@@ -82,6 +92,72 @@ fn later_votes_and_dissents_at_the_origin_count() {
     mirrored.audit(&[]).exits(3);
 
     env.bed.registry.clear_faults();
-    env.attest(release, "basement", AMD64.1, &["--nar-hash", &NAR_HASH.replace("pQpa", "aaaa")]).exits(0);
+    mirrored.dissent_at_origin();
     assert!(mirrored.audit(&[]).exits(1).stdout.contains("basement"));
+}
+
+#[test]
+fn the_origin_replaces_a_mirror_that_fails_or_lacks_a_part() {
+    let mirrored = MirroredRelease::copy_with_votes(&["github", "garnix"]);
+    let MirroredRelease { env, release, mirror } = &mirrored;
+    mirrored.promote_at_origin();
+
+    let pulled = format!("{}@{}", env.reference("latest"), release.digest);
+    let assert_exit_code = |code| {
+        for fault in [
+            Fault::new(FaultAction::Reset),
+            Fault::new(FaultAction::Status(CannedResponse::status(429).header("Retry-After", "30"))),
+            Fault::status(403),
+            Fault::status(503).path("/referrers/"),
+            Fault::manifest_unknown(),
+            Fault::manifest_unknown().path(&release.images[0].manifest_digest),
+            Fault::manifest_unknown().path(&release.images[1].config_digest),
+        ] {
+            mirror.bed.registry.clear_faults();
+            mirror.bed.registry.add_fault(fault);
+            mirrored.audit(&[]).exits(code);
+
+            let settings = ["--settings=.", "--keep=kept", "--log=log", "--timeout=1m"];
+            env.quorate(&[&["node", "verify", &pulled], &settings[..]].concat()).exits(code);
+            std::fs::remove_dir_all(env.path("kept")).unwrap();
+        }
+    };
+
+    assert_exit_code(0);
+    mirrored.dissent_at_origin();
+    assert_exit_code(1);
+}
+
+#[test]
+fn a_failed_mirror_is_only_asked_again_if_the_origin_lacks_the_image() {
+    let mirrored = MirroredRelease::copy_with_votes(&["github", "garnix"]);
+    let mirror = &mirrored.mirror.bed.registry;
+    mirror.add_fault(Fault::status(503).times(2));
+    mirrored.audit(&[]).exits(0);
+
+    mirrored.promote_at_origin();
+    mirror.add_fault(Fault::status(503));
+    mirror.clear_requests();
+    mirrored.audit(&[]).exits(0);
+    assert_eq!(mirror.requests().len(), 1);
+}
+
+#[test]
+fn an_image_is_only_absent_if_the_mirror_and_the_origin_lack_it() {
+    let mirrored = MirroredRelease::copy_with_votes(&["github", "garnix"]);
+    mirrored.mirror.bed.registry.add_fault(Fault::manifest_unknown());
+    mirrored.audit(&[]).exits(2).shows(snapbox::str![""]);
+
+    mirrored.env.bed.registry.add_fault(Fault::status(503));
+    mirrored.audit(&[]).exits(3).shows(snapbox::str![""]);
+}
+
+#[test]
+fn an_origin_without_the_image_does_not_replace_unread_votes() {
+    let mirrored = MirroredRelease::copy_with_votes(&["github", "garnix"]);
+    mirrored.env.bed.registry.add_fault(Fault::manifest_unknown().path("/manifests/"));
+    mirrored.audit(&[]).exits(0);
+
+    mirrored.mirror.bed.registry.add_fault(Fault::status(503).path("/referrers/"));
+    mirrored.audit(&[]).exits(3);
 }

@@ -56,9 +56,10 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
     let other_root = format!("--refuse-loss --trusted-root {}", other.path("root.json").display());
     check(&policy, CLUSTER_TOML, &other_root).exits(1);
     check(&policy.replace("acme/app", "acme/apq"), CLUSTER_TOML, "--refuse-loss").exits(1);
+    // The origin replaces a mirror that lacks the images.
     let empty_mirror =
         format!("{CLUSTER_TOML}[[mirror]]\nregistry = \"{}\"\nlocation = \"{}\"\n", env.host(), other.host());
-    check(&policy, &empty_mirror, "--refuse-loss").exits(1);
+    check(&policy, &empty_mirror, "--refuse-loss").exits(0);
 
     // The exemption of the idle CronJob ends. Only the mode `enforce` would refuse its next Pod.
     let no_exemption = "version = 1\n[[namespace]]\nname = \"kube-public\"\nmode = \"enforce\"\n";

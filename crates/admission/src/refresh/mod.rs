@@ -14,7 +14,7 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join4;
+use futures_util::future::join5;
 use quorate_system::clock;
 use quorate_terminal::Printer;
 use quorate_types::error::Error;
@@ -90,7 +90,14 @@ impl ImageRefresher {
                 self.guard.votes.probe_registries(&self.guard.generation()).await;
             }
         };
-        join4(list, self.read_forever(), judge, probe).await;
+        // Behind a firewall, each of these probes runs out of time. That must not delay the end of an outage.
+        let probe_silent = async {
+            loop {
+                sleep(PROBE_INTERVAL).await;
+                self.guard.votes.probe_silent_registries(&self.guard.generation()).await;
+            }
+        };
+        join5(list, self.read_forever(), judge, probe, probe_silent).await;
     }
 
     fn period(&self) -> Duration {

@@ -34,8 +34,7 @@ impl VoteCache {
         generation: &RulesGeneration,
         name: &ImageName,
     ) -> Result<Arc<CachedImage>, Error> {
-        let rules = &*generation.rules;
-        let registry = self.client(rules, READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
+        let registry = self.client(generation, READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
 
         // The manifest of a new tag is probably new too, so a HEAD request would only add a round trip.
         let mut image = name.reference.clone();
@@ -54,7 +53,7 @@ impl VoteCache {
         // An image with many votes gets the whole limit of `verify`, but only one image at a time.
         let state = self.state_of(&image.repository);
         let _turn = state.large_read.lock().await;
-        self.fetch_unless_fresh(&self.client(rules, READ_TIMEOUT), generation, name, &image).await
+        self.fetch_unless_fresh(&self.client(generation, READ_TIMEOUT), generation, name, &image).await
     }
 
     /// Reads `image`, which `name` leads to. For a new tag of an image in memory, the index is enough.
@@ -105,13 +104,16 @@ impl VoteCache {
 
     /// The image that a tag names. Docker Hub does not count this HEAD request as a pull.
     async fn fetch_tag(&self, registry: &Registry, tag: &Reference) -> Result<Reference, Error> {
-        match registry.fetch_manifest_head(tag).await? {
-            Some(head) => Ok(tag.repository.at_digest(head.digest)),
-            None => Err(self.explain_absence(registry, tag).await),
-        }
+        let read = |client: Registry| async move {
+            let head = client.fetch_manifest_head(tag).await?;
+            self.confirm_if_absent(&client, tag, head).await
+        };
+        let head = registry.read_mirror_or_origin(&tag.repository, read).await?;
+        head.map(|head| tag.repository.at_digest(head.digest)).ok_or_else(|| missing_image_error(tag))
     }
 
-    /// The index of an image, and a client that does not download its kept manifests again.
+    /// The index of an image, and the client of the mirror or origin that has it. That client does not download kept
+    /// manifests again.
     async fn fetch_index(
         &self,
         registry: &Registry,
@@ -126,19 +128,25 @@ impl VoteCache {
             registry = registry.with_manifest_store(&self.known_manifests);
         }
 
-        match registry.fetch_manifest(image).await? {
-            Some(index) => Ok((registry, index)),
-            None => Err(self.explain_absence(&registry, image).await),
-        }
+        let read = |client: Registry| async move {
+            let index = client.fetch_manifest(image).await?;
+            self.confirm_if_absent(&client, image, index).await
+        };
+        registry.find_supplier(&image.repository, read).await?.ok_or_else(|| missing_image_error(image))
     }
 
-    /// The error for a 404. If the cluster may know the image, it matters whether the 404 is from a proxy.
-    async fn explain_absence(&self, registry: &Registry, image: &Reference) -> Error {
-        let may_be_kept = self.is_importing() || self.folder.last_read(image).is_some();
-        if may_be_kept && let Err(error) = Box::pin(registry.confirm_missing_image(image)).await {
-            return error.into();
+    /// Passes on the result of a read. If the cluster may know the image, it matters whether a 404 is from a proxy.
+    async fn confirm_if_absent<T>(
+        &self,
+        registry: &Registry,
+        image: &Reference,
+        found: Option<T>,
+    ) -> Result<Option<T>, Error> {
+        let may_be_kept = || self.is_importing() || self.folder.last_read(image).is_some();
+        if found.is_none() && may_be_kept() {
+            Box::pin(registry.confirm_missing_image(image)).await?;
         }
-        missing_image_error(image)
+        Ok(found)
     }
 
     async fn fetch_and_keep_votes(
@@ -193,7 +201,9 @@ impl VoteCache {
         // The kept votes serve all names of the image.
         let gathered = judged.gathered;
         let verdict = context.decide(&gathered, &expected);
-        kept_proofs::add_log_proofs(registry, &rules.policy, &verdict, &mut parts).await;
+        // A log may need its mirror, even if the image came from its origin.
+        let log_client = registry.with_mirrors(rules.cluster.as_ref());
+        kept_proofs::add_log_proofs(&log_client, &rules.policy, &verdict, &mut parts).await;
 
         let selection =
             select_votes_to_keep(&parts, &kept_digests, &gathered.verified_bundles, MAX_ENTRY_BYTES);

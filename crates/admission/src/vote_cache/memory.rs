@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
+use quorate_clients::registry::SilentRegistries;
 use quorate_judge::image_parts::GatheredImage;
 use quorate_judge::log_check::collect_log_proofs;
 use quorate_judge::requirements::build_requirements;
@@ -170,11 +171,17 @@ impl ApprovedName {
 pub(crate) struct RulesGeneration {
     pub(crate) rules: Arc<AdmissionRules>,
     memory: Mutex<ImageMemory>,
+    /// They end with the rules, so that no probe contacts a repository that has left the policy (invariant 22).
+    pub(super) silent_registries: SilentRegistries,
 }
 
 impl RulesGeneration {
     pub(crate) fn new(rules: AdmissionRules) -> Arc<Self> {
-        Arc::new(Self { rules: Arc::new(rules), memory: Mutex::default() })
+        Arc::new(Self {
+            rules: Arc::new(rules),
+            memory: Mutex::default(),
+            silent_registries: SilentRegistries::default(),
+        })
     }
 
     pub(super) fn lock_memory(&self) -> MutexGuard<'_, ImageMemory> {

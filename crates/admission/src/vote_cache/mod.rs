@@ -4,7 +4,7 @@
 //!
 //! 1. The memory, if the registry was read recently.
 //! 2. The kept votes, if the repository is known to fail. If the whole registry is down, no request goes further.
-//! 3. The registry. Requests for the same image share one read, which adds its votes to the kept votes.
+//! 3. The mirror, or else the registry. Requests for the same image share one read, which adds its votes to the kept votes.
 //! 4. The kept votes, if that read gets no access.
 //!
 //! Kept votes only grow, so a dissent still counts if the registry no longer returns it. Other replicas add votes at
@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use quorate_clients::registry::{ContentStore, Registry};
+use quorate_clients::registry::{ContentStore, Registry, is_absent_in_mirror_or_origin};
 use quorate_system::clock;
 use quorate_system::sync::{lock, lock_for_reading, lock_for_writing};
 use quorate_types::error::Error;
@@ -82,8 +82,11 @@ impl VoteCache {
     }
 
     /// The client for one read.
-    pub(super) fn client(&self, rules: &AdmissionRules, time_limit: Duration) -> Registry {
-        lock_for_reading(&self.registry).with_deadline(time_limit).with_mirrors(rules.cluster.as_ref())
+    pub(super) fn client(&self, generation: &RulesGeneration, time_limit: Duration) -> Registry {
+        lock_for_reading(&self.registry)
+            .with_deadline(time_limit)
+            .with_mirrors(generation.rules.cluster.as_ref())
+            .with_silent_registries(&generation.silent_registries)
     }
 
     /// Forgets logins and the detected features of registries.
@@ -223,7 +226,9 @@ impl VoteCache {
                 None => {
                     let repository = &name.reference.repository;
                     let last_answer = self.find_last_answer(&generation.rules, repository);
-                    return Err(self.state_of(repository).record_timeout(name, start.elapsed(), last_answer));
+                    let mirror = self.client(generation, READ_TIMEOUT).find_mirror(repository);
+                    let state = self.state_of(repository);
+                    return Err(state.record_timeout(name, mirror.as_ref(), start.elapsed(), last_answer));
                 }
             }
         }
@@ -311,7 +316,7 @@ impl VoteCache {
         name: &ImageName,
         time_limit: Duration,
     ) -> Result<Arc<CachedImage>, Arc<Error>> {
-        let registry = self.client(&generation.rules, time_limit);
+        let registry = self.client(generation, time_limit);
         let fetch = self.fetch_for_refresh(&registry, generation, name).boxed();
         self.record_read(&generation.rules, name, fetch).await
     }
@@ -326,9 +331,15 @@ impl VoteCache {
         let start = clock::monotonic_now();
         let result = fetch.await.map_err(Arc::new);
 
+        // A mistyped tag must not stop the reads of a repository whose mirror or origin works.
+        let is_mistyped = |error: &Error| {
+            is_absent_in_mirror_or_origin(error) && self.folder.last_read(&name.reference).is_none()
+        };
+        let failure = result.as_ref().err().filter(|error| !is_mistyped(error));
+
         let repository = &name.reference.repository;
         let has_answered = self.find_last_answer(rules, repository) >= Some(start);
-        self.state_of(repository).record_result(name, result.as_ref().err(), has_answered);
+        self.state_of(repository).record_result(name, failure, has_answered);
         result
     }
 
@@ -337,6 +348,11 @@ impl VoteCache {
         let states: Vec<_> = lock(&self.registry_states).values().cloned().collect();
         let probes: Vec<_> = states.iter().map(|state| self.probe_registry(generation, state)).collect();
         join_all(probes).await;
+    }
+
+    /// Probes each mirror, origin and registry of `names` that reads skip.
+    pub(super) async fn probe_silent_registries(&self, generation: &RulesGeneration) {
+        self.client(generation, PROBE_TIMEOUT).probe_silent_registries().await;
     }
 
     /// Reads an image of each failed repository, until a read fails again.
@@ -364,7 +380,7 @@ impl VoteCache {
         rules: &AdmissionRules,
         repository: &Repository,
     ) -> Option<std::time::Instant> {
-        self.client(rules, READ_TIMEOUT).last_answer_time(repository)
+        lock_for_reading(&self.registry).with_mirrors(rules.cluster.as_ref()).last_answer_time(repository)
     }
 
     fn state_of(&self, repository: &Repository) -> Arc<RegistryState> {

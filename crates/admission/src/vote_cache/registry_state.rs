@@ -154,6 +154,7 @@ impl RegistryState {
     pub(super) fn record_timeout(
         &self,
         name: &ImageName,
+        mirror: Option<&Repository>,
         waited: Duration,
         last_answer: Option<Instant>,
     ) -> Arc<Error> {
@@ -174,8 +175,13 @@ impl RegistryState {
             ));
         }
 
-        let message =
-            "its registry has not answered in time; reading goes on, and the next request may succeed";
+        let problem = match mirror {
+            Some(mirror) => {
+                format!("`{}` and its mirror `{mirror}` could not be read in time", name.reference.repository)
+            }
+            None => "its registry has not answered in time".to_owned(),
+        };
+        let message = format!("{problem}; reading goes on, and the next request may succeed");
         let error = Arc::new(Error::outage(message));
         self.record_failure(name, &error, is_silent);
         error

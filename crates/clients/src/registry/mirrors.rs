@@ -1,13 +1,33 @@
 //! Reads from the mirror of a registry, for clusters whose nodes do so.
+//!
+//! Like containerd, a client asks the origin if the mirror fails or lacks an object. A cache also returns 404 while it cannot
+//! reach its origin, so an object is only absent if both answer so.
 
 use std::borrow::Cow;
 use std::time::Instant;
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use quorate_cluster::ClusterSettings;
-use quorate_system::sync::lock;
+use quorate_types::error::Error;
 use quorate_types::oci::Repository;
+use tokio::time::timeout;
 
 use super::Registry;
+use super::error::RegistryError;
+use super::silence::{SILENT_AFTER, late_answer_error};
+
+/// Reads an object with the given client. `Ok(None)` if it is absent.
+type ReadObject<'a, T> = dyn Fn(Registry) -> BoxFuture<'a, Result<Option<T>, Error>> + Sync + 'a;
+
+/// Of a mirror and its origin, one lacks an object, and the other one fails.
+#[derive(Debug, thiserror::Error)]
+#[error("{lacking_host} does not have the requested content, and {failing_host} fails")]
+struct OneSidedAbsence {
+    lacking_host: String,
+    failing_host: String,
+    source: Error,
+}
 
 impl Registry {
     /// A client that reads from the mirrors in a cluster file. With `None`, it reads from the registries themselves.
@@ -20,15 +40,124 @@ impl Registry {
         self.mirrors.as_ref()?.find_mirror(repository)
     }
 
-    /// When the registry that gets the reads of `repository` last returned any status, for any of its repositories.
+    /// When the registry of `repository` or its mirror last returned any status, for any repository.
     #[doc(hidden)]
     pub fn last_answer_time(&self, repository: &Repository) -> Option<Instant> {
-        let host = self.host_for(&self.locate_reads(repository)).ok()?;
-        *lock(&host.last_answer)
+        let of_mirror = self.find_last_answer_of_host(&self.locate_reads(repository));
+        of_mirror.max(self.find_last_answer_of_host(repository))
+    }
+
+    /// Reads an object of `repository` in its mirror, or else at its origin. `read` must not read another repository.
+    #[doc(hidden)]
+    pub async fn read_mirror_or_origin<
+        T: Send,
+        E: Into<Error>,
+        F: Future<Output = Result<Option<T>, E>> + Send,
+    >(
+        &self,
+        repository: &Repository,
+        read: impl Fn(Self) -> F + Send + Sync,
+    ) -> Result<Option<T>, Error> {
+        Ok(self.find_supplier(repository, read).await?.map(|(_, object)| object))
+    }
+
+    /// Like [`Self::read_mirror_or_origin`], and also returns the client for further reads of the same image.
+    #[doc(hidden)]
+    pub async fn find_supplier<T: Send, E: Into<Error>, F: Future<Output = Result<Option<T>, E>> + Send>(
+        &self,
+        repository: &Repository,
+        read: impl Fn(Self) -> F + Send + Sync,
+    ) -> Result<Option<(Self, T)>, Error> {
+        let read = |client| read(client).map(|result| result.map_err(Into::into)).boxed();
+        match self.find_mirror(repository) {
+            Some(mirror) => self.try_mirror_and_origin(&mirror, repository, &read).boxed().await,
+            None => Ok(read(self.clone()).await?.map(|object| (self.clone(), object))),
+        }
+    }
+
+    /// The mirror gets one quick attempt. It only gets retries and more time if the origin cannot replace it.
+    async fn try_mirror_and_origin<T: Send>(
+        &self,
+        mirror: &Repository,
+        origin: &Repository,
+        read: &ReadObject<'_, T>,
+    ) -> Result<Option<(Self, T)>, Error> {
+        // Without a limit on silence, an origin behind a firewall would use up the time of the mirror.
+        let watcher = self.with_silent_registries(&self.silent.clone().unwrap_or_default());
+        let is_origin_silent = || watcher.find_silence(origin).is_some();
+
+        let mut final_answer = None;
+        if !is_origin_silent() {
+            let attempt = timeout(SILENT_AFTER, read(Self { skips_retries: true, ..self.clone() }));
+            let attempt = attempt.map(|result| result.unwrap_or_else(|_| Err(late_answer_error(mirror))));
+            match watcher.read_unless_silent(mirror, attempt.boxed()).await {
+                Ok(Some(object)) => return Ok(Some((self.clone(), object))),
+                Err(error) if error.is_outage() => {}
+                answer => final_answer = Some(answer),
+            }
+        }
+
+        let direct = self.with_mirrors(None);
+        let at_origin = watcher.read_unless_silent(origin, read(direct.clone())).await;
+        if let Ok(Some(object)) = at_origin {
+            return Ok(Some((direct, object)));
+        }
+
+        let in_mirror = match final_answer {
+            Some(answer) => answer,
+            None if is_origin_silent() => read(self.clone()).await,
+            None => watcher.read_unless_silent(mirror, read(self.clone())).await,
+        };
+        if let Ok(Some(object)) = in_mirror {
+            return Ok(Some((self.clone(), object)));
+        }
+        combine_failures(mirror, in_mirror.err(), origin, at_origin.err()).map_or(Ok(None), Err)
     }
 
     /// The repository to which the reads of `repository` go.
     pub(super) fn locate_reads<'a>(&self, repository: &'a Repository) -> Cow<'a, Repository> {
         self.find_mirror(repository).map_or(Cow::Borrowed(repository), Cow::Owned)
     }
+}
+
+/// The error if neither registry has supplied an object. `None` if neither has failed, so that the object is absent.
+fn combine_failures(
+    mirror: &Repository,
+    mirror_failure: Option<Error>,
+    origin: &Repository,
+    origin_failure: Option<Error>,
+) -> Option<Error> {
+    let error = Error::undecided(format!("cannot read `{origin}` or its mirror `{mirror}`"));
+    let to_absence = |lacking: &Repository, failing: &Repository, source| OneSidedAbsence {
+        lacking_host: lacking.host().to_owned(),
+        failing_host: failing.host().to_owned(),
+        source,
+    };
+
+    let error = match (mirror_failure, origin_failure) {
+        (None, None) => return None,
+        (None, Some(failure)) => error.caused_by(to_absence(mirror, origin, failure)),
+        (Some(failure), None) => error.caused_by(to_absence(origin, mirror, failure)),
+        (Some(mirror_failure), Some(origin_failure)) => {
+            let mut failures = [(origin.host(), origin_failure), (mirror.host(), mirror_failure)];
+            failures.sort_by_key(|(_, failure)| rank_severity(failure));
+            let [(other_host, other), (host, most_severe)] = failures;
+            Error::undecided(format!("{error}: at {other_host}, {other}; {host} fails too"))
+                .caused_by(most_severe)
+        }
+    };
+
+    let hint = error.find_cause().and_then(Error::hint_text).unwrap_or("try again later").to_owned();
+    Some(error.hint(hint))
+}
+
+/// Callers judge an error by its cause, so an outage of one registry must not hide a denial, or bad or blocked content.
+fn rank_severity(failure: &Error) -> impl Ord + use<> {
+    let is_about_content = |cause: &RegistryError| cause.is_bad_content() || cause.is_blocked_read();
+    (failure.find_cause().is_some_and(is_about_content), !failure.is_outage())
+}
+
+/// Whether a read has failed although the mirror or its origin works, because that registry lacks the object.
+pub fn is_absent_in_mirror_or_origin(error: &Error) -> bool {
+    error.find_cause::<OneSidedAbsence>().is_some()
 }

@@ -6,7 +6,7 @@
 //! bundles, new_bundles, relay          bundles, read and attached; blobs, copied between registries
 //! vote_tags, referrers_tag, late_tags  the tags of bundles, for registries without the referrers API
 //! content_store, stored_content        content that is downloaded once, and when the registry must confirm it
-//! mirrors                              the mirrors of a cluster, which replace registries for reads
+//! mirrors, silence                     the mirrors of a cluster and their origins; registries that return no status
 //! snapshot                             one read that all steps of a command share, with pull_limit and parsed_votes
 //! memory_budget                        the bytes that a client may hold, and the votes that it reads at a time
 //! retention                            manifests that outlive their tags
@@ -57,6 +57,7 @@ mod request;
 mod response;
 mod retention;
 mod run_error;
+mod silence;
 mod snapshot;
 mod stored_content;
 mod tag_list;
@@ -83,6 +84,7 @@ pub use host::Access;
 use host::RegistryHost;
 pub use manifest::{HeldManifests, RawManifest};
 use memory_budget::MemoryBudget;
+pub use mirrors::is_absent_in_mirror_or_origin;
 pub use new_bundles::{BundleAttachment, BundleLocation, annotate_bundle, build_bundle_manifest};
 pub(crate) use presence::ManifestHead;
 use quorate_cluster::mirror::RegistryMirrors;
@@ -96,6 +98,7 @@ use reqwest::Method;
 pub use run_error::{
     are_pulls_reserved, find_retry_after, is_denied, is_registry_limit_error, is_unknown_content,
 };
+pub use silence::SilentRegistries;
 pub use tags::UntagResult;
 use tokio::sync::Semaphore;
 
@@ -145,6 +148,9 @@ pub struct Registry {
     memory: Arc<MemoryBudget>,
     stored: Option<stored_content::StoredContent>,
     mirrors: Option<Arc<RegistryMirrors>>,
+    silent: Option<SilentRegistries>,
+    /// Set for the first read of a mirror, because its origin is the better second attempt.
+    skips_retries: bool,
     /// Set for commands that write.
     is_patient: bool,
     notes: Option<Arc<notes::NotePrinter>>,
@@ -198,6 +204,8 @@ impl Registry {
             memory: MemoryBudget::with_limit(MAX_BYTES_IN_MEMORY),
             stored: None,
             mirrors: None,
+            silent: None,
+            skips_retries: false,
             is_patient: false,
             notes: None,
         }

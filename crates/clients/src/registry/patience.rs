@@ -23,6 +23,9 @@ impl Registry {
     }
 
     pub(super) fn retry_policy(&self) -> RetryPolicy {
+        if self.skips_retries {
+            return RetryPolicy::ONE_ATTEMPT;
+        }
         self.max_wait().map_or(RetryPolicy::REGISTRY, RetryPolicy::patient_registry)
     }
 

@@ -1,4 +1,5 @@
 mod histories;
+mod mirrors;
 mod outages;
 mod refused_images;
 
@@ -45,6 +46,10 @@ enum CacheOutcome {
     RefusedInOutage,
 }
 
+fn build_image(content: &str) -> Image {
+    Image::build("linux", "amd64", None, &[("file", content.as_bytes(), 0o644)])
+}
+
 /// A registry with one image, which two of three builders voted for.
 struct VotedImageFixture {
     registry: Arc<quorate_bed::Registry>,
@@ -76,7 +81,7 @@ impl VotedImageFixture {
         path: &str,
         content: &str,
     ) -> Self {
-        let image = Image::build("linux", "amd64", None, &[("file", content.as_bytes(), 0o644)]);
+        let image = build_image(content);
         image.push(&registry.host(), path, content).unwrap();
         let platform = Some("linux/amd64".parse().unwrap());
         let child =
@@ -111,7 +116,12 @@ impl VotedImageFixture {
 
     /// Has a builder vote that the build had this result.
     async fn attach_vote(&self, builder: usize, result: u8) {
-        let (repository, slot) = (&self.image.repository, BUILDERS[builder].parse().unwrap());
+        self.attach_vote_at(&self.registry.host(), builder, result).await;
+    }
+
+    async fn attach_vote_at(&self, host: &str, builder: usize, result: u8) {
+        let repository: &Repository = &format!("{host}/{}", self.image.repository.path()).parse().unwrap();
+        let slot = BUILDERS[builder].parse().unwrap();
         let bundle = self.sign_vote(builder, result, 1);
         let attached = Registry::new(RegistryClientOptions::default()).unwrap();
         let annotations = annotate_bundle(BUILD_V1, None);

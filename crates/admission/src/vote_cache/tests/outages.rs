@@ -165,7 +165,7 @@ async fn a_flood_of_requests_is_no_outage() {
     let waited = Duration::from_secs(3_600);
 
     state.run_in_turn("", async {}).await;
-    assert!(!is_access_failure(&state.record_timeout(&name, waited, None)));
+    assert!(!is_access_failure(&state.record_timeout(&name, None, waited, None)));
     assert!(state.find_outage(&name.reference.repository, || None).is_none());
 }
 
