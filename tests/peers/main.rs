@@ -48,6 +48,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             logs::monitor::trials,
             logs::release_log::trials,
             registries::promote_to::trials,
+            registries::pull_through_cache::trials,
             registries::publisher::trials,
             registries::registry_login::trials,
             registries::assemblers::trials,

@@ -6,6 +6,7 @@ pub(crate) mod image_spec;
 pub(crate) mod promote_faults;
 pub(crate) mod promote_to;
 pub(crate) mod publisher;
+pub(crate) mod pull_through_cache;
 pub(crate) mod push;
 pub(crate) mod registry_login;
 pub(crate) mod release;

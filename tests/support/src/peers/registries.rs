@@ -54,16 +54,28 @@ pub enum RegistryAccess<'a> {
 impl RealRegistry {
     /// The registry of the distribution project, 2.8 or 3, which has no referrers API.
     pub fn start_distribution(program: &Path, access: &RegistryAccess) -> Self {
-        Self::start_distribution_with_driver(program, access, "inmemory: {}")
+        Self::start_distribution_with_driver(program, access, "inmemory: {}", "")
     }
 
     /// An open distribution registry that keeps all its state in the folder `storage`.
     pub fn start_distribution_in(program: &Path, storage: &Path) -> Self {
         let driver = format!("filesystem: {{rootdirectory: {}}}", storage.display());
-        Self::start_distribution_with_driver(program, &RegistryAccess::Open, &driver)
+        Self::start_distribution_with_driver(program, &RegistryAccess::Open, &driver, "")
     }
 
-    fn start_distribution_with_driver(program: &Path, access: &RegistryAccess, driver: &str) -> Self {
+    /// Distribution in proxy mode: a pull-through cache for the registry at the host `origin`.
+    pub fn start_distribution_as_cache(program: &Path, storage: &Path, origin: &str) -> Self {
+        let driver = format!("filesystem: {{rootdirectory: {}}}", storage.display());
+        let proxy = format!("proxy: {{remoteurl: 'http://{origin}'}}\n");
+        Self::start_distribution_with_driver(program, &RegistryAccess::Open, &driver, &proxy)
+    }
+
+    fn start_distribution_with_driver(
+        program: &Path,
+        access: &RegistryAccess,
+        driver: &str,
+        further_config: &str,
+    ) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let file = |name: &str, content: &str| {
             let path = folder.path().join(name);
@@ -101,7 +113,7 @@ impl RealRegistry {
             let users = file("htpasswd", &format!("{USER}:{PASSWORD_HASH}"));
             let _ = writeln!(config, "auth: {{htpasswd: {{realm: test, path: {users}}}}}");
         }
-        let config = file("config.yml", &config);
+        let config = file("config.yml", &(config + further_config));
         let mut command = clean_command(program);
         command.args(["serve", &config]);
         let mut registry = Self::start_process(folder, &mut command, |log| {
