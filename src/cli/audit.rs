@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_admission::api_store::audit_dissents::store_audit_dissents;
 use quorate_clients::kubernetes::pods::NamespaceFilter;
-use quorate_clients::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
+use quorate_clients::kubernetes::{KubernetesLogin, check_namespace_name};
 use quorate_clients::registry::Access;
 use quorate_cluster::object::{may_have_kind, parse_objects_and_list_skipped, require_no_skipped_documents};
 use quorate_cluster::pin::ImagePins;
@@ -16,7 +16,7 @@ use quorate_cluster::{
     find_image_coverage,
 };
 use quorate_judge::context::{JudgingContext, VotePurpose};
-use quorate_report::audit::{self as report, AuditReport, AuditResult, ExemptionsReport};
+use quorate_report::audit::{self as report, AuditInput, AuditReport, AuditResult, ExemptionsReport};
 use quorate_report::style::quote_for_shell;
 use quorate_system::files::manifests;
 use quorate_system::files::manifests::KubernetesManifestFile;
@@ -24,6 +24,7 @@ use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository};
 use quorate_types::printed_command::PrintedCommand;
+use quorate_types::reason::Reason;
 use quorate_types::text::decode_byte_order_mark;
 use quorate_verify::policy::{Policy, VerdictPurpose};
 
@@ -31,7 +32,7 @@ use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, POLICY_REQUIRED_HELP};
 use super::option_files::format_path;
 use super::policy_args::ApprovalArgs;
-use super::session::CommandSession;
+use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
 use crate::ops::audit::cluster_pods::ClusterPods;
@@ -113,11 +114,13 @@ impl PodSelectionArgs {
                 .await
                 .map_err(|error| {
                     let hint = error.hint_text().unwrap_or("check the kubeconfig");
-                    let hint = format!("to check manifests, name their files. To check a cluster: {hint}");
+                    let hint = format!(
+                        "to check manifests, name their files, or `-` for a pipe. To check a cluster: {hint}"
+                    );
                     error.hint(hint)
                 })?;
 
-        ClusterPods::list(KubernetesClient::new(login)?, &NamespaceFilter { selected, left_out }).await
+        ClusterPods::list(login, &NamespaceFilter { selected, left_out }).await
     }
 }
 
@@ -154,6 +157,15 @@ impl CliCommand for AuditArgs {
         } else {
             (self.read_manifest_files(session)?, None)
         };
+        let input = match &pods {
+            Some(pods) => AuditInput::RunningPods { context: pods.context.clone() },
+            None => AuditInput::Manifests(self.files.iter().map(|path| format_path(path)).collect()),
+        };
+        // These outputs have no line for an input that the command does not name (invariant 24).
+        if pods.is_some() && (self.exempt || session.options.output == OutputFormat::Json) {
+            session.print_note(&input.describe());
+        }
+
         let workloads_of_files =
             || manifest_files.iter().flat_map(|file| file.objects.workloads.iter().cloned()).collect();
         let workloads: Vec<Workload> = pods.as_ref().map_or_else(workloads_of_files, ClusterPods::workloads);
@@ -201,7 +213,7 @@ impl CliCommand for AuditArgs {
         let pinned_input =
             pinned_input.map(|text| if error.is_none() { text.into_bytes() } else { Vec::new() });
 
-        Ok(CommandOutput::new(AuditReport { audit, pinned_input }, error).with_notes(notes))
+        Ok(CommandOutput::new(AuditReport { input, audit, pinned_input }, error).with_notes(notes))
     }
 }
 
@@ -493,29 +505,43 @@ fn to_audit_error(audit: &AuditResult, exempt: PrintedCommand, session: &Command
     let count = audit.images.iter().filter(|image| !image.answer.is_allowed()).count();
     let message = format!("{count} of {} images would not run", audit.images.len());
 
-    Some(match (worst.answer, worst.judged_name()) {
-        (AdmissionDecision::Undecided(kind), _) => {
-            let remedy = audit.judged.iter().find_map(|(image, result)| {
-                Some(format!(". For `{image}`: {}", result.as_ref().err()?.hint_text()?))
-            });
-            Error::new(kind, message).hint(format!(
-                "the output has the error of each image; the other results are valid{}",
-                remedy.unwrap_or_default()
-            ))
-        }
-        (AdmissionDecision::Uncovered, _) => Error::refusal(message).hint_with_command(
-            "with the same input, this command prints an exemption for each repository without a rule:\n",
-            exempt,
-        ),
-        (_, Some(image)) => {
-            let commits = session.typed.list_values(&["--expect-commit"]);
-            let verify = PrintedCommand::new("verify", &image).with_options("--expect-commit", commits);
-            Error::refusal(message).hint(format!(
-                "these commands show the votes of a refused image, and the next step:\n{}\n{}",
-                session.format_command(verify),
-                session.format_command(PrintedCommand::new("status", &image.reference.repository))
-            ))
-        }
-        (_, None) => Error::refusal(message).hint("the output has the reason for each image"),
-    })
+    if let AdmissionDecision::Undecided(kind) = worst.answer {
+        let remedy = audit.judged.iter().find_map(|(image, result)| {
+            Some(format!(". For `{image}`: {}", result.as_ref().err()?.hint_text()?))
+        });
+        return Some(Error::new(kind, message).hint(format!(
+            "the output has the error of each image; the other results are valid{}",
+            remedy.unwrap_or_default()
+        )));
+    }
+
+    let mut steps = Vec::new();
+    if audit.images.iter().any(|image| image.answer == AdmissionDecision::Uncovered) {
+        steps.push(format!(
+            "with the same input, this command prints an exemption for each repository without a rule:\n{}",
+            session.format_command(exempt)
+        ));
+    }
+    steps.extend(worst.judged_name().map(|image| advise_on_refused_image(audit, &image, session)));
+    Some(Error::refusal(message).hint(steps.join("\n")))
+}
+
+fn advise_on_refused_image(audit: &AuditResult, image: &ImageName, session: &CommandSession) -> String {
+    if let Some(tag) = &image.pinned_tag
+        && let Some(Ok(verified)) = audit.judged_by_name.get(image)
+        && verified.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagVersion)
+    {
+        return format!(
+            "the pinned digest is not release `{tag}`. If you have changed the tag of a pinned image, delete \
+             its digest, and pin it again with `--pin`"
+        );
+    }
+
+    let commits = session.typed.list_values(&["--expect-commit"]);
+    let verify = PrintedCommand::new("verify", image).with_options("--expect-commit", commits);
+    format!(
+        "these commands show the votes of a refused image, and the next step:\n{}\n{}",
+        session.format_command(verify),
+        session.format_command(PrintedCommand::new("status", &image.reference.repository))
+    )
 }

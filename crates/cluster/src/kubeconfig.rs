@@ -24,6 +24,8 @@ pub struct KubeconfigFile {
 
 /// The cluster and the user of one context.
 pub struct KubeContext {
+    /// The name of the context.
+    pub name: String,
     /// The API server.
     pub cluster: KubeCluster,
     /// The credentials.
@@ -132,10 +134,11 @@ pub fn select_context(files: &[KubeconfigFile], name: Option<&str>) -> Result<Ku
     };
 
     let current = || roots.iter().find_map(|root| root.text_field("current-context"));
-    let context = find("context", name.or_else(current).ok_or(KubeconfigError::NoCurrentContext)?)?;
+    let name = name.or_else(current).ok_or(KubeconfigError::NoCurrentContext)?;
+    let context = find("context", name)?;
     let cluster = find("cluster", context.require_field("cluster")?)?.to_cluster()?;
     let user = context.text_field("user").map(|name| find("user", name)?.to_user()).transpose()?;
-    Ok(KubeContext { cluster, user: user.unwrap_or_default() })
+    Ok(KubeContext { name: name.to_owned(), cluster, user: user.unwrap_or_default() })
 }
 
 /// An object in a kubeconfig file, and the folder of that file.
@@ -301,7 +304,7 @@ users:
 
     #[test]
     fn a_context_selects_its_cluster_and_user() {
-        let KubeContext { cluster, user } = select_from_texts(&[KUBECONFIG], None).unwrap();
+        let KubeContext { cluster, user, .. } = select_from_texts(&[KUBECONFIG], None).unwrap();
         assert_eq!(cluster.server, "https://one.test:6443");
         assert!(cluster.certificate_authorities == Some(PemSource::File("/0/ca.crt".into())));
         assert_eq!(
@@ -323,7 +326,7 @@ users:
     #[test]
     fn the_first_file_with_a_name_applies() {
         let first = "current-context: cloud\nusers: [{ name: plugin, user: { tokenFile: token } }]";
-        let KubeContext { cluster, user } = select_from_texts(&["", first, KUBECONFIG], None).unwrap();
+        let KubeContext { cluster, user, .. } = select_from_texts(&["", first, KUBECONFIG], None).unwrap();
         assert_eq!(user.token_file, Some("/1/token".into()));
         assert!(
             user.exec_plugin.is_none()

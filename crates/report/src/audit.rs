@@ -26,6 +26,8 @@ pub const MEDIA_TYPE: &str = "application/vnd.quorate.audit.v1+json";
 const MAX_UNCOVERED_EXPLAINED: usize = 5;
 /// With more owners, images without a rule are grouped by registry.
 const MAX_OWNER_GROUPS: usize = 20;
+/// The most files and folders that the first line names.
+const MAX_NAMED_INPUTS: usize = 3;
 
 /// The answer for each image of the given objects.
 #[derive(Debug)]
@@ -51,6 +53,9 @@ pub struct AuditResult {
 pub struct AuditedImage {
     /// The full name of the image, or the text of the object if it is not a valid name.
     pub image: String,
+    /// The name in the object, if it is valid. Unlike `image`, it has the tag of `IMAGE:TAG@DIGEST`.
+    #[doc(hidden)]
+    pub written_name: Option<ImageName>,
     /// The image that a node reports as running.
     pub running: Option<RunningImageId>,
     /// Whether the image would run.
@@ -363,7 +368,11 @@ fn render_explanations(text: &mut String, audit: &AuditResult) {
 
 /// The name of an image.
 fn format_image_name(image: &AuditedImage) -> String {
-    if image.image.is_empty() { "(no image)".to_owned() } else { to_printable_line(&image.image) }
+    match &image.written_name {
+        Some(name) => name.to_string(),
+        None if image.image.trim().is_empty() => "(no image)".to_owned(),
+        None => to_printable_line(&image.image),
+    }
 }
 
 json_types! {
@@ -581,8 +590,39 @@ fn describe_use(namespaces: &BTreeSet<String>) -> String {
     reason
 }
 
+/// The source of the objects. A report names it first, so that a forgotten `-` or a wrong context is noticed.
+pub enum AuditInput {
+    /// Files and folders. `-` is standard input.
+    Manifests(Vec<String>),
+    /// A cluster, by its context in a kubeconfig. The service account of a Pod has no context.
+    RunningPods { context: Option<String> },
+}
+
+impl AuditInput {
+    pub fn describe(&self) -> String {
+        let description = match self {
+            Self::RunningPods { context: Some(context) } => {
+                format!("the running Pods of context `{context}`")
+            }
+            Self::RunningPods { context: None } => "the running Pods of this cluster".to_owned(),
+            Self::Manifests(paths) => {
+                let describe_path = |path: &String| {
+                    if path == "-" { "standard input".to_owned() } else { format!("`{path}`") }
+                };
+                let mut names: Vec<String> = paths.iter().take(MAX_NAMED_INPUTS).map(describe_path).collect();
+                if paths.len() > names.len() {
+                    names.push(format!("and {} more", paths.len() - names.len()));
+                }
+                format!("the manifests from {}", names.join(", "))
+            }
+        };
+        to_printable_line(&format!("checked {description}"))
+    }
+}
+
 /// The result of `audit`.
 pub struct AuditReport {
+    pub input: AuditInput,
     pub audit: AuditResult,
     /// With `--pin`, the manifests of standard input, which are printed instead of the text.
     pub pinned_input: Option<Vec<u8>>,
@@ -590,7 +630,7 @@ pub struct AuditReport {
 
 impl RenderReport for AuditReport {
     fn render_text(&self, style: TextStyle) -> String {
-        render_audit_text(&self.audit, style)
+        format!("{}\n{}", self.input.describe(), render_audit_text(&self.audit, style))
     }
 
     fn raw_output(&self) -> Option<Vec<u8>> {
@@ -602,7 +642,8 @@ impl RenderReport for AuditReport {
     }
 
     fn render_markdown(&self) -> Option<String> {
-        Some(render_audit_markdown(&self.audit))
+        let input = markdown::escape_markdown(&self.input.describe());
+        Some(format!("{input}\n\n{}", render_audit_markdown(&self.audit)))
     }
 
     fn render_html(&self) -> Option<String> {

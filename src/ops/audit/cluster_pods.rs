@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::stream::{self, StreamExt as _};
 use quorate_clients::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
-use quorate_clients::kubernetes::{KubernetesClient, KubernetesError};
+use quorate_clients::kubernetes::{KubernetesClient, KubernetesError, KubernetesLogin};
 use quorate_cluster::Workload;
 use quorate_cluster::event::WarningEvent;
 use quorate_cluster::listed_pod::ListedPod;
@@ -21,14 +21,19 @@ const MAX_CONCURRENT_EVENTS: usize = 8;
 /// The Pods of a cluster that have not finished.
 pub(crate) struct ClusterPods {
     pub(crate) client: KubernetesClient,
+    /// The context of the kubeconfig, if the login has one.
+    pub(crate) context: Option<String>,
     pods: Vec<ListedPod>,
 }
 
 impl ClusterPods {
-    pub(crate) async fn list(client: KubernetesClient, filter: &NamespaceFilter) -> Result<Self, Error> {
+    pub(crate) async fn list(login: KubernetesLogin, filter: &NamespaceFilter) -> Result<Self, Error> {
+        let context = login.context.clone();
+        let client = KubernetesClient::new(login)?;
+
         let mut pods = Vec::new();
         visit_unfinished_pods(&client, filter, |pod| pods.push(pod)).await?;
-        Ok(Self { client, pods })
+        Ok(Self { client, context, pods })
     }
 
     pub(crate) fn has_pod_in(&self, namespace: &str) -> bool {

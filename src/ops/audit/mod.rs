@@ -27,8 +27,8 @@ use super::verify::{self, ImageCheck, check_images};
 pub use crate::compat::renamed::ops::audit::*;
 use quorate_judge::answer::{answer_from_error, describe_verdict};
 
-/// The time limit for one image.
-const IMAGE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The time limit for one image. A rate limit can require a pause of a minute, and a release log only gets half of this time.
+const IMAGE_TIMEOUT: Duration = Duration::from_secs(150);
 /// How many tags are resolved concurrently.
 const MAX_CONCURRENT_TAGS: usize = 8;
 
@@ -294,6 +294,7 @@ impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_,
             image: image
                 .as_ref()
                 .map_or_else(|(written, _)| written.clone(), |image| image.reference.to_string()),
+            written_name: image.as_ref().ok().cloned(),
             running: running.clone(),
             answer: decision,
             why,

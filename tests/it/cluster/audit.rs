@@ -4,7 +4,7 @@ use std::fs;
 use std::io::Write as _;
 use std::process::Stdio;
 
-use quorate_bed::Fault;
+use quorate_bed::{CannedResponse, Fault, FaultAction};
 use quorate_support::{ProgramOutput, TestEnv};
 use serde_json::{Value, json};
 
@@ -70,16 +70,7 @@ fn each_covered_image_is_judged_once() {
     assert!(log.iter().all(|request| !request.path.contains("/other/")));
     assert_eq!(log.iter().filter(|request| request.path.ends_with("/manifests/git-1")).count(), 1);
 
-    let run = audit_stdin(&env, &pod_list(&pods), &[]).exits(1).fails_with("2 of 3 images would not run");
-    for line in [
-        "shop\n",
-        "  Deployment web (2 Pods)\n",
-        "    ✓ approved  ",
-        "✗ 3 images: 1 approved, 1 no rule, 1 refused\n",
-    ] {
-        assert!(run.stdout.contains(line), "{line:?} is not in {}", run.stdout);
-    }
-    assert!(run.stdout.contains("2 votes are missing on each platform"), "{}", run.stdout);
+    audit_stdin(&env, &pod_list(&pods), &[]).exits(1).shows(snapbox::str![""]);
     audit_stdin(&env, &pod_list(&pods[..2]), &[]).exits(0);
 }
 
@@ -252,7 +243,7 @@ fn exempt_images_pass() {
     let env = TestEnv::start();
     let short = env.assemble_candidate("git-1", "1");
     let pods = pod_list(&[pod("web", "nginx:1.27", ""), pod("db", "quay.io/acme/db", "")]);
-    audit_stdin(&env, &pods, &[]).exits(1).fails_with("audit - --exempt");
+    audit_stdin(&env, &pods, &[]).exits(1).shows(snapbox::str![""]);
     let draft = audit_stdin(&env, &pods, &["--exempt"]).exits(0).stdout;
     assert!(draft.contains("repository = \"docker.io/library/nginx\"\nreason = \"runs in shop\""), "{draft}");
     env.write("cluster.toml", &draft);
@@ -314,9 +305,8 @@ fn manifests_are_pinned_to_judged_digests() {
     assert_eq!(audit_stdin(&env, &manifest(&good.reference), &["--pin"]).exits(0).stdout, pinned);
     // If one image is refused, nothing is printed, so `kubectl apply` gets no objects.
     let both = format!("{}---\n{}", manifest(&good.reference), manifest(&short.reference));
-    let run = audit_stdin(&env, &both, &["--pin"]).exits(1);
+    let run = audit_stdin(&env, &both, &["--pin"]).exits(1).shows(snapbox::str![""]);
     assert_eq!(run.stdout, "");
-    assert!(run.stderr.contains("votes are missing"), "{}", run.stderr);
 }
 
 #[test]
@@ -385,9 +375,7 @@ fn incomplete_objects_are_never_approved() {
     }
     // The image stands there as it is written.
     let address = "https://ghcr.io/acme/app:1";
-    let run = audit_stdin(&env, &pod_list(&[pod("web", address, "")]), &[]).exits(2);
-    assert!(run.stdout.contains(&format!("? undecided {address}\n")), "{}", run.stdout);
-    assert!(run.stdout.contains("the name of an image has no `https://`: delete it"), "{}", run.stdout);
+    audit_stdin(&env, &pod_list(&[pod("web", address, "")]), &[]).exits(2).shows(snapbox::str![""]);
     env.quorate(&["audit", "base"]).exits(2).fails_with("kustomize build base | quorate audit -");
     env.quorate(&["audit", "chart"]).exits(2).fails_with("helm template chart | quorate audit -");
     let run = audit_stdin(&env, "kind: Service\nmetadata: {name: web}", &[]).exits(0);
@@ -478,7 +466,7 @@ fn a_login_that_fails_names_the_cause_and_no_secret() {
     };
     let plugin =
         |command: &str| format!("{{ exec: {{ apiVersion: client.authentication.k8s.io/v1, {command} }} }}");
-    env.quorate(&["audit"]).exits(2).fails_with("no kubeconfig").fails_with("to check manifests");
+    env.quorate(&["audit"]).exits(2).shows(snapbox::str![""]);
     audit("{}", &["--kubeconfig", "absent"]).exits(2).fails_with("`absent`");
     audit("{}", &["--context", "other"]).exits(2).fails_with("no context `other`");
     audit("{}", &["--namespace", "shop*"]).exits(2).fails_with("is not the name of a namespace");
@@ -496,14 +484,45 @@ fn a_login_that_fails_names_the_cause_and_no_secret() {
     audit("{ token: hunter2 }", &[]).exits(3).fails_with("cannot list the Pods of https://");
 }
 
-#[test]
-fn a_failed_or_malformed_list_of_pods_is_not_an_empty_list() {
-    let env = TestEnv::start();
+/// Writes the kubeconfig `config`, whose API server is the registry. Faults supply its responses.
+fn write_kubeconfig(env: &TestEnv) {
     let config = json!({
-        "current-context": "a", "contexts": [{ "name": "a", "context": { "cluster": "b" } }],
+        "current-context": "live", "contexts": [{ "name": "live", "context": { "cluster": "b" } }],
         "clusters": [{ "name": "b", "cluster": { "server": format!("http://{}", env.host()) } }],
     });
     env.write("config", config.to_string());
+}
+
+#[test]
+fn the_first_line_names_the_input() {
+    let env = TestEnv::start();
+    write_kubeconfig(&env);
+    let web = pod("web", &env.approved_release("git-1", "1").reference, "");
+    let list = json!({ "kind": "PodList", "metadata": { "resourceVersion": "1" }, "items": [web] });
+    let response = CannedResponse::status(200).body("application/json", list.to_string());
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(response)).path("/api/v1/pods"));
+
+    env.quorate(&["audit", "--kubeconfig=config"]).exits(0).shows(snapbox::str![""]);
+    for option in ["--output=json", "--exempt"] {
+        let run = env.quorate(&["audit", "--kubeconfig=config", option]).exits(0);
+        assert_eq!(run.stderr, "note: checked the running Pods of context `live`\n");
+    }
+
+    let files = ["a.json", "b.json", "c.json"];
+    for file in files {
+        env.write(file, web.to_string());
+    }
+    let run = audit_stdin(&env, &web.to_string(), &files).exits(0);
+    assert_eq!(
+        run.stdout.lines().next(),
+        Some("checked the manifests from standard input, `a.json`, `b.json`, and 1 more")
+    );
+}
+
+#[test]
+fn a_failed_or_malformed_list_of_pods_is_not_an_empty_list() {
+    let env = TestEnv::start();
+    write_kubeconfig(&env);
     let audit = |fault: Fault| {
         env.bed.registry.clear_faults();
         env.bed.registry.add_fault(fault.path("/api/v1/pods"));
@@ -534,4 +553,41 @@ fn the_hint_for_an_unreadable_image_is_kept() {
 
     audit_stdin(&env, &pods, &["--tls", &env.host()]).exits(3).notes(&format!("--plain-http {}", env.host()));
     audit_stdin(&env, &pods, &[]).exits(0);
+}
+
+#[test]
+fn a_new_tag_before_an_old_digest_is_refused_until_it_is_pinned_again() {
+    let env = TestEnv::start();
+    let [old, new] = ["1.4.1", "1.5.0"].map(|version| {
+        let release = env.assemble_candidate(&format!("git-v{version}"), version);
+        for builder in TWO_BUILDERS {
+            env.attest_platforms(&release, builder, &["--ref", &format!("refs/tags/v{version}")]).exits(0);
+        }
+        env.quorate(&["promote", &release.reference, "--tag", version]).exits(0);
+        release
+    });
+    let image = env.reference("1.5.0");
+    let manifest = |pin: &str| {
+        format!("kind: Pod\nmetadata: {{name: web}}\nspec: {{containers: [{{image: '{image}{pin}'}}]}}")
+    };
+
+    env.write("web.yaml", manifest(&format!("@{}", old.digest)));
+    env.quorate(&["audit", "web.yaml", "--pin"]).exits(1).shows(snapbox::str![""]);
+    let document = env.quorate(&["audit", "web.yaml", "-o", "json"]).exits(1).json();
+    assert_eq!(document["images"][0]["image"], format!("{}@{}", env.repository(), old.digest));
+
+    env.write("web.yaml", manifest(""));
+    env.quorate(&["audit", "web.yaml", "--pin"]).exits(0);
+    assert_eq!(fs::read_to_string(env.path("web.yaml")).unwrap(), manifest(&format!("@{}", new.digest)));
+}
+
+#[test]
+#[ignore = "slow"]
+fn slow_a_pause_of_one_minute_is_outlasted() {
+    let env = TestEnv::start();
+    let image = env.approved_release("git-1", "1").reference;
+    let pause = CannedResponse::status(429).header("Retry-After", "60");
+    env.bed.registry.add_fault(Fault::new(FaultAction::Status(pause)).path("/referrers/").times(1));
+
+    audit_stdin(&env, &pod_list(&[pod("web", &image, "")]), &[]).exits(0);
 }

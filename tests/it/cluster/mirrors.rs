@@ -36,7 +36,10 @@ impl MirroredRelease {
         env.write("cluster.toml", format!("version = 1\nnode = \"enforce\"\n[[mirror]]\n{table}\n"));
         env.write(
             "pod.yaml",
-            format!("kind: Pod\nspec: {{containers: [{{image: '{}'}}]}}", env.reference("latest")),
+            format!(
+                "kind: Pod\nmetadata: {{name: web}}\nspec: {{containers: [{{image: '{}'}}]}}",
+                env.reference("latest")
+            ),
         );
         Self { env, mirror, release }
     }
@@ -93,7 +96,7 @@ fn later_votes_and_dissents_at_the_origin_count() {
 
     env.bed.registry.clear_faults();
     mirrored.dissent_at_origin();
-    assert!(mirrored.audit(&[]).exits(1).stdout.contains("basement"));
+    mirrored.audit(&[]).exits(1).shows(snapbox::str![""]);
 }
 
 #[test]

@@ -56,7 +56,7 @@ async fn read_context_login(
     kubectl_options: String,
 ) -> Result<KubernetesLogin, Error> {
     let files = paths.iter().map(|path| read_kubeconfig(path)).collect::<Result<Vec<_>, _>>()?;
-    let KubeContext { cluster, user } =
+    let KubeContext { name, cluster, user } =
         select_context(&files, context).map_err(|error| explain_kubeconfig_error(error, &kubectl_options))?;
     let server = parse_kubeconfig_url("server", &cluster.server)?;
     let certificate_authorities = cluster.certificate_authorities.as_ref().map(read_pem).transpose()?;
@@ -85,6 +85,7 @@ async fn read_context_login(
 
     Ok(KubernetesLogin {
         server,
+        context: Some(name),
         certificate_authorities,
         server_name: cluster.server_name,
         skips_tls_verification: cluster.skips_tls_verification,

@@ -22,6 +22,8 @@ const SERVICE_ACCOUNT_FOLDER: &str = "/var/run/secrets/kubernetes.io/serviceacco
 /// The address of an API server, and the credentials for it.
 pub struct KubernetesLogin {
     pub server: Url,
+    /// The name of the context in the kubeconfig. `None` for the service account of a Pod.
+    pub context: Option<String>,
     /// The certificate authorities of the server, in PEM. If `None`, those of the system apply.
     pub(crate) certificate_authorities: Option<Vec<u8>>,
     /// The name for the TLS handshake and the certificate of the server, if it is not the host of `server`.
@@ -87,6 +89,7 @@ impl KubernetesLogin {
 
         Ok(Self {
             server,
+            context: None,
             certificate_authorities: Some(authorities),
             server_name: None,
             skips_tls_verification: false,
