@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::builder::BoolishValueParser;
 use clap::{Args, Subcommand};
 use quorate_clients::registry::Access;
+use quorate_clients::sigstore::trust::check_local_trusted_roots;
 use quorate_init::first_policy::FirstPolicy;
 use quorate_report::policy::{
     self as report, AddBuilderReport, NewPolicyReport, PolicyCheckReport, WithdrawReport,
@@ -14,7 +15,8 @@ use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Reference, Repository, TagOrDigest};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::advice::{
-    count_active_operators, warn_of_unconfirmed_versions, warn_of_unreachable_quorum,
+    count_active_operators, warn_of_excluded_prereleases, warn_of_unconfirmed_versions,
+    warn_of_unreachable_quorum,
 };
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{Policy, TransparencyLevel};
@@ -343,6 +345,7 @@ fn check_policy(
     session: &CommandSession,
 ) -> Result<CommandOutput, Error> {
     let policy = session.read_policy(file)?;
+    check_local_trusted_roots(&policy, None)?;
     if let Some(image) = image.filter(|image| policy.rules_for_repository(image).is_empty()) {
         return Err(Error::refusal(format!(
             "the policy `{}` has no rule for `{image}` ({})",
@@ -361,7 +364,7 @@ fn check_policy(
     for rule in report.shown_rules() {
         let warnings =
             [warn_of_unconfirmed_versions(rule), warn_of_unreachable_quorum(&report.policy, rule, now)];
-        for warning in warnings.into_iter().flatten() {
+        for warning in warnings.into_iter().flatten().chain(warn_of_excluded_prereleases(rule)) {
             session.warn(&warning);
         }
     }

@@ -33,7 +33,7 @@ pub(super) struct TrustArgs {
         env = "QUORATE_TRUSTED_ROOT",
         conflicts_with_all = ["trust", "tuf_url", "tuf_root"]
     )]
-    trusted_root: Option<PathBuf>,
+    pub(super) trusted_root: Option<PathBuf>,
     /// Download the trusted root from this TUF repository (target `trusted_root.json`)
     #[arg(
         long,

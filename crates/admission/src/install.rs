@@ -5,6 +5,7 @@ use std::path::Path;
 
 use quorate_clients::kubernetes::check_namespace_name;
 use quorate_clients::registry::{Registry, RegistryClientOptions};
+use quorate_clients::sigstore::trust::check_local_trusted_roots;
 use quorate_cluster::install::{WebhookInstallation, list_unchecked_namespaces};
 use quorate_cluster::{ClusterSettings, EnforcementMode, ImageCoverage, find_image_coverage};
 use quorate_system::{clock, files};
@@ -70,6 +71,7 @@ pub fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result<Webhoo
         [request.vote_options(&mut config_map)?, request.registry_options(&mut config_map)?].concat();
     let cluster_option = config_map.add_file_option("--cluster", "cluster.toml", request.cluster)?;
     config_map.check_size()?;
+    check_local_trusted_roots(&policy, request.trusted_root)?;
 
     let webhook = [
         to_strings(["webhook", "serve"]),

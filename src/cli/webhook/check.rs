@@ -7,7 +7,7 @@ use clap::builder::BoolishValueParser;
 use quorate_admission::certificate::ServerCertificateFiles;
 use quorate_admission::certificate::check_server_certificate;
 use quorate_clients::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
-use quorate_clients::sigstore::trust::TrustedRootLoader;
+use quorate_clients::sigstore::trust::{TrustedRootLoader, check_local_trusted_roots};
 use quorate_cluster::install::WEBHOOK_NAME;
 use quorate_cluster::upgrade::adds_withdrawal_or_revocation;
 use quorate_report::style::format_count;
@@ -86,7 +86,7 @@ impl WebhookCheckArgs {
             evidence_from: self.rules.announce_vote_repositories(&registry)?,
             policy,
         };
-        new.check_root_files(&new_loader()).await?;
+        check_local_trusted_roots(&new.policy, self.rules.trust.trusted_root.as_deref())?;
 
         let running = self.find_running_webhook(session).await;
         self.check_certificate(running.is_ok(), session)?;

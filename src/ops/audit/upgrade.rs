@@ -127,16 +127,6 @@ impl ComparedSettings {
         Ok(load_policy_trusts(loader, &self.policy, &self.trust_sources, |_| {}).await?.0)
     }
 
-    /// Fails if a trusted root that is a file does not load.
-    pub(crate) async fn check_root_files(&self, loader: &TrustedRootLoader) -> Result<(), Error> {
-        for ((_, rule), source) in self.policy.trusts().iter().zip(&self.trust_sources) {
-            if source.tuf_url().is_none() {
-                loader.load_for_rule(source, rule, |_: &str| {}).await?;
-            }
-        }
-        Ok(())
-    }
-
     /// Whether these settings need a TUF repository that the `installed` webhook does not have a copy of.
     pub(crate) fn adds_tuf_repository(&self, installed: &Self) -> bool {
         let is_new = |source: &TrustedRootLocation| !installed.trust_sources.contains(source);

@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_system::{clock, files};
-use quorate_types::error::{Error, ErrorKind};
+use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::text::decode_byte_order_mark;
 use quorate_verify::attestation::trust::TrustError;
 use quorate_verify::attestation::{LogOperators, SigstoreTrust, TransparencyRequirement};
-use quorate_verify::policy::TrustRule;
+use quorate_verify::policy::{Policy, TrustRule, TrustedRootSource};
 use sigstore_trust_root::SigstoreInstance;
 use sigstore_tuf::transport::FetchFuture;
 use sigstore_tuf::{FileStore, MetadataStore, Repository, StoreRepository, Updater, UpdaterConfig};
@@ -30,6 +30,8 @@ const REKOR_V2_SIGNING_CONFIG_TARGET: &str = "signing_config_rekor_v2.v0.2.json"
 pub const LAST_FETCH_FILE: &str = "fetched";
 /// The size limit of a file in a TUF repository: 4 MiB. Most metadata has lower limits.
 const MAX_TUF_FILE_BYTES: u64 = 4 << 20;
+const MALFORMED_ROOT_HINT: &str = "the file must contain one trusted root, as JSON. `gh attestation trusted-root` prints \
+    one on each line: keep only the line of your instance";
 
 /// Where a trusted root comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -225,19 +227,9 @@ impl TrustedRootLoader {
         note: impl Fn(&str),
     ) -> Result<TrustFiles, Error> {
         let config_target = wants_signing_config.then_some(self.signing_config_target);
-        let only_root = |root: Vec<u8>, from: String| {
-            Ok(TrustFiles { trusted_root: root, signing_config: None, description: from, tuf_url: None })
-        };
-
         let (url, initial_root) = match source {
-            TrustedRootLocation::File(path) => {
-                let shown = path.display();
-                let bytes = files::read_file(path).map_err(|error| {
-                    Error::undecided(format!("cannot read the trusted root `{shown}`")).caused_by(error)
-                })?;
-                return only_root(decode_byte_order_mark(bytes), format!("`{shown}`"));
-            }
-            TrustedRootLocation::Json(bytes) => return only_root(bytes.clone(), "of the policy".to_owned()),
+            TrustedRootLocation::File(path) => return TrustFiles::read_root_file(path),
+            TrustedRootLocation::Json(bytes) => return Ok(TrustFiles::from_policy(bytes)),
             TrustedRootLocation::Instance(instance) => {
                 (parse_url(instance.tuf_url())?, instance.initial_tuf_root().to_vec())
             }
@@ -341,6 +333,24 @@ impl TrustedRootLoader {
 }
 
 impl TrustFiles {
+    fn read_root_file(path: &Path) -> Result<Self, Error> {
+        let description = format!("`{}`", path.display());
+        let bytes = files::read_file(path).map_err(|error| {
+            Error::undecided(format!("cannot read the trusted root {description}")).caused_by(error)
+        })?;
+        Ok(Self {
+            trusted_root: decode_byte_order_mark(bytes),
+            signing_config: None,
+            description,
+            tuf_url: None,
+        })
+    }
+
+    fn from_policy(root: &[u8]) -> Self {
+        let description = "of the policy".to_owned();
+        Self { trusted_root: root.to_vec(), signing_config: None, description, tuf_url: None }
+    }
+
     pub fn to_trust(
         &self,
         transparency: TransparencyRequirement,
@@ -361,8 +371,12 @@ impl TrustFiles {
         let trust = trust.map_err(|error| {
             // Another run can download another root, but would read the same file.
             let is_malformed_file = self.tuf_url.is_none() && matches!(error, TrustError::Malformed(_));
-            let kind = if is_malformed_file { ErrorKind::Request } else { ErrorKind::Undecided };
-            Error::new(kind, format!("the trusted root {from} cannot be used")).caused_by(error)
+            let message = format!("the trusted root {from} cannot be used");
+            if is_malformed_file {
+                Error::invalid_request(message).caused_by(error).hint(MALFORMED_ROOT_HINT)
+            } else {
+                Error::undecided(message).caused_by(error)
+            }
         })?;
 
         for entry in trust.ignored_entries() {
@@ -370,6 +384,20 @@ impl TrustFiles {
         }
         Ok(trust)
     }
+}
+
+/// Loads each trusted root that is a local file, as a check would, and fails if one cannot be used. `given_file` applies to each
+/// trust for which the policy names no trusted root.
+pub fn check_local_trusted_roots(policy: &Policy, given_file: Option<&Path>) -> Result<(), Error> {
+    for rule in policy.trusts().values() {
+        let files = match (&rule.source, given_file) {
+            (TrustedRootSource::Json(root), _) => TrustFiles::from_policy(root),
+            (TrustedRootSource::Given, Some(path)) => TrustFiles::read_root_file(path)?,
+            _ => continue,
+        };
+        files.report_problems(rule.to_trust(&files.trusted_root), |_| {})?;
+    }
+    Ok(())
 }
 
 /// The error for a TUF repository. It keeps the hint of a failed request, such as the option for an unknown issuer.

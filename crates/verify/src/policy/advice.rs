@@ -43,6 +43,19 @@ pub fn warn_of_unconfirmed_versions(rule: &ImageRule) -> Option<String> {
     })
 }
 
+/// A warning for each tag rule whose range of versions excludes the pre-releases that the rule is meant to accept.
+pub fn warn_of_excluded_prereleases(rule: &ImageRule) -> impl Iterator<Item = String> {
+    rule.tag_rules().iter().filter(|tag| tag.feed.prereleases && tag.feed.versions.is_some()).map(|tag| {
+        format!(
+            "the tag `{}` of `{}` has `prereleases = true`, but `versions` excludes pre-releases, unless the range names one of \
+             the same version. To follow all pre-releases, replace `versions` with a pattern such as \
+             `refs = [\"refs/tags/v1.*\"]`",
+            tag.tags,
+            rule.repository()
+        )
+    })
+}
+
 /// How many distinct operators can sign a vote at `now`, on the required platform that has the fewest.
 ///
 /// [`ImageRule::voices`] also counts retired builders, because their earlier votes still approve releases.
