@@ -443,6 +443,8 @@ mod tests {
         assert!(error_for(&[("ghcr.io/acme/tools/*", "")]).contains("needs `digest` and `until`"));
         assert!(error_for(&[("quay.io/a", ""), ("quay.io/a", "")]).starts_with("line 6: "));
         assert!(error_for(&[("nginx", "")]).contains("names no registry host"));
+        assert!(error_for(&[("docker.io", "")]).ends_with("write `docker.io/*`"));
+        assert!(error_for(&[("bitnami/*", "")]).ends_with("begin it with the host, such as `docker.io/`"));
         assert!(error_for(&[("quay.io/a", "forever = true")]).contains("forever"));
         assert!(ClusterSettings::parse("version = 2", &sample_policy()).is_err());
         let parse_with =

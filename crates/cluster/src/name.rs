@@ -35,7 +35,8 @@ pub enum ImageNameError {
 /// # Errors
 /// When `image` is not a valid image name.
 pub fn expand_image_name(image: &str) -> Result<Reference, ImageNameError> {
-    if image.is_empty() {
+    // OpenShift writes a space where a trigger fills in the image.
+    if image.trim().is_empty() {
         return Err(ImageNameError::Missing);
     }
     if ["{{", "${", "$("].iter().any(|sign| image.contains(sign)) {

@@ -443,10 +443,10 @@ fn describe_refusal(effect: &AdmissionEffect, decisions: &[DecidedImage<'_>]) ->
     // The images of the next Pods are a forecast, so the user needs a way past a wrong one.
     let lacks_rule = most_severe.answer == AdmissionDecision::Uncovered;
     if matches!(effect, AdmissionEffect::ReplacesPods(_))
-        && (lacks_rule || effect.is_image_of_webhook(most_severe.one))
+        && (lacks_rule || most_severe.one.is_placeholder() || effect.is_image_of_webhook(most_severe.one))
     {
         return Some(format!(
-            "{message}\nif another webhook gives the new Pods an approved image, annotate the workload with \
+            "{message}\nif another webhook or a controller gives the new Pods an approved image, annotate the workload with \
              `{REFUSE_ONLY_PODS_ANNOTATION}=true`"
         ));
     }
@@ -640,6 +640,16 @@ mod tests {
                 "{kind} {image}"
             );
         }
+    }
+
+    #[test]
+    fn a_placeholder_that_replaces_an_image_is_refused_with_a_way_out() {
+        assert_eq!(crate::name::expand_image_name(" "), Err(crate::name::ImageNameError::Missing));
+
+        let old = stateful_set(1, &[("a", "good:1")]);
+        let new = stateful_set(1, &[("a", " ")]);
+        let refusal = validate_enforcing(&review_json("UPDATE", &new, &old)).0.unwrap();
+        assert!(refusal.ends_with("`quorate.dev/refuse-only-pods=true`"), "{refusal}");
     }
 
     #[test]

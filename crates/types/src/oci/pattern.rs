@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::Repository;
+use super::reference::ReferenceError;
 
 /// A pattern for one repository, or for all repositories below a path.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -33,13 +34,21 @@ impl RepositoryPattern {
     /// Like [`RepositoryPattern::parse`], but also accepts `host/*` for a whole registry.
     #[doc(hidden)]
     pub fn parse_allowing_host(text: &str) -> Result<Self, String> {
-        match text.strip_suffix("/*").filter(|host| !host.contains('/')) {
-            Some(host) => {
-                let any: Repository =
-                    format!("{host}/any").parse().map_err(|error| format!("repository: {error}"))?;
-                Ok(Self::Below(format!("{}/", any.host())))
+        let host = text.strip_suffix("/*").unwrap_or(text);
+        if host.contains('/') {
+            return Self::parse(text);
+        }
+
+        match format!("{host}/any").parse::<Repository>() {
+            Ok(any) if host == text => {
+                Err(format!("repository: for all images of this registry, write `{}/*`", any.host()))
             }
-            None => Self::parse(text),
+            Ok(any) => Ok(Self::Below(format!("{}/", any.host()))),
+            Err(ReferenceError::NoHost(_)) => {
+                Err("repository: it names no registry host: begin it with the host, such as `docker.io/`"
+                    .to_owned())
+            }
+            Err(error) => Err(format!("repository: {error}")),
         }
     }
 
