@@ -121,7 +121,7 @@ impl WebhookCheckArgs {
             let installed =
                 SettingsJudge { registry: &registry, settings: &settings, trusts: &trusts, time_limit };
             let upgraded = SettingsJudge { settings: &new, trusts: &new_trusts, ..installed };
-            let findings = compare_answers(&images, (&installed, &upgraded), &client, &self.namespace).await;
+            let findings = compare_answers(&images, &installed, &upgraded, &client, &self.namespace).await;
             Ok::<_, Error>((findings, adds_withdrawal_or_revocation(&settings.policy, &new.policy)))
         };
 

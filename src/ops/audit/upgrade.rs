@@ -236,7 +236,8 @@ impl SettingsJudge<'_> {
 /// keeps its votes in `namespace`.
 pub(crate) async fn compare_answers(
     images: &[RunningImage],
-    (installed, new): (&SettingsJudge<'_>, &SettingsJudge<'_>),
+    installed: &SettingsJudge<'_>,
+    new: &SettingsJudge<'_>,
     client: &KubernetesClient,
     namespace: &str,
 ) -> UpgradeFindings {
@@ -251,7 +252,7 @@ pub(crate) async fn compare_answers(
     let kept_votes_deadline = Instant::now() + new.time_limit;
     for ((image, mut after), mut before) in suspects.into_iter().zip(answers).zip(installed_answers) {
         if matches!(before.answer, AdmissionDecision::Undecided(_)) {
-            let by_kept_votes = judge_by_kept_votes(image, (installed, new), client, namespace);
+            let by_kept_votes = judge_by_kept_votes(image, installed, new, client, namespace);
             if let Ok(Some(answers)) = timeout_at(kept_votes_deadline, by_kept_votes).await {
                 (before, after) = answers;
             }
@@ -329,7 +330,8 @@ fn remove_pin(image: &str) -> &str {
 /// The answers of the installed and the new settings. `None` unless the kept votes decide both.
 async fn judge_by_kept_votes(
     image: &RunningImage,
-    (installed, new): (&SettingsJudge<'_>, &SettingsJudge<'_>),
+    installed: &SettingsJudge<'_>,
+    new: &SettingsJudge<'_>,
     client: &KubernetesClient,
     namespace: &str,
 ) -> Option<(AffectedImage, AffectedImage)> {

@@ -22,14 +22,10 @@ const ENFORCE: &str = "version = 1\nnode = \"enforce\"\n[[exempt]]\nrepository =
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial(
-            "kubernetes::a_node_pulls_what_was_agreed_on_and_nothing_else",
-            PEERS,
-            pull_only_approved_images,
-        ),
+        peers.trial("kubernetes::a_node_pulls_only_approved_images", PEERS, pull_only_approved_images),
         peers.trial("kubernetes::the_login_of_root_needs_no_variable", [], |[]| use_login_without_home()),
         peers.trial(
-            "kubernetes::options_with_which_nobody_is_asked_are_found",
+            "kubernetes::node_check_finds_options_that_bypass_the_verifier",
             PEERS,
             detect_bypassed_verifier,
         ),

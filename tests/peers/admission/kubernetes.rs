@@ -28,13 +28,13 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             admit_only_judged_digest(&ApiServer::start(peers));
         }),
         peers.trial(
-            "kubernetes::nothing_that_is_replaced_or_down_stops_good_pods",
+            "kubernetes::approved_pods_start_during_replacements_and_outages",
             API_SERVER_PEERS,
             |peers| {
                 survive_disturbances(&ApiServer::start(peers));
             },
         ),
-        peers.trial("kubernetes::the_job_that_watches_runs_as_it_is_kept", API_SERVER_PEERS, |peers| {
+        peers.trial("kubernetes::the_monitor_job_runs_as_installed", API_SERVER_PEERS, |peers| {
             run_monitor_job(&ApiServer::start(peers));
         }),
         peers.trial("kubernetes::the_login_for_ecr_renews_itself", API_SERVER_PEERS, |peers| {

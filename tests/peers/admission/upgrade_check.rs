@@ -43,12 +43,12 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
 
     let check = |policy: &str, settings: &str, options: &str| run_check(&env, policy, settings, options);
     let policy = env.policy_text(2);
-    assert_eq!(count_findings(&check(&policy, CLUSTER_TOML, "--refuse-loss").exits(0)), [0, 0, 0]);
+    assert_eq!(count_findings(&check(&policy, CLUSTER_TOML, "--refuse-loss").exits(0)), []);
 
     env.quorate(&["key", "generate", "wrong.key"]).exits(0);
     let wrong_key = policy.replace("garnix.key.pub", "wrong.key.pub");
     let refused = check(&wrong_key, CLUSTER_TOML, "--refuse-loss").exits(1).notes("upgradeCheck=warn");
-    assert_eq!(count_findings(&refused), [1, 0, 0]);
+    assert_eq!(count_findings(&refused), [("lost", 1)]);
     assert_eq!(refused.json()["lost"][0]["image"], approved.reference.as_str());
     check(&wrong_key, CLUSTER_TOML, "").exits(0).notes("1 running image would no longer be approved");
 
@@ -63,13 +63,13 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
 
     // The exemption of the idle CronJob ends. Only the mode `enforce` would refuse its next Pod.
     let no_exemption = "version = 1\n[[namespace]]\nname = \"kube-public\"\nmode = \"enforce\"\n";
-    assert_eq!(count_findings(&check(&policy, no_exemption, "--refuse-loss").exits(1)), [1, 0, 0]);
-    assert_eq!(count_findings(&check(&policy, "version = 1", "--refuse-loss").exits(0)), [1, 0, 0]);
+    assert_eq!(count_findings(&check(&policy, no_exemption, "--refuse-loss").exits(1)), [("lost", 1)]);
+    assert_eq!(count_findings(&check(&policy, "version = 1", "--refuse-loss").exits(0)), [("lost", 1)]);
     check(&policy, no_exemption, "--refuse-loss --namespace-selector kubernetes.io/metadata.name=default")
         .exits(0);
 
     let enforcing = CLUSTER_TOML.replace("shop", "default");
-    assert_eq!(count_findings(&check(&policy, &enforcing, "--refuse-loss").exits(0)), [0, 1, 0]);
+    assert_eq!(count_findings(&check(&policy, &enforcing, "--refuse-loss").exits(0)), [("newlyEnforced", 1)]);
 
     // No other loss delays a withdrawal or a revocation.
     let withdrawal =
@@ -77,7 +77,7 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
     let revocation = policy.replace("\"garnix.key.pub\"", "\"garnix.key.pub\"\nrevoked = \"compromised\"");
     for urgent in [format!("{policy}\n{withdrawal}"), revocation] {
         let run = check(&urgent, no_exemption, "--refuse-loss").exits(0).notes("is never refused");
-        assert_eq!(count_findings(&run), [2, 0, 0]);
+        assert_eq!(count_findings(&run), [("lost", 2)]);
     }
 
     check_upgrades_during_outage(cluster, &env, &unapproved);
@@ -93,7 +93,7 @@ fn check_upgrades_during_outage(cluster: &ApiServer, env: &TestEnv, unapproved: 
 
     env.bed.registry.add_fault(Fault::status(503));
     let longer_outage = CLUSTER_TOML.replacen('\n', "\nstale = \"3d\"\n", 1);
-    assert_eq!(count_findings(&check(&policy, &longer_outage, "--refuse-loss").exits(0)), [0, 0, 2]);
+    assert_eq!(count_findings(&check(&policy, &longer_outage, "--refuse-loss").exits(0)), [("undecided", 2)]);
 
     // A new replica could not start without this TUF repository.
     env.write("tuf-root.json", Tuf::start(&env.bed.trusted_root()).first_root());
@@ -104,16 +104,19 @@ fn check_upgrades_during_outage(cluster: &ApiServer, env: &TestEnv, unapproved: 
     let exempting =
         format!("{CLUSTER_TOML}[[exempt]]\nrepository = {:?}\nreason = \"outage\"\n", env.repository());
     let wide_policy = policy.replace("acme/app", "acme/*");
-    assert_eq!(count_findings(&check(&wide_policy, &exempting, "--refuse-loss").exits(0)), [0, 0, 0]);
+    assert_eq!(count_findings(&check(&wide_policy, &exempting, "--refuse-loss").exits(0)), []);
     install(json!({"quorate.toml": wide_policy, "cluster.toml": exempting}));
-    assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "--refuse-loss").exits(1)), [2, 0, 0]);
+    assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "--refuse-loss").exits(1)), [("lost", 2)]);
 
     // No node has reported the digests of these Pods, so each tag may point to an exempt digest.
     let by_digest =
         format!("{exempting}digest = {:?}\nuntil = \"2999-01-01T00:00:00Z\"\n", unapproved.digest);
     install(json!({"cluster.toml": by_digest}));
-    assert_eq!(count_findings(&check(&wide_policy, &by_digest, "--refuse-loss").exits(0)), [0, 0, 2]);
-    assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "--refuse-loss").exits(1)), [2, 0, 0]);
+    assert_eq!(
+        count_findings(&check(&wide_policy, &by_digest, "--refuse-loss").exits(0)),
+        [("undecided", 2)]
+    );
+    assert_eq!(count_findings(&check(&wide_policy, CLUSTER_TOML, "--refuse-loss").exits(1)), [("lost", 2)]);
 
     // An ended exemption is also a loss while the TUF repository of the installed webhook is down.
     let with_tuf = format!("{wide_policy}\n{trust}");
@@ -121,8 +124,8 @@ fn check_upgrades_during_outage(cluster: &ApiServer, env: &TestEnv, unapproved: 
     install(json!({"quorate.toml": with_tuf, "cluster.toml": exempting, "tuf-root.json": root}));
     let ended =
         check(&with_tuf, CLUSTER_TOML, "--refuse-loss").exits(1).notes("only exemptions are compared");
-    assert_eq!(count_findings(&ended), [2, 0, 0]);
-    assert_eq!(count_findings(&check(&with_tuf, &exempting, "--refuse-loss").exits(0)), [0, 0, 0]);
+    assert_eq!(count_findings(&ended), [("lost", 2)]);
+    assert_eq!(count_findings(&check(&with_tuf, &exempting, "--refuse-loss").exits(0)), []);
 }
 
 fn run_check(env: &TestEnv, policy: &str, settings: &str, options: &str) -> ProgramOutput {
@@ -132,9 +135,11 @@ fn run_check(env: &TestEnv, policy: &str, settings: &str, options: &str) -> Prog
     env.quorate_with(&command.split_whitespace().collect::<Vec<_>>(), &[("KUBECONFIG", "kubeconfig")])
 }
 
-/// The numbers of the lost, the newly enforced and the undecided images.
-fn count_findings(run: &ProgramOutput) -> [usize; 3] {
+/// Each list of findings that is not empty, with the number of its images.
+fn count_findings(run: &ProgramOutput) -> Vec<(&'static str, usize)> {
     let report = run.json();
     assert_eq!(report["images"], 3, "{}", run.stderr);
-    ["lost", "newlyEnforced", "undecided"].map(|list| report[list].as_array().unwrap().len())
+    let counts =
+        ["lost", "newlyEnforced", "undecided"].map(|list| (list, report[list].as_array().unwrap().len()));
+    counts.into_iter().filter(|(_, count)| *count > 0).collect()
 }

@@ -40,18 +40,18 @@ type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let tests: [(&str, Test); 13] = [
-        ("its_own_tests_hold", run_nix_tests),
-        ("it_knows_the_systems_that_the_binary_knows", check_systems),
-        ("refusals_say_why", check_refusals),
+        ("the_tests_of_the_nix_library_pass", run_nix_tests),
+        ("the_library_and_the_program_have_the_same_systems", check_systems),
+        ("refusals_state_their_reason", check_refusals),
         ("a_plan_is_assembled", check_plan),
         ("the_outputs_of_the_flake", check_outputs),
         ("the_lock_file_pins_all_inputs", check_lock_file),
         ("options_have_the_defaults_of_the_documentation", check_defaults),
         ("images_for_every_system", check_images),
         ("a_system_without_packages_in_the_inputs", check_rare_system),
-        ("an_image_upon_another", from_image),
-        ("a_module_that_is_not_enabled_makes_nothing", check_disabled_module),
-        ("recipes_go_to_just_flake_where_it_is", just_flake),
+        ("an_image_with_a_base_image", from_image),
+        ("a_disabled_module_has_no_outputs", check_disabled_module),
+        ("recipes_use_just_flake_if_it_is_imported", just_flake),
         ("the_flake_of_the_example", check_example),
     ];
     let mut trials: Vec<Trial> = tests
@@ -60,9 +60,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         .collect();
     let needs = [Peer::Nix, Peer::Just];
     trials.push(peers.trial("nix::recipes_run", needs, |[nix, just]| check_recipes(nix, just)));
-    trials.push(
-        peers.trial("nix::recipes_take_words_as_words", needs, |[nix, just]| check_recipe_quoting(nix, just)),
-    );
+    trials.push(peers.trial("nix::recipes_quote_their_arguments", needs, |[nix, just]| {
+        check_recipe_quoting(nix, just);
+    }));
     let needs = [Peer::Nix, Peer::Nix2container, Peer::DockerRegistry, Peer::Buildah];
     trials.push(peers.trial("nix::an_image_is_built_pushed_and_run", needs, run_built_image));
     trials.push(peers.trial("nix::a_seed_builds_without_a_network", needs, build_in_seed));

@@ -18,10 +18,10 @@ const SCRIPT: &str = ".github/actions/build/build.sh";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial("nix_caches::what_was_built_is_taken_from_a_cache", [Peer::Nix], |[nix]| {
+        peers.trial("nix_caches::a_cached_build_is_reused", [Peer::Nix], |[nix]| {
             reuse_cached_build(nix);
         }),
-        peers.trial("nix_caches::one_that_fails_stops_no_build", [Peer::Nix], |[nix]| {
+        peers.trial("nix_caches::a_failing_cache_stops_no_build", [Peer::Nix], |[nix]| {
             survive_failing_cache(nix);
         }),
     ]

@@ -22,7 +22,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             release_with_two_builders,
         ),
         peers.trial("reproducible::two_users_build_one_image", [Peer::Buildah], build_as_two_users),
-        peers.trial("reproducible::a_program_in_go_is_built_alike", [Peer::Buildah, Peer::Go], |_| {
+        peers.trial("reproducible::a_go_program_is_reproducible", [Peer::Buildah, Peer::Go], |_| {
             build_go_recipe();
         }),
     ]

@@ -56,43 +56,48 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let runs: [(&str, Test); 14] = [
         ("a_project_keeps_its_build", keep_own_build),
         ("a_release_is_not_judged_by_its_own_policy", use_default_branch_policy),
-        ("what_is_built_on_forgejo_sees_no_secret", separate_build_and_signing),
+        ("a_build_on_forgejo_sees_no_secret", separate_build_and_signing),
         ("a_release_goes_through_the_workflows", run_release),
         ("a_release_gets_a_page_and_a_record", publish_page_and_record),
         ("no_tag_moves_without_the_quorum", refuse_without_quorum),
         ("a_key_that_is_missing_is_an_error", refuse_without_key),
-        ("a_vote_without_a_key_is_that_of_the_caller", sign_keyless),
+        ("a_keyless_vote_belongs_to_the_calling_repository", sign_keyless),
         ("hostile_inputs_are_text", treat_inputs_as_text),
         ("a_login_goes_to_the_registry", log_in_to_registry),
-        ("setup_takes_what_is_there_before_it_builds", set_up_program),
-        ("what_one_job_built_serves_the_run", build_program_once),
-        ("a_job_that_watches_who_signs", resume_monitoring),
-        ("a_build_in_an_image_that_was_promoted", build_in_seed),
+        ("setup_prefers_an_existing_program_to_a_build", set_up_program),
+        ("later_jobs_reuse_the_built_program", build_program_once),
+        ("the_monitor_job_resumes_from_its_state", resume_monitoring),
+        ("a_build_runs_in_its_verified_seed_image", build_in_seed),
     ];
     let mut trials: Vec<Trial> = runs
         .into_iter()
         .map(|(name, test)| peers.trial(&format!("actions::{name}"), [Peer::Act], move |[act]| test(act)))
         .collect();
-    trials.push(peers.trial("actions::a_build_is_handed_over_as_it_is", [Peer::Bash], |[bash]| {
-        hand_over_store_paths(bash);
-    }));
+    trials.push(peers.trial(
+        "actions::the_signing_job_gets_the_store_paths_of_the_build",
+        [Peer::Bash],
+        |[bash]| {
+            hand_over_store_paths(bash);
+        },
+    ));
     let needs = [Peer::Act, Peer::Nix];
     trials.push(peers.trial("actions::images_are_found", needs, |[act, nix]| find_images_in_flake(act, nix)));
-    trials.push(peers.trial("actions::a_job_of_forgejo", needs, |[act, nix]| release_on_forgejo(act, nix)));
-    trials.push(peers.trial("actions::what_one_run_built_is_there_for_the_next", needs, |[act, nix]| {
+    trials.push(
+        peers.trial("actions::a_release_runs_on_forgejo", needs, |[act, nix]| release_on_forgejo(act, nix)),
+    );
+    trials.push(peers.trial("actions::a_second_run_reuses_the_cached_build", needs, |[act, nix]| {
         cache_build_once(act, nix);
     }));
     trials.push(
         peers.trial("actions::zizmor_finds_nothing", [Peer::Zizmor], |[zizmor]| check_with_zizmor(zizmor)),
     );
     let needs = [Peer::Node, Peer::WorkflowParser];
-    trials.push(peers.trial("actions::github_takes_all_workflows", needs, |[node, modules]| {
+    trials.push(peers.trial("actions::github_parses_all_workflows", needs, |[node, modules]| {
         check_with_workflow_parser(node, modules);
     }));
     let needs = [Peer::CheckJsonschema];
-    trials.push(
-        peers.trial("actions::files_are_as_their_schemas_say", needs, |[check]| check_with_schemas(check)),
-    );
+    trials
+        .push(peers.trial("actions::files_match_their_schemas", needs, |[check]| check_with_schemas(check)));
     trials
 }
 

@@ -153,7 +153,7 @@ impl Pipeline<'_> {
         command.arg(&self.gitlab.program).args(jobs).current_dir(self.path("app"));
         command.args(["--force-shell-executor", "--shell-isolation", "--artifacts-to-source=false"]);
         command.args(["--variables-file=../variables.yml", "--no-color"]);
-        // The jobs share one Nix store. `actions::files_are_as_their_schemas_say` checks the schema, which takes long.
+        // The jobs share one Nix store. `actions::files_match_their_schemas` checks the schema, which takes long.
         command.args(["--concurrency=1", "--json-schema-validation=false"]);
         // gitlab-ci-local sets the variables of a registry by itself.
         for name in ["CI_REGISTRY", "CI_REGISTRY_IMAGE"] {

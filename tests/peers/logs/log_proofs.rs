@@ -17,7 +17,7 @@ use sigstore_types::Sha256Hash;
 const FROM_EMPTY: &str = "size1 is zero and does not equal size2";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    vec![peers.trial("proofs_of_logs_hold_where_the_vectors_say_so", [Peer::MerkleVectors], |[vectors]| {
+    vec![peers.trial("log_proofs_match_the_test_vectors", [Peer::MerkleVectors], |[vectors]| {
         quorate::init().unwrap();
         let inclusion = count_valid_and_invalid(&vectors.join("inclusion"), |case| {
             let leaf = parse_hash(&case["leafHash"])?;

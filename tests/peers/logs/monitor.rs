@@ -19,7 +19,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let needs = [Peer::RekorServer, Peer::TimestampServer, Peer::Cosign, Peer::Python, Peer::LogEntries];
     vec![
         peers.trial("a_theft_is_found_in_a_real_log", needs, |peers| detect_stolen_key(&peers)),
-        peers.trial("a_real_log_that_shows_another_history_is_found", needs, |peers| {
+        peers.trial("a_fork_of_a_real_log_is_found", needs, |peers| {
             detect_rewritten_log(&peers);
         }),
     ]

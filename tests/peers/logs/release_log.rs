@@ -20,7 +20,7 @@ use super::witnesses::Witness;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![peers.trial(
-        "a_log_of_releases_is_seen_by_others_witnesses",
+        "real_witnesses_cosign_a_release_log",
         [Peer::AicsWitness, Peer::AicsTlog],
         |[witness, tlog]| cosign_with_real_witnesses(witness, tlog),
     )]

@@ -34,14 +34,14 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let [node, modules, python] = [Peer::Node, Peer::NodeSigstore, Peer::PythonSigstore];
     vec![
         peers.trial(
-            "what_witnesses_cosigned_is_taken",
+            "cosigned_checkpoints_are_accepted",
             [rekor, tsa, cosign, Peer::AicsWitness, Peer::AicsTlog],
             |[rekor, tsa, cosign, witness, tlog]| {
-                cosigned_is_taken(&WitnessFixture::start([rekor, tsa, cosign, witness]), tlog);
+                compare_cosignature_checks(&WitnessFixture::start([rekor, tsa, cosign, witness]), tlog);
             },
         ),
         peers.trial(
-            "other_verifiers_take_what_witnesses_cosigned",
+            "other_verifiers_accept_cosigned_checkpoints",
             [rekor, tsa, cosign, Peer::AicsWitness, node, modules, python],
             |[rekor, tsa, cosign, witness, node, modules, python]| {
                 let fixture = WitnessFixture::start([rekor, tsa, cosign, witness]);
@@ -51,7 +51,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("witnesses_cosign_no_fork", needs, |peers| {
             refuse_forked_log(WitnessFixture::start(peers));
         }),
-        peers.trial("witnesses_that_are_down_are_missed", needs, |peers| {
+        peers.trial("the_log_leaves_out_unreachable_witnesses", needs, |peers| {
             survive_witness_outage(WitnessFixture::start(peers));
         }),
     ]
@@ -231,7 +231,7 @@ fn cosigners(bundle: &Value) -> Vec<String> {
 
 /// quorate and aics-tlog agree for each policy and each change of the cosignatures. They only differ for a duplicate
 /// line.
-fn cosigned_is_taken(fixture: &WitnessFixture, tlog: &Path) {
+fn compare_cosignature_checks(fixture: &WitnessFixture, tlog: &Path) {
     let pushed = fixture.project.push_and_assemble("app");
     let bundle = fixture.attest(&pushed, &["--no-attach"]);
     assert_eq!(cosigners(&bundle), ["one.test", "two.test"]);

@@ -36,15 +36,15 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("publish::an_image_releases_itself", [Peer::Bash, Peer::Crane], |[_, crane]| {
             release_own_image(crane);
         }),
-        peers.trial("publish::the_release_before_promotes", [Peer::Bash], |_| build_previous_release()),
-        peers.trial("publish::the_image_follows_from_the_program", [Peer::Bash], |_| {
+        peers.trial("publish::the_previous_release_promotes", [Peer::Bash], |_| build_previous_release()),
+        peers.trial("publish::the_image_is_reproducible", [Peer::Bash], |_| {
             check_deterministic_images();
         }),
         peers.trial("publish::a_program_that_could_not_start_gets_no_image", [Peer::Bash], |_| {
             check_startable_programs();
         }),
         peers.trial("publish::archives_are_where_binstall_looks", [Peer::Bash], |_| check_binstall_names()),
-        peers.trial("publish::packages_follow_from_the_archives", [Peer::Bash], |_| same_packages()),
+        peers.trial("publish::the_packages_are_reproducible", [Peer::Bash], |_| same_packages()),
         peers.trial("publish::jobs_download_the_pinned_program", [Peer::Bash], |_| download_program()),
         peers.trial("publish::a_repeated_job_stages_the_remaining_npm_packages", [Peer::Bash], |_| {
             stage_on_npm();

@@ -24,7 +24,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let mut trials = Vec::new();
     for (registry, start) in REGISTRIES {
         for client in ASSEMBLERS {
-            let name = format!("index_equals_that_of::{}_on_{}", client.name(), registry.name());
+            let name = format!("the_index_is_the_same_with::{}_on_{}", client.name(), registry.name());
             trials.push(peers.trial(&name, [registry, client], move |[registry, program]| {
                 same_index(&start(registry), client, program);
             }));

@@ -32,7 +32,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     }
     for (from, start_from) in REGISTRIES {
         for (to, start_to) in REGISTRIES {
-            let name = format!("a_release_comes_over_from::{}_to_{}", from.name(), to.name());
+            let name = format!("a_release_is_copied_from::{}_to_{}", from.name(), to.name());
             trials.push(peers.trial(&name, [from, to], move |[from, to]| {
                 copy_between_registries(&start_from(from), &start_to(to));
             }));

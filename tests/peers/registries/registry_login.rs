@@ -34,19 +34,19 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("strangers_are_refused_by_gitea", [Peer::Gitea, Peer::Skopeo], |[program, skopeo]| {
             strangers_are_refused(&Publisher::start(&RealRegistry::start_gitea(program), skopeo));
         }),
-        peers.trial("only_a_trusted_certificate_is_believed", needs, |[program, skopeo]| {
+        peers.trial("only_a_trusted_certificate_is_accepted", needs, |[program, skopeo]| {
             let registry = RealRegistry::start_distribution(program, &RegistryAccess::TlsPassword);
-            only_a_trusted_certificate_is_believed(&Publisher::start(&registry, skopeo));
+            only_a_trusted_certificate_is_accepted(&Publisher::start(&registry, skopeo));
         }),
-        peers.trial("loopback_is_asked_over_tls_where_that_is_wished", needs, |[program, skopeo]| {
+        peers.trial("the_tls_option_applies_to_loopback", needs, |[program, skopeo]| {
             let registry = RealRegistry::start_distribution(program, &RegistryAccess::Tls);
             loopback_over_tls(&Publisher::start(&registry, skopeo));
         }),
-        peers.trial("a_token_may_run_out_unannounced", needs, |[program, skopeo]| {
-            a_token_may_run_out(program, skopeo, 300);
+        peers.trial("a_token_that_expires_early_is_renewed", needs, |[program, skopeo]| {
+            renew_expired_token(program, skopeo, 300);
         }),
-        peers.trial("a_token_may_run_out_as_announced", needs, |[program, skopeo]| {
-            a_token_may_run_out(program, skopeo, 1);
+        peers.trial("a_token_that_expires_on_time_is_renewed", needs, |[program, skopeo]| {
+            renew_expired_token(program, skopeo, 1);
         }),
     ]
 }
@@ -113,7 +113,7 @@ fn strangers_are_refused(publisher: &Publisher) {
     assert_ne!(publisher.tags(), before);
 }
 
-fn only_a_trusted_certificate_is_believed(publisher: &Publisher) {
+fn only_a_trusted_certificate_is_accepted(publisher: &Publisher) {
     let before = publisher.tags();
     let another = publisher.project.path("another.crt");
     fs::write(&another, TlsAuthority::generate(publisher.registry.host()).root_pem()).unwrap();
@@ -143,7 +143,7 @@ fn loopback_over_tls(publisher: &Publisher) {
 }
 
 /// The log takes longer than a token lasts, so `attest` needs a new token to attach the bundle.
-fn a_token_may_run_out(registry: &Path, skopeo: &Path, claimed_seconds: u64) {
+fn renew_expired_token(registry: &Path, skopeo: &Path, claimed_seconds: u64) {
     let service = start_token_service();
     let registry = RealRegistry::start_distribution(registry, &RegistryAccess::Token(&service));
     let publisher = Publisher::start(&registry, skopeo);

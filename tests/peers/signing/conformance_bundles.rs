@@ -76,18 +76,22 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("older_bundles_of_the_conformance_suite_as_0_3", [Peer::ConformanceCases], |[suite]| {
             assert_cases(&AS_0_3, |name| judge_case(suite, name, to_version_0_3));
         }),
-        peers.trial("another_trust_proves_no_conformance_case", [Peer::ConformanceCases], |[suite]| {
-            let case = |name: &str| fs::read(suite.join(name).join("bundle.sigstore.json")).unwrap();
-            let staging = load_trust(suite, "rekor2-dsse-happy-path");
-            let public_good = load_trust(suite, "happy-path-intoto-in-dsse-v3");
-            for (name, trust, reason) in [
-                ("happy-path-intoto-in-dsse-v3", &staging, Reason::LogUnknown),
-                ("rekor2-dsse-happy-path", &public_good, Reason::LogUnknown),
-            ] {
-                let found = prove_bundle(&case(name), trust, &suite_signer()).map(|_| ());
-                assert_eq!(found.map_err(|(reason, _)| reason), Err(reason), "{name}");
-            }
-        }),
+        peers.trial(
+            "no_conformance_case_passes_with_another_trusted_root",
+            [Peer::ConformanceCases],
+            |[suite]| {
+                let case = |name: &str| fs::read(suite.join(name).join("bundle.sigstore.json")).unwrap();
+                let staging = load_trust(suite, "rekor2-dsse-happy-path");
+                let public_good = load_trust(suite, "happy-path-intoto-in-dsse-v3");
+                for (name, trust, reason) in [
+                    ("happy-path-intoto-in-dsse-v3", &staging, Reason::LogUnknown),
+                    ("rekor2-dsse-happy-path", &public_good, Reason::LogUnknown),
+                ] {
+                    let found = prove_bundle(&case(name), trust, &suite_signer()).map(|_| ());
+                    assert_eq!(found.map_err(|(reason, _)| reason), Err(reason), "{name}");
+                }
+            },
+        ),
     ]
 }
 

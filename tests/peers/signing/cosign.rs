@@ -43,14 +43,18 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         let needs = [registry, rekor, tsa, cosign];
         let on = registry.name();
         trials.push(peers.trial(
-            &format!("attestations_hold_for::cosign_on_{on}"),
+            &format!("attestations_are_accepted_by::cosign_on_{on}"),
             needs,
             move |[registry, rekor, tsa, cosign]| {
-                attestations_hold(&start(registry), &SigstoreServices::start(rekor, tsa, cosign), cosign);
+                verify_attestations_with_cosign(
+                    &start(registry),
+                    &SigstoreServices::start(rekor, tsa, cosign),
+                    cosign,
+                );
             },
         ));
         trials.push(peers.trial(
-            &format!("attestations_are_votes_of::cosign_on_{on}"),
+            &format!("votes_can_be_signed_by::cosign_on_{on}"),
             needs,
             move |[registry, rekor, tsa, cosign]| {
                 attestations_are_votes(
@@ -61,15 +65,19 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             },
         ));
         trials.push(peers.trial(
-            &format!("a_record_of_a_promotion_holds_for::cosign_on_{on}"),
+            &format!("a_promotion_record_is_accepted_by::cosign_on_{on}"),
             needs,
             move |[registry, rekor, tsa, cosign]| {
-                record_holds(&start(registry), &SigstoreServices::start(rekor, tsa, cosign), cosign);
+                verify_record_with_cosign(
+                    &start(registry),
+                    &SigstoreServices::start(rekor, tsa, cosign),
+                    cosign,
+                );
             },
         ));
     }
     trials.push(peers.trial(
-        "what_cosign_refuses_is_refused",
+        "bundles_that_cosign_refuses_are_refused",
         [Peer::Olareg, rekor, tsa, cosign],
         |[registry, rekor, tsa, cosign]| {
             let registry = RealRegistry::start_olareg(registry);
@@ -78,7 +86,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     ));
     for (registry, start) in REGISTRIES {
         trials.push(peers.trial(
-            &format!("a_log_that_is_not_trusted_is_refused_as_by::cosign_on_{}", registry.name()),
+            &format!("an_untrusted_log_is_also_refused_by::cosign_on_{}", registry.name()),
             [registry, rekor, tsa, cosign],
             move |[registry, rekor, tsa, cosign]| {
                 logs_are_judged(&start(registry), &SigstoreServices::start(rekor, tsa, cosign), cosign);
@@ -117,7 +125,7 @@ pub(crate) fn assert_cosign_result(output: &Output, expected: Result<(), &str>, 
 }
 
 /// cosign accepts the votes of three builders for two platforms, but only with the right key, type and trusted root.
-fn attestations_hold(registry: &RealRegistry, services: &SigstoreServices, cosign: &Path) {
+fn verify_attestations_with_cosign(registry: &RealRegistry, services: &SigstoreServices, cosign: &Path) {
     let project = services.project(registry);
     let builds = push_builds(&project, registry);
     assemble(&project, &project.candidate());
@@ -208,7 +216,7 @@ fn attestations_are_votes(registry: &RealRegistry, services: &SigstoreServices, 
 }
 
 /// cosign accepts the record of a promotion only for the index, with the key and the type of the record.
-fn record_holds(registry: &RealRegistry, services: &SigstoreServices, cosign: &Path) {
+fn verify_record_with_cosign(registry: &RealRegistry, services: &SigstoreServices, cosign: &Path) {
     let project = services.project(registry);
     let builds = push_builds(&project, registry);
     let candidate = project.candidate();

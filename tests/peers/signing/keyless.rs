@@ -28,7 +28,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let mut trials = Vec::new();
     for version in [1, 2] {
         trials.push(peers.trial(
-            &format!("keyless_bundles_hold_for::sigstore_js_from_rekor_v{version}"),
+            &format!("keyless_bundles_are_accepted_by::sigstore_js_from_rekor_v{version}"),
             [Peer::Node, Peer::NodeSigstore],
             move |[node, modules]| {
                 check_with_verifier(version, |root, san, issuer, bundles| {
@@ -40,7 +40,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             },
         ));
         trials.push(peers.trial(
-            &format!("keyless_bundles_hold_for::sigstore_python_from_rekor_v{version}"),
+            &format!("keyless_bundles_are_accepted_by::sigstore_python_from_rekor_v{version}"),
             [Peer::PythonSigstore],
             move |[python]| {
                 check_with_verifier(version, |root, san, issuer, bundles| {

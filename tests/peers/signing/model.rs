@@ -15,7 +15,7 @@ const CASES: usize = 8_000;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
-        peers.trial("a_second_model_of_the_decision_holds_to_the_docs", [Peer::Python], |[python]| {
+        peers.trial("the_second_model_matches_the_manual", [Peer::Python], |[python]| {
             let judged = clean_command(python).arg("-B").arg(script("test_decide.py")).output().unwrap();
             assert!(judged.status.success(), "{}", output_text(&judged));
         }),

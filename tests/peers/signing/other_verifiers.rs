@@ -19,7 +19,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let of = |rekor: u8| {
         [
             peers.trial(
-                &format!("bundles_hold_for_sigstore_js_from_rekor_v{rekor}"),
+                &format!("sigstore_js_accepts_bundles_from_rekor_v{rekor}"),
                 [Peer::Node, Peer::NodeSigstore],
                 move |[node, modules]| {
                     let verifier = |root: &Path, key: &Path, bundles: &[PathBuf]| {
@@ -36,7 +36,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             ),
             // The verifier of sigstore-python requires a certificate, so the script calls its single checks.
             peers.trial(
-                &format!("parts_of_bundles_hold_for_sigstore_python_from_rekor_v{rekor}"),
+                &format!("sigstore_python_accepts_parts_of_bundles_from_rekor_v{rekor}"),
                 [Peer::PythonSigstore],
                 move |[python]| {
                     let verifier = |root: &Path, key: &Path, bundles: &[PathBuf]| {
@@ -52,7 +52,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     };
     let mut trials: Vec<_> = [1, 2].into_iter().flat_map(of).collect();
     trials.push(peers.trial(
-        "sigstore_python_takes_no_bundle_with_a_key",
+        "sigstore_python_refuses_bundles_with_a_key",
         [Peer::PythonSigstore],
         |[python]| takes_no_key(python),
     ));

@@ -171,7 +171,7 @@ impl<'a> ImageList<'a> {
             if let Some((event_reason, explanation)) = refusal
                 && mode != NamespaceMode::Unchecked
             {
-                self.add_event(object, image_use, (mode, event_reason), &explanation);
+                self.add_event(object, image_use, mode, event_reason, &explanation);
             }
         }
     }
@@ -206,7 +206,8 @@ impl<'a> ImageList<'a> {
         &mut self,
         object: &ListedObject,
         image_use: &ImageUse,
-        (mode, reason): (NamespaceMode, EventReason),
+        mode: NamespaceMode,
+        reason: EventReason,
         explanation: &str,
     ) {
         let is_first =

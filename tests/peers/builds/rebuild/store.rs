@@ -20,7 +20,7 @@ const WARNING: &str = "warning: flakes are built in the Nix store of the machine
 pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
     let tests: [(&str, fn()); 16] = [
         ("the_store_is_kept_until_a_retry", kept_store),
-        ("nothing_of_a_cache_is_used_once_it_is_not_allowed", withdrawn_cache),
+        ("paths_from_a_removed_cache_are_not_reused", withdrawn_cache),
         ("a_cache_needs_its_allowed_key", cache_without_key),
         ("an_image_in_an_allowed_cache_is_still_built", cached_image),
         ("a_build_cannot_change_the_inputs_of_later_releases", changed_input),

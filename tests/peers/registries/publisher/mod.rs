@@ -39,7 +39,7 @@ const SCENARIOS: [Scenario; 16] = [
     ("only_the_commit_of_the_git_tag_is_published", VERSION_RULES, replace_commit),
     ("a_withdrawn_version_is_skipped", VERSION_RULES, withdraw_before_publication),
     ("a_failed_read_is_no_absent_tag", VERSION_RULES, fail_reads),
-    ("each_run_shows_what_it_found", VERSION_RULES, count_versions),
+    ("each_run_counts_its_versions", VERSION_RULES, count_versions),
     ("an_interrupted_run_is_completed_or_reported", VERSION_RULES, interrupt_runs),
     ("a_backport_undoes_no_rollback", VERSION_RULES, release_backport_after_rollback),
     ("image_tags_with_a_v", RULES_WITH_V, publish_tags_with_v),
