@@ -11,14 +11,13 @@ use quorate_image::place::normalize_image_name;
 use quorate_judge::shared_checks::RunLogCache;
 use quorate_report::verdict::{VerifiedImage, to_refusal_error};
 use quorate_system::files;
-use quorate_system::files::BundleFiles;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Reference, Repository};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 
-use crate::ops::verify::{ImageCheck, VerifyRequest, VerifySource, check_images, verify_image};
+use crate::ops::verify::{CheckRequest, check_images, verify_image};
 
 /// The time limit for one image.
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(60);
@@ -77,24 +76,18 @@ impl Verifier {
     /// If the image is not approved. The [kind](Error::kind) of the error is [`No`](crate::error::ErrorKind::No) for a
     /// refusal, and [`Undecided`](crate::error::ErrorKind::Undecided) if a registry or a release log could not be read.
     pub async fn verify(&self, image: &str) -> Result<Reference, Error> {
-        let ImageName { reference, pinned_tag } = normalize_image_name(image).parse().map_err(|error| {
+        let name: ImageName = normalize_image_name(image).parse().map_err(|error| {
             Error::invalid_request(format!("{image:?} is not the name of an image")).caused_by(error)
         })?;
-        let request = VerifyRequest {
-            image: reference,
-            source: VerifySource::Registry,
-            evidence_from: self.vote_repositories.clone(),
-            bundles: BundleFiles::default(),
-            platforms: [].into(),
-            raised: None,
-            commit: None,
-            explain: false,
+        let request = CheckRequest {
+            further_vote_repositories: self.vote_repositories.clone(),
+            ..CheckRequest::new(name)
         };
 
         // A verifier can live for longer than a login, or than the features of a registry.
         let registry = self.registry.for_new_run().with_deadline(IMAGE_TIMEOUT);
         let logs = RunLogCache::default();
-        let check = verify_image(&registry, &self.policy, &self.trusts, &request, pinned_tag.as_ref(), &logs);
+        let check = verify_image(&registry, &self.policy, &self.trusts, &request, &logs);
         let VerifiedImage { verdict, release, .. } = Box::pin(check).await?;
 
         match release {
@@ -136,7 +129,7 @@ impl Verifier {
     /// The full result for each image, within the time limit of the client.
     pub(crate) async fn check_images(
         &self,
-        checks: Vec<Result<ImageCheck, Error>>,
+        checks: Vec<Result<CheckRequest, Error>>,
     ) -> Vec<Result<VerifiedImage, Error>> {
         check_images(&self.registry, &self.policy, &self.trusts, checks, Duration::MAX).await
     }

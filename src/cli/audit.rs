@@ -22,7 +22,8 @@ use quorate_system::files::manifests;
 use quorate_system::files::manifests::KubernetesManifestFile;
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
-use quorate_types::oci::{Reference, Repository};
+use quorate_types::oci::Repository;
+use quorate_types::oci::image_name::ImageName;
 use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 use quorate_types::text::decode_byte_order_mark;
@@ -36,8 +37,8 @@ use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
 use crate::ops::audit::cluster_pods::ClusterPods;
-use crate::ops::audit::{AuditRules, audit_workloads};
-use crate::ops::verify::{VerifyRequest, VerifySource};
+use crate::ops::audit::{AuditRules, check_workloads};
+use crate::ops::verify::CheckRequest;
 
 /// Check the images of a cluster or of manifests
 ///
@@ -313,25 +314,21 @@ impl AuditArgs {
         }
 
         let trusts = self.approval.rules.trust.load_policy_trusts(policy, &registry, session).await?;
-        let build_request = |image: &Reference| {
-            Ok(VerifyRequest {
-                image: image.clone(),
-                source: VerifySource::Registry,
-                evidence_from: evidence_from.clone(),
-                bundles: files::BundleFiles::default(),
-                platforms: BTreeSet::new(),
-                raised: self.approval.resolve_raised_quorum(
+        let build_request = |image: &ImageName| {
+            Ok(CheckRequest {
+                further_vote_repositories: evidence_from.clone(),
+                raised_quorum: self.approval.resolve_raised_quorum(
                     policy,
-                    &image.repository,
+                    &image.reference.repository,
                     &VerdictPurpose::Verify,
                 )?,
-                commit: self.approval.expect_commit.0.clone(),
-                explain: false,
+                expected_commit: self.approval.expect_commit.0.clone(),
+                ..CheckRequest::new(image.clone())
             })
         };
 
         let rules = AuditRules { policy, cluster, trusts: &trusts };
-        let audit = Box::pin(audit_workloads(&registry, rules, workloads, build_request)).await;
+        let audit = Box::pin(check_workloads(&registry, rules, workloads, build_request)).await;
 
         if let Some(pods) = pods
             && let Some(namespace) = &self.pods.vote_store

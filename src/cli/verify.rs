@@ -27,7 +27,7 @@ use super::value_parsers::{
     PATH_SEPARATORS, PlatformArg, SeparatedList, flatten_lists, list_parser, parse_image_name, parse_path,
 };
 use crate::ops::parent_index::{find_parent_indexes, is_refused_as_platform_image};
-use crate::ops::verify::{ImageCheck, VerifyRequest, VerifySource};
+use crate::ops::verify::{CheckRequest, VerifySource};
 
 /// Time limit for the search for the index that contains an image of one platform.
 const PARENT_SEARCH_TIMEOUT: Duration = Duration::from_secs(10);
@@ -192,22 +192,21 @@ impl VerifyArgs {
         source: &VerifySource,
         evidence_from: &[Repository],
         bundles: &BundleFiles,
-    ) -> Result<ImageCheck, Error> {
-        let request = VerifyRequest {
-            image: image.reference.clone(),
+    ) -> Result<CheckRequest, Error> {
+        Ok(CheckRequest {
+            image: image.clone(),
             source: source.clone(),
-            evidence_from: evidence_from.to_vec(),
-            bundles: bundles.clone(),
-            platforms: flatten_lists(&self.platform).into_iter().map(|platform| platform.0).collect(),
-            raised: self.approval.resolve_raised_quorum(
+            further_vote_repositories: evidence_from.to_vec(),
+            further_vote_files: bundles.clone(),
+            only_platforms: flatten_lists(&self.platform).into_iter().map(|platform| platform.0).collect(),
+            raised_quorum: self.approval.resolve_raised_quorum(
                 policy,
                 &image.reference.repository,
                 &VerdictPurpose::Verify,
             )?,
-            commit: self.approval.expect_commit.0.clone(),
-            explain: self.explain_dissent,
-        };
-        Ok(ImageCheck { request, pinned_tag: image.pinned_tag.clone() })
+            expected_commit: self.approval.expect_commit.0.clone(),
+            explain_dissent: self.explain_dissent,
+        })
     }
 }
 

@@ -1,6 +1,7 @@
 //! The released paths and signatures of `ops`.
 
 pub(crate) mod promote;
+pub(crate) mod verify;
 
 pub(crate) mod root {
     pub use crate::compat::webhook::admit;
@@ -41,6 +42,35 @@ pub(crate) mod attest {
     }
 }
 
+pub(crate) mod audit {
+    use quorate_clients::registry::Registry;
+    use quorate_cluster::Workload;
+    use quorate_report::audit::AuditResult;
+    use quorate_types::error::Error;
+    use quorate_types::oci::Reference;
+    use quorate_types::oci::image_name::ImageName;
+
+    use super::verify::VerifyRequest;
+    use crate::ops::audit::{AuditRules, check_workloads};
+    use crate::ops::verify::CheckRequest;
+
+    /// Checks each distinct image of the workloads. Only contacts repositories that the policy names. `build_request`
+    /// creates the verification request for an image.
+    pub async fn audit_workloads(
+        registry: &Registry,
+        rules: AuditRules<'_>,
+        workloads: Vec<Workload>,
+        build_request: impl Fn(&Reference) -> Result<VerifyRequest, Error>,
+    ) -> AuditResult {
+        let build_check = move |image: &ImageName| {
+            let mut check = CheckRequest::from(&build_request(&image.reference)?);
+            check.image.pinned_tag.clone_from(&image.pinned_tag);
+            Ok(check)
+        };
+        check_workloads(registry, rules, workloads, build_check).await
+    }
+}
+
 pub(crate) mod pack {
     use quorate_clients::registry::Registry;
     use quorate_report::pack::PackReport;
@@ -63,43 +93,5 @@ pub(crate) mod pack {
         keep: impl FnOnce(&[u8]) -> Result<(), Error>,
     ) -> Result<PackReport, Error> {
         pack_image(registry, policy, trusts, request, None, keep, |_| {}).await
-    }
-}
-
-pub(crate) mod verify {
-    use quorate_clients::registry::Registry;
-    use quorate_judge::shared_checks::RunLogCache;
-    use quorate_report::verdict::VerifiedImage;
-    use quorate_types::error::Error;
-    use quorate_verify::attestation::NamedTrusts;
-    use quorate_verify::policy::Policy;
-
-    use crate::ops::verify::{ImageCheck, VerifyRequest, check_images, verify_image};
-
-    /// Judges an image.
-    ///
-    /// # Errors
-    /// If nothing could be decided. A refusal is a verdict, not an error.
-    pub async fn run(
-        registry: &Registry,
-        policy: &Policy,
-        trusts: &NamedTrusts,
-        request: &VerifyRequest,
-    ) -> Result<VerifiedImage, Error> {
-        verify_image(registry, policy, trusts, request, None, &RunLogCache::default()).await
-    }
-
-    /// Judges several images, each for no longer than `image_timeout`. The results are in the order of the requests,
-    /// and a failed request returns its own error.
-    pub async fn verify_images(
-        registry: &Registry,
-        policy: &Policy,
-        trusts: &NamedTrusts,
-        requests: Vec<Result<VerifyRequest, Error>>,
-        image_timeout: std::time::Duration,
-    ) -> Vec<Result<VerifiedImage, Error>> {
-        let checks =
-            requests.into_iter().map(|request| Ok(ImageCheck { request: request?, pinned_tag: None }));
-        check_images(registry, policy, trusts, checks.collect(), image_timeout).await
     }
 }

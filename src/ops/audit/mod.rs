@@ -22,9 +22,9 @@ use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 
 use super::parent_index::{find_parent_indexes, is_refused_as_platform_image};
-use super::verify::{self, ImageCheck, check_images};
+use super::verify::{CheckRequest, check_images};
 #[doc(hidden)]
-pub use crate::compat::renamed::ops::audit::*;
+pub use crate::compat::{ops::audit::*, renamed::ops::audit::*};
 use quorate_judge::answer::{answer_from_error, describe_verdict};
 
 /// The time limit for one image. A rate limit can require a pause of a minute, and a release log only gets half of this time.
@@ -74,11 +74,11 @@ impl AuditedImageKey {
 
 /// Checks each distinct image of the workloads. Only contacts repositories that the policy names. `build_request`
 /// creates the verification request for an image.
-pub async fn audit_workloads(
+pub(crate) async fn check_workloads(
     registry: &Registry,
     rules: AuditRules<'_>,
     workloads: Vec<Workload>,
-    build_request: impl Fn(&Reference) -> Result<verify::VerifyRequest, Error>,
+    build_request: impl Fn(&ImageName) -> Result<CheckRequest, Error>,
 ) -> AuditResult {
     let checks: BTreeSet<AuditedImageKey> =
         workloads.iter().flat_map(|one| &one.uses).map(AuditedImageKey::from_use).collect();
@@ -154,16 +154,11 @@ struct ImageAuditor<'a, F> {
     parents: BTreeMap<Reference, Vec<ImageName>>,
 }
 
-impl<F: Fn(&Reference) -> Result<verify::VerifyRequest, Error>> ImageAuditor<'_, F> {
+impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
     /// Judges the images that were not judged before.
     async fn judge_all(&mut self, mut images: BTreeSet<ImageName>) {
         images.retain(|image| !self.results.contains_key(image));
-        let requests = images.iter().map(|image| {
-            Ok(ImageCheck {
-                request: (self.build_request)(&image.reference)?,
-                pinned_tag: image.pinned_tag.clone(),
-            })
-        });
+        let requests = images.iter().map(&self.build_request);
 
         let AuditRules { policy, trusts, .. } = self.rules;
         let answers = check_images(self.registry, policy, trusts, requests.collect(), IMAGE_TIMEOUT).await;

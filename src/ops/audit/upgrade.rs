@@ -24,15 +24,15 @@ use quorate_cluster::{
 };
 use quorate_report::webhook::{AffectedImage, UpgradeFindings};
 use quorate_system::clock;
-use quorate_system::files::BundleFiles;
 use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 use tokio::time::{Instant, timeout_at};
 
-use super::{AuditRules, audit_workloads};
-use crate::ops::verify::{VerifyRequest, VerifySource};
+use super::{AuditRules, check_workloads};
+use crate::ops::verify::{CheckRequest, VerifySource};
 
 /// The settings that decide which images a webhook admits.
 pub(crate) struct ComparedSettings {
@@ -203,16 +203,11 @@ impl SettingsJudge<'_> {
     /// The answer for each image, in their order, and whether all were judged within the time limit.
     async fn judge(&self, images: &[&RunningImage], source: &VerifySource) -> (Vec<AffectedImage>, bool) {
         let ComparedSettings { policy, cluster, evidence_from, .. } = self.settings;
-        let build_request = |image: &Reference| {
-            Ok(VerifyRequest {
-                image: image.clone(),
+        let build_request = |image: &ImageName| {
+            Ok(CheckRequest {
                 source: source.clone(),
-                evidence_from: evidence_from.clone(),
-                bundles: BundleFiles::default(),
-                platforms: BTreeSet::new(),
-                raised: None,
-                commit: None,
-                explain: false,
+                further_vote_repositories: evidence_from.clone(),
+                ..CheckRequest::new(image.clone())
             })
         };
 
@@ -220,7 +215,7 @@ impl SettingsJudge<'_> {
         let rules = AuditRules { policy, cluster: cluster.as_ref(), trusts: self.trusts };
         let uses = images.iter().map(|image| image.image_use.clone()).collect();
         let workloads = vec![Workload { uses, ..Workload::default() }];
-        let audit = Box::pin(audit_workloads(&registry, rules, workloads, build_request)).await;
+        let audit = Box::pin(check_workloads(&registry, rules, workloads, build_request)).await;
 
         let answers = audit.image_uses().zip(images).map(|((image_use, audited), image)| AffectedImage {
             image: image_use.written.clone(),

@@ -18,7 +18,7 @@ use quorate_system::files::BundleFiles;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::pack::{ImageParts, PackError};
-use quorate_types::oci::{Digest, Platform, Reference, Repository, Tag, TagOrDigest};
+use quorate_types::oci::{Digest, Platform, Reference, Repository, TagOrDigest};
 use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{CommitHash, NamedTrusts};
@@ -37,31 +37,34 @@ use quorate_judge::log_check::{RegistryLogSource, check_release_logs};
 use quorate_judge::requirements::{build_requirements, refuse_quorum_below_policy};
 use quorate_judge::shared_checks::RunLogCache;
 
-/// An image to verify.
-#[derive(Debug)]
-pub struct VerifyRequest {
-    /// The image. A tag is resolved once.
-    pub image: Reference,
-    /// Where the image and its votes are read.
-    pub source: VerifySource,
-    /// Further repositories with votes, used only if the source is the registry.
-    pub evidence_from: Vec<Repository>,
-    /// Bundles from files, judged in addition to those of the source.
-    pub bundles: BundleFiles,
-    /// The only platforms that need the quorum. If empty, all platforms need it.
-    pub platforms: BTreeSet<Platform>,
-    /// Stricter requirements than those of the policy.
-    pub raised: Option<RequiredQuorum>,
-    /// The commit that the image must be built from.
-    pub commit: Option<CommitHash>,
-    /// Whether to compare the images of disagreeing builders.
-    pub explain: bool,
+/// The check of one image, by `verify`, `audit` or the library.
+pub(crate) struct CheckRequest {
+    pub(crate) image: ImageName,
+    pub(crate) source: VerifySource,
+    /// Only read if the source is the registry.
+    pub(crate) further_vote_repositories: Vec<Repository>,
+    pub(crate) further_vote_files: BundleFiles,
+    /// If empty, all platforms need the quorum.
+    pub(crate) only_platforms: BTreeSet<Platform>,
+    pub(crate) raised_quorum: Option<RequiredQuorum>,
+    pub(crate) expected_commit: Option<CommitHash>,
+    pub(crate) explain_dissent: bool,
 }
 
-/// A request, with the tag of an image that is named `IMAGE:TAG@DIGEST`.
-pub(crate) struct ImageCheck {
-    pub(crate) request: VerifyRequest,
-    pub(crate) pinned_tag: Option<Tag>,
+impl CheckRequest {
+    /// Checks an image in its registry, with no requirements but those of the policy.
+    pub(crate) fn new(image: ImageName) -> Self {
+        Self {
+            image,
+            source: VerifySource::Registry,
+            further_vote_repositories: Vec::new(),
+            further_vote_files: BundleFiles::default(),
+            only_platforms: BTreeSet::new(),
+            raised_quorum: None,
+            expected_commit: None,
+            explain_dissent: false,
+        }
+    }
 }
 
 /// Where an image and its votes are read.
@@ -83,7 +86,7 @@ const MAX_CONCURRENT_IMAGES: usize = 8;
 enum SharedMemoryAttempt {
     Done(Result<VerifiedImage, Error>),
     /// The image needs more than its share of the memory, so it is judged again on its own.
-    OverMemoryShare(ImageCheck),
+    OverMemoryShare(CheckRequest),
 }
 
 /// Judges several images, each for no longer than `image_timeout`. The results are in the order of the requests,
@@ -92,7 +95,7 @@ pub(crate) async fn check_images(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    checks: Vec<Result<ImageCheck, Error>>,
+    checks: Vec<Result<CheckRequest, Error>>,
     image_timeout: Duration,
 ) -> Vec<Result<VerifiedImage, Error>> {
     let concurrent = MAX_CONCURRENT_IMAGES.min(checks.len());
@@ -108,8 +111,7 @@ pub(crate) async fn check_images(
         };
 
         let client = client_with_share(concurrent);
-        let result =
-            verify_image(&client, policy, trusts, &check.request, check.pinned_tag.as_ref(), &logs).await;
+        let result = verify_image(&client, policy, trusts, &check, &logs).await;
         if client.is_over_memory_limit() && concurrent > 1 {
             SharedMemoryAttempt::OverMemoryShare(check)
         } else {
@@ -124,15 +126,7 @@ pub(crate) async fn check_images(
             SharedMemoryAttempt::Done(result) => result,
             SharedMemoryAttempt::OverMemoryShare(check) => {
                 // Now it runs alone, with all the memory.
-                verify_image(
-                    &client_with_share(1),
-                    policy,
-                    trusts,
-                    &check.request,
-                    check.pinned_tag.as_ref(),
-                    &logs,
-                )
-                .await
+                verify_image(&client_with_share(1), policy, trusts, &check, &logs).await
             }
         });
     }
@@ -145,14 +139,13 @@ pub(crate) async fn verify_image(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    request: &VerifyRequest,
-    pinned_tag: Option<&Tag>,
+    request: &CheckRequest,
     logs: &RunLogCache,
 ) -> Result<VerifiedImage, Error> {
-    let verified = verify_once(registry, policy, trusts, request, pinned_tag, logs).await?;
+    let verified = verify_once(registry, policy, trusts, request, logs).await?;
     let is_outdated = verified.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagOutdated);
     if is_outdated
-        && resolve_current_digest(registry, &request.image.reference).await? != Some(verified.verdict.digest)
+        && registry.fetch_current_digest(&request.image.reference).await? != Some(verified.verdict.digest)
     {
         return verify_once(registry, policy, trusts, request, logs).await;
     }
@@ -163,25 +156,30 @@ async fn verify_once(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    request: &VerifyRequest,
-    pinned_tag: Option<&Tag>,
+    request: &CheckRequest,
     logs: &RunLogCache,
 ) -> Result<VerifiedImage, Error> {
     policy.check_trusts(trusts)?;
 
-    let VerifyRequest { image, platforms, .. } = request;
+    let image = &request.image.reference;
     let repository = &image.repository;
     let expected = build_requirements(
         policy,
         repository,
-        request.raised.as_ref(),
-        request.commit.clone(),
+        request.raised_quorum.as_ref(),
+        request.expected_commit.clone(),
         VerdictPurpose::Verify,
     )?;
-    let name = ImageName { reference: image.clone(), pinned_tag: pinned_tag.cloned() };
-    let expected = ReleaseExpectations { platforms: platforms.clone(), ..expected }.with_tag_of(&name);
+    let expected = ReleaseExpectations { platforms: request.only_platforms.clone(), ..expected }
+        .with_tag_of(&request.image);
 
-    let context = &JudgingContext::new(registry, policy, trusts, &request.evidence_from, VotePurpose::Check);
+    let context = &JudgingContext::new(
+        registry,
+        policy,
+        trusts,
+        &request.further_vote_repositories,
+        VotePurpose::Check,
+    );
     let log_source = RegistryLogSource { context, logs: logs.clone() };
     // If the origin replaces a mirror, the votes come from there too.
     let mut supplier = context.clone();
@@ -211,14 +209,14 @@ async fn verify_once(
             (parts, Vec::new(), vec![VerdictNoteCode::FilesAlone])
         }
     };
-    if !platforms.is_empty() {
+    if !request.only_platforms.is_empty() {
         notes.push(VerdictNoteCode::SomePlatforms);
     }
 
-    for bundle in &request.bundles.bundles {
+    for bundle in &request.further_vote_files.bundles {
         parts.add_bundle(bundle.clone());
     }
-    skipped.extend(request.bundles.skipped.iter().cloned());
+    skipped.extend(request.further_vote_files.skipped.iter().cloned());
 
     let tag = expected.tag.clone();
     let (gathered, log_check) = if matches!(request.source, VerifySource::Pack(_) | VerifySource::Layout(_)) {
@@ -252,7 +250,7 @@ async fn verify_once(
         (gathered, Box::pin(check_release_logs(&log_source, policy, tag.as_ref(), verdict)).await?)
     };
 
-    let split = if request.explain {
+    let split = if request.explain_dissent {
         let evidence = &gathered.evidence;
         let verdict = &log_check.verdict;
         Some(Box::pin(explain_disagreements(registry, repository, policy, &parts, evidence, verdict)).await)
