@@ -153,7 +153,7 @@ impl CliCommand for PromoteArgs {
         let trusts = trust_args.load_policy_trusts(&policy, &registry, session).await?;
 
         let services = self.records.load_services(trust_args, &self.signing, &registry, session).await?;
-        let record_signer = self.records.prepare_signer(services.as_ref(), &self.signing, &policy).await?;
+        let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
         let log_keys = self.records.load_log_keys(&policy, destination, session)?;
 
         let request = PromoteRequest {

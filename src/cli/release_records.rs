@@ -17,8 +17,8 @@ use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::trust::TrustArgs;
 use super::value_parsers::{SeparatedList, flatten_lists, parse_key_sources};
 use crate::ops::anchor::ReleaseLogKeys;
-use crate::ops::record::{PromotionRecordSigner, check_signer_is_not_builder};
-use crate::ops::sign::SigningSetup;
+use crate::ops::record::{RecordSigner, check_signer_is_not_builder};
+use crate::ops::sign::{SigningContext, SigningMethod};
 
 #[derive(Args)]
 pub(super) struct ReleaseRecordArgs {
@@ -54,8 +54,9 @@ pub(super) struct ReleaseRecordArgs {
     release_log_key: Vec<SeparatedList<KeySource>>,
 }
 
-/// The Sigstore services that sign a record.
+/// The key or identity and the Sigstore services that sign a record.
 pub(super) struct RecordServices {
+    method: SigningMethod,
     trust: SigstoreTrust,
     addresses: SigningServices,
     client: ServiceClient,
@@ -79,7 +80,11 @@ impl ReleaseRecordArgs {
         let (trust, addresses) =
             trust.load_trust_and_services(signing, TransparencyLevel::default(), registry, session).await?;
         let token_warning = signing.token_exposure_warning(self.key.as_ref(), &addresses);
+        let key =
+            signing.load_key(self.key.as_ref(), "QUORATE_PROMOTE_KEY", &self.key_passphrase_env).await?;
+        let method = signing.select_signing_method(key, &addresses)?;
         Ok(Some(RecordServices {
+            method,
             trust,
             addresses,
             client: ServiceClient::with_client(registry.http()),
@@ -88,22 +93,18 @@ impl ReleaseRecordArgs {
     }
 
     /// The signer of the record. A builder's key is refused before the first request.
-    pub(super) async fn prepare_signer<'a>(
+    pub(super) fn prepare_signer<'a>(
         &self,
         services: Option<&'a RecordServices>,
-        signing: &SigningArgs,
         policy: &Policy,
-    ) -> Result<Option<PromotionRecordSigner<'a>>, Error> {
-        let Some(RecordServices { trust, addresses, client, .. }) = services else { return Ok(None) };
-        let key =
-            signing.load_key(self.key.as_ref(), "QUORATE_PROMOTE_KEY", &self.key_passphrase_env).await?;
-        let hand = signing.select_signing_method(key, addresses)?;
+    ) -> Result<Option<RecordSigner<'a>>, Error> {
+        let Some(RecordServices { method, trust, addresses, client, .. }) = services else { return Ok(None) };
 
-        if let Some(key) = hand.public_key() {
+        if let Some(key) = method.public_key() {
             check_signer_is_not_builder(policy, &key.clone().into())?;
         }
-        let signing = SigningSetup { hand, services: addresses, service: client, trust };
-        Ok(Some(PromotionRecordSigner { signing, verifier: self.verifier_id.clone() }))
+        let signing = SigningContext { method, services: addresses, client, trust };
+        Ok(Some(RecordSigner { signing, verifier: self.verifier_id.clone() }))
     }
 
     /// The keys for the release logs of `repository`, if any are given.

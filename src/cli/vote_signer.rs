@@ -13,7 +13,7 @@ use quorate_verify::policy::{Policy, TransparencyLevel};
 use super::session::CommandSession;
 use super::signing::SigningArgs;
 use super::trust::TrustArgs;
-use crate::ops::sign::SigningMethod;
+use crate::ops::sign::{SigningContext, SigningMethod};
 
 /// The options that select a signer.
 pub(super) struct VoteSignerOptions<'a> {
@@ -67,6 +67,10 @@ impl VoteSignerOptions<'_> {
 }
 
 impl VoteSigner {
+    pub(super) fn to_signing_context<'a>(&'a self, client: &'a ServiceClient) -> SigningContext<'a> {
+        SigningContext { method: &self.method, services: &self.services, client, trust: &self.trust }
+    }
+
     /// Why the policy will not count the votes, if `--transparency` is too weak for it.
     pub(super) fn describe_missing_proof(&self) -> Option<String> {
         let (chosen, required) = self.chosen.zip(self.required)?;

@@ -1,5 +1,6 @@
 //! The released paths and signatures of `ops`.
 
+pub(crate) mod attest;
 pub(crate) mod promote;
 pub(crate) mod verify;
 
@@ -7,39 +8,6 @@ pub(crate) mod root {
     pub use crate::compat::webhook::admit;
     #[cfg(feature = "anchor-evm")]
     pub use crate::ops::contract_votes as counted;
-}
-
-pub(crate) mod attest {
-    use quorate_clients::registry::Registry;
-    use quorate_report::attest::AttestOutcome;
-    use quorate_types::error::Error;
-    use quorate_verify::attestation::NamedTrusts;
-    use quorate_verify::policy::Policy;
-
-    pub use self::attest_builds as run;
-    use crate::ops::attest::{AttestRequest, attest_under_policy};
-    use crate::ops::sign::SigningSetup;
-
-    /// Attests the builds, if all of them match the pushed image. `warn` gets warnings before votes are attached.
-    ///
-    /// # Errors
-    /// If the request is wrong, or if the image, a signing service or the registry fails.
-    pub async fn attest_builds(
-        registry: &Registry,
-        signing: &SigningSetup<'_>,
-        request: &AttestRequest,
-        warn: impl Fn(&str),
-    ) -> Result<Vec<AttestOutcome>, Error> {
-        attest_under_policy(
-            registry,
-            signing,
-            request,
-            None,
-            async |_: &Policy| Ok(NamedTrusts::default()),
-            warn,
-        )
-        .await
-    }
 }
 
 pub(crate) mod audit {
@@ -93,5 +61,52 @@ pub(crate) mod pack {
         keep: impl FnOnce(&[u8]) -> Result<(), Error>,
     ) -> Result<PackReport, Error> {
         pack_image(registry, policy, trusts, request, None, keep, |_| {}).await
+    }
+}
+
+pub(crate) mod record {
+    use quorate_verify::attestation::VerifierId;
+
+    use super::sign::SigningSetup;
+    use crate::ops::record::RecordSigner;
+
+    /// How to sign the record of a promotion.
+    pub struct PromotionRecordSigner<'a> {
+        /// The signer, and the services that log and timestamp the signature.
+        pub signing: SigningSetup<'a>,
+        /// The verifier that the record names.
+        pub verifier: VerifierId,
+    }
+
+    impl<'a> From<&'a PromotionRecordSigner<'a>> for RecordSigner<'a> {
+        fn from(signer: &'a PromotionRecordSigner<'a>) -> Self {
+            Self { signing: (&signer.signing).into(), verifier: signer.verifier.clone() }
+        }
+    }
+}
+
+pub(crate) mod sign {
+    use quorate_clients::http::service::ServiceClient;
+    use quorate_clients::sigstore::signing_config::SigningServices;
+    use quorate_verify::attestation::SigstoreTrust;
+
+    use crate::ops::sign::{SigningContext, SigningMethod};
+
+    /// The signer, the services and the trusted root for new signatures.
+    pub struct SigningSetup<'a> {
+        /// The signer.
+        pub hand: SigningMethod,
+        /// Logs and timestamp authorities.
+        pub services: &'a SigningServices,
+        /// The HTTP client for the services.
+        pub service: &'a ServiceClient,
+        /// The trusted root that verifies the complete bundle.
+        pub trust: &'a SigstoreTrust,
+    }
+
+    impl<'a> From<&'a SigningSetup<'a>> for SigningContext<'a> {
+        fn from(setup: &'a SigningSetup<'a>) -> Self {
+            Self { method: &setup.hand, services: setup.services, client: setup.service, trust: setup.trust }
+        }
     }
 }

@@ -17,20 +17,19 @@ use quorate_verify::attestation::{
 };
 use quorate_verify::policy::{Approval, Builder, Candidate, Policy};
 
-use super::sign::{BundleTarget, SigningSetup, attach_bundle, find_legacy_signatures, slot_for_builder};
+use super::sign::{BundleTarget, SigningContext, attach_bundle, find_legacy_signatures, slot_for_builder};
 #[doc(hidden)]
-pub use crate::compat::renamed::ops::record::*;
+pub use crate::compat::{ops::record::*, renamed::ops::record::*};
 use quorate_judge::context::JudgingContext;
 
 /// The slot of the record in registries without the referrers API.
 const RECORD_SLOT: &str = "record";
 
 /// How to sign the record of a promotion.
-pub struct PromotionRecordSigner<'a> {
-    /// The signer, and the services that log and timestamp the signature.
-    pub signing: SigningSetup<'a>,
+pub(crate) struct RecordSigner<'a> {
+    pub(crate) signing: SigningContext<'a>,
     /// The verifier that the record names.
-    pub verifier: VerifierId,
+    pub(crate) verifier: VerifierId,
 }
 
 /// Signs and attaches the record, unless the same signer has attached an equal one before.
@@ -41,7 +40,7 @@ pub(super) async fn sign_and_attach_record(
     JudgingContext { registry, policy, .. }: &JudgingContext<'_>,
     approval: &Approval,
     release: &Candidate,
-    recording: &PromotionRecordSigner<'_>,
+    recording: &RecordSigner<'_>,
     dry_run: bool,
     warn: impl Fn(&str),
 ) -> Result<PromotionRecordOutcome, Error> {

@@ -26,7 +26,7 @@ use quorate_verify::attestation::{AcceptedSigner, PublicKey, Signer, SigstoreTru
 use sigstore_types::{DsseEnvelope, SignatureContent, TransparencyLogEntry};
 
 #[doc(hidden)]
-pub use crate::compat::renamed::ops::sign::*;
+pub use crate::compat::{ops::sign::*, renamed::ops::sign::*};
 
 /// How often to sign a statement, if log responses are lost or certificates expire.
 const MAX_SIGNING_ATTEMPTS: usize = 3;
@@ -34,15 +34,13 @@ const MAX_SIGNING_ATTEMPTS: usize = 3;
 const MAX_CLOCK_WAIT: SignedDuration = SignedDuration::from_mins(1);
 
 /// The signer, the services and the trusted root for new signatures.
-pub struct SigningSetup<'a> {
-    /// The signer.
-    pub hand: SigningMethod,
-    /// Logs and timestamp authorities.
-    pub services: &'a SigningServices,
-    /// The HTTP client for the services.
-    pub service: &'a ServiceClient,
-    /// The trusted root that verifies the complete bundle.
-    pub trust: &'a SigstoreTrust,
+#[derive(Clone, Copy)]
+pub(crate) struct SigningContext<'a> {
+    pub(crate) method: &'a SigningMethod,
+    pub(crate) services: &'a SigningServices,
+    pub(crate) client: &'a ServiceClient,
+    /// Verifies the complete bundle.
+    pub(crate) trust: &'a SigstoreTrust,
 }
 
 /// The signing method.
@@ -73,7 +71,7 @@ impl SigningMethod {
     }
 }
 
-impl SigningSetup<'_> {
+impl SigningContext<'_> {
     /// The signer as a verifier will see it. Without a key, this requests the certificate.
     pub(crate) async fn identify_signer(&self) -> Result<Signer, Error> {
         Ok(self.signing_key(None).await?.to_signer())
@@ -84,11 +82,11 @@ impl SigningSetup<'_> {
         &self,
         expired: Option<&Arc<CertifiedKey>>,
     ) -> Result<SigningKey<'_>, Error> {
-        match &self.hand {
+        match self.method {
             SigningMethod::Key(pair) => Ok(SigningKey::Key(pair)),
             SigningMethod::Program(program) => Ok(SigningKey::Program(program)),
             SigningMethod::Keyless(keyless) => {
-                let certified = keyless.obtain_certified_key(self.service, expired).await?;
+                let certified = keyless.obtain_certified_key(self.client, expired).await?;
                 if self.trust.requires_sct() && !certified.has_embedded_sct {
                     return Err(Error::undecided(
                         "the Fulcio does not log its certificates, but the trusted root requires it",
@@ -173,7 +171,7 @@ impl SigningSetup<'_> {
         envelope: DsseEnvelope,
     ) -> Result<sigstore_types::Bundle, Error> {
         let signature = envelope.signature.sig.as_bytes();
-        let tsas = self.services.tsas.iter().map(|tsa| tsa::fetch_timestamp(self.service, tsa, signature));
+        let tsas = self.services.tsas.iter().map(|tsa| tsa::fetch_timestamp(self.client, tsa, signature));
         let timestamps = try_join_all(tsas).await?;
 
         Ok(match key {
@@ -244,7 +242,7 @@ impl SigningSetup<'_> {
         envelope: &DsseEnvelope,
         earlier_entries: &[TransparencyLogEntry],
     ) -> Result<Option<TransparencyLogEntry>, Error> {
-        let index = match log::submit_envelope(self.service, log, verifier, envelope).await? {
+        let index = match log::submit_envelope(self.client, log, verifier, envelope).await? {
             LogSubmission::Entry(entry) => return Ok(Some(*entry)),
             LogSubmission::AlreadyLogged(None) => return Ok(None),
             LogSubmission::AlreadyLogged(Some(index)) => index,
@@ -254,7 +252,7 @@ impl SigningSetup<'_> {
             return Ok(Some(entry.clone()));
         }
         // Some logs cannot be read at the URL for new entries.
-        Ok(log::fetch_entry_from_tiles(self.service, &log.url, index, |checkpoint| {
+        Ok(log::fetch_entry_from_tiles(self.client, &log.url, index, |checkpoint| {
             self.trust.find_log_id(checkpoint)
         })
         .await
@@ -269,7 +267,7 @@ impl SigningSetup<'_> {
         let Some(ahead) = times.max().map(|time| time.duration_since(clock::now())) else { return };
         if ahead.is_positive() && ahead <= MAX_CLOCK_WAIT {
             let ahead = Duration::try_from(ahead).unwrap_or_default();
-            tokio::time::sleep(ahead.min(self.service.time_left())).await;
+            tokio::time::sleep(ahead.min(self.client.time_left())).await;
         }
     }
 }

@@ -27,10 +27,6 @@ const FIRST_BUILDER: &str = "ci";
 /// The results for the platforms that `policy new` has by default.
 const FIRST_RESULTS: [&str; 2] = ["result-amd64", "result-arm64"];
 
-pub(super) const UNKNOWN_KEY_HINT: &str = "use the key that the policy lists for your builder, or a newer policy with \
-    `--policy`. For a new builder, `quorate policy add-builder` prints the lines for the policy. To vote before they are \
-    there, add `--builder NAME`";
-
 impl AttestArgs {
     pub(super) async fn add_working_command(
         &self,

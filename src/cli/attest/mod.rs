@@ -11,17 +11,13 @@ use quorate_clients::http::service::ServiceClient;
 use quorate_clients::registry::{Access, Registry};
 use quorate_clients::sigstore::signer::KeySource;
 use quorate_judge::context::{JudgingContext, VotePurpose};
-use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_report::attest::{self as report, AttestOutcome};
-use quorate_storage::store_origin::describe_downloaded_paths;
-use quorate_system::ci;
 use quorate_system::files::find_default_policy;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Reference, Repository, Slot};
-use quorate_types::reason::Reason;
-use quorate_verify::attestation::{AcceptedSigner, NamedTrusts, PublicKey};
-use quorate_verify::policy::{AgreementLevel, Policy};
+use quorate_verify::attestation::{AcceptedSigner, NamedTrusts};
+use quorate_verify::policy::Policy;
 
 use super::build_args::BuildArgs;
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -33,16 +29,11 @@ use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::trust::TrustArgs;
 use super::value_parsers::parse_image_name;
-use super::vote_signer::{VoteSigner, VoteSignerOptions};
-use crate::ops::attest::pushed_builds::PushedBuilds;
+use super::vote_signer::VoteSignerOptions;
+use crate::ops::attest::own_builds::AttestOptions;
 use crate::ops::attest::restore::restore_votes;
-use crate::ops::attest::stated_build::StatedBuild;
-use crate::ops::attest::vote_content::{VoteInputs, VotedRelease};
-use crate::ops::attest::{
-    AttachBundleRequest, AttestRequest, attach_signed_bundle, attest_fetched_image, explain_mismatch,
-    needs_contract_signature,
-};
-use crate::ops::sign::{SigningSetup, slot_for_builder};
+use crate::ops::attest::signed_bundle::{SignedVoteRequest, attach_signed_vote, list_accepted_signers};
+use crate::ops::attest::{VoteContext, VoteOptions, attest_own_builds};
 
 /// Vote for an image: sign the result of your own build
 ///
@@ -241,79 +232,24 @@ impl AttestArgs {
         if let Some(problem) = signer.describe_missing_proof() {
             session.warn(&problem);
         }
-        let VoteSigner { method, trust, services, .. } = signer;
 
-        let builder = self.find_builder_name(policy, method.public_key())?;
-        let repository = &self.image.repository;
         self.announce_access(registry, vote_repository)?;
-        let pushed = self.read_pushed_builds(registry, policy, session).await?;
-        let stated = StatedBuild { builder: builder.clone(), ..self.build.to_stated_build() };
-        let inputs =
-            VoteInputs::read(registry, stated, pushed.as_ref(), VotedRelease::new(&self.image, policy))
-                .await?;
+        let context = VoteContext { registry, signing: signer.to_signing_context(&service), policy };
         let warn = |text: &str| session.warn(text);
-        let builds = inputs.resolve_builds(registry, |text| session.print_note(text), warn).await?;
+        let options = self.to_attest_options(vote_repository);
+        let own = options.read_own_builds(context, |text| session.print_note(text), warn).await?;
         let found_policy = policy.filter(|_| self.policy.is_none()).and_then(|_| find_default_policy());
-        self.build.print_derived_values(&builds, found_policy.as_deref(), session.printer);
-        for path in inputs.stated.list_result_paths() {
-            if let Some(warning) = describe_downloaded_paths(path).await {
-                session.warn(&warning);
-            }
-        }
+        self.build.print_derived_values(&own.builds, found_policy.as_deref(), session.printer);
 
-        if builds.len() > 1 && self.vote_out.is_some() {
-            return Err(Error::invalid_request("`--vote-out` needs the build of a single platform")
-                .hint("run the command once for each platform, each time with another file"));
-        }
-
-        let builder = builder.as_deref().unwrap_or_default();
-        let policy_builder =
-            policy.and_then(|policy| policy.builders().iter().find(|b| b.has_name_or_id(builder)));
-        let policy_slot = policy_builder.and_then(|builder| builder.slots.first());
-        let slot = self.slot.as_ref().or(policy_slot).cloned();
-
-        let request = AttestRequest {
-            image: self.image.clone(),
-            builds,
-            store: vote_repository.clone(),
-            slot: slot.map_or_else(|| slot_for_builder(builder), Ok)?,
-            agree: policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository)),
-            record_dissent: self.record_dissent,
-            votes: needs_contract_signature(policy, repository, method.public_key()),
-            again: self.again,
-            attach: !self.no_attach,
-            bundle_out: self.vote_out.clone(),
-            reuse_from: (!self.no_reuse).then(Vec::new),
-        };
-
-        let image = fetch_required_manifest(registry, &self.image).await?;
-        // A missing platform must not stop the dissent about another one.
-        if let Some(pushed) = pushed.as_ref().filter(|_| self.build.system.is_none() && !self.record_dissent)
-        {
-            pushed.check_same_platforms(&self.image, &image)?;
-        }
-
-        // This check takes further requests, so it only precedes a dissent, or the advice to sign one.
-        let check_image_ids = || inputs.check_image_ids(registry, repository, &request.builds);
-        if self.record_dissent {
-            check_image_ids().await?;
-        }
-
-        let signing = SigningSetup { hand: method, services: &services, service: &service, trust: &trust };
         let load_trusts =
             async |policy: &Policy| self.trust.load_policy_trusts(policy, registry, session).await;
-        let mut reports =
-            attest_fetched_image(registry, &signing, (&request, &image), policy, load_trusts, warn).await?;
-        if reports.iter().any(|report| matches!(report, AttestOutcome::Differs(_))) {
-            check_image_ids().await?;
-        }
-        Box::pin(self.explain_mismatches(&mut reports, &inputs, registry, session)).await;
+        let reports = Box::pin(attest_own_builds(context, &own, load_trusts, warn)).await?;
 
         let has_failed = |report: &AttestOutcome| {
             matches!(report, AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_))
         };
         if !reports.iter().any(has_failed)
-            && let Some(warning) = self.signing.token_exposure_warning(key, &services)
+            && let Some(warning) = self.signing.token_exposure_warning(key, &signer.services)
         {
             session.warn(&warning);
         }
@@ -321,52 +257,20 @@ impl AttestArgs {
         Ok(reports)
     }
 
-    /// Compares each built image that differs with the pushed image. The refusal stays if that fails.
-    async fn explain_mismatches(
-        &self,
-        reports: &mut [AttestOutcome],
-        inputs: &VoteInputs<'_>,
-        registry: &Registry,
-        session: &CommandSession,
-    ) {
-        for report in reports {
-            let AttestOutcome::Differs(mismatch) = report else { continue };
-            // The images of two commits are expected to differ.
-            if mismatch.other_commit.is_some() {
-                continue;
-            }
-            let Some(built) = inputs.find_built_image(mismatch.system) else { continue };
-
-            if let Err(error) = explain_mismatch(registry, &self.image.repository, &built, mismatch).await {
-                let (platform, why) = (mismatch.system.platform(), error.to_string_with_causes());
-                session.warn(&format!("the files of the images for {platform} cannot be compared: {why}"));
-            }
-        }
-    }
-
-    /// The builds of `--digests`.
-    async fn read_pushed_builds(
-        &self,
-        registry: &Registry,
-        policy: Option<&Policy>,
-        session: &CommandSession,
-    ) -> Result<Option<PushedBuilds<'_>>, Error> {
-        let Some(folder) = &self.digests else { return Ok(None) };
-        let repository = &self.image.repository;
-        let pushed = PushedBuilds::read(registry, folder, repository).await?;
-
-        match policy.map(|policy| policy.agreement(repository)) {
-            Some(AgreementLevel::Image) => {}
-            Some(AgreementLevel::Build) => session.warn(
-                "the policy compares the narHashes of build results, and `--digests` only shows the image. So the vote of a \
-                 builder with `--result` would be a dissent; add `agree = \"image\"` to `[[image]]`",
-            ),
-            None => session.print_note("votes from `--digests` need `agree = \"image\"` in the policy"),
-        }
-
-        match self.build.system {
-            Some(system) => pushed.select_system(system).map(Some),
-            None => Ok(Some(pushed)),
+    fn to_attest_options(&self, vote_repository: &Repository) -> AttestOptions {
+        AttestOptions {
+            image: self.image.clone(),
+            build: self.build.to_stated_build(),
+            digest_folder: self.digests.clone(),
+            vote_repository: vote_repository.clone(),
+            slot: self.slot.clone(),
+            vote: VoteOptions {
+                record_dissent: self.record_dissent,
+                sign_again: self.again,
+                attach: !self.no_attach,
+                vote_file: self.vote_out.clone(),
+                use_layer_cache: !self.no_reuse,
+            },
         }
     }
 
@@ -374,28 +278,6 @@ impl AttestArgs {
     fn read_policy_or_warn(&self, session: &CommandSession) -> Option<Policy> {
         let read = session.read_policy(&self.policy.clone().or_else(find_default_policy)?);
         read.map_err(|error| session.warn(&format!("the vote is not checked with a policy: {error}"))).ok()
-    }
-
-    /// The builder of `--builder`, or the owner of the key. CI jobs must name the builder: a job with the secret of another
-    /// builder must not vote as this builder by accident.
-    fn find_builder_name(
-        &self,
-        policy: Option<&Policy>,
-        key: Option<&PublicKey>,
-    ) -> Result<Option<String>, Error> {
-        if let Some(name) = &self.build.builder {
-            return Ok(Some(name.clone()));
-        }
-        let Some((policy, key)) = policy.zip(key) else { return Ok(None) };
-
-        let owner = policy.find_builder(&key.clone().into()).ok_or_else(|| {
-            Error::invalid_request(format!(
-                "the policy has no builder with this key ({})",
-                Reason::SignerUnknown
-            ))
-            .hint(hints::UNKNOWN_KEY_HINT)
-        })?;
-        Ok((!ci::is_ci_job()).then(|| owner.name.clone()))
     }
 
     async fn restore_from_pack(
@@ -452,24 +334,16 @@ impl AttestArgs {
         };
 
         let key = key.map(AcceptedSigner::Key);
-        let may_sign = match (&policy, &key) {
-            (Some(policy), key) => policy
-                .accepted_signers(&trusts)
-                .filter(|(may, _)| key.as_ref().is_none_or(|key| *may == key))
-                .collect(),
-            (None, key) => key.iter().zip(trusts.get(NamedTrusts::DEFAULT)).collect(),
-        };
-
-        let request = AttachBundleRequest {
+        let request = SignedVoteRequest {
             image: self.image.clone(),
             bundle,
-            again: self.again,
-            store: vote_repository.clone(),
-            may_sign,
+            attach_again: self.again,
+            vote_repository: vote_repository.clone(),
+            accepted_signers: list_accepted_signers(policy.as_ref(), key.as_ref(), &trusts),
             policy: policy.as_ref(),
             slot: self.slot.clone(),
         };
-        Box::pin(attach_signed_bundle(registry, &request, |text| session.warn(text))).await
+        Box::pin(attach_signed_vote(registry, &request, |text| session.warn(text))).await
     }
 
     /// Requests access to the repositories.

@@ -18,6 +18,7 @@ use quorate_clients::http::service::ServiceClient;
 use quorate_clients::registry::{Access, ContentStore, Registry};
 use quorate_clients::sigstore::signer::KeySource;
 use quorate_judge::context::{JudgingContext, VotePurpose};
+use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::machine::BuildMachine;
 use quorate_rebuild::state::StateFolder;
@@ -46,11 +47,11 @@ use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::value_parsers::{flatten_lists, parse_image_name};
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
-use crate::ops::attest;
+use crate::ops::attest::{VoteContext, VoteRequest, sign_new_votes};
 use crate::ops::rebuild::{
     RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, WorkingRequest, uncounted_vote_error,
 };
-use crate::ops::sign::{SigningSetup, slot_for_builder};
+use crate::ops::sign::slot_for_builder;
 
 /// Be a second builder: build each release again, and vote
 ///
@@ -459,38 +460,32 @@ impl RebuildArgs {
     /// Signs one vote. Logins and certificates are read again, because they may expire during a build.
     async fn sign_vote(
         &self,
-        request: attest::AttestRequest,
+        request: VoteRequest,
         policy: Option<&Policy>,
         session: &CommandSession,
     ) -> Result<Vec<AttestOutcome>, Error> {
         let registry = session.patient_registry_client(timeouts::TRANSFER_SECONDS)?;
         registry.announce_access(&request.image.repository, Access::Pull)?;
-        registry.announce_access(&request.store, Access::Push)?;
+        registry.announce_access(&request.vote_repository, Access::Push)?;
 
         let service = ServiceClient::with_client(registry.http());
         let signer = self.load_signer(policy, &registry, session).await?;
         let only_public_source = false;
         signer.check_publication(only_public_source, &service, session).await?;
-        let signing = SigningSetup {
-            hand: signer.method,
-            services: &signer.services,
-            service: &service,
-            trust: &signer.trust,
-        };
+        let signing = signer.to_signing_context(&service);
 
         if let Some(policy) = policy
-            && let Some(rejection) =
+            && let Some((reason, detail)) =
                 predict_signer_rejection(policy, &signing.identify_signer().await?, clock::now())
         {
-            return Err(uncounted_vote_error(rejection));
+            return Err(uncounted_vote_error(reason, &detail));
         }
 
         let load_trusts =
             async |policy: &Policy| self.rules.trust.load_policy_trusts(policy, &registry, session).await;
-        attest::attest_under_policy(&registry, &signing, &request, policy, load_trusts, |text| {
-            session.warn(text);
-        })
-        .await
+        let context = VoteContext { registry: &registry, signing, policy };
+        let image = fetch_required_manifest(&registry, &request.image).await?;
+        sign_new_votes(context, &request, &image, load_trusts, |text| session.warn(text)).await
     }
 }
 

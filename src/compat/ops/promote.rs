@@ -17,7 +17,7 @@ use quorate_verify::policy::{Policy, RequiredQuorum};
 
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::promote::{PromoteRequest, promote_release};
-use crate::ops::record::PromotionRecordSigner;
+use crate::ops::record::{PromotionRecordSigner, RecordSigner};
 
 /// The inputs of `promote`.
 pub struct Request<'a> {
@@ -59,8 +59,8 @@ pub struct Request<'a> {
     pub interrupt: &'a Interrupt,
 }
 
-impl<'a> From<&'a Request<'a>> for PromoteRequest<'a> {
-    fn from(request: &'a Request<'a>) -> Self {
+impl<'a> PromoteRequest<'a> {
+    fn from_released(request: &'a Request<'a>, record_signer: Option<&'a RecordSigner<'a>>) -> Self {
         Self {
             image: request.image.clone(),
             pinned_tag: None,
@@ -79,7 +79,7 @@ impl<'a> From<&'a Request<'a>> for PromoteRequest<'a> {
             wait: request.wait,
             step_timeout: request.look,
             copy_timeout: request.copying,
-            record_signer: request.recording.as_ref(),
+            record_signer,
             log_keys: request.anchoring.as_ref(),
             journal: request.journal.clone(),
             untag: request.untag.clone(),
@@ -102,5 +102,7 @@ pub async fn run(
     request: &Request<'_>,
     tell: &(dyn Fn(&str) + Sync),
 ) -> Result<PromoteReport, Error> {
-    promote_release(registry, policy, trusts, &request.into(), tell).await
+    let record_signer = request.recording.as_ref().map(RecordSigner::from);
+    let request = PromoteRequest::from_released(request, record_signer.as_ref());
+    promote_release(registry, policy, trusts, &request, tell).await
 }

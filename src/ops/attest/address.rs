@@ -11,16 +11,18 @@ use quorate_verify::policy::decision::vote::VoteGroup;
 use quorate_verify::policy::{ImageEvidence, Policy};
 
 use super::existing_votes::{ExistingVotes, has_several_addresses};
-use super::{AttestRequest, PreparedVote};
+use super::prepared_vote::PreparedVote;
+use super::request::VoteRequest;
 
 /// Gives all `votes` the address under which they count together with the existing votes. If there is none, it warns.
 ///
 /// `load_trusts` is only called after a move, so the usual vote needs no further request.
 pub(super) async fn join_existing_votes(
-    request: &AttestRequest,
+    request: &VoteRequest,
     votes: &mut [PreparedVote],
     existing: &ExistingVotes,
-    (policy, signer): (Option<&Policy>, &Signer),
+    policy: Option<&Policy>,
+    signer: &Signer,
     load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
     warn: impl Fn(&str),
 ) {

@@ -8,7 +8,7 @@ use quorate_judge::image_parts::VOTE_PREDICATE_TYPES;
 use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Repository, Slot, media_type};
 
-use super::AttestRequest;
+use super::request::VoteRequest;
 use crate::ops::sign::find_legacy_signatures;
 
 /// After this time, a dissent is signed without the votes that could not be read.
@@ -44,8 +44,8 @@ pub(super) async fn fetch_attached_votes(
 
 /// The client that reads votes before a new statement is signed. For a dissent, it does not wait for the end of an outage,
 /// because the dissent is signed without these votes too.
-pub(super) fn limit_wait_for_votes(registry: &Registry, request: &AttestRequest) -> Registry {
-    if request.record_dissent {
+pub(super) fn limit_wait_for_votes(registry: &Registry, request: &VoteRequest) -> Registry {
+    if request.options.record_dissent {
         registry.with_deadline((registry.time_left() / 2).min(DISSENT_WAITS_FOR_VOTES))
     } else {
         registry.clone()

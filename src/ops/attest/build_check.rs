@@ -124,7 +124,7 @@ pub(super) async fn compare_build_with_image(
 }
 
 /// Adds the report of `compare` to a mismatch, if it is about the content of the image.
-pub(crate) async fn explain_mismatch(
+pub(super) async fn explain_mismatch(
     registry: &Registry,
     repository: &Repository,
     built: &CompareSource,

@@ -12,7 +12,8 @@ use quorate_verify::policy::decision::new_dissent::{NewDissent, VotedBuild};
 use quorate_verify::policy::decision::vote::{VoteGroup, predict_dissent_rejection};
 
 use super::existing_votes::ExistingVotes;
-use super::{AttestRequest, PreparedVote};
+use super::prepared_vote::PreparedVote;
+use super::request::VoteRequest;
 
 /// Why a dissent would block nothing. The command line derives the working command from it.
 #[derive(Debug, thiserror::Error)]
@@ -29,7 +30,7 @@ pub(crate) enum DissentMistake {
 
 /// The dissents of a request, before they are signed. They differ only in their platforms.
 pub(super) struct DissentCheck<'a> {
-    pub(super) request: &'a AttestRequest,
+    pub(super) request: &'a VoteRequest,
     /// The image of the request, by digest.
     pub(super) by_digest: Reference,
     pub(super) dissents: &'a [PreparedVote],
@@ -96,7 +97,7 @@ impl DissentCheck<'_> {
 /// `dissents` are the statements that `--record-dissent` would sign.
 pub(super) async fn find_other_commit(
     registry: &Registry,
-    request: &AttestRequest,
+    request: &VoteRequest,
     dissents: &[PreparedVote],
     policy: Option<&Policy>,
     load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
@@ -111,7 +112,7 @@ pub(super) async fn find_other_commit(
 
 /// The trusts are only loaded if the statements show another build, so the usual dissent needs no further request.
 async fn find_voted_build(
-    request: &AttestRequest,
+    request: &VoteRequest,
     statement: &Statement,
     existing: &ExistingVotes,
     policy: Option<&Policy>,

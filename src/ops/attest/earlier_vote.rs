@@ -12,7 +12,7 @@ use quorate_verify::attestation::{
 };
 use quorate_verify::policy::{AgreementLevel, Policy};
 
-use super::to_signed_vote_report;
+use super::prepared_vote::to_signed_vote_report;
 
 /// The earlier statement of this signer about a manifest.
 pub(super) enum EarlierVote {

@@ -11,7 +11,8 @@ use quorate_verify::attestation::{Bundle, NamedTrusts, Statement};
 use quorate_verify::policy::{ImageEvidence, ImageRule, Policy};
 
 use super::attached_votes::limit_wait_for_votes;
-use super::{AttestRequest, PreparedVote};
+use super::prepared_vote::PreparedVote;
+use super::request::VoteRequest;
 
 /// Bundles that are not verified yet.
 pub(super) struct ExistingVotes {
@@ -23,7 +24,7 @@ pub(super) struct ExistingVotes {
 impl ExistingVotes {
     pub(super) async fn fetch(
         registry: &Registry,
-        request: &AttestRequest,
+        request: &VoteRequest,
         votes: &[PreparedVote],
         policy: Option<&Policy>,
     ) -> Self {
@@ -64,7 +65,7 @@ impl ExistingVotes {
 }
 
 /// Whether the policy shows that the project has moved, or has copies.
-pub(super) fn has_several_addresses(policy: &Policy, request: &AttestRequest) -> bool {
+pub(super) fn has_several_addresses(policy: &Policy, request: &VoteRequest) -> bool {
     let repository = &request.image.repository;
     let has_several = |rule: &&ImageRule| {
         rule.sources.len() > 1 || rule.accepted_names().iter().any(|name| name != repository)
@@ -76,14 +77,14 @@ pub(super) fn has_several_addresses(policy: &Policy, request: &AttestRequest) ->
 /// in the list, so that the others still count.
 async fn fetch_votes_of_other_builders(
     registry: &Registry,
-    request: &AttestRequest,
+    request: &VoteRequest,
     votes: &[PreparedVote],
     policy: &Policy,
 ) -> Vec<Result<CollectedBundles, RegistryError>> {
     let own = &request.image.repository;
     let may_have_moved = has_several_addresses(policy, request);
-    // The caller has already read the votes in `request.store`.
-    if request.store == *own && !may_have_moved {
+    // The caller has already read the votes in `request.vote_repository`.
+    if request.vote_repository == *own && !may_have_moved {
         return Vec::new();
     }
 

@@ -15,15 +15,16 @@ use quorate_verify::attestation::verify::verify_attestation;
 use quorate_verify::attestation::{AcceptedSigner, Attestation, RawBundle, SigstoreTrust};
 
 use super::earlier_vote::strip_run_details;
-use super::{AttestRequest, PreparedVote, to_signed_vote_report};
-use crate::ops::sign::SigningSetup;
+use super::prepared_vote::{PreparedVote, to_signed_vote_report};
+use super::request::VoteRequest;
+use crate::ops::sign::SigningContext;
 
 /// Signs a vote, or completes the signature of an earlier run. Then writes the bundle to its file and attaches it, if
 /// the request has these options.
 pub(super) async fn sign_and_store_vote(
     registry: &Registry,
-    signing: &SigningSetup<'_>,
-    request: &AttestRequest,
+    signing: &SigningContext<'_>,
+    request: &VoteRequest,
     may_sign: &AcceptedSigner,
     prepared: &PreparedVote,
 ) -> Result<AttestOutcome, Error> {
@@ -56,9 +57,10 @@ pub(super) async fn sign_and_store_vote(
 
         let written = write_bundle_file(request, &json);
         // A vote that was logged is attached even if its file could not be written.
-        let attached = if request.attach {
-            let attached =
-                prepared.attach_vote(registry, &attestation, &request.store, &request.slot, &json).await;
+        let attached = if request.options.attach {
+            let attached = prepared
+                .attach_vote(registry, &attestation, &request.vote_repository, &request.slot, &json)
+                .await;
             Some(attached.map_err(|error| {
                 if written.is_err() { bundle_not_stored_error(request, error) } else { error }
             })?)
@@ -89,13 +91,13 @@ type EarlierSignedBundle = (sigstore_types::Bundle, Vec<u8>);
 /// The file that stores the bundle of this statement until it is attached. Also the unfinished bundle of an earlier run,
 /// from this file or from `--vote-out`. A finished bundle has `log_count` log entries.
 fn find_unfinished_bundle(
-    request: &AttestRequest,
+    request: &VoteRequest,
     may_sign: &AcceptedSigner,
     prepared: &PreparedVote,
     log_count: usize,
 ) -> (PendingBundleFile, Option<EarlierSignedBundle>) {
     let expected = strip_run_details(&prepared.statement);
-    let name = format!("{may_sign}\n{}\n{:?}\n", request.store, expected.1).into_bytes();
+    let name = format!("{may_sign}\n{}\n{:?}\n", request.vote_repository, expected.1).into_bytes();
     let pending =
         PendingBundleFile::new(&Digest::of(&[name, expected.0.to_payload().unwrap_or_default()].concat()));
 
@@ -112,20 +114,20 @@ fn find_unfinished_bundle(
         let sigstore_bundle: sigstore_types::Bundle = serde_json::from_slice(&bytes).ok()?;
         Some((sigstore_bundle, payload))
     };
-    let from_bundle_out = || {
-        if request.again {
+    let from_vote_file = || {
+        if request.options.sign_again {
             return None;
         }
 
-        let path = request.bundle_out.as_ref()?;
+        let path = request.options.vote_file.as_ref()?;
         let (bundle, payload) = parse_if_matching(files::read_file(path).ok()?)?;
         // With `--no-attach`, each run makes a new signature.
         let is_finished = bundle.verification_material.tlog_entries.len() >= log_count;
-        (request.attach || !is_finished).then_some((bundle, payload))
+        (request.options.attach || !is_finished).then_some((bundle, payload))
     };
 
     let stored = pending.read().and_then(parse_if_matching);
-    (pending, stored.or_else(from_bundle_out))
+    (pending, stored.or_else(from_vote_file))
 }
 
 /// The attestation in a bundle, and its index in the transparency log.
@@ -151,10 +153,10 @@ fn add_pending_vote_hint(error: Error, pending: &PendingBundleFile) -> Error {
 }
 
 /// Writes the bundle to the file in the request, if there is one.
-pub(super) fn write_bundle_file(request: &AttestRequest, bundle: &[u8]) -> Result<(), Error> {
-    let Some(path) = &request.bundle_out else { return Ok(()) };
+pub(super) fn write_bundle_file(request: &VoteRequest, bundle: &[u8]) -> Result<(), Error> {
+    let Some(path) = &request.options.vote_file else { return Ok(()) };
     files::write_file(path, bundle).map_err(|error| {
-        let hint = if request.attach {
+        let hint = if request.options.attach {
             "run the same command again when the file can be written: the attached vote is not signed again"
         } else {
             "run the same command again when the file can be written"
@@ -165,8 +167,8 @@ pub(super) fn write_bundle_file(request: &AttestRequest, bundle: &[u8]) -> Resul
     })
 }
 
-fn bundle_not_stored_error(request: &AttestRequest, error: Error) -> Error {
-    let path = request.bundle_out.as_ref().map(|path| format!(" nor written to `{}`", path.display()));
+fn bundle_not_stored_error(request: &VoteRequest, error: Error) -> Error {
+    let path = request.options.vote_file.as_ref().map(|path| format!(" nor written to `{}`", path.display()));
     let path = path.unwrap_or_default();
     Error::undecided(format!("the bundle is not attached{path}"))
         .caused_by(error)

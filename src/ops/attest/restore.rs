@@ -11,7 +11,7 @@ use quorate_verify::attestation::BundleRejection;
 use quorate_verify::attestation::bundle::Bundle;
 use quorate_verify::gathered_image::VerifiedBundle;
 
-use super::to_signed_vote_report;
+use super::prepared_vote::to_signed_vote_report;
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
 
 /// Attaches the votes of an offline bundle that builders of the policy signed, unless `vote_repository` has them.

@@ -8,7 +8,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::StatementClaim;
 use quorate_verify::policy::Policy;
 
-use super::PreparedVote;
+use super::prepared_vote::PreparedVote;
 
 /// The part of a reader's memory that is left for the index, its manifests, and the new votes.
 const RESERVED_BYTES: u64 = 1 << 20;

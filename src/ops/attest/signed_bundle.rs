@@ -9,33 +9,43 @@ use quorate_types::oci::{Digest, Reference, Repository, Slot};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::bundle::Bundle;
 use quorate_verify::attestation::verify::verify_attestation;
-use quorate_verify::attestation::{AcceptedSigner, SigstoreTrust, Statement, StatementClaim};
+use quorate_verify::attestation::{AcceptedSigner, NamedTrusts, SigstoreTrust, Statement, StatementClaim};
 use quorate_verify::policy::decision::collected_votes::RECOMPRESSED_HINT;
 use quorate_verify::policy::{AgreementLevel, Policy};
 
 use super::attached_votes::fetch_attached_votes;
 use super::build_check::{compare_build_with_image, fetch_platform_manifest};
 use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
+use super::prepared_vote::{PreparedVote, to_signed_vote_report};
 use super::room::count_platforms;
-use super::{PreparedVote, to_signed_vote_report};
 use crate::ops::sign::slot_for_builder;
 
-/// A bundle that was signed elsewhere and is to be attached.
-pub struct AttachBundleRequest<'a> {
-    /// The image to attach the bundle to.
-    pub image: Reference,
-    /// The signed bundle.
-    pub bundle: Vec<u8>,
+/// A vote that was signed elsewhere and is to be attached.
+pub(crate) struct SignedVoteRequest<'a> {
+    pub(crate) image: Reference,
+    pub(crate) bundle: Vec<u8>,
     /// Whether to attach the bundle even if another one of this signer has the same statement.
-    pub again: bool,
-    /// The repository in which votes are stored. It may differ from the repository of the image.
-    pub store: Repository,
-    /// The accepted signers, each with its trust settings.
-    pub may_sign: Vec<(&'a AcceptedSigner, &'a SigstoreTrust)>,
-    /// The policy, which names the slot of the builder.
-    pub policy: Option<&'a Policy>,
+    pub(crate) attach_again: bool,
+    pub(crate) vote_repository: Repository,
+    pub(crate) accepted_signers: Vec<(&'a AcceptedSigner, &'a SigstoreTrust)>,
+    pub(crate) policy: Option<&'a Policy>,
     /// Replaces the slot from the policy. Without both, the slot is named after the builder.
-    pub slot: Option<Slot>,
+    pub(crate) slot: Option<Slot>,
+}
+
+/// Who may have signed a vote: the builders of `policy`, or `key`. With both, the policy only gives the key its trust.
+pub(crate) fn list_accepted_signers<'a>(
+    policy: Option<&'a Policy>,
+    key: Option<&'a AcceptedSigner>,
+    trusts: &'a NamedTrusts,
+) -> Vec<(&'a AcceptedSigner, &'a SigstoreTrust)> {
+    match policy {
+        Some(policy) => policy
+            .accepted_signers(trusts)
+            .filter(|(signer, _)| key.is_none_or(|key| *signer == key))
+            .collect(),
+        None => key.into_iter().zip(trusts.get(NamedTrusts::DEFAULT)).collect(),
+    }
 }
 
 /// Attaches a bundle that was signed elsewhere, after verifying it and comparing it with the pushed image.
@@ -43,20 +53,20 @@ pub struct AttachBundleRequest<'a> {
 ///
 /// # Errors
 /// If the bundle is invalid or is for another image, or if the registry fails.
-pub async fn attach_signed_bundle(
+pub(crate) async fn attach_signed_vote(
     registry: &Registry,
-    request: &AttachBundleRequest<'_>,
+    request: &SignedVoteRequest<'_>,
     warn: impl Fn(&str),
 ) -> Result<AttestOutcome, Error> {
     let bundle =
         Bundle::parse(&request.bundle).map_err(|(reason, detail)| bundle_refusal(reason, &detail))?;
-    let attestation = verify_attestation(&bundle, request.may_sign.iter().copied())
+    let attestation = verify_attestation(&bundle, request.accepted_signers.iter().copied())
         .map_err(|rejection| bundle_refusal(rejection.reason, &rejection.detail))?;
 
     let statement = attestation.statement();
     let signer = attestation.signer();
     let repository = &request.image.repository;
-    let vote_repository = &request.store;
+    let vote_repository = &request.vote_repository;
     let rules = request.policy.map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
     let is_former_name = rules.iter().any(|rule| rule.accepts_statement_name(&statement.name, repository));
     if statement.name != *repository && !is_former_name {
@@ -96,7 +106,7 @@ pub async fn attach_signed_bundle(
     let (attached_votes, warnings) =
         fetch_attached_votes(registry, vote_repository, subject.digest, &slot).await?;
     let same_signer = AcceptedSigner::from(signer);
-    let own_signers = request.may_sign.iter().filter(|(may_sign, _)| may_sign.accepts(signer));
+    let own_signers = request.accepted_signers.iter().filter(|(may_sign, _)| may_sign.accepts(signer));
     let own_signers: Vec<_> = own_signers.map(|(_, trust)| (&same_signer, *trust)).collect();
     let prepared = PreparedVote {
         repository: request.image.repository.clone(),
@@ -113,7 +123,7 @@ pub async fn attach_signed_bundle(
     match find_earlier_vote(&prepared.attached_votes, own_votes, statement) {
         EarlierVote::Absent => {}
         EarlierVote::Same(..)
-            if request.again && !prepared.attached_votes.bundles.contains(&request.bundle) => {}
+            if request.attach_again && !prepared.attached_votes.bundles.contains(&request.bundle) => {}
         EarlierVote::Same(attested, _) => return Ok(AttestOutcome::Already(*attested)),
         EarlierVote::Contradicts(earlier_bundle, content) => {
             return Ok(AttestOutcome::Differs(conflicting_vote_mismatch(

@@ -36,9 +36,9 @@ pub(crate) struct VotedRelease {
 
 /// All inputs from which the content of a builder's votes is chosen.
 pub(crate) struct VoteInputs<'a> {
-    pub(crate) stated: StatedBuild,
+    pub(super) stated: StatedBuild,
     /// The images of `--digests`.
-    pushed: Option<&'a PushedBuilds<'a>>,
+    pub(super) pushed: Option<PushedBuilds<'a>>,
     release: VotedRelease,
     /// The configuration digests of the images that were read to find their system.
     known_config_digests: BTreeMap<NixSystem, Digest>,
@@ -82,7 +82,7 @@ impl<'a> VoteInputs<'a> {
     pub(crate) async fn read(
         registry: &Registry,
         mut stated: StatedBuild,
-        pushed: Option<&'a PushedBuilds<'a>>,
+        pushed: Option<PushedBuilds<'a>>,
         release: VotedRelease,
     ) -> Result<Self, Error> {
         let known_config_digests = stated.detect_systems(registry).await?;
@@ -96,8 +96,8 @@ impl<'a> VoteInputs<'a> {
     }
 
     /// The image that was built for a system, if an option names it.
-    pub(crate) fn find_built_image(&self, system: NixSystem) -> Option<CompareSource> {
-        if let Some(pushed) = self.pushed {
+    pub(super) fn find_built_image(&self, system: NixSystem) -> Option<CompareSource> {
+        if let Some(pushed) = &self.pushed {
             return pushed.find_image(system).map(CompareSource::Place);
         }
 
@@ -108,7 +108,7 @@ impl<'a> VoteInputs<'a> {
     }
 
     /// Fails if a file of `--build-metadata` has the digest of a manifest or index in `repository`, and not of a configuration.
-    pub(crate) async fn check_image_ids(
+    pub(super) async fn check_image_ids(
         &self,
         registry: &Registry,
         repository: &Repository,
@@ -176,7 +176,7 @@ impl<'a> VoteInputs<'a> {
             predicate.map_err(|why| {
                 Error::invalid_request(format!("these values do not make a valid vote: {why}"))
             })?;
-            if let Some(pushed) = self.pushed
+            if let Some(pushed) = &self.pushed
                 && self.stated.origin.commit.is_none()
             {
                 pushed.check_labelled_commit(&build, &self.release.sources).await?;
@@ -271,13 +271,13 @@ impl<'a> VoteInputs<'a> {
                 .find_value_for_system("--config-digest", &self.stated.config_digest, system)?
                 .copied(),
             known_config_digest: self.known_config_digests.get(&system).copied(),
-            pushed_config_digest: self.pushed.and_then(|pushed| pushed.find_config_digest(system)),
+            pushed_config_digest: self.pushed.as_ref().and_then(|pushed| pushed.find_config_digest(system)),
         })
     }
 
     /// The systems of the pushed images and of the options, each once.
     fn list_systems(&self) -> Vec<NixSystem> {
-        let pushed = self.pushed.map(PushedBuilds::list_systems).unwrap_or_default();
+        let pushed = self.pushed.as_ref().map(PushedBuilds::list_systems).unwrap_or_default();
         let mut stated = self.stated.list_systems();
         stated.retain(|system| !pushed.contains(system));
         [pushed, stated].concat()

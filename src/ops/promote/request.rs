@@ -20,7 +20,7 @@ use quorate_verify::policy::{Approval, Policy, RequiredQuorum, TagKind};
 
 use super::LaterPolicy;
 use crate::ops::anchor::ReleaseLogKeys;
-use crate::ops::record::PromotionRecordSigner;
+use crate::ops::record::RecordSigner;
 
 /// A receiver of progress messages and notes.
 pub(super) type ProgressCallback<'a> = &'a (dyn Fn(&str) + Sync);
@@ -62,7 +62,7 @@ pub(crate) struct PromoteRequest<'a> {
     /// The time limit for copying the release.
     pub(crate) copy_timeout: Duration,
     /// The settings for signing a record of the promotion.
-    pub(crate) record_signer: Option<&'a PromotionRecordSigner<'a>>,
+    pub(crate) record_signer: Option<&'a RecordSigner<'a>>,
     /// The settings for adding the release to the release logs of the policy.
     pub(crate) log_keys: Option<&'a ReleaseLogKeys>,
     /// The file that records each step.

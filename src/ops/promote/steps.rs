@@ -194,7 +194,7 @@ impl PromotionRun<'_> {
         journal: &mut Journal,
     ) -> Result<Option<PromotionRecordOutcome>, Error> {
         let Some(recording) = self.request.record_signer else { return Ok(None) };
-        recording.signing.service.restart_time_limit(self.request.step_timeout);
+        recording.signing.client.restart_time_limit(self.request.step_timeout);
 
         let ApprovedImage { approval, candidate, .. } = image;
         let context = self.step_context();

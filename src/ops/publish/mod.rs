@@ -46,7 +46,7 @@ use quorate_judge::shared_checks::SharedChecks;
 use self::offer::PendingMove;
 use self::release_tags::ComparedTags;
 use crate::ops::anchor::ReleaseLogKeys;
-use crate::ops::record::PromotionRecordSigner;
+use crate::ops::record::RecordSigner;
 
 /// The settings of a run.
 pub(crate) struct PublishRequest<'a> {
@@ -74,7 +74,7 @@ pub(crate) struct PublishRequest<'a> {
     pub(crate) environment: Option<String>,
     pub(crate) adopt: Vec<Digest>,
     pub(crate) no_attachments: bool,
-    pub(crate) record_signer: Option<&'a PromotionRecordSigner<'a>>,
+    pub(crate) record_signer: Option<&'a RecordSigner<'a>>,
     pub(crate) log_keys: Option<&'a ReleaseLogKeys>,
 }
 

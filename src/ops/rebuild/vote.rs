@@ -16,11 +16,11 @@ use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, Pu
 use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
 
 use super::RebuildRun;
-use crate::ops::attest::{AttestRequest, needs_contract_signature};
+use crate::ops::attest::{VoteOptions, VoteRequest, needs_contract_signature};
 
 /// Runs `attest` with a fresh login and identity token.
 pub(crate) type SignVoteCallback<'a> =
-    &'a dyn Fn(AttestRequest) -> LocalBoxFuture<'a, Result<Vec<AttestOutcome>, Error>>;
+    &'a dyn Fn(VoteRequest) -> LocalBoxFuture<'a, Result<Vec<AttestOutcome>, Error>>;
 
 /// This builder, and the parts of its votes that are equal for all builds.
 pub(crate) struct VoterSettings {
@@ -73,7 +73,7 @@ impl RebuildRun<'_> {
         let rejection = predict_vote_rejection(policy, &job.repository, &build, key)
             .or_else(|| predict_signer_rejection(policy, &key?.clone().into(), clock::now()));
         match rejection {
-            Some(rejection) => Err(uncounted_vote_error(rejection)),
+            Some((reason, detail)) => Err(uncounted_vote_error(reason, &detail)),
             None => Ok(build),
         }
     }
@@ -129,19 +129,21 @@ impl RebuildRun<'_> {
         let Some(sign) = self.sign else { return Ok(None) };
 
         let policy = self.context.as_ref().map(|context| context.policy);
-        let request = AttestRequest {
-            image: job.repository.at_digest(job.manifest),
+        let options = VoteOptions {
             record_dissent: self.voter.record_dissent && build.content.config_digest != job.config_digest,
-            builds: vec![build],
-            store: self.voter.attach_to.as_ref().unwrap_or(&job.repository).clone(),
-            slot: self.voter.slot.clone(),
-            agree: self.agreement(&job.repository),
-            votes: needs_contract_signature(policy, &job.repository, self.voter.key.as_ref()),
-            again: false,
+            sign_again: false,
             attach: true,
-            bundle_out: None,
-            // Any `Some` skips the download of layers that this machine has cached.
-            reuse_from: Some(Vec::new()),
+            vote_file: None,
+            use_layer_cache: true,
+        };
+        let request = VoteRequest {
+            image: job.repository.at_digest(job.manifest),
+            builds: vec![build],
+            vote_repository: self.voter.attach_to.as_ref().unwrap_or(&job.repository).clone(),
+            slot: self.voter.slot.clone(),
+            agreement: self.agreement(&job.repository),
+            sign_for_contracts: needs_contract_signature(policy, &job.repository, self.voter.key.as_ref()),
+            options,
         };
 
         // A registry can cause these by withholding or cutting a blob, so they are no finding.
@@ -174,7 +176,7 @@ impl RebuildRun<'_> {
     }
 }
 
-pub(crate) fn uncounted_vote_error((reason, detail): (Reason, String)) -> Error {
+pub(crate) fn uncounted_vote_error(reason: Reason, detail: &str) -> Error {
     Error::invalid_request(format!("the policy would not count the vote ({reason}): {detail}"))
         .hint(format!("`quorate explain {reason}` has the fix"))
 }

@@ -1,0 +1,239 @@
+//! Compares builds with the pushed image, and signs the votes or dissents that are new.
+
+use std::collections::BTreeSet;
+
+use futures_util::future::{join, join_all, try_join_all};
+use quorate_clients::registry::{CollectedBundles, RawManifest, Registry};
+use quorate_report::attest::{AttestOutcome, BuildMismatch};
+use quorate_storage::layer_cache::LayerCache;
+use quorate_system::clock;
+use quorate_types::error::Error;
+use quorate_types::reason::{BuildMismatchCode, Reason};
+use quorate_verify::anchor::release::hash_image_leaf;
+use quorate_verify::attestation::{
+    AcceptedSigner, BuildPredicate, NamedTrusts, Signer, Statement, StatementClaim,
+};
+use quorate_verify::policy::Policy;
+use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
+
+use super::address::join_existing_votes;
+use super::attached_votes::{fetch_attached_votes, limit_wait_for_votes};
+use super::build_check::{compare_build_with_image, fetch_platform_manifest};
+use super::dissent_check::{DissentCheck, find_other_commit};
+use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
+use super::existing_votes::ExistingVotes;
+use super::new_bundle::{sign_and_store_vote, write_bundle_file};
+use super::prepared_vote::PreparedVote;
+use super::request::{VoteContext, VoteRequest};
+use super::room;
+
+/// The result of comparing a build with the pushed image.
+enum VotePreparation {
+    Ready(PreparedVote),
+    /// The build differs, and this dissent is not to be signed.
+    Differs(Box<BuildMismatch>, PreparedVote),
+    /// The build matches, and only dissents are to be signed.
+    Undisputed,
+}
+
+/// Attests the builds, if all of them match the pushed `image`. `warn` gets warnings before votes are attached.
+///
+/// It applies the waivers of `policy`, and warns if the policy will not count a vote.
+/// After a move, the votes get the repository and source that the existing votes name. `load_trusts` returns the trusts of
+/// the policy, which verify these votes.
+pub(crate) async fn sign_new_votes(
+    VoteContext { registry, signing, policy }: VoteContext<'_>,
+    request: &VoteRequest,
+    image: &RawManifest,
+    load_trusts: impl AsyncFn(&Policy) -> Result<NamedTrusts, Error>,
+    warn: impl Fn(&str),
+) -> Result<Vec<AttestOutcome>, Error> {
+    let cache = if request.options.use_layer_cache { LayerCache::open() } else { LayerCache::default() };
+    let compared = request.builds.iter().map(|build| prepare_vote(registry, image, request, build, &cache));
+    // The search for earlier votes needs the signer.
+    let (compared, signing_key) = join(join_all(compared), signing.signing_key(None)).await;
+
+    let mut prepared_votes = Vec::new();
+    let mut mismatches = Vec::new();
+    for compared in compared {
+        match compared? {
+            VotePreparation::Ready(ready) => prepared_votes.push(ready),
+            VotePreparation::Differs(mismatch, dissent) => mismatches.push((*mismatch, dissent)),
+            VotePreparation::Undisputed => {}
+        }
+    }
+    if !mismatches.is_empty() {
+        return Ok(Box::pin(report_mismatches(registry, request, mismatches, policy, &load_trusts)).await);
+    }
+    if request.options.record_dissent && prepared_votes.is_empty() {
+        return Err(Error::invalid_request("there is nothing to dissent from: the image matches the build")
+            .hint("leave out `--record-dissent` to attest it"));
+    }
+
+    let signer = signing_key?.to_signer();
+    let existing = &Box::pin(ExistingVotes::fetch(registry, request, &prepared_votes, policy)).await;
+    Box::pin(join_existing_votes(
+        request,
+        &mut prepared_votes,
+        existing,
+        policy,
+        &signer,
+        &load_trusts,
+        &warn,
+    ))
+    .await;
+
+    if request.options.record_dissent {
+        let by_digest = request.image.repository.at_digest(image.digest);
+        let check =
+            DissentCheck { request, by_digest, dissents: &prepared_votes, existing, policy, signer: &signer };
+        Box::pin(check.run(&load_trusts, &warn)).await?;
+    } else if let Some(policy) = policy {
+        warn_about_uncounted_votes(policy, &signer, &prepared_votes, &warn);
+    }
+
+    let may_sign = AcceptedSigner::from(&signer);
+    let own_votes =
+        OwnVoteRules { signers: &[(&may_sign, signing.trust)], agreement: request.agreement, policy };
+
+    let mut to_sign = Vec::new();
+    let mut reports = Vec::new();
+    let mut differences = Vec::new();
+    for prepared in prepared_votes {
+        match find_earlier_vote(&prepared.attached_votes, own_votes, &prepared.statement) {
+            EarlierVote::Absent => to_sign.push(prepared),
+            EarlierVote::Same(..) if request.options.sign_again => to_sign.push(prepared),
+            EarlierVote::Same(attested, bundle) => {
+                write_bundle_file(request, &bundle)?;
+                reports.push(AttestOutcome::Already(*attested));
+            }
+            EarlierVote::Contradicts(bundle, content) => differences.push(AttestOutcome::Differs(
+                conflicting_vote_mismatch(&prepared.statement, prepared.subject.digest, bundle, content),
+            )),
+        }
+    }
+    if !differences.is_empty() {
+        return Ok(differences);
+    }
+
+    if request.options.attach {
+        to_sign.iter().flat_map(|vote| &vote.warnings).for_each(|warning| warn(warning));
+        let platforms = room::count_platforms(image, &request.image.repository, policy);
+        let checks = to_sign.iter().map(|vote| vote.make_room(registry, &request.vote_repository, platforms));
+        try_join_all(checks).await?.iter().flatten().for_each(|warning| warn(warning));
+    }
+
+    let builds = to_sign.iter().map(|vote| &vote.statement.build);
+    let queries: BTreeSet<String> = builds.flat_map(BuildPredicate::list_query_warnings).collect();
+    for warning in &queries {
+        warn(warning);
+    }
+
+    let signed = to_sign.iter().map(|vote| sign_and_store_vote(registry, &signing, request, &may_sign, vote));
+    // All signatures are completed, so that one error does not leave others half done.
+    for report in join_all(signed).await {
+        reports.push(report?);
+    }
+    Ok(reports)
+}
+
+/// The outcomes of builds that differ from the pushed image, each with the dissent that was not requested.
+async fn report_mismatches(
+    registry: &Registry,
+    request: &VoteRequest,
+    mismatches: Vec<(BuildMismatch, PreparedVote)>,
+    policy: Option<&Policy>,
+    load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
+) -> Vec<AttestOutcome> {
+    let (mut mismatches, dissents): (Vec<_>, Vec<_>) = mismatches.into_iter().unzip();
+    let other_commit = find_other_commit(registry, request, &dissents, policy, load_trusts).await;
+
+    // Another commit explains another configuration, but no fault of the pushed image.
+    for mismatch in &mut mismatches {
+        if mismatch.reason == BuildMismatchCode::ConfigDiffers.code() {
+            mismatch.other_commit.clone_from(&other_commit);
+        }
+    }
+    mismatches.into_iter().map(AttestOutcome::Differs).collect()
+}
+
+fn warn_about_uncounted_votes(policy: &Policy, signer: &Signer, votes: &[PreparedVote], warn: impl Fn(&str)) {
+    let key = match signer {
+        Signer::Key(key) => Some(key),
+        Signer::Certificate(_) => None,
+    };
+    for PreparedVote { repository, statement: Statement { build, .. }, .. } in votes {
+        // An unknown signer gets one warning for all votes.
+        if let Some((reason, detail)) = predict_vote_rejection(policy, repository, build, key)
+            && reason != Reason::SignerUnknown
+        {
+            warn(&format!(
+                "the policy will not count this vote on {} ({reason}): {detail}",
+                build.system.platform()
+            ));
+        }
+    }
+
+    if let Some((reason, detail)) = predict_signer_rejection(policy, signer, clock::now()) {
+        warn(&format!("the policy will not count this vote ({reason}): {detail}"));
+    }
+}
+
+/// Compares a build with the pushed image, and prepares the statement to sign.
+async fn prepare_vote(
+    registry: &Registry,
+    image: &RawManifest,
+    request: &VoteRequest,
+    build: &BuildPredicate,
+    cache: &LayerCache,
+) -> Result<VotePreparation, Error> {
+    let repository = &request.image.repository;
+    let (subject, manifest) = fetch_platform_manifest(registry, &request.image, image, build.system).await?;
+    let vote_reader = &limit_wait_for_votes(registry, request);
+    let (compared, attached_votes) = join(
+        compare_build_with_image(registry, repository, build, &manifest, cache),
+        Box::pin(fetch_attached_votes(vote_reader, &request.vote_repository, subject.digest, &request.slot)),
+    )
+    .await;
+
+    let mismatch = compared?;
+    let claim = match mismatch {
+        Some(_) => StatementClaim::Dissent { disputes: subject.digest },
+        None if request.options.record_dissent => return Ok(VotePreparation::Undisputed),
+        None => StatementClaim::Build,
+    };
+
+    let mut statement = Statement {
+        name: repository.clone(),
+        subject: match claim {
+            StatementClaim::Build => subject.digest,
+            StatementClaim::Dissent { .. } => build.content.config_digest,
+        },
+        claim,
+        build: build.without_logins(),
+    };
+
+    // A placeholder: the signature is added when the statement is signed.
+    let has_contract_vote = request.sign_for_contracts && hash_image_leaf(&statement).is_some();
+    statement.build.remarks.vote = has_contract_vote.then(String::new);
+
+    let are_votes_read = attached_votes.is_ok();
+    let (attached_votes, warnings) = match attached_votes {
+        Ok(read) => read,
+        // If the registry then lists no referrer, the dissent gets a tag. So it is found with or without that API.
+        Err(error) if mismatch.is_some() => (
+            CollectedBundles { by_api: true, ..CollectedBundles::default() },
+            vec![format!("the dissent is not compared with the votes: {}", error.to_string_with_causes())],
+        ),
+        Err(error) => return Err(error),
+    };
+
+    let repository = repository.clone();
+    let vote = PreparedVote { statement, repository, subject, attached_votes, are_votes_read, warnings };
+    Ok(match mismatch {
+        Some(mismatch) if !request.options.record_dissent => {
+            VotePreparation::Differs(Box::new(mismatch), vote)
+        }
+        _ => VotePreparation::Ready(vote),
+    })
+}

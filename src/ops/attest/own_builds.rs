@@ -1,0 +1,154 @@
+//! From the options of `attest` to the request for votes: the builder, its builds and its slot.
+
+use std::path::PathBuf;
+
+use quorate_clients::registry::RawManifest;
+use quorate_system::ci;
+use quorate_types::error::Error;
+use quorate_types::oci::{Reference, Repository, Slot};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::{BuildPredicate, PublicKey};
+use quorate_verify::policy::{AgreementLevel, Policy};
+
+use super::pushed_builds::PushedBuilds;
+use super::request::{VoteContext, VoteOptions, VoteRequest, needs_contract_signature};
+use super::stated_build::StatedBuild;
+use super::vote_content::{VoteInputs, VotedRelease};
+use crate::ops::sign::slot_for_builder;
+
+const UNKNOWN_KEY_HINT: &str = "use the key that the policy lists for your builder, or a newer policy with \
+    `--policy`. For a new builder, `quorate policy add-builder` prints the lines for the policy. To vote before they are \
+    there, add `--builder NAME`";
+
+/// The options of `attest`, before anything is read or derived.
+pub(crate) struct AttestOptions {
+    pub(crate) image: Reference,
+    pub(crate) build: StatedBuild,
+    pub(crate) digest_folder: Option<PathBuf>,
+    pub(crate) vote_repository: Repository,
+    /// Replaces the slot from the policy. Without both, the slot is named after the builder.
+    pub(crate) slot: Option<Slot>,
+    pub(crate) vote: VoteOptions,
+}
+
+/// The builds that the options describe, one for each system.
+pub(crate) struct OwnBuilds<'a> {
+    options: &'a AttestOptions,
+    pub(super) inputs: VoteInputs<'a>,
+    pub(crate) builds: Vec<BuildPredicate>,
+}
+
+impl AttestOptions {
+    /// Reads the results of the builds, and derives each value that the options lack.
+    pub(crate) async fn read_own_builds(
+        &self,
+        context: VoteContext<'_>,
+        print_note: impl Fn(&str),
+        warn: impl Fn(&str),
+    ) -> Result<OwnBuilds<'_>, Error> {
+        let VoteContext { registry, signing, policy } = context;
+        let builder = self.find_builder_name(policy, signing.method.public_key())?;
+        let pushed = self.read_pushed_builds(context, &print_note, &warn).await?;
+
+        let stated = StatedBuild { builder, ..self.build.clone() };
+        let release = VotedRelease::new(&self.image, policy);
+        let inputs = VoteInputs::read(registry, stated, pushed, release).await?;
+        let builds = inputs.resolve_builds(registry, print_note, warn).await?;
+        Ok(OwnBuilds { options: self, inputs, builds })
+    }
+
+    /// The builder of `--builder`, or the owner of the key. CI jobs must name the builder: a job with the secret of another
+    /// builder must not vote as this builder by accident.
+    fn find_builder_name(
+        &self,
+        policy: Option<&Policy>,
+        key: Option<&PublicKey>,
+    ) -> Result<Option<String>, Error> {
+        if let Some(name) = &self.build.builder {
+            return Ok(Some(name.clone()));
+        }
+        let Some((policy, key)) = policy.zip(key) else { return Ok(None) };
+
+        let owner = policy.find_builder(&key.clone().into()).ok_or_else(|| {
+            Error::invalid_request(format!(
+                "the policy has no builder with this key ({})",
+                Reason::SignerUnknown
+            ))
+            .hint(UNKNOWN_KEY_HINT)
+        })?;
+        Ok((!ci::is_ci_job()).then(|| owner.name.clone()))
+    }
+
+    /// The builds of `--digests`.
+    async fn read_pushed_builds(
+        &self,
+        VoteContext { registry, policy, .. }: VoteContext<'_>,
+        print_note: impl Fn(&str),
+        warn: impl Fn(&str),
+    ) -> Result<Option<PushedBuilds<'_>>, Error> {
+        let Some(folder) = &self.digest_folder else { return Ok(None) };
+        let repository = &self.image.repository;
+        let pushed = PushedBuilds::read(registry, folder, repository).await?;
+
+        match policy.map(|policy| policy.agreement(repository)) {
+            Some(AgreementLevel::Image) => {}
+            Some(AgreementLevel::Build) => warn(
+                "the policy compares the narHashes of build results, and `--digests` only shows the image. So the vote of a \
+                 builder with `--result` would be a dissent; add `agree = \"image\"` to `[[image]]`",
+            ),
+            None => print_note("votes from `--digests` need `agree = \"image\"` in the policy"),
+        }
+
+        match self.build.system {
+            Some(system) => pushed.select_system(system).map(Some),
+            None => Ok(Some(pushed)),
+        }
+    }
+}
+
+impl OwnBuilds<'_> {
+    pub(super) fn to_vote_request(
+        &self,
+        VoteContext { signing, policy, .. }: VoteContext<'_>,
+    ) -> Result<VoteRequest, Error> {
+        let AttestOptions { image, vote_repository, vote, .. } = self.options;
+        if self.builds.len() > 1 && vote.vote_file.is_some() {
+            return Err(Error::invalid_request("`--vote-out` needs the build of a single platform")
+                .hint("run the command once for each platform, each time with another file"));
+        }
+
+        let repository = &image.repository;
+        Ok(VoteRequest {
+            image: image.clone(),
+            builds: self.builds.clone(),
+            vote_repository: vote_repository.clone(),
+            slot: self.choose_slot(policy)?,
+            agreement: policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository)),
+            sign_for_contracts: needs_contract_signature(policy, repository, signing.method.public_key()),
+            options: vote.clone(),
+        })
+    }
+
+    fn choose_slot(&self, policy: Option<&Policy>) -> Result<Slot, Error> {
+        let name = self.inputs.stated.builder.as_deref().unwrap_or_default();
+        let builder =
+            policy.and_then(|policy| policy.builders().iter().find(|builder| builder.has_name_or_id(name)));
+
+        match self.options.slot.as_ref().or(builder.and_then(|builder| builder.slots.first())) {
+            Some(slot) => Ok(slot.clone()),
+            None => slot_for_builder(name),
+        }
+    }
+
+    /// Refuses an image with other platforms than `--digests`, unless `--platform` selects one.
+    pub(super) fn check_platforms_of_digest_folder(&self, raw: &RawManifest) -> Result<(), Error> {
+        let AttestOptions { image, build, vote, .. } = self.options;
+        match &self.inputs.pushed {
+            // A missing platform must not stop the dissent about another one.
+            Some(pushed) if build.system.is_none() && !vote.record_dissent => {
+                pushed.check_same_platforms(image, raw)
+            }
+            _ => Ok(()),
+        }
+    }
+}
