@@ -23,15 +23,15 @@ impl AssembleArgs {
             return self.offer_pushed_images(error, rules, session).await;
         }
 
-        let has_files = self.digests.is_some() || !self.descriptors.is_empty() || self.plan.is_some();
+        let sources = self.to_source_options();
         let is_release_tag =
             to_candidate_tag(tag) != *tag && matches!(find_tag_role(tag, rules), TagRole::Release(_));
-        if !is_release_tag || has_files {
+        if !is_release_tag || sources.has_files() {
             return error;
         }
 
         let uses_base_tag = self.sources.is_empty() || !self.suffixes.is_empty();
-        let base = self.find_base_tag().ok().flatten().filter(|_| uses_base_tag);
+        let base = sources.find_base_tag().ok().flatten().filter(|_| uses_base_tag);
         let command = self.to_working_command(tag, base.map(|(_, base)| base.as_str()), session);
         let command = session.format_command(
             command.with_options("--suffix", session.typed.list_values(&["--suffix", "--arch"])),
@@ -48,9 +48,10 @@ impl AssembleArgs {
         rules: &[&ImageRule],
         session: &CommandSession,
     ) -> Error {
+        let sources = self.to_source_options();
         let hint = async {
-            let tag = self.target.tag.as_ref().filter(|_| self.has_no_sources())?;
-            let (repository, base) = self.find_base_tag().ok()??;
+            let tag = self.target.tag.as_ref().filter(|_| sources.has_no_sources())?;
+            let (repository, base) = sources.find_base_tag().ok()??;
             let found = PushedTags::list(repository, session).await?.find_platform_tags(base)?;
 
             // The request has already looked for these tags, so a platform is missing.
@@ -75,9 +76,10 @@ impl AssembleArgs {
 
     /// This request with a candidate tag instead of a release tag, and with the images `BASE-SUFFIX`.
     fn to_working_command(&self, tag: &Tag, base: Option<&str>, session: &CommandSession) -> PrintedCommand {
+        let sources = self.to_source_options();
         let candidate = to_candidate_tag(tag);
-        let from_tags = match (base, self.find_base_tag()) {
-            (Some(base), Ok(Some((source, _)))) if self.target.repository().ok() != Some(source) => {
+        let from_tags = match (base, sources.find_base_tag()) {
+            (Some(base), Ok(Some((source, _)))) if sources.target_repository().ok() != Some(source) => {
                 Some(format!("{source}:{base}"))
             }
             (Some(base), Ok(Some(_))) if base != candidate.as_str() => Some(base.to_owned()),

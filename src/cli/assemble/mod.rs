@@ -2,31 +2,26 @@
 
 mod hints;
 mod order;
-mod policy;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
-use futures_util::future::try_join_all;
 use jiff::Timestamp;
-use quorate_clients::registry::{Access, Registry};
-use quorate_image::handover::ImageSource;
+use quorate_clients::registry::Access;
 use quorate_image::place::{ImageSelector, LAYOUT_SCHEME, LayoutReference};
-use quorate_image::release::{AssemblyRefusal, ImageFaultCode, ReleaseRequirements, RequiredPlatforms};
-use quorate_image::{Annotations, ImageLocation, ImageStore};
+use quorate_image::release::{AssemblyRefusal, ImageFaultCode};
+use quorate_image::{ImageLocation, ImageStore};
 use quorate_report::assemble::{self as report, AssembleOutcome, AssembleReport, AssembledIndex};
 use quorate_report::{describe_planned_version_tag, describe_unapproved_version_tag, to_pretty_json};
 use quorate_system::files;
-use quorate_system::files::build_outputs;
 use quorate_types::error::{Error, ErrorKind};
-use quorate_types::oci::annotation;
 use quorate_types::oci::reference::ReferenceError;
-use quorate_types::oci::{NixSystem, Platform, Reference, Repository, Tag, TagOrDigest, media_type};
+use quorate_types::oci::{NixSystem, Platform, Reference, Tag, TagOrDigest, media_type};
+use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
-use quorate_verify::policy::ImageRule;
+use quorate_verify::policy::{ImageRule, Policy};
 
 use self::order::TagArg;
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -36,11 +31,10 @@ use super::timeouts;
 use super::value_parsers::{
     PlatformArg, SeparatedList, flatten_lists, normalize_image_name, parse_image_name,
 };
+use crate::ops::assemble::options::AssembleOptions;
 use crate::ops::assemble::platform_tags::PlatformImageReplaced;
-use crate::ops::assemble::{AssembleRequest, IndexType, assemble_index};
-
-const METADATA_ACTION_LATEST_HINT: &str = "docker/metadata-action adds this tag by default: set its \
-     `flavor: latest=false`; `quorate promote` moves `latest`";
+use crate::ops::assemble::source_options::{BaseTag, SourceOptions};
+use crate::ops::assemble::{IndexType, assemble_index};
 
 const DIGEST_NOT_ALLOWED: &str = "the images determine the digest of the index; use a repository or a tag";
 
@@ -168,19 +162,6 @@ struct IndexDestination {
     typed: String,
 }
 
-impl IndexDestination {
-    /// The repository, for options that name images in it.
-    fn repository(&self) -> Result<&Repository, Error> {
-        match &self.store {
-            ImageStore::Repository(repository) => Ok(repository),
-            ImageStore::Layout(_) => {
-                Err(Error::invalid_request(format!("`{}` is a layout, not a repository", self.store))
-                    .hint("name the images as SOURCE, or use a repository as TARGET"))
-            }
-        }
-    }
-}
-
 fn parse_index_destination(typed: &str) -> Result<IndexDestination, String> {
     let destination =
         |store, tag| IndexDestination { store, tag, has_digest: false, typed: typed.to_owned() };
@@ -246,24 +227,8 @@ fn parse_unix_time(text: &str) -> Result<Timestamp, String> {
         .ok_or_else(|| "use seconds since 1970, as `git show -s --format=%ct` prints them".to_owned())
 }
 
-/// The image with the tag of the index and this ending.
-fn to_suffixed_source(repository: &Repository, tag: &Tag, suffix: &str) -> Result<ImageSource, Error> {
-    let tag = format!("{tag}-{suffix}").parse().map_err(|error: ReferenceError| {
-        Error::invalid_request(format!("`{tag}-{suffix}` is not a valid tag")).caused_by(error)
-    })?;
-    Ok(ImageLocation::Registry(repository.at_tag(tag)).into())
-}
-
 fn have_same_required_platforms(rules: &[&ImageRule]) -> bool {
     rules.windows(2).all(|pair| matches!(pair, [one, other] if one.required == other.required))
-}
-
-/// The value of `--from-tags`.
-#[derive(Clone)]
-enum BaseTag {
-    /// A tag in the repository of TARGET.
-    InTarget(Tag),
-    Full(Reference),
 }
 
 fn parse_base_tag(text: &str) -> Result<BaseTag, ReferenceError> {
@@ -280,7 +245,7 @@ impl CliCommand for AssembleArgs {
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {
             media_type: report::MEDIA_TYPE,
-            repository: self.target.repository().ok().cloned(),
+            repository: self.to_source_options().target_repository().ok().cloned(),
             ..defaults
         }
     }
@@ -291,14 +256,15 @@ impl CliCommand for AssembleArgs {
                 .hint("leave one option out; `-o json` lists every image of the index"));
         }
 
-        let policy = self.read_policy(session)?;
-        let rules = match (&policy, self.target.repository()) {
+        let options = self.to_assemble_options();
+        let policy = self.read_policy(&options, session)?;
+        let rules = match (&policy, options.sources.target_repository()) {
             (Some(policy), Ok(repository)) => policy.rules_for_repository(repository),
             _ => Vec::new(),
         };
 
         self.check_argument_order(&rules, session)?;
-        let (mut request, mut notes) = match self.build_request(&rules, session) {
+        let (mut request, mut notes) = match options.build_request(&rules, |text| session.print_note(text)) {
             Ok(built) => built,
             Err(error) => return Err(self.add_working_command(error, &rules, session).await),
         };
@@ -318,15 +284,13 @@ impl CliCommand for AssembleArgs {
             registry.announce_access(repository, if self.dry_run { Access::Pull } else { Access::Push })?;
         }
 
-        let policy_selects_platforms = self.has_no_sources() && self.platforms.is_empty();
-        if policy_selects_platforms {
-            for source in self.find_optional_images(&rules, &registry).await? {
-                notes.push(format!("using `{}` for a platform that the policy allows", source.place));
-                request.sources.push(source);
-            }
+        for source in options.sources.find_optional_images(&rules, &registry).await? {
+            notes.push(format!("using `{}` for a platform that the policy allows", source.place));
+            request.sources.push(source);
         }
 
-        let has_ambiguous_platforms = policy_selects_platforms && !have_same_required_platforms(&rules);
+        let has_ambiguous_platforms =
+            options.sources.follows_policy() && !have_same_required_platforms(&rules);
         let result = match assemble_index(&registry, request).await {
             Err(error) if error.kind() == ErrorKind::Request && has_ambiguous_platforms => {
                 return Err(error.hint(AMBIGUOUS_PLATFORMS_HINT));
@@ -387,7 +351,9 @@ impl AssembleArgs {
 
     /// Whether TARGET is one of the sources, so that each run adds to its index.
     fn appends_to_target(&self) -> bool {
-        let Some((repository, tag)) = self.target.repository().ok().zip(self.target.tag.clone()) else {
+        let Some((repository, tag)) =
+            self.to_source_options().target_repository().ok().zip(self.target.tag.clone())
+        else {
             return false;
         };
         self.sources.contains(&ImageLocation::Registry(repository.at_tag(tag)))
@@ -416,189 +382,58 @@ impl AssembleArgs {
         error.hint(refusal.fault.hint())
     }
 
-    /// The request, with notes.
-    fn build_request(
-        &self,
-        rules: &[&ImageRule],
-        session: &CommandSession,
-    ) -> Result<(AssembleRequest, Vec<String>), Error> {
-        let repository = || self.target.repository();
-        let mut annotations = self.collect_annotations()?;
+    fn to_source_options(&self) -> SourceOptions<'_> {
+        SourceOptions {
+            target_store: &self.target.store,
+            target_tag: self.target.tag.as_ref(),
+            images: &self.sources,
+            from_tags: self.from_tags.as_ref(),
+            suffixes: flatten_lists(&self.suffixes).into_iter().map(|suffix| suffix.0).collect(),
+            digest_folder: self.digests.as_deref(),
+            descriptor_paths: &self.descriptors,
+            plan_file: self.plan.as_deref(),
+            platforms: flatten_lists(&self.platforms).into_iter().map(|platform| platform.0).collect(),
+        }
+    }
 
-        let mut sources: Vec<ImageSource> = self.sources.iter().cloned().map(ImageSource::from).collect();
-        sources.extend(self.list_suffixed_sources()?);
-        let mut notes = Vec::new();
-        if self.has_no_sources() {
-            sources = self.derive_sources_from_policy(rules)?;
-            let source_names: Vec<String> =
-                sources.iter().map(|source| format!("`{}`", source.place)).collect();
-            let origin =
-                if self.platforms.is_empty() { "the platforms of the policy" } else { "`--platform`" };
-            notes.push(format!("using {} for {origin}", source_names.join(", ")));
-        }
-
-        if let Some(folder) = &self.digests {
-            sources.extend(build_outputs::read_digest_folder(folder, repository()?)?);
-        }
-        for path in &self.descriptors {
-            sources.extend(build_outputs::read_descriptor_files(path, repository()?)?);
-        }
-        if let Some(path) = &self.plan {
-            let plan = build_outputs::read_index_plan(path, repository()?, self.target.tag.as_ref())?;
-            sources.extend(plan.sources);
-            let mut planned = Annotations::default();
-            for (key, value) in plan.annotations {
-                planned.add_to_index(&key, value).map_err(invalid_annotation_error)?;
-            }
-            annotations.add_missing(planned);
-        }
-
-        let mut tags = Vec::new();
-        for tag in self.list_named_tags() {
-            tags.push(self.to_candidate_tag(tag, rules)?);
-        }
-        if self.docker_metadata {
-            let metadata = build_outputs::read_docker_metadata(repository()?)?;
-            for tag in metadata.tags {
-                let is_latest = tag.as_str() == "latest";
-                tags.push(self.to_candidate_tag(tag, rules).map_err(|error| {
-                    if is_latest { error.hint(METADATA_ACTION_LATEST_HINT) } else { error }
-                })?);
-            }
-            annotations.add_missing(metadata.annotations);
-            notes.extend(metadata.notes);
-        }
-        let mut seen = BTreeSet::new();
-        tags.retain(|tag| seen.insert(tag.tag().clone()));
-
-        let platform_rules = self.select_rules_for_platforms(&tags, rules, session);
-        let request = AssembleRequest {
-            store: self.target.store.clone(),
-            tags,
-            sources,
-            expected: ReleaseRequirements {
-                platforms: self.required_platforms(platform_rules),
-                commit: self.commit.as_ref().map(ToString::to_string),
-            },
-            annotations,
+    fn to_assemble_options(&self) -> AssembleOptions<'_> {
+        AssembleOptions {
+            sources: self.to_source_options(),
+            further_tags: flatten_lists(&self.tags).into_iter().map(|named| named.tag).collect(),
+            use_docker_metadata: self.docker_metadata,
+            is_policy_named: self.policy.is_some(),
+            commit: self.commit.as_ref(),
+            commit_time: self.commit_time,
+            annotations: &self.annotations,
             index_type: self.index_type.map(|index_type| match index_type {
                 IndexTypeArg::Oci => IndexType::Oci,
                 IndexTypeArg::Docker => IndexType::Docker,
             }),
             check_content: self.check_content,
             dry_run: self.dry_run,
-        };
-        Ok((request, notes))
-    }
-
-    fn collect_annotations(&self) -> Result<Annotations, Error> {
-        let mut annotations = Annotations::default();
-        // The lines of the variable may come from Windows, or from an indented block of YAML.
-        let lines = self.annotations.iter().map(|line| line.strip_suffix('\r').unwrap_or(line));
-        for annotation in lines.filter(|line| !line.trim().is_empty()) {
-            annotations.add(annotation).map_err(|error| {
-                Error::invalid_request(format!("the annotation `{annotation}` cannot be set"))
-                    .caused_by(error)
-            })?;
         }
-
-        if let Some(time) = self.commit_time {
-            annotations
-                .add_to_index(annotation::CREATED, time.to_string())
-                .map_err(invalid_annotation_error)?;
-        }
-        Ok(annotations)
     }
 
-    /// Whether only the policy can determine the images.
-    fn has_no_sources(&self) -> bool {
-        let has_no_files = self.digests.is_none() && self.descriptors.is_empty() && self.plan.is_none();
-        has_no_files && self.sources.is_empty() && self.suffixes.is_empty()
-    }
-
-    /// The images whose tags end in an architecture of the policy.
-    fn derive_sources_from_policy(&self, rules: &[&ImageRule]) -> Result<Vec<ImageSource>, Error> {
-        // If the policy has several images in the repository, it is not known yet which one this is. All their platforms
-        // are required, so that the index is not incomplete.
-        let required: BTreeSet<Platform> = match self.required_platforms(&[]) {
-            Some(platforms) => platforms.required,
-            None => rules.iter().flat_map(|rule| rule.required.keys().cloned()).collect(),
-        };
-        let Some((repository, tag)) = self.find_base_tag()?.filter(|_| !required.is_empty()) else {
-            return Err(Error::invalid_request("there are no images for the index").hint(
-                "name them after TARGET. If they have the tags `TAG-amd64` and so on, give TARGET a tag, and add `--platform` or \
-                 a policy",
-            ));
-        };
-
-        let suffixes = required.iter().filter_map(NixSystem::for_platform).map(|system| system.tag_suffix());
-        suffixes.map(|suffix| to_suffixed_source(repository, tag, suffix)).collect()
-    }
-
-    /// The pushed images of the platforms in `optional` and `since`. The jobs for them may have failed, or not have run.
-    async fn find_optional_images(
+    /// The policy of `--policy`, or else the policy in the current folder.
+    fn read_policy(
         &self,
-        rules: &[&ImageRule],
-        registry: &Registry,
-    ) -> Result<Vec<ImageSource>, Error> {
-        let Some((repository, tag)) = self.find_base_tag()? else { return Ok(Vec::new()) };
-        let mut platforms: BTreeMap<&Platform, &NixSystem> =
-            rules.iter().flat_map(|rule| &rule.optional).collect();
-        platforms.retain(|platform, _| rules.iter().all(|rule| !rule.required.contains_key(platform)));
+        options: &AssembleOptions<'_>,
+        session: &CommandSession,
+    ) -> Result<Option<Policy>, Error> {
+        let Some(path) = self.policy.clone().or_else(files::find_default_policy) else { return Ok(None) };
+        let error = match session.read_policy(&path) {
+            Err(error) if !options.needs_policy() => error,
+            policy => return policy.map(Some),
+        };
 
-        let reads = platforms.into_values().map(async |system| {
-            let source = to_suffixed_source(repository, tag, system.tag_suffix())?;
-            let is_pushed = match &source.place {
-                ImageLocation::Registry(image) => registry.has_manifest(image).await?,
-                ImageLocation::Layout(_) => false,
-            };
-            Ok::<_, Error>(is_pushed.then_some(source))
-        });
-        Ok(try_join_all(reads).await?.into_iter().flatten().collect())
-    }
-
-    /// The tag that the suffixes follow: that of `--from-tags`, or else that of TARGET.
-    fn find_base_tag(&self) -> Result<Option<(&Repository, &Tag)>, Error> {
-        match &self.from_tags {
-            Some(BaseTag::InTarget(tag)) => Ok(Some((self.target.repository()?, tag))),
-            Some(BaseTag::Full(Reference { repository, target: TagOrDigest::Tag(tag) })) => {
-                Ok(Some((repository, tag)))
-            }
-            Some(BaseTag::Full(base)) => {
-                Err(Error::invalid_request(format!("`--from-tags` needs a tag, and `{base}` has none"))
-                    .hint("name images with a digest as SOURCE"))
-            }
-            None => Ok(self.target.repository().ok().zip(self.target.tag.as_ref())),
-        }
-    }
-
-    /// The images of `--suffix`.
-    fn list_suffixed_sources(&self) -> Result<Vec<ImageSource>, Error> {
-        let base = self.find_base_tag()?;
-        let suffixes = flatten_lists(&self.suffixes);
-        if suffixes.is_empty() {
-            return Ok(Vec::new());
+        let Ok(bytes) = files::read_file(&path) else { return Err(error) };
+        if options.may_write_release_tag(&String::from_utf8_lossy(&bytes))? {
+            return Err(error);
         }
 
-        let (repository, tag) = base.ok_or_else(|| {
-            Error::invalid_request("`--suffix` needs a tag").hint("add a tag to TARGET, or add `--from-tags`")
-        })?;
-        suffixes.iter().map(|TagSuffix(suffix)| to_suffixed_source(repository, tag, suffix)).collect()
-    }
-
-    /// The required platforms: of the options, or of the policy. If several rules match, the votes determine the rule of the
-    /// release later. Until then, only the platforms of all rules are required.
-    fn required_platforms(&self, rules: &[&ImageRule]) -> Option<RequiredPlatforms> {
-        if !self.platforms.is_empty() {
-            let required = flatten_lists(&self.platforms).into_iter().map(|platform| platform.0).collect();
-            return Some(RequiredPlatforms { required, optional: BTreeSet::new(), by: "`--platform`" });
-        }
-
-        let (required, optional): (BTreeSet<_>, BTreeSet<_>) = rules
-            .iter()
-            .flat_map(|rule| rule.platforms().map(|(platform, _)| platform.clone()))
-            .partition(|platform| rules.iter().all(|rule| rule.required.contains_key(platform)));
-        (!rules.is_empty()).then_some(RequiredPlatforms { required, optional, by: "the policy" })
+        let cause = to_printable_line(&error.to_string_with_causes());
+        session.warn(&format!("{cause}. It has no rule for these tags, so the command continues"));
+        Ok(None)
     }
 
     /// Writes the files of the options, after the index.
@@ -620,8 +455,4 @@ impl AssembleArgs {
         }
         Ok(())
     }
-}
-
-fn invalid_annotation_error(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Error {
-    Error::invalid_request("an annotation cannot be set").caused_by(cause)
 }

@@ -96,7 +96,8 @@ impl AssembleArgs {
 
         // Only `promote` writes release tags, and one run writes to one repository.
         let is_in_store = |named: &&TagArg| named.repository.as_ref().is_none_or(|own| store == own.into());
-        let is_writable = |tag: &Tag| self.to_candidate_tag(tag.clone(), rules).is_ok();
+        let assemble = self.to_assemble_options();
+        let is_writable = |tag: &Tag| assemble.to_candidate_tag(tag.clone(), rules).is_ok();
         let mut tags: Vec<Tag> =
             named.iter().filter(is_in_store).map(|named| named.tag.clone()).filter(is_writable).collect();
         if tags.is_empty() {

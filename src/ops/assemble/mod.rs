@@ -1,6 +1,8 @@
 //! `assemble`: puts the per-architecture images of a release together into one index.
 
+pub(crate) mod options;
 pub(crate) mod platform_tags;
+pub(crate) mod source_options;
 pub(super) mod sources;
 
 use futures_util::future::join_all;

@@ -1,0 +1,179 @@
+//! From the options of `assemble` and the policy to its request.
+//!
+//! A command with sources and without `--policy` needs no policy. The policy in its folder then only protects release tags.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use quorate_clients::registry::tag_writer::CandidateTag;
+use quorate_image::Annotations;
+use quorate_image::release::{ReleaseRequirements, RequiredPlatforms};
+use quorate_system::files::build_outputs;
+use quorate_types::error::Error;
+use quorate_types::oci::{Tag, annotation};
+use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::ImageRule;
+use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role, may_govern_tag};
+
+use super::source_options::{SelectedSources, SourceOptions};
+use super::{AssembleRequest, IndexType};
+
+const METADATA_ACTION_LATEST_HINT: &str = "docker/metadata-action adds this tag by default: set its \
+     `flavor: latest=false`; `quorate promote` moves `latest`";
+
+/// The options of `assemble`, before anything is read or derived.
+#[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
+pub(crate) struct AssembleOptions<'a> {
+    pub(crate) sources: SourceOptions<'a>,
+    pub(crate) further_tags: Vec<Tag>,
+    pub(crate) use_docker_metadata: bool,
+    pub(crate) is_policy_named: bool,
+    pub(crate) commit: Option<&'a CommitHash>,
+    pub(crate) commit_time: Option<Timestamp>,
+    pub(crate) annotations: &'a [String],
+    pub(crate) index_type: Option<IndexType>,
+    pub(crate) check_content: bool,
+    pub(crate) dry_run: bool,
+}
+
+impl AssembleOptions<'_> {
+    /// The request, and the notes for its report.
+    pub(crate) fn build_request(
+        &self,
+        rules: &[&ImageRule],
+        print_note: impl Fn(&str),
+    ) -> Result<(AssembleRequest, Vec<String>), Error> {
+        let mut annotations = self.collect_annotations()?;
+        let SelectedSources { sources, planned_annotations, mut notes } =
+            self.sources.select_sources(rules)?;
+
+        let mut planned = Annotations::default();
+        for (key, value) in planned_annotations {
+            planned.add_to_index(&key, value).map_err(invalid_annotation_error)?;
+        }
+        annotations.add_missing(planned);
+
+        let mut tags = Vec::new();
+        for tag in self.list_named_tags() {
+            tags.push(self.to_candidate_tag(tag, rules)?);
+        }
+        if self.use_docker_metadata {
+            let metadata = build_outputs::read_docker_metadata(self.sources.target_repository()?)?;
+            for tag in metadata.tags {
+                let is_latest = tag.as_str() == "latest";
+                tags.push(self.to_candidate_tag(tag, rules).map_err(|error| {
+                    if is_latest { error.hint(METADATA_ACTION_LATEST_HINT) } else { error }
+                })?);
+            }
+            annotations.add_missing(metadata.annotations);
+            notes.extend(metadata.notes);
+        }
+        let mut seen = BTreeSet::new();
+        tags.retain(|tag| seen.insert(tag.tag().clone()));
+
+        let platform_rules = self.select_rules_for_platforms(&tags, rules, print_note);
+        let request = AssembleRequest {
+            store: self.sources.target_store.clone(),
+            tags,
+            sources,
+            expected: ReleaseRequirements {
+                platforms: self.required_platforms(platform_rules),
+                commit: self.commit.map(ToString::to_string),
+            },
+            annotations,
+            index_type: self.index_type,
+            check_content: self.check_content,
+            dry_run: self.dry_run,
+        };
+        Ok((request, notes))
+    }
+
+    fn collect_annotations(&self) -> Result<Annotations, Error> {
+        let mut annotations = Annotations::default();
+        // The lines of the variable may come from Windows, or from an indented block of YAML.
+        let lines = self.annotations.iter().map(|line| line.strip_suffix('\r').unwrap_or(line));
+        for annotation in lines.filter(|line| !line.trim().is_empty()) {
+            annotations.add(annotation).map_err(|error| {
+                Error::invalid_request(format!("the annotation `{annotation}` cannot be set"))
+                    .caused_by(error)
+            })?;
+        }
+
+        if let Some(time) = self.commit_time {
+            annotations
+                .add_to_index(annotation::CREATED, time.to_string())
+                .map_err(invalid_annotation_error)?;
+        }
+        Ok(annotations)
+    }
+
+    /// The required platforms: of the options, or of the policy. If several rules match, the votes determine the rule of the
+    /// release later. Until then, only the platforms of all rules are required.
+    fn required_platforms(&self, rules: &[&ImageRule]) -> Option<RequiredPlatforms> {
+        if !self.sources.platforms.is_empty() {
+            let required = self.sources.platforms.clone();
+            return Some(RequiredPlatforms { required, optional: BTreeSet::new(), by: "`--platform`" });
+        }
+
+        let (required, optional): (BTreeSet<_>, BTreeSet<_>) = rules
+            .iter()
+            .flat_map(|rule| rule.platforms().map(|(platform, _)| platform.clone()))
+            .partition(|platform| rules.iter().all(|rule| rule.required.contains_key(platform)));
+        (!rules.is_empty()).then_some(RequiredPlatforms { required, optional, by: "the policy" })
+    }
+
+    /// Whether a policy that does not load may govern a tag of the request.
+    pub(crate) fn may_write_release_tag(&self, policy_text: &str) -> Result<bool, Error> {
+        let Ok(repository) = self.sources.target_repository() else { return Ok(false) };
+
+        let mut tags = self.list_named_tags();
+        if self.use_docker_metadata {
+            tags.extend(build_outputs::read_docker_metadata(repository)?.tags);
+        }
+        Ok(tags.iter().any(|tag| may_govern_tag(policy_text, repository, tag)))
+    }
+
+    /// The tag of TARGET, and the tags of `--tag`.
+    fn list_named_tags(&self) -> Vec<Tag> {
+        self.sources.target_tag.into_iter().chain(&self.further_tags).cloned().collect()
+    }
+
+    pub(crate) fn to_candidate_tag(&self, tag: Tag, rules: &[&ImageRule]) -> Result<CandidateTag, Error> {
+        if self.needs_policy() {
+            CandidateTag::new(tag, rules.iter().copied())
+        } else {
+            CandidateTag::beside_policy(tag, rules)
+        }
+    }
+
+    /// The rules whose platforms the index must have. A preview such as `pr-12` may have any platforms.
+    fn select_rules_for_platforms<'a>(
+        &self,
+        tags: &[CandidateTag],
+        rules: &'a [&'a ImageRule],
+        print_note: impl Fn(&str),
+    ) -> &'a [&'a ImageRule] {
+        if self.needs_policy() || rules.is_empty() {
+            return rules;
+        }
+
+        let is_release_tag = |tag: &CandidateTag| {
+            matches!(find_tag_role(tag.tag(), rules), TagRole::Release(_) | TagRole::Version)
+        };
+        if !tags.iter().any(is_release_tag) {
+            return &[];
+        }
+
+        print_note("using the policy `quorate.toml`");
+        rules
+    }
+
+    /// Whether the command names a policy, or finds its images by the platforms of the policy.
+    pub(crate) fn needs_policy(&self) -> bool {
+        self.is_policy_named || self.sources.has_no_sources()
+    }
+}
+
+fn invalid_annotation_error(cause: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> Error {
+    Error::invalid_request("an annotation cannot be set").caused_by(cause)
+}
