@@ -270,7 +270,7 @@ fn measure_start(peers: [&Path; 3]) {
     let memory = first.client.process.peak_memory_mib();
     println!("| has admitted {KEPT_IMAGES} images, and written them to the store | | {memory} MiB |");
     drop(first);
-    measure_new_replica(&env, &images, (&tag, tagged_digest));
+    measure_new_replica(&env, &images, &tag, tagged_digest);
 }
 
 /// Starts a replica. `row` names its result.
@@ -286,7 +286,7 @@ fn start_replica(env: &TestEnv, name: &str, row: &str) -> WebhookReplica {
 }
 
 /// The store has `images`, and one tag with its digest.
-fn measure_new_replica(env: &TestEnv, images: &[String], (tag, tagged_digest): (&str, &str)) {
+fn measure_new_replica(env: &TestEnv, images: &[String], tag: &str, tagged_digest: &str) {
     let files = fs::read_dir(env.path("first")).unwrap().map(|file| file.unwrap().metadata().unwrap().len());
     let size = files.sum::<u64>() >> 20;
 

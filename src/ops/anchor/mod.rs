@@ -242,7 +242,7 @@ impl ReleaseLogKeys {
             });
         }
 
-        attach_log_proofs(registry, (policy, verdict), subject, &added).await?;
+        attach_log_proofs(registry, policy, verdict, subject, &added).await?;
         Ok(added)
     }
 }
@@ -407,7 +407,8 @@ fn is_recently_witnessed(log: &ReleaseLog, anchor: &ReleaseLogRule) -> bool {
 /// Attaches the proofs to the release. Proofs from other logs stay.
 async fn attach_log_proofs(
     registry: &Registry,
-    (policy, verdict): (&Policy, &Verdict),
+    policy: &Policy,
+    verdict: &Verdict,
     subject: &Descriptor,
     added: &[LoggedReleaseReport],
 ) -> Result<(), Error> {

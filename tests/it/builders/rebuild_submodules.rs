@@ -40,7 +40,8 @@ fn add_submodule(project: &UpstreamProject, parent: &str, path: &str, url: &str,
 fn build_with(
     project: &UpstreamProject,
     source: &str,
-    (url, commit): (&str, &str),
+    url: &str,
+    commit: &str,
     more: &[&str],
 ) -> ProgramOutput {
     add_submodule(project, "origin", "www/theme", url, commit);
@@ -60,7 +61,7 @@ fn nested_submodules_are_checked_out_as_git_does() {
     let fonts = create_library_repository(&project, "fonts", None);
     // An ssh address on the source's host is fetched as the source is.
     let theme = create_library_repository(&project, "theme", Some(("git@127.0.0.1:fonts", &fonts)));
-    let run = build_with(&project, &server.url("origin"), ("../theme", &theme), &[]);
+    let run = build_with(&project, &server.url("origin"), "../theme", &theme, &[]);
     assert_eq!(list_build_statuses(&run.exits(0)), ["v1.0.0 built"]);
 
     let clone = format!(
@@ -102,7 +103,7 @@ fn another_host_is_contacted_only_if_the_owner_allows_it() {
     let [server, other] = [(); 2].map(|()| GitServer::start(project.env.folder()));
     let fonts = create_library_repository(&project, "fonts", None);
     let theme = create_library_repository(&project, "theme", Some((&other.url("fonts"), &fonts)));
-    let build = |more| build_with(&project, &server.url("origin"), ("../theme", &theme), more);
+    let build = |more| build_with(&project, &server.url("origin"), "../theme", &theme, more);
     let refused = build(&[]).exits(2).notes(&format!("`--git-host {}`", other.host()));
     assert!(first_build_detail(&refused).contains("the submodule `www/theme/fonts`"), "{}", refused.stdout);
     assert_eq!((other.connections(), project.read("seen")), (0, String::new()));
@@ -124,13 +125,13 @@ fn build_image_does_not_run_without_a_submodule() {
         ("../../../theme", &*theme, 2, "its path is not valid"),
         ("ext::true", &*theme, 2, "not an https, http, ssh, git or file address"),
     ] {
-        let run = build_with(&project, &source, (url, commit), &[]).exits(code);
+        let run = build_with(&project, &source, url, commit, &[]).exits(code);
         assert!(first_build_detail(&run).contains(expected), "{url}: {}", run.stdout);
         assert!(!format!("{}{}", run.stdout, run.stderr).contains("private-token"), "{}", run.stdout);
     }
     assert!(!project.env.path("seen").exists());
     project.git(&["config", "--file", ".gitmodules", "submodule.www/theme.update", "none"]);
-    let run = build_with(&project, &source, ("../gone", &theme), &[]).exits(0);
+    let run = build_with(&project, &source, "../gone", &theme, &[]).exits(0);
     assert!(run.stderr.contains("`www/theme` stays empty"), "{}", run.stderr);
 }
 
@@ -138,7 +139,7 @@ fn build_image_does_not_run_without_a_submodule() {
 fn a_local_source_has_local_submodules_if_git_permits_them() {
     let project = UpstreamProject::new();
     let theme = create_library_repository(&project, "theme", None);
-    let build = |more| build_with(&project, "origin", ("../theme", &theme), more);
+    let build = |more| build_with(&project, "origin", "../theme", &theme, more);
     build(&[]).exits(3).notes("protocol.file.allow");
     project.env.write(".gitconfig", "[protocol \"file\"]\nallow = always\n");
     build(&["--retry"]).exits(0);
