@@ -9,6 +9,7 @@ use futures_util::future::{try_join, try_join_all};
 use quorate_clients::registry::Registry;
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
 use quorate_image::{ImageLocation, ImageStore};
+use quorate_rebuild::output::BuildFolder;
 use quorate_report::split::PlatformDifferences;
 use quorate_storage::build_output::BuildOutput;
 use quorate_storage::images;
@@ -66,7 +67,7 @@ pub async fn compare_images(
     let mut comparisons = Vec::new();
     // One comparison at a time bounds the memory.
     for &(platform, sides) in &pairs {
-        let ImageComparison { differences, causes } = if let [Some(ours), Some(theirs)] = sides {
+        let ImageComparison { differences, causes, .. } = if let [Some(ours), Some(theirs)] = sides {
             ours.compare_with(registry, theirs, pairs.len()).await?
         } else {
             let [ours, theirs] =
@@ -109,7 +110,7 @@ pub(super) async fn compare_platform_images(
     };
     let (ours, theirs) = try_join(read(sources[0]), read(sources[1])).await?;
 
-    let ImageComparison { differences, causes } = ours.compare_with(registry, &theirs, 1).await?;
+    let ImageComparison { differences, causes, .. } = ours.compare_with(registry, &theirs, 1).await?;
     Ok(PlatformDifferences {
         platform: system.platform(),
         builders: Vec::new(),
@@ -143,7 +144,10 @@ async fn open_built_image_for(
 fn to_compared_image(outgoing: OutgoingImage, built: &BuildOutput) -> Result<ComparedImage, Error> {
     let manifest = outgoing.manifest.clone();
     let config = outgoing.config_bytes()?;
-    ComparedImage::new(Some(manifest), &config, LayerLocation::Built(Arc::new(outgoing)))
+    let is_nix_result = built.is_in_nix_store() || BuildFolder::is_image_of_flake(built.path());
+
+    let layers = LayerLocation::Built { image: Arc::new(outgoing), is_nix_result };
+    ComparedImage::new(Some(manifest), &config, layers)
         .ok_or_else(|| no_readable_image_error(&built.to_string()))
 }
 

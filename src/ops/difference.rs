@@ -29,18 +29,19 @@ pub(super) struct ImageComparison {
     /// The fields that differ, and the most severe difference of each layer.
     pub(super) differences: Vec<BuildDifference>,
     pub(super) causes: Vec<CauseGroup>,
+    pub(super) is_built_by_nix: bool,
 }
 
 impl ImageComparison {
     /// The result for images that could not be compared.
     pub(super) fn of_unexplained(difference: BuildDifference) -> Self {
         let differences = vec![difference];
-        Self { causes: CauseGroup::of_unexplained(&differences), differences }
+        Self { causes: CauseGroup::of_unexplained(&differences), differences, ..Self::default() }
     }
 
     /// The result for images with the same files and the same configuration.
     pub(super) fn of_equal_images(differences: Vec<BuildDifference>) -> Self {
-        Self { differences, causes: Vec::new() }
+        Self { differences, ..Self::default() }
     }
 }
 
@@ -56,7 +57,10 @@ pub(super) struct ComparedImage {
 pub(super) enum LayerLocation {
     Store(ImageStore),
     /// In the output of a build.
-    Built(Arc<OutgoingImage>),
+    Built {
+        image: Arc<OutgoingImage>,
+        is_nix_result: bool,
+    },
 }
 
 impl ComparedImage {
@@ -92,6 +96,9 @@ impl ComparedImage {
         }
 
         let mut diagnosis = DifferenceDiagnosis::new([self.as_built(), theirs.as_built()], comparisons);
+        if self.is_nix_result() || theirs.is_nix_result() {
+            diagnosis.note_nix_result();
+        }
         for forged in &differences {
             diagnosis.add_unexplained(DifferingEntry::from(forged));
         }
@@ -126,7 +133,12 @@ impl ComparedImage {
             differences.push(unread);
         }
 
-        Ok(ImageComparison { differences, causes: diagnosis.finish() })
+        let is_built_by_nix = diagnosis.is_built_by_nix();
+        Ok(ImageComparison { differences, causes: diagnosis.finish(), is_built_by_nix })
+    }
+
+    fn is_nix_result(&self) -> bool {
+        matches!(self.layers, LayerLocation::Built { is_nix_result: true, .. })
     }
 
     /// Other blobs for the same configuration may have another compression, or forged content.
@@ -219,8 +231,8 @@ impl ComparedImage {
         let mut merged = LayerListing::new(layers.start, selection);
         for at in layers {
             let listing = match (&self.layers, self.stored_layer_digest(at)) {
-                (LayerLocation::Built(outgoing), _) => {
-                    Some(list_built_layer(outgoing.clone(), at, merged.selection()).await?)
+                (LayerLocation::Built { image, .. }, _) => {
+                    Some(list_built_layer(image.clone(), at, merged.selection()).await?)
                 }
                 (LayerLocation::Store(store), Some(digest)) => {
                     list_stored_layer(registry, store, digest, at, merged.selection()).await?

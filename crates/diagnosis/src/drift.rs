@@ -49,7 +49,8 @@ pub fn find_drifting_inputs(dockerfile: &str, context: &DriftContext<'_>) -> Vec
 /// Warns if the layers of a build have written a later day than that of `time` to `/etc/shadow`.
 pub fn check_shadow_day(layers: &LayerListing, time: u64) -> Option<DriftWarning> {
     let FileFacts::ShadowDay(day) = layers.get(SHADOW_PATH)?.facts.as_deref()? else { return None };
-    let detail = "a step adds a user, perhaps with a package, and writes the day of the build to /etc/shadow";
+    let detail = "a step adds a user, and writes the day of the build to /etc/shadow. Usually, it is the step \
+        that installs the packages";
     (u64::from(*day) > time / SECONDS_PER_DAY).then(|| warn_about_shadow_day(detail))
 }
 

@@ -127,6 +127,10 @@ impl GroupCollector {
         self.groups.is_empty()
     }
 
+    pub(super) fn list_paths(&self) -> impl Iterator<Item = &str> {
+        self.groups.values().flat_map(|(group, _)| &group.entries).map(|entry| entry.path.as_str())
+    }
+
     pub(super) fn add(&mut self, origin: &LayerOrigin<'_>, finding: CauseFinding, entry: DifferingEntry) {
         let CauseFinding { cause, fixes, removal } = finding;
         let (group, removals) = self.groups.entry((cause, origin.layer)).or_insert_with(|| {

@@ -70,6 +70,14 @@ impl<'a> BuiltImage<'a> {
         self.history().last().and_then(find_tool_of_step).or(has_label.then_some(BuildTool::Buildah))
     }
 
+    /// Whether the last step is from nix2container, or from a layered image of dockerTools.
+    pub(super) fn ends_with_nix_step(&self) -> bool {
+        self.history().last().is_some_and(|step| {
+            read_text(step, "created_by") == "nix2container"
+                || read_text(step, "comment").starts_with("store paths:")
+        })
+    }
+
     /// The number of layers that are older than the first step of BuildKit, and so belong to the base image.
     pub(super) fn count_layers_before_buildkit(&self) -> usize {
         let history = self.history();

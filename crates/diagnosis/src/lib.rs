@@ -63,7 +63,7 @@ pub use layer_origin::LayerNumber;
 use layer_origin::LayerOrigin;
 pub use layers::LayerComparison;
 pub use listing::{LayerListing, PathSelection};
-pub use nix_fixes::adapt_fixes_to_nix;
+use nix_fixes::{adapt_fixes_to_nix, split_store_path};
 pub use table::{CauseEvidence, DifferenceCause};
 
 /// The comparison of two images. The caller reads the layers that [`Self::layer_pairs`] names.
@@ -71,6 +71,7 @@ pub use table::{CauseEvidence, DifferenceCause};
 pub struct DifferenceDiagnosis<'a> {
     images: ImagePair<'a>,
     groups: GroupCollector,
+    has_nix_result: bool,
 }
 
 impl<'a> DifferenceDiagnosis<'a> {
@@ -79,7 +80,24 @@ impl<'a> DifferenceDiagnosis<'a> {
         let images = ImagePair::new(images);
         let mut groups = GroupCollector::new(comparisons, images.common_tool());
         fields::diagnose_fields(&images, &mut groups);
-        Self { images, groups }
+        Self { images, groups, has_nix_result: false }
+    }
+
+    /// Notes that one of the images was read from the result of a Nix build. Not each such image shows that itself.
+    pub fn note_nix_result(&mut self) {
+        self.has_nix_result = true;
+    }
+
+    /// Whether the advice is for Nix, and not for a Dockerfile. Call it after all layers were compared.
+    pub fn is_built_by_nix(&self) -> bool {
+        let images = &self.images.images;
+        // A Dockerfile can copy a Nix store into its image.
+        let has_no_other_tool = images.iter().all(|image| image.find_tool().is_none());
+        let differs_in_store = || self.groups.list_paths().any(|path| split_store_path(path).is_some());
+
+        self.has_nix_result
+            || images.iter().all(BuiltImage::ends_with_nix_step)
+            || (has_no_other_tool && differs_in_store())
     }
 
     /// The layers that may differ, from the lowest.
@@ -103,6 +121,10 @@ impl<'a> DifferenceDiagnosis<'a> {
 
     /// The differences by cause. Unexplained programs come first.
     pub fn finish(self) -> Vec<CauseGroup> {
+        if self.is_built_by_nix() {
+            return adapt_fixes_to_nix(self.groups.finish());
+        }
+
         let mut groups = self.groups.finish();
         for group in &mut groups {
             if let Some((step, variables)) = group.layer.and_then(|layer| self.images.read_run_step(layer)) {

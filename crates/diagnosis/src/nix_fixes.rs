@@ -1,4 +1,4 @@
-//! The causes and fixes for an image that a flake builds. A flake has no Dockerfile, and reads no variables of the shell.
+//! The causes and fixes for an image that Nix builds. A flake has no Dockerfile, and reads no variables of the shell.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,7 +14,7 @@ const FIXED_CREATED: FixLine = (SetInNixImage, r#"created = "1970-01-01T00:00:01
 const FIXED_MTIME: FixLine = (SetInNixImage, r#"mtime = "1970-01-01T00:00:01Z"; # if it is "now""#);
 
 /// Replaces the fixes for a Dockerfile by those for a flake.
-pub fn adapt_fixes_to_nix(mut groups: Vec<CauseGroup>) -> Vec<CauseGroup> {
+pub(super) fn adapt_fixes_to_nix(mut groups: Vec<CauseGroup>) -> Vec<CauseGroup> {
     explain_store_paths(&mut groups);
     for group in &mut groups {
         let own = list_nix_fixes(group.cause).iter().map(|(action, line)| SuggestedFix::new(*action, *line));
@@ -43,7 +43,7 @@ fn explain_store_paths(groups: &mut [CauseGroup]) {
 }
 
 /// The hash and the name of the package that has a file.
-fn split_store_path(path: &str) -> Option<(&str, &str)> {
+pub(super) fn split_store_path(path: &str) -> Option<(&str, &str)> {
     path.strip_prefix("nix/store/")?.split('/').next()?.split_once('-')
 }
 

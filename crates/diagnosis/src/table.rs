@@ -146,7 +146,7 @@ causes! {
         fix: "add `**/.git` to `.dockerignore`, or remove the folder in the step that clones it",
         remove: ["**/.git"];
     GeneratedKeys = "generated-keys", Path,
-        meaning: "The build generated a key. All containers would share it.",
+        meaning: "The build generated a key. All containers would share it. Once it is removed, each container must create its own key when it starts.",
         fix: "remove the key in the same step, and generate it when the container starts",
         remove: [
             "etc/ssh/ssh_host_*",

@@ -95,9 +95,11 @@ impl BuildFolder {
         fs::write(self.0.join(FLAKE_MARKER), "").map_err(unwritable_path_error(&self.0))
     }
 
-    /// Whether a flake built the image. The signing half does not know the recipe.
-    pub fn is_flake(&self) -> bool {
-        self.0.join(FLAKE_MARKER).exists()
+    /// Whether `image` is the image in a build folder, and a flake has built it. Neither the signing half nor `compare` knows the
+    /// recipe.
+    pub fn is_image_of_flake(image: &Path) -> bool {
+        let folder = image.ancestors().nth(2).map(|path| Self(path.to_owned()));
+        folder.is_some_and(|folder| folder.image_path() == image && folder.0.join(FLAKE_MARKER).is_file())
     }
 
     pub fn log_path(&self) -> PathBuf {

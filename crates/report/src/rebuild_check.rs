@@ -28,7 +28,7 @@ pub struct FileWarning {
 pub struct CheckReport {
     pub commit: CommitHash,
     pub platform: Platform,
-    pub is_flake: bool,
+    pub is_built_by_nix: bool,
     pub is_same: bool,
     pub causes: Vec<CauseGroup>,
     pub warnings: Vec<FileWarning>,
@@ -63,7 +63,7 @@ impl CheckReport {
         let without_fix = || self.causes.iter().filter(|group| group.fixes.is_empty());
         let mut unexplained =
             without_fix().filter(|group| group.applied_fixes.is_empty()).flat_map(|group| &group.entries);
-        if self.is_flake && unexplained.next().is_some() {
+        if self.is_built_by_nix && unexplained.next().is_some() {
             "apply the fixes. For a file without a fix, look for a time or a random value in the derivation that writes it: \
              `nix build --rebuild` checks one derivation. Then commit, and run the check again"
         } else if unexplained.any(|entry| entry.is_program) {

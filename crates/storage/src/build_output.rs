@@ -182,6 +182,11 @@ impl BuildOutput {
         matches!(self.detect_format(), Ok(BuildOutputFormat::Script))
     }
 
+    /// Whether the build result is a path in a Nix store, or a link to one.
+    pub fn is_in_nix_store(&self) -> bool {
+        crate::tree::resolve_store_path(self.path()).is_ok_and(|path| crate::tree::is_store_path(&path))
+    }
+
     /// Whether the build result is the image JSON of nix2container.
     pub fn is_image_json(&self) -> bool {
         matches!(self.detect_format(), Ok(BuildOutputFormat::ImageJson))

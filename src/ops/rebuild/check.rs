@@ -9,8 +9,7 @@ use jiff::{SignedDuration, Timestamp};
 use quorate_clients::registry::{Access, Registry};
 use quorate_diagnosis::shell::split_commands;
 use quorate_diagnosis::{
-    BuildSources, DriftContext, PathSelection, adapt_fixes_to_nix, check_shadow_day, find_drifting_inputs,
-    find_own_layers,
+    BuildSources, DriftContext, PathSelection, check_shadow_day, find_drifting_inputs, find_own_layers,
 };
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_rebuild::caveat::BuildCaveat;
@@ -25,7 +24,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Reference};
 
 use crate::ops::compare::open_built_image;
-use crate::ops::difference::ComparedImage;
+use crate::ops::difference::{ComparedImage, ImageComparison};
 
 /// The script that `init` writes.
 pub(crate) const BUILD_SCRIPT: &str = "build-image";
@@ -82,10 +81,9 @@ impl CheckoutCheck<'_> {
         }
 
         (self.progress)("comparing the images");
-        let is_flake = matches!(self.machine.recipe, BuildRecipe::Flake(_));
-        let mut causes = first.compare_with(&registry, &second, 1).await?.causes;
+        let ImageComparison { mut causes, is_built_by_nix, .. } =
+            first.compare_with(&registry, &second, 1).await?;
         sources.skip_applied_fixes(&mut causes);
-        let causes = if is_flake { adapt_fixes_to_nix(causes) } else { causes };
 
         let warnings = self.find_drift(&registry, &first, warnings).await?;
         if is_same {
@@ -95,7 +93,7 @@ impl CheckoutCheck<'_> {
         let images = folders.iter().map(BuildFolder::image_path).filter(|image| image.exists()).collect();
         let commit = self.head.commit.clone();
         let platform = self.system.platform();
-        Ok(CheckReport { commit, platform, is_flake, is_same, causes, warnings, images })
+        Ok(CheckReport { commit, platform, is_built_by_nix, is_same, causes, warnings, images })
     }
 
     async fn build(

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use quorate_diagnosis::{CauseGroup, adapt_fixes_to_nix};
+use quorate_diagnosis::CauseGroup;
 use quorate_image::ImageStore;
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_rebuild::job::RebuildJob;
@@ -111,7 +111,7 @@ impl RebuildRun<'_> {
         });
         ImageDifference {
             location: location.unwrap_or_else(|| "the configuration".to_owned()),
-            causes: if built.is_flake() { adapt_fixes_to_nix(split.causes) } else { split.causes },
+            causes: split.causes,
         }
     }
 }

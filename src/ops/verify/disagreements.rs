@@ -47,7 +47,7 @@ pub(super) async fn explain_disagreements(
         let comparisons = verdict.platforms.len() * others.len().min(MAX_COMPARED_PER_PLATFORM);
         for (other, builders) in others.into_iter().take(MAX_COMPARED_PER_PLATFORM) {
             let compared = compare_with_other_result(registry, repository, &ours, other, comparisons).await;
-            let ImageComparison { differences, causes } = compared.unwrap_or_else(|error| {
+            let ImageComparison { differences, causes, .. } = compared.unwrap_or_else(|error| {
                 let why = error.causes().into_iter().next_back().unwrap_or_default();
                 ImageComparison::of_unexplained(unknown_difference(
                     "the other image",

@@ -4,7 +4,7 @@ use std::fs;
 
 use quorate_bed::client;
 use quorate_bed::image::{build_archive, layered_archive};
-use quorate_support::{TestEnv, build_image};
+use quorate_support::{COMMIT, TestEnv, build_image};
 use serde_json::{Value, json};
 
 fn compare(env: &TestEnv, one: &str, other: &str, code: i32) -> Value {
@@ -149,4 +149,39 @@ fn each_image_of_a_repeated_platform_is_compared() {
     compare(&env, &one, &one, 0);
     compare(&env, &one, &other, 1);
     compare(&env, &env.reference("last"), &other, 1);
+}
+
+#[test]
+fn each_command_gives_the_fix_for_the_tool_that_has_built_the_image() {
+    let env = TestEnv::start();
+    let write_image = |path: &str, key: &[u8]| {
+        fs::create_dir_all(env.path(path).parent().unwrap()).unwrap();
+        env.write(path, layered_archive(&[build_archive(&[("etc/ssh/ssh_host_rsa_key", key, 0o600)])]).0);
+    };
+    let pushed = env.reference("git-1-amd64");
+    write_image("first.tar", b"1");
+    env.quorate(&["push", "first.tar", &pushed]).exits(0);
+
+    // The three results are the same image. Only their places show that Nix has built two of them.
+    let store_path = format!("nix/store/{}-image.tar", "a".repeat(32));
+    for path in ["second.tar", &store_path, "rebuilt/out/result"] {
+        write_image(path, b"2");
+    }
+    std::os::unix::fs::symlink(&store_path, env.path("result")).unwrap();
+    env.write("rebuilt/flake", "");
+
+    for (result, action, line) in [
+        ("second.tar", "append-to-step", "&& rm -rf /etc/ssh/ssh_host_*"),
+        ("result", "append-to-build-script", "rm -rf ./etc/ssh/ssh_host_*"),
+        ("rebuilt/out/result", "append-to-build-script", "rm -rf ./etc/ssh/ssh_host_*"),
+    ] {
+        let causes = &compare(&env, &pushed, result, 1)["platforms"][0]["causes"];
+        assert_eq!(causes[0]["fixes"], json!([{ "action": action, "line": line }]), "{result}");
+
+        let vote = ["attest", &pushed, "--result", result, "--key", "github.key", "-o", "json"];
+        let refused = env.quorate(&[&vote[..], &["--commit", COMMIT, "--sequence", "1"]].concat());
+        assert_eq!(&refused.exits(1).json()["comparison"]["causes"], causes);
+    }
+
+    env.quorate(&["compare", &pushed, "second.tar"]).shows(snapbox::str![""]);
 }

@@ -289,3 +289,25 @@ fn both_values_of_an_entry_show_their_difference() {
         assert_ne!(entry.ours, entry.theirs, "{path}");
     }
 }
+
+#[test]
+fn the_images_decide_between_the_fixes_for_nix_and_for_a_dockerfile() {
+    let nix2container = json!({ "created_by": "nix2container" });
+    let docker_tools = json!({ "comment": "store paths: ['/nix/store/x-app']" });
+    let buildkit = json!({ "created_by": "RUN make", "comment": "buildkit.dockerfile.v0" });
+
+    for (history, folder, expected) in [
+        (json!([nix2container]), "root", "rm -rf ./root/.npm"),
+        (json!([buildkit, docker_tools]), "root", "rm -rf ./root/.npm"),
+        (json!([]), "nix/store/x-app", "rm -rf $out/.npm"),
+        (json!([]), "root", "&& rm -rf /root/.npm"),
+        (json!([nix2container, buildkit]), "nix/store/x-app", "&& rm -rf /nix/store/x-app/.npm"),
+    ] {
+        let config = json!({ "history": history });
+        let [ours, theirs] = ["1", "2"].map(|text| [file_entry(&format!("{folder}/.npm/log"), text)]);
+        let groups = diagnose_with([(&config, &ours), (&config, &theirs)], 1 << 20, 4096);
+
+        let lines: Vec<&str> = groups[0].fixes.iter().map(|fix| fix.line.as_str()).collect();
+        assert_eq!(lines, [expected], "{history}");
+    }
+}
