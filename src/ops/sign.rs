@@ -286,7 +286,8 @@ fn unusable_bundle_error(reason: Reason, detail: &str) -> Error {
     Error::undecided(describe_failed_verification(reason, detail)).hint(match reason {
         Reason::TimeInFuture => "set the clock of this machine; then run the same command again",
         Reason::TimestampInvalid => {
-            "the trusted root must name the timestamp authority, which must sign with ECDSA P-256 or P-384"
+            "the trusted root must name the timestamp authority, with a certificate that has not expired. \
+             The authority must sign with ECDSA P-256 or P-384"
         }
         Reason::CertificateSct => {
             "the Fulcio must log its certificates in a log of the trusted root; or sign with a key: `--key FILE`"

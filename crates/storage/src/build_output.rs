@@ -32,6 +32,11 @@ pub(crate) const SUPPORTED_FORMATS: &str = "the image JSON of nix2container, an 
                                 (plain, gzip or zstd)";
 const TAR_MAGIC_FIELD: std::ops::Range<usize> = 257..262;
 
+const OLD_NIX2CONTAINER_HINT: &str =
+    "update nix2container to a later revision than its tag v1.0.0, and build the image again";
+const UNWRITABLE_LAYER_HINT: &str = "`quorate` cannot write this layer. Push the image with nix2container's `copyTo`; \
+    `quorate attest` still accepts this file";
+
 /// The location of a build result.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BuildOutput {
@@ -227,7 +232,11 @@ impl BuildOutput {
         if matches!(error.downcast_ref(), Some(ArchiveError::Images(2..))) {
             return Some("select one with `--platform`, or name it: `docker-archive:PATH:NAME`".to_owned());
         }
-        skopeo_dir_hint(self.path())
+        match error.downcast_ref() {
+            Some(NixImageError::NoHistory) => Some(OLD_NIX2CONTAINER_HINT.to_owned()),
+            Some(NixImageError::Paths(_)) => Some(UNWRITABLE_LAYER_HINT.to_owned()),
+            _ => skopeo_dir_hint(self.path()),
+        }
     }
 
     pub(crate) fn pipe_error(&self) -> Error {

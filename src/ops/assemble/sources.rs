@@ -16,9 +16,9 @@ use crate::ops::early_stop::{RefusalOrError, join_in_order};
 pub(in crate::ops) const MAX_SOURCE_IMAGES: usize = 64;
 
 /// The hint for a file that names a missing image.
-const MISSING_IMAGE_HINT: &str = "check that the build pushes to this repository (`push: true`). If the file belongs to \
-    another image, keep the files of each image separate: with \
-                          actions/download-artifact, `pattern: digests-app-*` selects the files of one image";
+const MISSING_IMAGE_HINT: &str = "check that the build pushes to this repository (`push: true`). With buildah or \
+    podman, take the digest from `push --digestfile`: the local digest differs. If the file belongs to another image, keep the \
+    files of each image separate: with actions/download-artifact, `pattern: digests-app-*` selects the files of one image";
 
 /// The content of one or more sources.
 #[derive(Default)]

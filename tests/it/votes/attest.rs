@@ -193,6 +193,25 @@ fn an_unreadable_build_is_refused_with_a_reason() {
 }
 
 #[test]
+fn an_unsupported_file_of_nix2container_gets_its_own_hint() {
+    let env = TestEnv::start();
+    let (json, image) = nix2container_image("amd64");
+    let reference = push(&env, &image, "app");
+
+    let mut old: Value = serde_json::from_str(&json).unwrap();
+    old["layers"][0].as_object_mut().unwrap().remove("History");
+    env.write("old.json", old.to_string());
+    run_predicate(&env, AMD64.1, &["--result", "old.json"]).shows(snapbox::str![""]);
+
+    let mut of_openshift: Value = serde_json::from_str(&json).unwrap();
+    let rule = json!({ "regex": ".*", "mode": "", "uid": 1_000_680_000, "gid": 0, "uname": "", "gname": "" });
+    of_openshift["layers"][0]["paths"][0]["options"] = json!({ "perms": [rule] });
+    env.write("openshift.json", of_openshift.to_string());
+    env.quorate(&["push", "openshift.json", &reference]).shows(snapbox::str![""]);
+    attest(&env, &reference, AMD64.1, &["--result", "openshift.json"]).exits(0);
+}
+
+#[test]
 fn layers_of_a_layout_must_match_its_configuration() {
     let env = TestEnv::start();
     env.push("app", "amd64", "hello");
@@ -833,12 +852,7 @@ fn an_unreadable_timestamp_leads_to_the_documentation() {
     env.bed.registry.clear_requests();
     let stranger = Tsa::start();
     let run = env.attest(&release, "github", AMD64.1, &["--tsa-url", &stranger.url()]).exits(3);
-    let run = run.fails_with("(timestamp-invalid)");
-    assert!(
-        run.stderr.contains("hint: the trusted root must name the timestamp authority"),
-        "{}",
-        run.stderr
-    );
+    run.shows(snapbox::str![""]);
     assert_eq!(env.bed.log.size(), 0, "a vote that verifiers refuse is not logged");
     assert!(env.bed.registry.writes().is_empty());
     env.attest(&release, "github", AMD64.1, &[]).exits(0);

@@ -45,6 +45,9 @@ pub enum NixImageError {
     /// The version of the image JSON is not supported.
     #[error("the image JSON has version {0}, not 1")]
     Version(u64),
+    /// A layer lacks its entry in the history, so the configuration cannot be derived.
+    #[error("a layer has no `History`, which nix2container writes since November 2024")]
+    NoHistory,
     /// The image has no layers.
     #[error("the image has no layers")]
     Empty,
@@ -121,7 +124,7 @@ struct RawNixLayer {
     #[serde(rename = "layer-path", default)]
     layer_path: String,
     #[serde(rename = "History")]
-    history: GoHistory,
+    history: Option<GoHistory>,
 }
 
 /// Go omits fields with zero values.
@@ -267,14 +270,15 @@ fn parse_store_path(value: Value) -> Result<StorePath, NixImageError> {
 
 /// The bytes of the image configuration.
 fn serialize_config(raw: RawNixImage) -> Result<String, NixImageError> {
-    let (diff_ids, history) = raw.layers.into_iter().map(|layer| (layer.diff_ids, layer.history)).unzip();
+    let diff_ids = raw.layers.iter().map(|layer| layer.diff_ids).collect();
+    let history: Option<_> = raw.layers.into_iter().map(|layer| layer.history).collect();
     let image = GoImage {
         created: raw.created,
         architecture: raw.arch,
         os: "linux",
         config: raw.config,
         rootfs: GoRootFs { kind: "layers", diff_ids },
-        history,
+        history: history.ok_or(NixImageError::NoHistory)?,
     };
     Ok(escape_like_go(&serde_json::to_string(&image).map_err(malformed_image_error)?))
 }

@@ -19,6 +19,8 @@ const MAX_PATH_BYTES: usize = 4096;
 const CASE_HACK_SUFFIX: &[u8] = b"~nix~case~hack~";
 /// The room for the name of a user or group in a ustar header.
 const MAX_OWNER_NAME_BYTES: usize = 32;
+/// The highest mode, user or group in a ustar header.
+const MAX_HEADER_NUMBER: u32 = 0o777_7777;
 
 /// Why store paths cannot become a layer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -128,9 +130,9 @@ fn parse_permission_rule(raw: RawPermissionRule) -> Result<PermissionRule, Strin
         }
     };
 
-    let fits_header = |number: u32| number <= 0o777_7777;
+    let fits_header = |number: u32| number <= MAX_HEADER_NUMBER;
     if !fits_header(raw.uid) || !fits_header(raw.gid) || !mode.is_none_or(fits_header) {
-        return Err("a mode, user or group is too large".to_owned());
+        return Err(format!("a mode, user or group is too large: the limit is {MAX_HEADER_NUMBER}"));
     }
 
     let is_valid_name = |name: &str| name.is_ascii() && name.len() <= MAX_OWNER_NAME_BYTES;
