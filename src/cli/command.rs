@@ -34,6 +34,8 @@ pub(super) struct RunSettings {
     pub(super) time_limit: Option<Duration>,
     /// Whether a terminal shows the progress: the command transfers or hashes images, and asks no questions.
     pub(super) shows_progress: bool,
+    /// Whether all warnings follow the report, because a success would hide them.
+    pub(super) warns_last: bool,
     /// The repository that the request is about, for commands in hints.
     pub(super) repository: Option<Repository>,
 }
@@ -45,6 +47,7 @@ impl RunSettings {
             report_file: None,
             time_limit: timeout,
             shows_progress: true,
+            warns_last: false,
             repository: None,
         }
     }
@@ -62,12 +65,14 @@ pub(super) struct CommandOutput {
     pub(super) error: Option<Error>,
     /// Notes for stderr.
     pub(super) notes: Vec<String>,
+    /// They follow the report and its notes, so that they do not scroll out of view.
+    pub(super) warnings: Vec<String>,
 }
 
 impl CommandOutput {
     /// A success if there is no `error`.
     pub(super) fn new(report: impl RenderReport + 'static, error: Option<Error>) -> Self {
-        Self { report: Box::new(report), error, notes: Vec::new() }
+        Self { report: Box::new(report), error, notes: Vec::new(), warnings: Vec::new() }
     }
 
     pub(super) fn success(report: impl RenderReport + 'static) -> Self {
@@ -76,6 +81,11 @@ impl CommandOutput {
 
     pub(super) fn with_notes(mut self, notes: impl IntoIterator<Item = String>) -> Self {
         self.notes.extend(notes);
+        self
+    }
+
+    pub(super) fn with_warnings(mut self, warnings: impl IntoIterator<Item = String>) -> Self {
+        self.warnings.extend(warnings);
         self
     }
 }

@@ -41,11 +41,14 @@ impl<'a> ReportOutputs<'a> {
 
     /// Prints the report, the notes and the error, and writes the files. Returns whether every place got the report.
     pub(super) fn deliver_report(&self, output: &CommandOutput) -> bool {
-        let CommandOutput { report, error, notes } = output;
+        let CommandOutput { report, error, notes, warnings } = output;
         let printer = self.session.printer;
         let printed = self.print_report(report.as_ref());
         for note in notes {
             self.session.print_note(note);
+        }
+        for warning in warnings {
+            self.session.warn(warning);
         }
         if let Some(error) = error {
             printer.print_error(error);

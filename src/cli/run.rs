@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::io::Write as _;
 use std::process::ExitCode;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use clap::FromArgMatches as _;
@@ -50,7 +50,9 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
 
     let settings = command.settings(RunSettings::new(options.timeout));
     let repository = settings.repository.clone();
-    let session = CommandSession { options, printer, interrupt: Arc::default(), typed, repository };
+    let held_warnings = Mutex::new(settings.warns_last.then(Vec::new));
+    let session =
+        CommandSession { options, printer, interrupt: Arc::default(), typed, repository, held_warnings };
     let mut outputs = ReportOutputs::new(&session, ci);
     let complete_hint = |error: Error| error.with_user_options(&session.typed.to_user_options());
     let finished = outputs
@@ -65,7 +67,8 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
                 UndecidedReport { media_type: settings.media_type, error: error.clone() },
                 Some(error),
             )
-        });
+        })
+        .with_warnings(session.take_held_warnings());
 
     let is_delivered = outputs.deliver_report(&finished);
     match &finished.error {

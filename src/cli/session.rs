@@ -1,7 +1,7 @@
 //! The options of every command, and the session that a command runs in.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
@@ -15,7 +15,7 @@ use quorate_report::style::quote_for_shell;
 use quorate_report::vote_command::VoteCommandSettings;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::{ci, files};
-use quorate_terminal::{ColorChoice, Printer};
+use quorate_terminal::{ColorChoice, Printer, is_interactive};
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::text::to_printable_line;
@@ -95,6 +95,8 @@ pub(super) struct CommandSession {
     pub(super) typed: TypedCommand,
     /// The repository that the request is about, for commands in hints.
     pub(super) repository: Option<Repository>,
+    /// The warnings that will follow the report. With `None`, each warning is printed at once.
+    pub(super) held_warnings: Mutex<Option<Vec<String>>>,
 }
 
 impl CommandSession {
@@ -104,7 +106,27 @@ impl CommandSession {
     }
 
     pub(super) fn warn(&self, text: &str) {
-        self.printer.print_warning(text);
+        match self.lock_held_warnings().as_mut() {
+            Some(held) => held.push(text.to_owned()),
+            None => self.printer.print_warning(text),
+        }
+    }
+
+    /// Warns about a step that cannot be undone. A person at a terminal also sees the warning in time to interrupt.
+    pub(super) fn warn_in_advance(&self, text: &str) {
+        if self.lock_held_warnings().is_some() && is_interactive() {
+            self.printer.print_warning(text);
+        }
+        self.warn(text);
+    }
+
+    /// Later warnings are printed at once.
+    pub(super) fn take_held_warnings(&self) -> Vec<String> {
+        self.lock_held_warnings().take().unwrap_or_default()
+    }
+
+    fn lock_held_warnings(&self) -> MutexGuard<'_, Option<Vec<String>>> {
+        self.held_warnings.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A command for a hint, with the user's options for the connection and the policy.

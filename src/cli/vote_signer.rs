@@ -102,7 +102,7 @@ impl VoteSigner {
             && !required.has_log()
             && has_public_log
         {
-            session.warn(&format!("the vote goes into Sigstore's public log, although the policy needs no log; to avoid this, add \
+            session.warn_in_advance(&format!("the vote goes into Sigstore's public log, although the policy needs no log; to avoid this, add \
                  `--transparency {}`", required.as_str()));
         }
 
@@ -120,7 +120,7 @@ impl VoteSigner {
         if only_public_source {
             return Err(Error::invalid_request(format!("nothing was signed: {problem}")).hint(choices));
         }
-        session.warn(&format!("{problem}; {choices}"));
+        session.warn_in_advance(&format!("{problem}; {choices}"));
         Ok(())
     }
 }

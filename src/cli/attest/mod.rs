@@ -147,6 +147,7 @@ impl CliCommand for AttestArgs {
         RunSettings {
             media_type: report::MEDIA_TYPE,
             repository: Some(self.image.repository.clone()),
+            warns_last: true,
             ..defaults
         }
     }

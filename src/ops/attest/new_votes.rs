@@ -1,6 +1,6 @@
 //! Compares builds with the pushed image, and signs the votes or dissents that are new.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join, join_all, try_join_all};
 use quorate_clients::registry::{CollectedBundles, RawManifest, Registry};
@@ -162,20 +162,29 @@ fn warn_about_uncounted_votes(policy: &Policy, signer: &Signer, votes: &[Prepare
         Signer::Key(key) => Some(key),
         Signer::Certificate(_) => None,
     };
+
+    let mut platforms_by_cause: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for PreparedVote { repository, statement: Statement { build, .. }, .. } in votes {
         // An unknown signer gets one warning for all votes.
         if let Some((reason, detail)) = predict_vote_rejection(policy, repository, build, key)
             && reason != Reason::SignerUnknown
         {
-            warn(&format!(
-                "the policy will not count this vote on {} ({reason}): {detail}",
-                build.system.platform()
-            ));
+            let platforms = platforms_by_cause.entry(format!("({reason}): {detail}")).or_default();
+            platforms.push(build.system.platform().to_string());
         }
+    }
+    for (cause, platforms) in platforms_by_cause {
+        warn(&format!("the policy will not count this vote on {} {cause}", platforms.join(", ")));
     }
 
     if let Some((reason, detail)) = predict_signer_rejection(policy, signer, clock::now()) {
-        warn(&format!("the policy will not count this vote ({reason}): {detail}"));
+        let is_revoked = matches!(reason, Reason::KeyCompromised | Reason::KeyRevoked);
+        let next = if is_revoked {
+            "\nAttest again with a new key or identity, once the policy lists it"
+        } else {
+            ""
+        };
+        warn(&format!("the policy will not count this vote ({reason}): {detail}{next}"));
     }
 }
 

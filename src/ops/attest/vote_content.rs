@@ -221,14 +221,18 @@ impl<'a> VoteInputs<'a> {
     ) -> Option<String> {
         let finder = VoteRefFinder { commit, git_tags: &self.release.git_tags, warn };
         let git_ref = found.map(|name| finder.expand_ref(name));
+        let is_ref_given = self.stated.origin.git_ref.is_some();
+        let may_infer = self.stated.may_infer;
+
+        let other_commit = match &git_ref {
+            Some(given) if is_ref_given && may_infer => finder.warn_of_other_commit(given).await,
+            _ => None,
+        };
         if let Some(candidate) = &self.release.candidate_tag {
-            finder.warn_of_other_candidate(candidate, self.stated.may_infer).await;
+            finder.warn_of_other_candidate(candidate, other_commit.as_ref(), may_infer).await;
         }
-        if !self.stated.may_infer {
-            return git_ref;
-        }
-        if self.stated.origin.git_ref.is_some() {
-            finder.warn_of_other_commit(git_ref.as_deref()?).await;
+
+        if is_ref_given || !may_infer {
             return git_ref;
         }
         // The certificate of a CI job names the ref of the job.

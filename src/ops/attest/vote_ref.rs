@@ -1,5 +1,6 @@
 //! The git ref that a vote names: from `--ref`, the CI job or the checkout.
 
+use quorate_report::style::quote_for_shell;
 use quorate_system::ci::git;
 use quorate_types::oci::Tag;
 use quorate_types::text::to_printable_line;
@@ -8,6 +9,9 @@ use quorate_verify::policy::decision::promotion::parse_commit_in_candidate_tag;
 use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
 use quorate_verify::policy::model::version::{GitTagTemplate, list_versions_in_candidate_tag};
 
+use crate::ops::assemble::platform_tags::list_platforms_in_tag;
+
+const SHOWN_HASH_DIGITS: usize = 12;
 /// The length of a short hash of git.
 const MIN_HASH_DIGITS: usize = 7;
 /// The fewest digits by which git abbreviates a hash on request.
@@ -60,40 +64,57 @@ impl VoteRefFinder<'_> {
     /// Warns if a vote for a branch will not count for a version of its commit.
     pub(super) async fn warn_of_unnamed_version(&self, branch: &str) {
         if let Some(tag) = self.list_version_tags().await.pop() {
-            self.warn(&format!("the vote names {branch}, and no version; for a release, add `--ref {tag}`"));
+            self.warn(&format!("the vote names {branch}, and no version; for a release, attest this commit again with `--ref {tag}`"));
         }
     }
 
-    /// Warns if the checkout has this ref on another commit.
-    pub(super) async fn warn_of_other_commit(&self, git_ref: &str) {
-        if let Some(other) = git::find_commit_of_ref(git_ref).await.filter(|other| other != self.commit) {
-            self.warn(&format!(
-                "in the checkout, {git_ref} names the commit {other}, but the vote is for {}",
-                self.commit
-            ));
-        }
+    /// Warns if the checkout has this ref on another commit, and returns that commit.
+    pub(super) async fn warn_of_other_commit(&self, git_ref: &str) -> Option<CommitHash> {
+        let other = git::find_commit_of_ref(git_ref).await.filter(|other| other != self.commit)?;
+        let name = ["refs/tags/", "refs/heads/"].iter().find_map(|kind| git_ref.strip_prefix(kind));
+        let name = name.filter(|name| !name.starts_with('-')).unwrap_or(other.as_str());
+
+        self.warn_of_wrong_checkout(&format!("in the checkout, {git_ref}"), other.as_str(), name);
+        Some(other)
     }
 
-    /// Warns if the tag of the candidate names another commit. `promote` would not count the vote for this candidate.
-    pub(super) async fn warn_of_other_candidate(&self, candidate: &Tag, may_use_git: bool) {
+    /// Warns if the tag of the candidate, or of one of its platforms, names another commit. `promote` would not count the vote
+    /// for this candidate. The commit `reported` has its warning already.
+    pub(super) async fn warn_of_other_candidate(
+        &self,
+        tag: &Tag,
+        reported: Option<&CommitHash>,
+        may_use_git: bool,
+    ) {
+        let without_platform = list_platforms_in_tag(tag).pop().and_then(|named| named.rest.parse().ok());
+        let candidate = without_platform.as_ref().unwrap_or(tag);
+
         let mut words = candidate.as_str().split(['-', '_', '.']);
         if words.any(|word| word.len() >= MIN_OWN_HASH_DIGITS && self.commit.as_str().starts_with(word)) {
             return;
         }
 
         let in_checkout = if may_use_git { self.find_commit_of_candidate(candidate).await } else { None };
-        let named = match in_checkout {
-            Some(commit) if commit == *self.commit => return,
-            Some(commit) => commit.to_string(),
-            None => match parse_commit_in_candidate_tag(candidate) {
-                Some(hash) => hash.to_owned(),
-                None => return,
-            },
+        let named = match &in_checkout {
+            Some(commit) if commit == self.commit || Some(commit) == reported => None,
+            Some(commit) => Some(commit.as_str()),
+            None => parse_commit_in_candidate_tag(candidate),
         };
+        if let Some(hash) = named {
+            self.warn_of_wrong_checkout(
+                &format!("the tag `{tag}`"),
+                hash,
+                &format!("{hash:.SHOWN_HASH_DIGITS$}"),
+            );
+        }
+    }
+
+    fn warn_of_wrong_checkout(&self, subject: &str, named_commit: &str, revision: &str) {
         self.warn(&format!(
-            "the tag `{candidate}` names the commit {named}, but the vote is for {}. To vote for the commit of this \
-             candidate, check out {named}, and build and attest again",
-            self.commit
+            "{subject} names the commit {named_commit:.SHOWN_HASH_DIGITS$}, but the vote is for \
+             {:.SHOWN_HASH_DIGITS$}. Run `git checkout {}`, and build and attest again",
+            self.commit.as_str(),
+            quote_for_shell(revision)
         ));
     }
 

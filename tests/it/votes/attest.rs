@@ -1090,7 +1090,7 @@ fn options_can_be_inferred() {
 }
 
 #[test]
-fn attest_warns_before_it_signs_a_vote_that_cannot_count() {
+fn attest_warns_about_a_vote_that_cannot_count() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
     let vote = |builder: &str, key: &str, more: &[&str]| {
@@ -1116,6 +1116,45 @@ fn attest_warns_before_it_signs_a_vote_that_cannot_count() {
     assert!(warned.contains("source-not-allowed"), "{warned}");
     let taken = vote("github", "github.key", &["--source-uri", "git+https://github.com/acme/app"]);
     assert!(!taken.contains("will not count"), "{taken}");
+
+    env.attest_platforms(&release, "garnix", &[]).exits(0).fits_screen().shows(snapbox::str![""]);
+    env.write("quorate.toml", env.policy_text(2) + "revoked = \"compromised\"\n");
+    env.attest_platforms(&release, "basement", &[]).exits(0).fits_screen().shows(snapbox::str![""]);
+}
+
+#[test]
+fn a_vote_from_a_later_commit_ends_with_the_checkout_that_is_right() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-v1.4.0", "hello");
+    env.write("image.tar", release.images[0].docker_archive());
+    let git = |command: &str| run_git(env.folder(), &command.split(' ').collect::<Vec<_>>());
+    git("init -q -b main");
+    git("commit -q --allow-empty --date 2025-11-21T04:40:00Z -m release");
+    git("tag v1.4.0");
+    git("commit -q --allow-empty --date 2025-11-21T04:40:00Z -m policy");
+
+    // With one stream, the snapshot has the order of a terminal.
+    let line =
+        format!("quorate attest {} --key github.key --result image.tar --ref v1.4.0 2>&1", release.reference);
+    let vote = || ProgramOutput::from_command(&mut env.example_command(&line)).exits(0);
+    vote().fits_screen().shows(snapbox::str![""]);
+
+    git("checkout -q v1.4.0");
+    vote().shows(snapbox::str![""]);
+}
+
+#[test]
+fn the_commit_in_the_tag_of_a_platform_is_compared_with_the_vote() {
+    let env = TestEnv::start();
+    let vote = |commit: &str, suffix: &str| {
+        let tag = format!("git-{commit:.7}-{suffix}");
+        let image = env.push(&tag, "amd64", "hello");
+        env.attest_as(&env.reference(&tag), "github", AMD64.1, &image.config_digest, &[]).exits(0)
+    };
+
+    assert_eq!(vote(COMMIT, "amd64").stderr, "");
+    vote(OTHER_COMMIT, "x86_64-linux").notes("names the commit");
+    vote(OTHER_COMMIT, "amd64").shows(snapbox::str![""]);
 }
 
 #[test]
