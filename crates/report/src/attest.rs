@@ -1,5 +1,6 @@
 //! The result of `attest`.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
@@ -11,12 +12,12 @@ use quorate_verify::attestation::{CommitHash, Signer, Statement, StatementClaim}
 use serde::Serialize;
 use serde_json::Value;
 
-use crate::compare::{ComparedJson, describe_comparison, to_compared_json};
+use crate::compare::{ComparedJson, to_compared_json};
 use crate::json::{
     ErrorJson, WithMediaType, json_types, to_json_document, to_optional_string, with_media_type,
 };
 use crate::render::{RenderReport, StepOutputs};
-use crate::split::PlatformDifferences;
+use crate::split::{PlatformDifferences, describe_differences};
 use crate::style::{TextStyle, format_commit, format_short_digest, push_wrapped_line, shorten_digests};
 
 /// The media type of the JSON document.
@@ -105,82 +106,144 @@ pub struct BuildMismatch {
     pub other_commit: Option<CommitHash>,
 }
 
-/// The result of each build as text.
-pub fn render_attest_text(reports: &[AttestOutcome]) -> String {
-    reports.iter().map(render_build_outcome).collect()
+impl BuildMismatch {
+    /// Whether the pushed image is broken or unsupported, so that it is not known whether the build differs from it.
+    #[doc(hidden)]
+    pub fn is_unusable_image(&self) -> bool {
+        use BuildMismatchCode::{ConfigDiffers, Equivocation, LayerDiffers, LayersDiffer, PlatformDiffers};
+
+        let differences = [ConfigDiffers, PlatformDiffers, LayersDiffer, LayerDiffers, Equivocation];
+        !differences.map(BuildMismatchCode::code).contains(&self.reason)
+    }
 }
 
-fn render_build_outcome(report: &AttestOutcome) -> String {
-    let (headline, attested) = match report {
-        AttestOutcome::Attested(attested) => {
-            let verb = match (&attested.statement.claim, &attested.attached) {
-                (StatementClaim::Build, Some(_)) => "attested",
-                (StatementClaim::Build, None) => "signed, not attached:",
-                (StatementClaim::Dissent { .. }, Some(_)) => "dissent recorded for",
-                (StatementClaim::Dissent { .. }, None) => "dissent signed, not attached:",
-            };
-            (format!("✓ {verb}"), attested)
+/// The results as text. What several platforms share is printed once, and only the JSON document has all hashes.
+pub fn render_attest_text(reports: &[AttestOutcome]) -> String {
+    let mut groups: Vec<(SharedVoteLines, Vec<&SignedVoteReport>)> = Vec::new();
+    for (verb, vote) in reports.iter().filter_map(name_signed_outcome) {
+        let shared = SharedVoteLines::new(verb, vote);
+        match groups.iter_mut().find(|(lines, _)| *lines == shared) {
+            Some((_, votes)) => votes.push(vote),
+            None => groups.push((shared, vec![vote])),
         }
-        AttestOutcome::Already(attested) => ("= already attested".to_owned(), attested),
-        AttestOutcome::Differs(difference) => return render_mismatch(difference),
-        // The error is printed on stderr.
-        AttestOutcome::Unfinished(_) => return String::new(),
-    };
-
-    let build = &attested.statement.build;
-    let mut text = format!("{headline} {}, {}\n", attested.statement.name, build.system.platform());
-    let _ = writeln!(text, "  {}", attested.statement.manifest_digest());
-    let _ = writeln!(
-        text,
-        "  builder {}, {}",
-        to_printable_line(&build.builder),
-        format_commit(&build.commit, build.sequence)
-    );
-
-    if let Signer::Certificate(identity) = &attested.signer {
-        push_wrapped_line(&mut text, "  signer ", 4, &to_printable_line(&identity.to_string()));
     }
-    let _ = writeln!(text, "  narHash {}", build.content.nar_hash);
-    let _ = writeln!(text, "  configuration {}", format_short_digest(build.content.config_digest));
 
-    let mut bundle = format!("Sigstore bundle {}", format_short_digest(attested.bundle));
-    if let Some(index) = attested.log_index {
-        let _ = write!(bundle, ", log entry {index}");
-    }
-    if let Some(time) = attested.time {
-        let _ = write!(bundle, ", signed {time}");
-    }
-    push_wrapped_line(&mut text, "  ", 4, &bundle);
+    let votes: String = groups.iter().map(|(shared, votes)| shared.render_with(votes)).collect();
+    votes + &render_mismatches(reports)
+}
 
+fn name_signed_outcome(report: &AttestOutcome) -> Option<(&'static str, &SignedVoteReport)> {
+    match report {
+        AttestOutcome::Attested(vote) => {
+            let verb = match (&vote.statement.claim, &vote.attached) {
+                (StatementClaim::Build, Some(_)) => "✓ attested",
+                (StatementClaim::Build, None) => "✓ signed, not attached:",
+                (StatementClaim::Dissent { .. }, Some(_)) => "✓ dissent recorded for",
+                (StatementClaim::Dissent { .. }, None) => "✓ dissent signed, not attached:",
+            };
+            Some((verb, vote))
+        }
+        AttestOutcome::Already(vote) => match vote.statement.claim {
+            StatementClaim::Build => Some(("= already attested", vote)),
+            StatementClaim::Dissent { .. } => Some(("= dissent already recorded for", vote)),
+        },
+        // The error of an unfinished vote is printed on stderr.
+        AttestOutcome::Differs(_) | AttestOutcome::Unfinished(_) => None,
+    }
+}
+
+/// The lines that are equal for all platforms of a builder's vote.
+#[derive(PartialEq)]
+struct SharedVoteLines {
+    headline: String,
+    builder: String,
+}
+
+impl SharedVoteLines {
+    fn new(verb: &str, vote: &SignedVoteReport) -> Self {
+        let build = &vote.statement.build;
+        let commit = format_commit(&build.commit, build.sequence);
+        let mut builder = format!("  builder {}, {commit}\n", to_printable_line(&build.builder));
+        if let Signer::Certificate(identity) = &vote.signer {
+            push_wrapped_line(&mut builder, "  signer ", 4, &to_printable_line(&identity.to_string()));
+        }
+        Self { headline: format!("{verb} {}\n", vote.statement.name), builder }
+    }
+
+    fn render_with(&self, votes: &[&SignedVoteReport]) -> String {
+        let mut text = self.headline.clone();
+        for SignedVoteReport { statement, .. } in votes {
+            let manifest = format_short_digest(statement.manifest_digest());
+            let _ = writeln!(text, "  {}  {manifest}", statement.build.system.platform());
+        }
+        text.push_str(&self.builder);
+
+        let time = votes.iter().filter_map(|vote| vote.time).min().map(|time| format!("signed {time}"));
+        let proofs: Vec<String> = time.into_iter().chain(describe_log_entries(votes)).collect();
+        if !proofs.is_empty() {
+            push_wrapped_line(&mut text, "  ", 4, &proofs.join(", "));
+        }
+        text
+    }
+}
+
+fn describe_log_entries(votes: &[&SignedVoteReport]) -> Option<String> {
+    let indexes: BTreeSet<u64> = votes.iter().filter_map(|vote| vote.log_index).collect();
+    let indexes: Vec<String> = indexes.iter().map(u64::to_string).collect();
+    match indexes.as_slice() {
+        [] => None,
+        [only] => Some(format!("log entry {only}")),
+        several => Some(format!("log entries {}", several.join(", "))),
+    }
+}
+
+fn render_mismatches(reports: &[AttestOutcome]) -> String {
+    let mut text = String::new();
+    let mut printed: BTreeMap<String, NixSystem> = BTreeMap::new();
+    for report in reports {
+        let AttestOutcome::Differs(mismatch) = report else { continue };
+        push_wrapped_line(&mut text, "✗ ", 2, &format_mismatch_headline(mismatch));
+
+        let details = describe_mismatch(mismatch);
+        if let Some(system) = printed.get(&details) {
+            let _ = writeln!(text, "  the same as on {}", system.platform());
+        } else {
+            text.push_str(&details);
+            printed.insert(details, mismatch.system);
+        }
+    }
     text
 }
 
-fn render_mismatch(mismatch: &BuildMismatch) -> String {
-    let mut text = String::new();
+fn format_mismatch_headline(mismatch: &BuildMismatch) -> String {
+    let pushed = format_short_digest(mismatch.manifest);
+    let headline = format!("{} on {}: pushed {pushed}", mismatch.reason, mismatch.system.platform());
+    match mismatch.built_image.as_ref().filter(|_| !mismatch.is_unusable_image()) {
+        Some(built) => format!("{headline}, built {}", to_printable_line(built)),
+        None => headline,
+    }
+}
+
+fn describe_mismatch(mismatch: &BuildMismatch) -> String {
+    if let Some(commit) = &mismatch.other_commit {
+        return format!("  its votes state another commit, {commit}\n");
+    }
+
+    let compared = mismatch.comparison.as_ref();
+    let differences =
+        compared.map(|found| describe_differences(found, ["pushed", "built "])).unwrap_or_default();
+    // Beside the files and fields, the digests of the two configurations add nothing.
+    if mismatch.reason == BuildMismatchCode::ConfigDiffers.code() && !differences.is_empty() {
+        return differences;
+    }
+
     // The detail of conflicting votes has a line for each result. Other details may quote the registry.
     let line_count = if mismatch.reason == BuildMismatchCode::Equivocation.code() { 3 } else { 1 };
-    let mut lines =
-        mismatch.detail.splitn(line_count, '\n').map(|line| shorten_digests(&to_printable_line(line)));
-    let headline = format!("{}: {}", mismatch.reason, lines.next().unwrap_or_default());
-    push_wrapped_line(&mut text, "✗ ", 2, &headline);
-    for line in lines {
-        push_wrapped_line(&mut text, "  ", 8, line.trim_start());
+    let mut text = String::new();
+    for line in mismatch.detail.splitn(line_count, '\n') {
+        push_wrapped_line(&mut text, "  ", 4, shorten_digests(&to_printable_line(line)).trim_start());
     }
-
-    let _ = writeln!(text, "  platform {}", mismatch.system.platform());
-    let _ = writeln!(text, "  pushed {}", mismatch.manifest);
-    if let Some(commit) = &mismatch.other_commit {
-        let _ = writeln!(text, "  its votes state another commit, {commit}");
-    }
-    if let Some(built) = &mismatch.built_image {
-        let _ = writeln!(text, "  built  {}", to_printable_line(built));
-    }
-
-    if let Some(comparison) = &mismatch.comparison {
-        text.push_str(describe_comparison(comparison, ["pushed", "built "]).trim_end());
-        text.push('\n');
-    }
-    text
+    text + &differences
 }
 
 json_types! {

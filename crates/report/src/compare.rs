@@ -17,12 +17,12 @@ pub fn has_same_content(split: &PlatformDifferences) -> bool {
 
 /// The differences of each platform as text.
 pub fn render_compare_text(compared: &[PlatformDifferences]) -> String {
-    let texts: String = compared.iter().map(|split| describe_comparison(split, ["one  ", "other"])).collect();
+    let texts: String = compared.iter().map(describe_comparison).collect();
     texts.trim_end().to_owned()
 }
 
-/// The differences of one platform, with a name for each side.
-pub(crate) fn describe_comparison(split: &PlatformDifferences, sides: [&str; 2]) -> String {
+/// The differences of one platform.
+fn describe_comparison(split: &PlatformDifferences) -> String {
     let mut text = String::new();
     let platform = &split.platform;
     let (sign, line) = match (has_same_content(split), split.differences.is_empty()) {
@@ -33,7 +33,7 @@ pub(crate) fn describe_comparison(split: &PlatformDifferences, sides: [&str; 2])
         }
     };
     push_wrapped_line(&mut text, &format!("{sign} {platform}  "), 2, &line);
-    text.push_str(&describe_differences(split, sides));
+    text.push_str(&describe_differences(split, ["one  ", "other"]));
     text
 }
 

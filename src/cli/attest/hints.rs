@@ -84,14 +84,15 @@ impl AttestArgs {
         let is_other_result = |reason: &str| reason == BuildMismatchCode::ConfigDiffers.code();
         let main = mismatches.iter().min_by_key(|mismatch| is_other_result(mismatch.reason))?;
 
-        let is_conflict = main.reason == BuildMismatchCode::Equivocation.code();
-        let other = if is_conflict { "an earlier vote of this builder" } else { "the pushed image" };
+        let problem = if main.is_unusable_image() {
+            "the pushed image cannot be checked"
+        } else if main.reason == BuildMismatchCode::Equivocation.code() {
+            "the build differs from an earlier vote of this builder"
+        } else {
+            "the build differs from the pushed image"
+        };
         let platforms: Vec<String> = mismatches.iter().map(|one| one.system.platform().to_string()).collect();
-        let error = Error::refusal(format!(
-            "the build differs from {other} ({}) on {}",
-            main.reason,
-            platforms.join(", ")
-        ));
+        let error = Error::refusal(format!("{problem} ({}) on {}", main.reason, platforms.join(", ")));
 
         if let Some(voted) = &main.other_commit {
             return Some(error.hint(format!(

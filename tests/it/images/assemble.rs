@@ -13,20 +13,22 @@ const REVISION: &str = "org.opencontainers.image.revision";
 
 /// Asserts the exit code, the message and a hint, and that nothing was written.
 #[track_caller]
-fn assert_refused(env: &TestEnv, arguments: &[&str], code: i32, says: &str) {
+fn assert_refused(env: &TestEnv, arguments: &[&str], code: i32, says: &str) -> ProgramOutput {
     env.bed.registry.clear_requests();
     let run = env.quorate(arguments).exits(code).fails_with(says);
     assert!(run.stderr.contains("hint: "), "no hint: {}", run.stderr);
     assert!(env.bed.registry.writes().is_empty(), "something was written");
+    run
 }
 
 /// Asserts that the images are refused for this reason, as text and as JSON, and that nothing was written.
 #[track_caller]
-fn assert_not_assembled(env: &TestEnv, arguments: &[&str], reason: &str) {
-    assert_refused(env, arguments, 1, reason);
+fn assert_not_assembled(env: &TestEnv, arguments: &[&str], reason: &str) -> ProgramOutput {
+    let run = assert_refused(env, arguments, 1, reason);
     let json = env.quorate(&[arguments, &["-o", "json"]].concat()).exits(1).json();
     assert_eq!((&json["outcome"], &json["reason"]), (&json!("refused"), &json!(reason)));
     assert!(json["hint"].is_string());
+    run
 }
 
 /// A test environment with an image for each of two architectures.
@@ -445,7 +447,8 @@ fn malformed_files_are_refused_before_any_request() {
     assert!(!env.path("pwned").exists());
     // The digest of an image in another repository, or of no image.
     fs::remove_file(env.path("hidden/.DS_Store")).unwrap();
-    assert_refused(&env, &["assemble", &target, "--digests", "hidden"], 2, "there is no image");
+    assert_refused(&env, &["assemble", &target, "--digests", "hidden"], 2, "there is no image")
+        .shows(snapbox::str![""]);
 }
 
 #[test]
@@ -460,9 +463,11 @@ fn the_platforms_must_match_the_policy_or_the_option() {
     env.write("optional.toml", policy.replace(rule, &format!("{rule}optional = [\"linux/riscv64\"]\n")));
     let two = ["assemble", &target, &amd64, &arm64];
     let three = ["assemble", &target, &amd64, &arm64, &riscv64];
+    assert_not_assembled(&env, &["assemble", &target, &amd64], "platform-missing").shows(snapbox::str![""]);
+    assert_refused(&env, &["assemble", &env.reference("git-2")], 2, "there is no image")
+        .shows(snapbox::str![""]);
+    assert_not_assembled(&env, &three, "platform-extra").shows(snapbox::str![""]);
     for (arguments, reason) in [
-        (vec!["assemble", &target, &amd64], "platform-missing"),
-        (three.to_vec(), "platform-extra"),
         ([&two[..], &["--platform", "linux/amd64"]].concat(), "platform-extra"),
         ([&two[..], &["--platform", "linux/amd64,linux/arm64,linux/riscv64"]].concat(), "platform-missing"),
         (vec!["assemble", &target, &arm64, &riscv64, "--policy", "optional.toml"], "platform-missing"),
@@ -520,15 +525,16 @@ fn the_images_must_be_of_one_commit() {
         for (arguments, reason) in [(&without[..], plain), (&with[..], with_commit)] {
             match reason {
                 Some(reason) => assert_not_assembled(&env, arguments, reason),
-                None => drop(env.quorate(arguments).exits(0)),
-            }
+                None => env.quorate(arguments).exits(0),
+            };
         }
     }
     assert_not_assembled(
         &env,
         &["assemble", &target, &good, &silent, "--commit", OTHER_COMMIT],
         "revision-mismatch",
-    );
+    )
+    .shows(snapbox::str![""]);
     assert_refused(
         &env,
         &["assemble", &target, &good, &env.reference("other-arm64")],
@@ -752,9 +758,12 @@ fn the_index_gets_every_candidate_tag() {
 
     let (target, source) = (env.reference("git-1"), env.reference("git-1-amd64"));
     let evidence = format!("sha256-{}.q-github.0", "0".repeat(64));
-    for tag in ["latest", "1.0.0", &evidence] {
-        assert_refused(&env, &["assemble", &target, &source, "--tag", tag], 2, "does not write the tag");
-    }
+    let refuse = |tag| {
+        assert_refused(&env, &["assemble", &target, &source, "--tag", tag], 2, "does not write the tag")
+    };
+    refuse("latest").shows(snapbox::str![""]);
+    refuse("1.0.0").shows(snapbox::str![""]);
+    refuse(&evidence);
 }
 
 #[test]

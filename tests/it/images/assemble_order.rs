@@ -55,8 +55,7 @@ fn a_target_that_may_be_the_index_gets_both_corrections() {
     let env = start_with_images();
     assemble(&env, "APP:git-a --tag APP:extra APP:git-a-amd64 APP:git-a-arm64")
         .exits(2)
-        .notes("leave the repository out in `--tag`")
-        .notes("name the index first");
+        .shows(snapbox::str![""]);
     assemble(&env, "APP:git-a --tag extra APP:git-a-amd64 APP:git-a-arm64").exits(0);
 }
 
@@ -140,7 +139,7 @@ fn an_attempt_to_append_names_the_platforms_that_are_lost() {
 
     let append = "APP:git-a APP:git-a APP:git-a-amd64";
     assemble(&env, append).exits(0);
-    assemble(&env, append).exits(1).notes("duplicate-digest").notes("Instead of TARGET");
+    assemble(&env, append).exits(1).shows(snapbox::str![""]);
 }
 
 #[test]

@@ -32,12 +32,12 @@ fn attest(env: &TestEnv, reference: &str, image: &Image) -> quorate_support::Pro
 #[track_caller]
 fn assert_refused(env: &TestEnv, reference: &str, image: &Image, reason: &str) {
     let logged = env.bed.log.size();
-    let hint = if reason.contains("differ") { "do not release this image" } else { "push the image again" };
-    let refused = attest(env, reference, image)
-        .exits(1)
-        .fails_with("differs from the pushed image")
-        .fails_with(hint)
-        .json();
+    let (problem, hint) = if reason.contains("differ") {
+        ("differs from the pushed image", "do not release this image")
+    } else {
+        ("the pushed image cannot be checked", "push the image again")
+    };
+    let refused = attest(env, reference, image).exits(1).fails_with(problem).fails_with(hint).json();
     assert_eq!(refused["reason"], reason, "{refused}");
     assert!(env.bed.registry.writes().is_empty());
     assert_eq!(env.bed.log.size(), logged);
@@ -131,6 +131,9 @@ fn invalid_zstd_layers_are_refused() {
         let reference = push_changed(&env, &zstd, &layer, |_| {});
         assert_refused(&env, &reference, &image, reason);
     }
+    env.attest_as(&env.reference("changed"), "github", AMD64.1, &image.config_digest, &[])
+        .shows(snapbox::str![""]);
+
     // Docker has no media type for zstd.
     let docker = "application/vnd.docker.image.rootfs.diff.tar.zstd";
     let reference = push_changed(&env, &zstd, &zstd.layer, |m| m["layers"][0]["mediaType"] = docker.into());

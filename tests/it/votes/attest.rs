@@ -1074,15 +1074,15 @@ fn options_can_be_inferred() {
     let both = ["attest", &release.reference, "--key", "github.key", "--result", "result-amd64"];
     let both = [&both[..], &["--result", "result-arm64"], &here].concat();
     let run = env.quorate_with(&both, &[("CI", "")]).exits(0);
-    assert!(run.stderr.contains("platform linux/amd64 and linux/arm64"), "{}", run.stderr);
+    run.fits_screen().shows(snapbox::str![""]);
     // A CI job with the wrong key must not vote as another builder.
     let run = env.quorate_with(&both, &[("CI", "true")]).exits(2);
-    assert!(run.stderr.contains("error: `--builder` must be given"), "{}", run.stderr);
+    run.shows(snapbox::str![""]);
 
     env.quorate(&["key", "generate", "new.key"]).exits(0);
     let unknown =
         [&["attest", &release.reference, "--key", "new.key", "--result", "result-amd64"][..], &here];
-    env.quorate(&unknown.concat()).exits(2).fails_with("no builder with this key (signer-unknown)");
+    env.quorate(&unknown.concat()).exits(2).shows(snapbox::str![""]);
 
     let row = |report: &Value| [0, 1].map(|at| report["platforms"][at]["have"].as_u64());
     let found = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();

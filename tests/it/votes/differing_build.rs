@@ -65,11 +65,7 @@ fn the_refusal_shows_the_platform_and_the_file_and_its_command_signs_the_dissent
     assert_eq!((&report["reason"], &report["platform"]), (&"config-differs".into(), &"linux/arm64".into()));
     assert_eq!(report["comparison"]["causes"][0]["entries"][0]["path"], "message", "{report:#}");
 
-    let refused = attest(&env, &release, &[]).exits(1).notes("(config-differs) on linux/arm64");
-    for part in ["linux/arm64", "arm64.tar", "message"] {
-        assert!(refused.stdout.contains(part), "{}", refused.stdout);
-    }
-    assert!(!refused.stdout.contains("amd64"), "{}", refused.stdout);
+    let refused = attest(&env, &release, &[]).exits(1).fits_screen().shows(snapbox::str![""]);
 
     run_printed_command(&env, &refused).exits(0);
     assert_eq!(describe_cell(&assert_blocked(&env, &release), "linux/amd64", "basement"), "missing");
@@ -84,7 +80,7 @@ fn the_refusal_shows_the_platform_and_the_file_and_its_command_signs_the_dissent
 #[test]
 fn each_platform_that_differs_is_shown_and_gets_a_dissent() {
     let (env, release) = start_with_quorum();
-    env.write("amd64.tar", build_image("amd64", "something else").docker_archive());
+    env.write("amd64.tar", build_image("amd64", "a third result").docker_archive());
 
     let report = attest(&env, &release, &["-o", "json"]).exits(1).json();
     let builds = report["builds"].as_array().unwrap();
@@ -93,7 +89,12 @@ fn each_platform_that_differs_is_shown_and_gets_a_dissent() {
         ["linux/amd64", "linux/arm64"]
     );
 
-    dissent(&env, &release, &[]).exits(0);
+    attest(&env, &release, &[]).exits(1).fits_screen().shows(snapbox::str![""]);
+
+    env.write("amd64.tar", build_image("amd64", "something else").docker_archive());
+    attest(&env, &release, &[]).exits(1).shows(snapbox::str![""]);
+
+    dissent(&env, &release, &[]).exits(0).fits_screen().shows(snapbox::str![""]);
     assert_eq!(
         describe_cell(&assert_blocked(&env, &release), "linux/amd64", "basement"),
         "dissent signed-dissent"
@@ -115,9 +116,8 @@ fn a_dissent_needs_no_target_and_no_listed_source() {
     assert!(explained.contains("image of basement") && !explained.contains("another release"), "{explained}");
 
     // A vote for one target would conflict with this dissent.
-    let conflict = env.attest(&release, "basement", ARM64.1, &["--target", "app"]).exits(1);
-    let report = conflict.notes("(equivocation)").stdout;
-    assert!(report.contains("\n  then: narHash") && report.contains("\n  now:"), "{report}");
+    let conflict = env.attest_platforms(&release, "basement", &["--target", "app"]).exits(1);
+    conflict.fits_screen().shows(snapbox::str![""]);
 }
 
 #[test]
@@ -145,9 +145,9 @@ fn a_dissent_with_another_commit_or_an_unknown_key_is_not_signed() {
     env.quorate(&["key", "generate", "new.key"]).exits(0);
     env.bed.registry.clear_requests();
 
-    dissent(&env, &release, &["--key", "new.key"]).exits(2).notes("(signer-unknown)");
+    dissent(&env, &release, &["--key", "new.key"]).exits(2).shows(snapbox::str![""]);
     let stopped =
-        dissent(&env, &release, &["--commit", OTHER_COMMIT]).exits(2).notes(&format!("check out {COMMIT}"));
+        dissent(&env, &release, &["--commit", OTHER_COMMIT]).exits(2).fits_screen().shows(snapbox::str![""]);
     assert!(env.bed.registry.writes().is_empty());
 
     // The other commit may have the same image.
@@ -160,10 +160,7 @@ fn a_dissent_with_another_commit_or_an_unknown_key_is_not_signed() {
 #[test]
 fn the_image_of_another_release_gets_its_cause_instead_of_a_comparison() {
     let (env, release) = start_with_quorum();
-    let refused = attest(&env, &release, &["--commit", OTHER_COMMIT]).exits(1).notes("(config-differs)");
-    assert!(refused.stderr.contains("image of another commit"), "{}", refused.stderr);
-    assert!(refused.stdout.contains(COMMIT) && !refused.stdout.contains("message"), "{}", refused.stdout);
-    assert!(!refused.stderr.contains("--record-dissent"), "{}", refused.stderr);
+    attest(&env, &release, &["--commit", OTHER_COMMIT]).exits(1).fits_screen().shows(snapbox::str![""]);
 
     // One builder must not be able to talk another one out of a dissent.
     let (env, release) = start_with_votes(RegistryOptions::default(), &["github"]);
