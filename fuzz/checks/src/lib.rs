@@ -227,8 +227,12 @@ pub fn policy(bytes: &[u8]) -> bool {
     let _ = ContainerdConfig::parse(text);
     let file = |path: &str| BTreeMap::from([(path.to_owned(), text.to_owned())]);
     let home: ForgeRepository = "https://github.com/acme/app".parse().unwrap();
-    let _ =
-        ExistingCiJobs::from_ci_files(file(".github/workflows/release.yml"), &home, &GitTagFormat::default());
+    let _ = ExistingCiJobs::from_ci_files(
+        file(".github/workflows/release.yml"),
+        &home,
+        &GitTagFormat::default(),
+        None,
+    );
     let _ = find_flake_images(&file("flake.nix"));
     if let Ok(installables) = text.parse::<Installables>() {
         assert_eq!(installables.to_string().parse(), Ok(installables));

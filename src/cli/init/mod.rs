@@ -268,7 +268,7 @@ impl InitArgs {
             ));
         }
 
-        Ok(DetectedProject::find(checkout, home, sigstore))
+        Ok(DetectedProject::find(checkout, home, sigstore).await)
     }
 
     fn merge_packages(&self) -> Result<Option<FlakeOutputs>, Error> {

@@ -32,7 +32,8 @@ impl InitArgs {
             require_files_absent(&checkout.top, &[BUILD_SCRIPT])?;
         }
 
-        let detected = DetectedProject::find(checkout, self.find_home().await?, PrivateSigstore::default());
+        let detected =
+            DetectedProject::find(checkout, self.find_home().await?, PrivateSigstore::default()).await;
         // The script is the same on all forges.
         let forge = self.forge.or_else(|| detected.forge()).unwrap_or(Forge::Gitea);
         let mut request = self.to_request()?;

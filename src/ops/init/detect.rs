@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use quorate_init::{
     BuildChoice, ExistingCiJobs, FlakeImage, FlakePackage, Forge, ForgeRepository, ForgeRepositoryError,
-    GitTagFormat, SubmodulesAndLfsFiles, find_image_package,
+    GitTagFormat, ReleaseBranch, SubmodulesAndLfsFiles, find_image_package,
 };
 use quorate_system::ci::git;
 use quorate_system::files;
@@ -78,6 +78,7 @@ pub async fn detect_project_home() -> Result<ForgeRepository, Error> {
 pub(crate) struct DetectedProject {
     pub(crate) checkout: ProjectCheckout,
     pub(crate) home: ForgeRepository,
+    pub(crate) default_branch: Option<ReleaseBranch>,
     pub(crate) old_jobs: ExistingCiJobs,
     pub(crate) flake_images: Vec<FlakeImage>,
     pub(crate) linked_sources: SubmodulesAndLfsFiles,
@@ -85,12 +86,17 @@ pub(crate) struct DetectedProject {
 }
 
 impl DetectedProject {
-    pub(crate) fn find(checkout: ProjectCheckout, home: ForgeRepository, sigstore: PrivateSigstore) -> Self {
-        let old_jobs = search::find_old_jobs(&checkout.top, &home, &checkout.tags);
+    pub(crate) async fn find(
+        checkout: ProjectCheckout,
+        home: ForgeRepository,
+        sigstore: PrivateSigstore,
+    ) -> Self {
+        let default_branch = git::find_origin_default_branch().await.and_then(|name| name.parse().ok());
+        let old_jobs = search::find_old_jobs(&checkout.top, &home, &checkout.tags, default_branch.as_ref());
         let flake_images = search::find_image_packages(&checkout.top);
         let linked_sources =
             SubmodulesAndLfsFiles::find(&home, |path| search::read_checkout_file(&checkout.top, path).ok());
-        Self { checkout, home, old_jobs, flake_images, linked_sources, sigstore }
+        Self { checkout, home, default_branch, old_jobs, flake_images, linked_sources, sigstore }
     }
 
     /// The builds of all images that the old jobs release, each with its repository.

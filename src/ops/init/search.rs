@@ -5,7 +5,8 @@ use std::path::Path;
 
 use quorate_diagnosis::dockerfile::parse_instructions;
 use quorate_init::{
-    DockerfileBuild, ExistingCiJobs, FlakeImage, Forge, ForgeRepository, GitTagFormat, find_flake_images,
+    DockerfileBuild, ExistingCiJobs, FlakeImage, Forge, ForgeRepository, GitTagFormat, ReleaseBranch,
+    find_flake_images,
 };
 use quorate_system::files;
 use quorate_types::limits::MAX_SEARCHED_BYTES;
@@ -32,7 +33,12 @@ pub(crate) fn detect_forge(top: &Path) -> Option<Forge> {
 }
 
 /// The CI jobs of a checkout that push images, except for the jobs of quorate.
-pub(crate) fn find_old_jobs(top: &Path, home: &ForgeRepository, tags: &GitTagFormat) -> ExistingCiJobs {
+pub(crate) fn find_old_jobs(
+    top: &Path,
+    home: &ForgeRepository,
+    tags: &GitTagFormat,
+    default_branch: Option<&ReleaseBranch>,
+) -> ExistingCiJobs {
     let listed = CI_FOLDERS
         .iter()
         .flat_map(|(folder, levels)| list_files(top, folder, *levels, has_extension(&["yml", "yaml"])));
@@ -44,7 +50,7 @@ pub(crate) fn find_old_jobs(top: &Path, home: &ForgeRepository, tags: &GitTagFor
         !is_generated && !path.contains("/quorate")
     });
 
-    let mut jobs = ExistingCiJobs::from_ci_files(texts, home, tags);
+    let mut jobs = ExistingCiJobs::from_ci_files(texts, home, tags, default_branch);
     jobs.unreadable_files.extend(unreadable);
     jobs
 }

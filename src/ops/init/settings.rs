@@ -82,10 +82,15 @@ impl InitSettings {
             Some(given) => DerivedSetting::from_option(given.as_str().to_owned(), SettingOption::ImageTags),
             None if git_tags.format_tag("") == old_git_tags.value.format_tag("") => jobs.derive_tag_prefix(),
             // A job that pushes the name of its git tag has other image tags now.
-            None => find_old_jobs(&detected.checkout.top, &detected.home, &git_tags)
-                .select_release_jobs(Some(&image.value))
-                .with_variant(request.variant.as_ref())
-                .derive_tag_prefix(),
+            None => find_old_jobs(
+                &detected.checkout.top,
+                &detected.home,
+                &git_tags,
+                detected.default_branch.as_ref(),
+            )
+            .select_release_jobs(Some(&image.value))
+            .with_variant(request.variant.as_ref())
+            .derive_tag_prefix(),
         };
 
         Ok(Self {

@@ -23,6 +23,7 @@ impl Checkout {
             texts,
             &"https://github.com/Acme/app".parse().unwrap(),
             &GitTagFormat::default(),
+            None,
         );
         assert_eq!(old.unreadable_files, []);
         Self(old)
@@ -324,6 +325,7 @@ fn hostile_files_are_bounded() {
             BTreeMap::from([(WORKFLOW.to_owned(), text)]),
             &home,
             &GitTagFormat::default(),
+            None,
         );
         assert_eq!(old.unreadable_files.len(), 1);
     }

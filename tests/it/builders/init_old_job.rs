@@ -278,3 +278,12 @@ fn the_steps_are_for_what_the_project_has() {
     let (_, run) = init_dockerfile(&tagging, &["v1.0.0"]);
     assert!(run.stderr.contains("  9. release") && run.stderr.contains("gh workflow run"), "{}", run.stderr);
 }
+
+#[test]
+fn a_job_for_any_branch_is_read_as_a_job_of_the_default_branch() {
+    let old = old_workflow("{ push: { branches: ['**'] } }", PUSH);
+    let checkout = project_with(&[("Dockerfile", "FROM scratch\n"), (OLD_WORKFLOW, &old)]);
+    run_git(&checkout.root(), &["symbolic-ref", "refs/remotes/origin/HEAD", "refs/remotes/origin/master"]);
+
+    checkout.run(&["init"]).exits(0).notes("still move `master`");
+}

@@ -31,7 +31,7 @@ pub use step::OldStep;
 use self::variables::JobVariables;
 use self::workflows::WorkflowReader;
 use self::yaml::YamlNode;
-use crate::{ForgeRepository, GitTagFormat};
+use crate::{ForgeRepository, GitTagFormat, ReleaseBranch};
 
 /// The image that `latest` names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -70,6 +70,7 @@ impl ExistingCiJobs {
         mut texts: BTreeMap<String, String>,
         home: &ForgeRepository,
         tags: &GitTagFormat,
+        default_branch: Option<&ReleaseBranch>,
     ) -> Self {
         for text in texts.values_mut() {
             *text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n");
@@ -86,8 +87,13 @@ impl ExistingCiJobs {
             }
         }
 
-        let reader =
-            WorkflowReader { documents: &documents, home, tags, root_variables: JobVariables::default() };
+        let reader = WorkflowReader {
+            documents: &documents,
+            home,
+            tags,
+            default_branch,
+            root_variables: JobVariables::default(),
+        };
         let mut jobs = Vec::new();
         for (path, document) in &documents {
             let found = reader.find_pushing_jobs(path, document).into_iter();

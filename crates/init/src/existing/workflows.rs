@@ -9,7 +9,7 @@ use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind};
 use super::trigger::JobTrigger;
 use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT};
 use super::yaml::YamlNode;
-use crate::{Forge, ForgeRepository, GitTagFormat};
+use crate::{Forge, ForgeRepository, GitTagFormat, ReleaseBranch};
 
 /// Further jobs of a file, and deeper calls of workflows or `extends`, are not searched.
 const MAX_JOBS: usize = 100;
@@ -38,6 +38,8 @@ pub(super) struct WorkflowReader<'a> {
     pub(super) home: &'a ForgeRepository,
     /// The form of all git tags in the checkout.
     pub(super) tags: &'a GitTagFormat,
+    /// Stands for the branch of a job that several branches can start.
+    pub(super) default_branch: Option<&'a ReleaseBranch>,
     /// Has no values. The variables of each job are cloned from it, so all jobs share its search budget.
     pub(super) root_variables: JobVariables,
 }
@@ -99,7 +101,8 @@ impl WorkflowReader<'_> {
         let git_tag = tags.as_ref().unwrap_or(self.tags).format_tag(SAMPLE_VERSION);
         let path = self.home.path();
         let (owner, name) = path.rsplit_once('/').unwrap_or(("", path));
-        let branch = &trigger.branch.as_ref().map_or("main".to_owned(), ToString::to_string);
+        let branch =
+            &trigger.branch.as_ref().or(self.default_branch).map_or("main".to_owned(), ToString::to_string);
         let (kind, ref_name) = if tags.is_some() { ("tags", &git_tag) } else { ("heads", branch) };
         let git_ref = format!("refs/{kind}/{ref_name}");
         let gitlab_image = Forge::GitLab

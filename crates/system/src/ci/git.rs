@@ -174,6 +174,12 @@ pub async fn find_origin_url() -> Result<Option<String>, String> {
     find_git_line(&["config", "--get", "remote.origin.url"]).await
 }
 
+/// The default branch of `origin`, if `git clone` has recorded it.
+pub async fn find_origin_default_branch() -> Option<String> {
+    let target = find_git_line(&["symbolic-ref", "--quiet", "refs/remotes/origin/HEAD"]).await.ok()??;
+    target.strip_prefix("refs/remotes/origin/").map(str::to_owned)
+}
+
 /// The URL of the remote `origin` and the commit of the checkout in `folder`, if the remote has this commit.
 pub async fn find_pushed_head(folder: &Path) -> Option<(String, String)> {
     let folder = folder.to_str()?;
