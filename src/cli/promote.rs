@@ -36,7 +36,10 @@ use super::release_records::ReleaseRecordArgs;
 use super::session::CommandSession;
 use super::signing::SigningArgs;
 use super::timeouts;
-use super::value_parsers::{SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_page_url};
+use super::value_parsers::{
+    NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration, parse_image_name,
+    parse_page_url,
+};
 use crate::ops::promote::{PromoteRequest, promote_release};
 
 /// The most steps of a promotion that have the time limit [`timeouts::CHECK_SECONDS`].
@@ -74,7 +77,7 @@ pub(super) struct PromoteArgs {
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_ALLOW_ROLLBACK")]
     allow_rollback: bool,
     /// Allow tags to move away from this image, which the policy does not approve. May be repeated
-    #[arg(long, value_name = "OLD_DIGEST", env = "QUORATE_ADOPT")]
+    #[arg(long, value_name = "OLD_DIGEST", value_parser = list_parser(NAME_SEPARATORS, parse_adopted_digest), env = "QUORATE_ADOPT")]
     adopt: Vec<SeparatedList<Digest>>,
     /// Wait this long for missing votes, such as `30m`
     ///
@@ -131,7 +134,7 @@ impl CliCommand for PromoteArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.approval.rules.read_given_or_local_policy(session)?;
-        let later_policy = self.approval.rules.warn_of_outdated_policy(session).await;
+        let default_branch = self.approval.rules.warn_of_outdated_policy(session).await;
         let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
 
         let access = if self.dry_run { Access::Pull } else { Access::Push };
@@ -180,7 +183,7 @@ impl CliCommand for PromoteArgs {
             journal: self.journal.clone(),
             untag,
             dry_run: self.dry_run,
-            later_policy: later_policy.as_ref(),
+            later_policy: default_branch.later_policy.as_ref(),
             user_options: session.typed.to_user_options(),
             interrupt: &session.interrupt,
         };
@@ -214,7 +217,9 @@ impl CliCommand for PromoteArgs {
 
         let is_platform_image =
             report.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::NotAnIndex);
-        let mut output = to_command_output(report, &policy);
+        let branch_note = default_branch.missing_branch_note.filter(|_| report.writes_moving_tag());
+        let warnings = report.list_warnings();
+        let mut output = to_command_output(report, &policy).with_notes(branch_note).with_warnings(warnings);
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
         }
@@ -316,6 +321,11 @@ impl PromoteArgs {
             })
             .collect()
     }
+}
+
+/// A tag is not accepted, because it could move after the user has checked its image.
+fn parse_adopted_digest(text: &str) -> Result<Digest, String> {
+    text.parse().map_err(|error| format!("{error}; `quorate resolve IMAGE:TAG` prints the digest of a tag"))
 }
 
 /// The image that a tag must name before it moves.

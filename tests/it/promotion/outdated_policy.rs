@@ -3,6 +3,7 @@
 use std::fs;
 
 use quorate_support::{ProgramOutput, Release, TestEnv, run_git};
+use snapbox::str;
 
 use super::former_release::edit_policy;
 use super::latest_tag::{promote, start_env, vote, voted_build};
@@ -127,7 +128,7 @@ fn a_named_policy_is_used_as_it_is() {
         "quorate promote APP:git-30 --policy quorate.toml",
     ] {
         let run = hotfix.run("clone", line).exits(0);
-        assert!(!run.stderr.contains("warning"), "{line}: {}", run.stderr);
+        assert!(!run.stderr.contains(WARNING), "{line}: {}", run.stderr);
     }
     assert_eq!(hotfix.env.tag_digest("latest").as_ref(), Some(&hotfix.broken.digest));
 }
@@ -248,11 +249,88 @@ fn the_default_branch_is_found_in_each_kind_of_checkout() {
 
     hotfix.git("project", "checkout -q v1.4.3");
     let unknown = hotfix.run("project", &format!("{line} --dry-run")).exits(0);
-    assert!(!unknown.stderr.contains("warning"), "{}", unknown.stderr);
+    assert!(!unknown.stderr.contains(WARNING), "{}", unknown.stderr);
     for name in ["master", "main"] {
         hotfix.git("project", &format!("branch {name} trunk"));
         hotfix.assert_stops("project", line, "withdrawn");
     }
+}
+
+#[test]
+fn a_fork_is_compared_with_the_project() {
+    let hotfix = Hotfix::start();
+    let line = "quorate promote APP:git-30 --dry-run";
+    hotfix.check_out_fix();
+    hotfix.withdraw();
+
+    // `origin/main` stays behind, as the branch of a fork does.
+    hotfix.git("clone", "remote add -f upstream ../project");
+    hotfix.assert_stops("clone", line, "withdrawn");
+
+    // A fork with commits of its own can have its own policy.
+    hotfix.git("clone", "update-ref refs/remotes/origin/main HEAD");
+    hotfix.run("clone", line).exits(0);
+
+    hotfix.git("clone", "branch -f main upstream/main");
+    hotfix.assert_stops("clone", line, "withdrawn");
+}
+
+#[test]
+fn a_withdrawal_counts_before_it_is_pushed() {
+    let hotfix = Hotfix::start();
+    let line = "quorate promote APP:git-30";
+    hotfix.git(".", "clone -q project clone");
+    hotfix.run("clone", "quorate policy withdraw APP:1.5.0 >> quorate.toml").exits(0);
+    hotfix.git("clone", "commit -q -a -m withdrawal");
+    hotfix.git("clone", "checkout -q v1.4.3");
+    let commands = hotfix.assert_stops("clone", line, "withdrawn");
+
+    // The remote branch goes on, first without a change of the policy.
+    hotfix.git("project", "commit -q --allow-empty -m other");
+    hotfix.git("clone", "fetch -q");
+    assert_eq!(hotfix.assert_stops("clone", line, "withdrawn"), commands);
+
+    hotfix.change_policy("quorum = 2", "quorum = 2 # of three");
+    hotfix.git("clone", "fetch -q");
+    hotfix.run("clone", line).exits(2).notes("(withdrawn)").notes("hint: merge `origin/main` and `main`");
+
+    hotfix.git("clone", "rebase -q origin/main main");
+    hotfix.run("clone", line).exits(0);
+    assert_eq!(hotfix.env.tag_digest("latest").as_ref(), Some(&hotfix.fix.digest));
+}
+
+#[test]
+fn a_stale_local_branch_does_not_renew_a_lifted_withdrawal() {
+    let hotfix = Hotfix::start();
+    hotfix.withdraw();
+    hotfix.git(".", "clone -q project clone");
+    hotfix.git("clone", "commit -q --allow-empty -m unpushed");
+    hotfix.git("clone", "checkout -q v1.4.3");
+    hotfix.assert_stops("clone", "quorate promote APP:1.5.0", "withdrawn");
+
+    hotfix.git("project", "revert --no-edit HEAD");
+    hotfix.git("clone", "fetch -q");
+    hotfix.run("clone", "quorate promote APP:1.5.0").exits(0);
+}
+
+#[test]
+fn a_checkout_without_the_default_branch_gets_a_note_if_a_moving_tag_is_written() {
+    const NOTE: &str = "is not compared with the default branch";
+    let hotfix = Hotfix::start();
+    hotfix.withdraw();
+    hotfix.git(".", "clone -q --single-branch --branch v1.4.3 project clone");
+
+    for (folder, line, has_note) in [
+        ("clone", "quorate promote APP:git-30 --dry-run", true),
+        ("clone", "quorate promote APP:git-30 --dry-run --policy quorate.toml", false),
+        (".", "quorate promote APP:git-30 --dry-run", false),
+        ("clone", "quorate promote APP:git-30 --tag 1.4.4", false),
+        ("clone", "quorate promote APP:1.4.3", false),
+        ("clone", "quorate status", false),
+    ] {
+        assert_eq!(hotfix.run(folder, line).exits(0).stderr.contains(NOTE), has_note, "{folder}: {line}");
+    }
+    hotfix.run("clone", "quorate promote APP:git-30").shows(str![""]);
 }
 
 #[test]
@@ -283,7 +361,7 @@ fn a_policy_with_all_changes_of_the_branch_gets_no_warning() {
     let hotfix = Hotfix::start();
     let assert_no_warning = || {
         let run = hotfix.run("clone", "quorate promote APP:git-30 --dry-run").exits(0);
-        assert!(!run.stderr.contains("warning"), "{}", run.stderr);
+        assert!(!run.stderr.contains(WARNING), "{}", run.stderr);
     };
 
     // The branch has only changed other files, and the checkout has a change of its own.
