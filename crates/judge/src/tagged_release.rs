@@ -39,6 +39,8 @@ pub struct ReleasePosition {
     verdict: Verdict,
     /// Whether the tag has the place of a disputed release, while a check approves it as another release of the same image.
     pub passes_as_other_release: bool,
+    /// Whether an `[[image]]` rule without this tag approves the release, as after the tag was given to another variant.
+    belongs_to_other_rule: bool,
 }
 
 /// The votes on an image that a tag may move to.
@@ -136,7 +138,12 @@ impl PositionVotes {
         let expected = &ReleaseExpectations { tag: Some(tag.clone()), ..ReleaseExpectations::default() };
         let passes_as_other_release = matches!(target, CurrentTagTarget::Former { .. })
             && decide(policy, candidate, evidence, clock::now(), expected).approval().is_some();
-        (target, ReleasePosition { verdict, passes_as_other_release })
+
+        let belongs_to_other_rule = matches!(target, CurrentTagTarget::Former { .. })
+            && decide(policy, candidate, evidence, clock::now(), &ReleaseExpectations::default())
+                .approval()
+                .is_some_and(|approval| approval.rule_for_tag(tag).is_none());
+        (target, ReleasePosition { verdict, passes_as_other_release, belongs_to_other_rule })
     }
 }
 
@@ -154,6 +161,7 @@ impl ReleasePosition {
 
     /// Why the policy does not approve the image under a tag, for the report.
     pub fn explain_unapproved(&self, current: &CurrentTag) -> Option<UnapprovedImage> {
-        UnapprovedImage::under_tag(current, &self.verdict)
+        let image = UnapprovedImage::under_tag(current, &self.verdict)?;
+        Some(if self.belongs_to_other_rule { image.into_release_of_other_rule() } else { image })
     }
 }

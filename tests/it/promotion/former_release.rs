@@ -2,6 +2,7 @@
 
 use quorate_bed::RegistryOptions;
 use quorate_support::{AMD64, SOURCE, TestEnv};
+use snapbox::str;
 
 use super::latest_tag::{move_tag_by_hand, promote, start_env, tag_result, vote, voted_build};
 
@@ -30,7 +31,7 @@ fn a_tag_leaves_an_older_release_but_not_a_newer_one() {
     promote(&env, &fix, &["--tag", "1.4.3"]).exits(0);
     assert_eq!(env.tag_digest("latest"), Some(former.digest));
 
-    promote(&env, &next, &[]).exits(0).notes("1.5.0 is no longer approved");
+    env.quorate(&["promote", &next.reference]).shows(str![""]);
     assert_eq!(env.tag_digest("latest"), Some(next.digest));
 }
 
@@ -72,7 +73,8 @@ fn the_advised_withdrawal_spares_an_image_of_the_promoted_release() {
     }
 
     let tags = ["--tag", "1.0.0,latest"];
-    let hint = promote(&env, &release, &tags).exits(1).stderr;
+    let hint =
+        env.quorate(&["promote", &release.reference, tags[0], tags[1]]).fits_screen().shows(str![""]).stderr;
     let withdraw = hint.split_once("add the output of `").unwrap().1.split('`').next().unwrap();
     assert!(env.example_command(&format!("{withdraw} >> quorate.toml")).status().unwrap().success());
 

@@ -5,18 +5,19 @@ use std::fs;
 use quorate_bed::{CannedResponse, Fault, FaultAction, client, image};
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use serde_json::Value;
+use snapbox::str;
 
 use super::steps::promote;
 
 /// The tag rules of a project with several release lines.
-const LINE_RULES: &str = "\
+pub(super) const LINE_RULES: &str = "\
 [[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n\
 [[image.tag]]\nname = \"{major}.{minor}\"\nrule = \"newest\"\n\
 [[image.tag]]\nname = \"{major}\"\nrule = \"newest\"\n\
 [[image.tag]]\nname = \"latest\"\nrule = \"newest\"\n";
 
 /// A test environment whose `[[image]]` has these lines, too.
-fn start_env(lines: &str) -> TestEnv {
+pub(super) fn start_env(lines: &str) -> TestEnv {
     let env = TestEnv::start();
     env.write(
         "quorate.toml",
@@ -26,7 +27,7 @@ fn start_env(lines: &str) -> TestEnv {
 }
 
 /// A release that two builders attest for this git ref. Each sequence has its own commit.
-fn approved_release(env: &TestEnv, git_ref: &str, sequence: &str) -> Release {
+pub(super) fn approved_release(env: &TestEnv, git_ref: &str, sequence: &str) -> Release {
     let name = format!("git-{sequence}");
     let release = env.assemble_candidate(&name, &name);
     vote(env, &release, git_ref, sequence);
@@ -180,7 +181,7 @@ fn the_tags_of_a_withdrawn_release_move_to_a_valid_one() {
     // The tags move to the older release without an option. The job of the withdrawn release changes nothing.
     let report = promote(&env, &good, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.0 unchanged", "1.0.0 unchanged", "latest moved"]);
-    promote(&env, &bad, &[]).exits(1).fails_with("use another release");
+    env.quorate(&["promote", &bad.reference]).fits_screen().shows(str![""]);
     assert_eq!(env.tag_digest("latest").unwrap(), good.digest);
 }
 
@@ -471,6 +472,45 @@ fn a_tag_accepts_only_the_targets_of_its_rule() {
     assert_eq!(tag_results(&report), ["latest refused tag-feed"]);
     let detail = report["tags"][0]["detail"].as_str().unwrap();
     assert!(detail.contains("takes releases of the target app"), "{detail}");
+}
+
+#[test]
+fn a_release_needs_no_new_votes_if_its_tag_was_given_to_another_variant() {
+    let env = TestEnv::start();
+    let write_policy = |default_variant: &str| {
+        let rules = ["edge", "lts"].map(|variant| {
+            let shared = if variant == default_variant { ", { name = 'alpine', rule = 'newest' }" } else { "" };
+            format!(
+                "[[image]]\nrepository = '{}'\nplatforms = ['linux/amd64', 'linux/arm64']\nquorum = 1\n\
+                 targets = ['{variant}']\ntag = [{{ name = '{{version}}-{variant}', rule = 'immutable' }}{shared}]\n",
+                env.repository()
+            )
+        });
+        let mut policy = env.policy_text(1);
+        policy.replace_range(
+            policy.find("[[image]]").unwrap()..policy.find("[[builder]]").unwrap(),
+            &rules.concat(),
+        );
+        env.write("quorate.toml", policy);
+    };
+    let release = |variant: &str, version: &str| {
+        let name = format!("git-{variant}{}", version.replace('.', ""));
+        let candidate = env.assemble_candidate(&name, &name);
+        env.attest_platforms(
+            &candidate,
+            "github",
+            &["--ref", &format!("refs/tags/v{version}"), "--target", variant],
+        )
+        .exits(0);
+        env.quorate(&["promote", &candidate.reference])
+    };
+
+    write_policy("lts");
+    release("lts", "1.3.0").exits(0);
+    write_policy("edge");
+    release("edge", "1.2.0").shows(str![""]);
+    release("edge", "1.3.0").shows(str![""]);
+    env.quorate(&["verify", &env.reference("alpine"), &env.reference("1.3.0-lts")]).exits(0);
 }
 
 fn delete_manifest(env: &TestEnv, image: &image::Image) {

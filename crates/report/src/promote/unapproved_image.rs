@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
 use quorate_verify::policy::plan::CurrentTag;
+use quorate_verify::policy::plan::adoption::{AdoptAdvice, ReleaseSign};
 use quorate_verify::policy::plan::former_release::suggest_repair;
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
 use quorate_verify::policy::withdrawn_images::ReleaseImages;
-use quorate_verify::policy::{TagKind, Verdict, VoteStatus};
+use quorate_verify::policy::{Verdict, VoteStatus};
 
 use super::{PromoteReport, TagAction, TagReport};
 use crate::status::Remedy;
@@ -25,7 +26,9 @@ pub struct UnapprovedImage {
     images: ReleaseImages,
     /// The name of the release, if its votes or a version tag show that the image is one.
     release_name: Option<String>,
-    has_higher_version_tag: bool,
+    sign: ReleaseSign,
+    /// Whether the image is only refused under this tag, so that it needs no repair.
+    belongs_to_other_rule: bool,
     /// Why the image is not approved.
     pub cause: String,
     repair: Option<String>,
@@ -41,26 +44,35 @@ impl UnapprovedImage {
             _ => return None,
         };
 
-        let digest = verdict.digest;
-        let images = verdict.images.clone();
-        let has_higher_version_tag = current.higher_version_tag.is_some();
         let release_name = current.higher_version_tag.as_ref().map(ToString::to_string).or(name_in_votes);
 
         // Such an image is from before the first vote, so no change of the policy would approve it.
-        if release_name.is_none() && has_no_statements(verdict) {
+        let (cause, repair) = if release_name.is_none() && has_no_statements(verdict) {
             let may_hide_votes = (verdict.refusals.first())
                 .is_some_and(|refusal| matches!(refusal.reason, Reason::NotAnIndex | Reason::ChildAbsent));
             let cause = if may_hide_votes { describe_refusal(verdict) } else { "it has no votes".to_owned() };
-            return Some(Self { digest, images, has_higher_version_tag, release_name, cause, repair: None });
-        }
+            (cause, None)
+        } else {
+            (describe_refusal(verdict), describe_repair(verdict))
+        };
+
         Some(Self {
-            digest,
-            images,
-            has_higher_version_tag,
+            digest: verdict.digest,
+            images: verdict.images.clone(),
             release_name,
-            cause: describe_refusal(verdict),
-            repair: describe_repair(verdict),
+            sign: ReleaseSign::under_tag(current),
+            belongs_to_other_rule: false,
+            cause,
+            repair,
         })
+    }
+
+    /// The same image, if an `[[image]]` rule without the tag approves it.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn into_release_of_other_rule(self) -> Self {
+        let cause = "it belongs to another `[[image]]` rule".to_owned();
+        Self { belongs_to_other_rule: true, cause, repair: None, ..self }
     }
 }
 
@@ -75,12 +87,15 @@ fn has_no_statements(verdict: &Verdict) -> bool {
 impl PromoteReport {
     /// A note for each former release that a tag has left.
     pub(super) fn describe_left_releases(&self) -> BTreeSet<String> {
-        let moved = self.tags.iter().filter(|tag| tag.action == TagAction::Moved || tag.after != tag.before);
-        let moved = moved.filter(|tag| tag.allowed != Some("adopt") || !self.was_moved_by_hand(tag));
+        let moved = self.tags.iter().filter(|tag| tag.is_written() && tag.named_former_release());
+        let moved = moved
+            .filter(|tag| tag.allowed != Some("adopt") || self.advise_adoption(tag) != AdoptAdvice::Remedy);
 
         let mut notes = BTreeSet::new();
         for image in moved.filter_map(|tag| tag.unapproved_before.as_ref()) {
-            if let Some(name) = &image.release_name {
+            if let Some(name) = &image.release_name
+                && !image.belongs_to_other_rule
+            {
                 let repair = image.repair.as_deref().unwrap_or(VOTE_AGAIN);
                 notes.insert(format!(
                     "the earlier release {name} is no longer approved ({}); to keep it valid, {repair}",
@@ -96,37 +111,29 @@ impl PromoteReport {
     #[doc(hidden)]
     pub fn were_blocking_tags_moved_by_hand(&self) -> bool {
         let mut blocked = self.tags.iter().filter(|tag| tag.is_blocked_by_unapproved_image());
-        blocked.all(|tag| self.was_moved_by_hand(tag))
+        blocked.all(|tag| self.advise_adoption(tag) == AdoptAdvice::Remedy)
     }
 
-    /// `promote` writes version tags first. So it has not moved the tag to a version that lacks its own tag.
-    fn was_moved_by_hand(&self, tag: &TagReport) -> bool {
-        !tag.named_former_release()
-            || self.has_version_tag() && tag.before_version.is_some() && !tag.named_higher_version()
-    }
-
-    /// Whether the promoted release had its version tag before this run.
-    fn has_version_tag(&self) -> bool {
-        let kind = |tag: &TagReport| self.verdict.approval()?.permitted_tag_kind(&tag.tag);
-        self.tags
-            .iter()
-            .any(|tag| tag.action == TagAction::Unchanged && kind(tag) == Some(TagKind::Immutable))
+    fn advise_adoption(&self, tag: &TagReport) -> AdoptAdvice {
+        let sign = tag.unapproved_before.as_ref().map_or(ReleaseSign::Nothing, |image| image.sign);
+        sign.advise_adoption(&self.to_release_tags())
     }
 
     /// The next step if tags cannot leave unapproved images.
     pub fn advise_on_unapproved_images(&self) -> String {
         let blocked = self.tags.iter().filter(|tag| tag.is_blocked_by_unapproved_image());
-        let images: Vec<&UnapprovedImage> =
-            blocked.filter_map(|tag| tag.unapproved_before.as_ref()).collect();
+        let images: Vec<(AdoptAdvice, &UnapprovedImage)> = blocked
+            .filter_map(|tag| Some((self.advise_adoption(tag), tag.unapproved_before.as_ref()?)))
+            .collect();
 
-        // `--adopt` would move the tag back from a newer release.
-        for image in images.iter().filter(|_| !self.were_blocking_tags_moved_by_hand()) {
-            if let Some(name) = &image.release_name {
-                return self.advise_on_newer_release(name, image);
-            }
+        if let Some(&(adoption, image)) = images.iter().min_by_key(|(adoption, _)| adoption)
+            && adoption != AdoptAdvice::Remedy
+            && let Some(name) = &image.release_name
+        {
+            return self.advise_on_newer_release(name, image, adoption);
         }
 
-        let repair = images.iter().find_map(|image| image.repair.as_deref());
+        let repair = images.iter().find_map(|(_, image)| image.repair.as_deref());
         let repair =
             repair.map(|repair| format!("if the tag names an earlier release, {repair}. Otherwise, "));
         // On its own line, the option fits a terminal.
@@ -137,7 +144,14 @@ impl PromoteReport {
         )
     }
 
-    fn advise_on_newer_release(&self, name: &str, image: &UnapprovedImage) -> String {
+    /// How to get the release under a tag approved, or out of the way.
+    fn advise_on_approval(&self, name: &str, image: &UnapprovedImage) -> String {
+        if image.belongs_to_other_rule {
+            return format!(
+                "the tag moves with the next release of its own rule that is not older than {name}"
+            );
+        }
+
         let mut advice = format!("to get {name} approved, {}", image.repair.as_deref().unwrap_or(VOTE_AGAIN));
         if let Some(withdrawal) = image.images.find_safe_withdrawal([&self.verdict.images]) {
             let reference = self.verdict.repository.at_digest(image.digest);
@@ -145,6 +159,11 @@ impl PromoteReport {
                 Remedy::withdrawal("", withdrawal, &reference, &self.vote_commands.user_options);
             advice = format!("{advice}. To give it up, add the output of `{command}` to the policy");
         }
+        advice
+    }
+
+    fn advise_on_newer_release(&self, name: &str, image: &UnapprovedImage, adoption: AdoptAdvice) -> String {
+        let mut advice = self.advise_on_approval(name, image);
 
         let free_tags: Vec<&TagReport> = self.tags.iter().filter(|tag| tag.refusal.is_none()).collect();
         let mut separator = ". ";
@@ -156,8 +175,7 @@ impl PromoteReport {
             separator = "\n";
         }
 
-        // A new fix of an older line is no place to return to from a tagged version.
-        if image.has_higher_version_tag && !self.has_version_tag() {
+        if adoption == AdoptAdvice::Never {
             return advice;
         }
         format!(
@@ -181,11 +199,6 @@ impl TagReport {
     /// Whether the tag named an unapproved image whose votes or version tag show that it is a release.
     pub fn named_former_release(&self) -> bool {
         self.unapproved_before.as_ref().is_some_and(|image| image.release_name.is_some())
-    }
-
-    /// Whether the tag named an unapproved image that also has the tag of a higher version.
-    fn named_higher_version(&self) -> bool {
-        self.unapproved_before.as_ref().is_some_and(|image| image.has_higher_version_tag)
     }
 
     fn is_blocked_by_unapproved_image(&self) -> bool {

@@ -117,7 +117,8 @@ impl Approval {
         self
     }
 
-    pub(crate) fn rule_for_tag(&self, tag: &Tag) -> Option<&TagRule> {
+    #[doc(hidden)]
+    pub fn rule_for_tag(&self, tag: &Tag) -> Option<&TagRule> {
         Some(&self.release.confirmed.facts_for_tag(tag)?.rule)
     }
 

@@ -1,5 +1,6 @@
 //! The plan of a promotion: what happens to each tag, given the images that the tags name now.
 
+pub mod adoption;
 pub mod ceilings;
 pub mod forge_tags;
 pub mod former_release;
