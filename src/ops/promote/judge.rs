@@ -52,13 +52,36 @@ impl PromotionRun<'_> {
     ) -> Result<(JudgedRelease, EarlyTags), PromotionEarlyEnd> {
         let (judgement, named_tags) = if self.request.is_copy() {
             Box::pin(self.judge_and_copy(image, journal)).await?
+        } else if *self.request.destination() != self.request.image.repository {
+            (Box::pin(self.judge_as_if_copied(image)).await?, None)
         } else {
-            let (judgement, named_tags) =
-                join(self.judge_with_version_tags(image), self.read_named_tags_early(image)).await;
-            (judgement?, named_tags)
+            return self.judge_release_at_source(image, journal).await;
         };
 
         Ok((self.require_approval(judgement, journal)?, named_tags))
+    }
+
+    pub(super) async fn judge_release_at_source(
+        &self,
+        image: &RawManifest,
+        journal: &mut Journal,
+    ) -> Result<(JudgedRelease, EarlyTags), PromotionEarlyEnd> {
+        let (judgement, named_tags) =
+            join(self.judge_with_version_tags(image), self.read_named_tags_early(image)).await;
+        Ok((self.require_approval(judgement?, journal)?, named_tags))
+    }
+
+    /// The dry run of a copy. The real run also counts the statements that only the destination has, such as a dissent.
+    async fn judge_as_if_copied(&self, image: &RawManifest) -> Result<Judgement, Error> {
+        let mut judgement = self.judge_with_version_tags(image).await?;
+        let verdict = &judgement.judged.verdict;
+        let images: Vec<Digest> = verdict.platforms.iter().filter_map(|row| row.digest).collect();
+
+        if verdict.approval().is_some() && self.destination_has_any(&images).await? {
+            let votes = self.fetch_votes_of_both_repositories(image).await?;
+            judgement.judged = self.decide_with_version_tags(votes, &judgement.version_tags)?;
+        }
+        Ok(judgement)
     }
 
     async fn judge_with_version_tags(&self, image: &RawManifest) -> Result<Judgement, Error> {
@@ -181,7 +204,7 @@ impl PromotionRun<'_> {
         let destination = self.request.destination();
         let location = ImageRepositories { stored_in: source, judged_as: destination };
 
-        let mut context = self.release_context();
+        let context = self.release_context();
         if source == destination {
             return context.fetch_votes(source, image.clone(), &self.expected).await;
         }
@@ -194,13 +217,32 @@ impl PromotionRun<'_> {
         // Votes are attached to the image of a platform, which the copy of another release can share.
         let mut short_platforms = judged.verdict.platforms.iter().filter(|row| row.have < row.need);
         let voted_image = short_platforms.find_map(|row| row.digest).unwrap_or(image.digest);
-        match context.registry.has_manifest(&destination.at_digest(voted_image)).await {
-            Ok(true) => {}
-            // Many registries deny access to a repository that does not exist yet.
-            Ok(false) | Err(RegistryError::Denied { .. }) => return Ok(judged.into()),
-            Err(error) => return Err(error.into()),
+        if self.destination_has_any(&[voted_image]).await? {
+            self.fetch_votes_of_both_repositories(image).await
+        } else {
+            Ok(judged.into())
         }
+    }
 
+    async fn destination_has_any(&self, images: &[Digest]) -> Result<bool, Error> {
+        let registry = self.step_context().registry;
+        for image in images {
+            match registry.has_manifest(&self.request.destination().at_digest(*image)).await {
+                Ok(true) => return Ok(true),
+                // Many registries deny access to a repository that does not exist yet.
+                Ok(false) | Err(RegistryError::Denied { .. }) => {}
+                Err(error) => return Err(error.into()),
+            }
+        }
+        Ok(false)
+    }
+
+    async fn fetch_votes_of_both_repositories(&self, image: &RawManifest) -> Result<ReadVotes, Error> {
+        let destination = self.request.destination();
+        let location =
+            ImageRepositories { stored_in: &self.request.image.repository, judged_as: destination };
+
+        let mut context = self.release_context();
         let repositories = [context.evidence_from, std::slice::from_ref(destination)].concat();
         context.evidence_from = &repositories;
         Ok(Box::pin(context.fetch_and_judge(location, image.clone(), &self.expected)).await?.into())

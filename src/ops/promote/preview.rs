@@ -97,7 +97,7 @@ pub(crate) async fn preview_promotion(
 
     let journal = &mut Journal::default();
     let steps = async {
-        let (judged, named_tags) = promotion.judge_release(&image, journal).await?;
+        let (judged, named_tags) = promotion.judge_release_at_source(&image, journal).await?;
         match Box::pin(promotion.read_and_plan_tags(&judged.image, named_tags)).await {
             Ok(tags) => Ok(PlannedPromotion::new(judged, tags, journal)?.into_report()),
             Err(error) => Ok(PromoteReport { unfinished: Some(error), ..judged.report }),

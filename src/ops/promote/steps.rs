@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use super::current_tags::PlannedTags;
 use super::judge::JudgedRelease;
 use super::newer_release::{NewerRelease, RepositoryTagList};
-use super::tag_write::TagWrite;
+use super::tag_write::{DueWrite, TagWrite};
 use super::tag_writes::{TagWriteOutcome, TagWriter};
 use super::untag::remove_candidate_tags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
@@ -93,7 +93,15 @@ impl PromotionState {
     /// The report, with the state of each tag. A tag that was not written by now is reported as skipped.
     fn into_report(self, failure: Option<Error>) -> PromoteReport {
         let Self { release: JudgedRelease { report, .. }, plan } = self;
-        let tags = plan.writes.into_iter().map(|write| write.into_report(report.dry_run)).collect();
+        let due = if !report.dry_run {
+            DueWrite::Skipped
+        } else if plan.is_refused || failure.is_some() {
+            DueWrite::Blocked
+        } else {
+            DueWrite::Predicted
+        };
+
+        let tags = plan.writes.into_iter().map(|write| write.into_report(due)).collect();
         PromoteReport { tags, unfinished: failure.or(plan.failed_search), ..report }
     }
 
@@ -321,7 +329,7 @@ impl PromotionRun<'_> {
                 self.search_newer_release(&write.target().approval, &request, &new_tags).await?
             {
                 let current_digest = self.move_to_newer_release(tag, &newer, journal).await?;
-                write.record_newer_release(newer.tag, current_digest);
+                write.record_newer_release(newer, current_digest);
             }
         }
         Ok(())

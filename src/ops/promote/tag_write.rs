@@ -17,6 +17,7 @@ use quorate_verify::policy::{Refusal, TagKind};
 
 use super::ApprovedImage;
 use super::current_tags::ImageUnderTag;
+use super::newer_release::NewerRelease;
 
 /// Pauses between reads of a written tag that still names the old image: 6 s in all.
 const READ_BACK_PAUSES: [Duration; 4] =
@@ -71,6 +72,17 @@ enum ReadBack {
 pub(super) enum ReadBackAfter {
     Success,
     Failure,
+}
+
+/// What the report shows for a write that is still due at the end of a run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum DueWrite {
+    /// A real run has ended before its writes.
+    Skipped,
+    /// A dry run has found that the real run would send it.
+    Predicted,
+    /// A dry run has found that the real run would end before its writes.
+    Blocked,
 }
 
 impl TagWrite {
@@ -180,8 +192,9 @@ impl TagWrite {
     }
 
     /// Records that the tag was passed on to a newer release, after it was written.
-    pub(super) fn record_newer_release(&mut self, found_by: Tag, current_digest: Option<Digest>) {
-        self.newer_release = Some(found_by);
+    pub(super) fn record_newer_release(&mut self, newer: NewerRelease, current_digest: Option<Digest>) {
+        self.newer_release = Some(newer.tag);
+        self.target = newer.image;
         self.state = TagWriteState::PassedOn(current_digest);
     }
 
@@ -308,6 +321,12 @@ impl TagWrite {
     pub(super) fn to_progress_report(&self) -> TagReport {
         let (action, refusal) = self.describe_state();
         let is_cancelled = matches!(self.state, TagWriteState::Cancelled);
+        let after = if self.is_due() { Some(self.target_digest()) } else { self.current_digest() };
+        let order = self
+            .target
+            .approval
+            .release_order_for(self.tag())
+            .filter(|_| after == Some(self.target_digest()));
 
         TagReport {
             tag: self.tag().clone(),
@@ -319,7 +338,9 @@ impl TagWrite {
                 _ => None,
             },
             is_before_approved: self.is_before_approved,
-            after: if self.is_due() { Some(self.target_digest()) } else { self.current_digest() },
+            after,
+            after_real_run: after,
+            after_version: order.and_then(|(version, _)| version),
             action,
             allowed: if is_cancelled { None } else { self.planned_move.required_allowance() },
             refusal,
@@ -330,15 +351,20 @@ impl TagWrite {
     }
 
     /// The final report. A dry run shows the planned action, and the digest that the tag still names.
-    pub(super) fn into_report(self, dry_run: bool) -> TagReport {
+    pub(super) fn into_report(self, due: DueWrite) -> TagReport {
         let mut report = TagReport { after: self.current_digest(), ..self.to_progress_report() };
-        if self.is_due() && !dry_run {
+        if self.is_due() && due != DueWrite::Predicted {
+            report.after_real_run = report.after;
+            report.after_version = None;
+        }
+        if self.is_due() && due == DueWrite::Skipped {
             report.action = TagAction::Skipped;
         }
 
         // The actions of a report are about the promoted release, which does not get this tag.
         let Some(newer) = &self.newer_release else { return report };
         let result = match self.state {
+            TagWriteState::Due if due == DueWrite::Predicted => "is newer, and would get the tag",
             TagWriteState::Due => "is a newer release",
             TagWriteState::InPlace
             | TagWriteState::PassedOn(_)

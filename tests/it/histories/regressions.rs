@@ -70,6 +70,23 @@ fn a_program_that_moves_tags_back_is_found() {
     assert!(play_history(&fixtures, &history).breaks(Promise::OnlyAllowedMoves));
 }
 
+/// The promotion of the fix gives `latest` back to 1.5.0, which was rolled back without a withdrawal.
+#[test]
+fn a_dry_run_shows_the_move_to_a_newer_release() {
+    let good = build_of(0, "refs/tags/v1.4.3", 'A');
+    let broken = build_of(1, "refs/tags/v1.5.0", 'B');
+    let fix = build_of(2, "refs/tags/v1.4.4", 'C');
+    let promote_with = |build, option| {
+        Action::Promote(Promotion { options: [option].into(), ..Promotion::of_candidate(build) })
+    };
+
+    let mut steps =
+        [good, broken].map(|build| run_jobs(build, [vote_by(0, build), promote_candidate(build)])).concat();
+    steps.push(Step::new(good, promote_with(good, PromoteOption::AllowRollback)));
+    steps.extend(run_jobs(fix, [vote_by(0, fix), promote_with(fix, PromoteOption::DryRunFirst)]));
+    assert_keeps_all_promises(&History { setup: simple_setup(), steps });
+}
+
 /// One builder states a higher version of the first commit. That must not keep this commit out of the release log.
 #[test]
 fn each_commit_that_gives_a_tag_is_logged() {

@@ -1,7 +1,12 @@
 //! A complete release with the real program and embedded servers.
 
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
-use quorate_support::{AMD64, COMMIT, OTHER_COMMIT, Release, TestEnv, describe_cell};
+use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, TestEnv, describe_cell};
+use snapbox::str;
+
+use super::former_release::edit_policy;
+use super::steps::{promote_by_hand, promote_without_effect};
+use super::tags::approved_release;
 
 const INDEX: &str = "application/vnd.oci.image.index.v1+json";
 
@@ -78,6 +83,129 @@ fn a_dissent_blocks_and_is_named() {
         assert_eq!(describe_cell(&refused, "linux/amd64", "basement"), "dissent signed-dissent");
         assert_eq!(env.tag_digest("latest"), None);
     }
+}
+
+#[test]
+fn the_refusal_of_a_later_release_fits_one_screen() {
+    let env = TestEnv::start();
+    promote_by_hand(&env, &approved_release(&env, "refs/tags/v1.4.3", "0"), &[]).exits(0);
+    let release = env.assemble_candidate("git-1", "hello");
+    let git_tag = ["--ref", "refs/tags/v1.5.0"];
+
+    env.attest_platforms(&release, "github", &git_tag).exits(0);
+    promote_without_effect(&env, &release, &[]).shows(str![[r#"
+--- stdout
+✗ not promoted: votes are missing  server1.example/acme/app
+  version 1.5.0, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
+linux/arm64  1 (2 needed)  ✓ counted  · missing  · missing
+
+To add a vote, build after `git checkout v1.5.0`, and run with your file names:
+quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
+  --builder garnix --key garnix.key --ref refs/tags/v1.5.0 \
+  --result result-amd64 --result result-arm64
+
+`latest` stays on 1.4.3
+--- stderr
+note: using the policy `quorate.toml`
+error: 1 vote is missing on each platform: garnix or basement
+
+hint: have these builders attest this image, then try again
+--- exit code 1
+
+"#]]);
+
+    env.attest_platforms(&release, "garnix", &git_tag).exits(0);
+    edit_policy(&env, "operator = \"Garnix\"", "operator = \"Garnix\"\nrevoked = \"compromised\"");
+    promote_without_effect(&env, &release, &[]).shows(str![[r#"
+--- stdout
+✗ not promoted: votes are missing  server1.example/acme/app
+  version 1.5.0, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix      basement
+linux/amd64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
+linux/arm64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
+
+garnix: key-compromised: The policy marks the builder's key or certificate
+  identity as compromised.
+
+To add a vote, build after `git checkout v1.5.0`, and run with your file names:
+quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
+  --builder basement --key basement.key --ref refs/tags/v1.5.0 \
+  --result result-amd64 --result result-arm64
+
+`latest` stays on 1.4.3, which is not approved
+--- stderr
+note: using the policy `quorate.toml`
+error: 1 vote is missing on each platform: basement
+
+hint: have these builders attest this image, then try again
+--- exit code 1
+
+"#]]);
+
+    env.write("quorate.toml", env.policy_text(2));
+    let dissent = |architecture, system| {
+        let other = quorate_support::build_image(architecture, "something else").config_digest;
+        env.attest_as(&release.reference, "basement", system, &other, &["--record-dissent"]).exits(0);
+    };
+    dissent("amd64", AMD64.1);
+    promote_without_effect(&env, &release, &[]).shows(str![[r#"
+--- stdout
+✗ not promoted: a builder dissents  server1.example/acme/app
+  version 1.5.0, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  ✗ dissent
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+linux/amd64 basement: signed-dissent, in the statement
+  sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+  ≠ config: basement sha256:cccccccccccc…, the others sha256:dddddddddddd…
+
+`latest` stays on 1.4.3
+--- stderr
+note: using the policy `quorate.toml`
+error: a builder dissents (basement)
+
+hint: trust neither build. To see what differs, and how to waive a mistake:
+quorate verify server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa --explain-dissent --expect-commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --policy quorate.toml
+--- exit code 1
+
+"#]]);
+    dissent("arm64", ARM64.1);
+    promote_without_effect(&env, &release, &[]).shows(str![[r#"
+--- stdout
+✗ not promoted: a builder dissents  server1.example/acme/app
+  version 1.5.0, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  ✗ dissent
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  ✗ dissent
+
+linux/amd64 basement: signed-dissent, in the statement
+  sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+  ≠ config: basement sha256:cccccccccccc…, the others sha256:dddddddddddd…
+linux/arm64 basement: signed-dissent, in the statement
+  sha256:eeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeeee
+  ≠ config: basement sha256:ffffffffffff…, the others sha256:gggggggggggg…
+
+`latest` stays on 1.4.3
+--- stderr
+note: using the policy `quorate.toml`
+error: a builder dissents (basement)
+
+hint: trust neither build. To see what differs, and how to waive a mistake:
+quorate verify server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa --explain-dissent --expect-commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --policy quorate.toml
+--- exit code 1
+
+"#]]);
 }
 
 #[test]
@@ -171,6 +299,7 @@ fn latest_is_the_newest_and_versions_stay() {
     assert_eq!((&refused["verdict"], &refused["outcome"]), (&"met".into(), &"refused".into()));
     assert_eq!(refused["tags"][1]["action"], "skipped");
     assert!(env.bed.registry.writes().is_empty(), "one refused tag stops all");
+    promote_without_effect(&env, &second, &["--tag", "1.0.0,latest"]).shows(str![""]);
 
     let moved = promote(&second, &["--tag", "latest,2.0.0"]).exits(0).json();
     assert_eq!(moved["tags"][0]["before"], first.digest.as_str());
@@ -304,6 +433,7 @@ fn tags_are_restored_if_a_promotion_fails() {
     let unfinished = env.quorate(&promote).exits(3).fails_with("registry-denied").json();
     assert_eq!(unfinished["tags"][0]["action"], "restored");
     assert_eq!(unfinished["tags"][1]["action"], "skipped");
+    promote_by_hand(&env, &second, &["--tag", "stable,edge"]).shows(str![""]);
     for tag in ["stable", "edge"] {
         assert_eq!(env.tag_digest(tag).as_deref(), Some(first.digest.as_str()), "{tag}");
     }
@@ -313,4 +443,56 @@ fn tags_are_restored_if_a_promotion_fails() {
     for tag in ["stable", "edge"] {
         assert_eq!(env.tag_digest(tag).as_deref(), Some(second.digest.as_str()), "{tag}");
     }
+}
+
+/// A tag is read for the plan, before its write, and after it.
+#[test]
+fn a_tag_that_vanishes_or_cannot_be_read_back_is_reported() {
+    let (env, _, second) = two_releases();
+    let registry = &env.bed.registry;
+
+    registry.add_fault(Fault::manifest_unknown().method("GET").path("/manifests/edge").skip(1));
+    promote_by_hand(&env, &second, &["--tag", "edge"]).shows(str![[r#"
+--- stdout
+✗ not finished  server1.example/acme/app
+  commit 5f1c2d9e8b7a, sequence 2
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✗ edge  cannot move: `edge` names nothing now, but named another image at first;
+    it was not written (tag-raced)
+--- stderr
+note: using the policy `quorate.toml`
+error: `edge` names nothing now, but named another image at first; it was not written (tag-raced)
+
+hint: another job moves the tag, or the registry answers from a cache: find out which, then promote again
+--- exit code 3
+
+"#]]);
+
+    registry.clear_faults();
+    registry.add_fault(Fault::status(403).method("GET").path("/manifests/edge").skip(2));
+    promote_by_hand(&env, &second, &["--tag", "edge"]).shows(str![[r#"
+--- stdout
+✗ not finished  server1.example/acme/app
+  commit 5f1c2d9e8b7a, sequence 2
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✗ edge  unknown: the registry did not return the tag
+--- stderr
+note: using the policy `quorate.toml`
+error: the registry request failed (registry-denied)
+  caused by: GET http://server1.example/v2/acme/app/manifests/edge: the registry denied access: 403; sent without credentials, because none are configured
+
+hint: docker login server1.example
+--- exit code 3
+
+"#]]);
 }

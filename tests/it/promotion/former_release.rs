@@ -74,7 +74,28 @@ fn the_advised_withdrawal_spares_an_image_of_the_promoted_release() {
 
     let tags = ["--tag", "1.0.0,latest"];
     let hint =
-        env.quorate(&["promote", &release.reference, tags[0], tags[1]]).fits_screen().shows(str![""]).stderr;
+        env.quorate(&["promote", &release.reference, tags[0], tags[1]]).fits_screen().shows(str![[r#"
+--- stdout
+✗ not promoted: `latest` cannot move  server1.example/acme/app
+  commit 5f1c2d9e8b7a, sequence 1
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+· 1.0.0   not written, because `latest` cannot move
+✗ latest  cannot move: `latest` names the image of `2.0.0`, which is not
+    approved, and may be newer (2 votes are missing on linux/arm64: github,
+    garnix or basement) (tag-unverified)
+--- stderr
+error: no tag moved, because `latest` cannot move (tag-unverified)
+
+hint: to get 2.0.0 approved, have the missing builders attest it. To give it up, add the output of `printf '\n[[image.withdrawn]]\nconfigs = ["sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"]\nreason = "withdrawn"\n'` to the policy. To release now, and leave the tags of 2.0.0 where they are, use:
+--tag 1.0.0
+--- exit code 1
+
+"#]]).stderr;
     let withdraw = hint.split_once("add the output of `").unwrap().1.split('`').next().unwrap();
     assert!(env.example_command(&format!("{withdraw} >> quorate.toml")).status().unwrap().success());
 

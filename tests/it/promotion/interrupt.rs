@@ -126,7 +126,14 @@ fn an_interrupted_promotion_restores_tags() {
         let noted = journal_steps(&env);
         assert_eq!((step_name(&noted[5]), &noted[5]["right"]), ("written", &false.into()));
         assert_eq!((step_name(&noted[6]), &noted[6]["outcome"]), ("end", &"undecided".into()));
-        assert_eq!(noted[5]["tags"], report["tags"]);
+
+        // A dry run has no journal, so the journal lacks the field for its prediction.
+        let mut noted_tags = noted[5]["tags"].clone();
+        for tag in noted_tags.as_array_mut().unwrap() {
+            assert_eq!(tag.get("afterRealRun"), None);
+            tag["afterRealRun"] = tag["after"].clone();
+        }
+        assert_eq!(noted_tags, report["tags"]);
         assert_promotes(&env, &second);
     }
 }

@@ -81,6 +81,7 @@ fn latest_moves_from_a_withdrawn_release_to_the_newest_valid_one() {
     write_policy(&env, &withdrawal_lines(&[&bad]));
     let planned = promote(&env, &old, &["--tag", "latest", "--dry-run"]).exits(0).json();
     assert_eq!(tag_result(&planned, "latest")["after"], bad.digest.as_str(), "a dry run moves nothing");
+    assert_eq!(tag_result(&planned, "latest")["afterRealRun"], good.digest.as_str());
     // None of the tags names this release, and `latest` left a withdrawn one.
     let report = promote(&env, &old, &["--tag", "latest"]).exits(0).json();
     let latest = tag_result(&report, "latest");

@@ -330,7 +330,25 @@ fn a_checkout_without_the_default_branch_gets_a_note_if_a_moving_tag_is_written(
     ] {
         assert_eq!(hotfix.run(folder, line).exits(0).stderr.contains(NOTE), has_note, "{folder}: {line}");
     }
-    hotfix.run("clone", "quorate promote APP:git-30").shows(str![""]);
+    hotfix.run("clone", "quorate promote APP:git-30").shows(str![[r#"
+--- stdout
+✓ already promoted  server1.example/acme/app
+  version 1.4.4, commit 624b60c58c9d, sequence 30
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+= 1.4.4   already names this release
+✓ latest  1.4.3 → 1.5.0 (newer than this release)
+--- stderr
+note: using the policy `quorate.toml`
+note: `quorate.toml` is not compared with the default branch: this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Fetch that branch, or name the current policy with `--policy`
+warning: `latest` moved to 1.5.0, the newest approved release. A rollback only lasts with a withdrawal: if 1.5.0 is broken, withdraw it, and promote again. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy:
+quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+--- exit code 0
+
+"#]]);
 }
 
 #[test]

@@ -231,6 +231,24 @@ fn a_failed_copy_moves_no_tag_and_the_next_run_continues() {
 }
 
 #[test]
+fn a_dry_run_counts_a_dissent_that_only_the_destination_has() {
+    let env = TestEnv::start();
+    let release = env.approved_release("git-1", "1");
+    let to = format!("{}/acme/production", env.host());
+    write_policy_for(&env, &to);
+    env.quorate(&["promote", &release.reference, "--to", &to, "--tag", "1.0.0"]).exits(0);
+    promote(&env, &release, &to, &["--dry-run"]).exits(0);
+
+    let other = quorate_support::build_image("amd64", "something else").config_digest;
+    let dissent = ["--record-dissent", "--sequence", "1"];
+    env.attest_as(&format!("{to}:1.0.0"), "basement", AMD64.1, &other, &dissent).exits(0);
+    for options in [&["--dry-run"][..], &[]] {
+        assert_eq!(promote(&env, &release, &to, options).exits(1).json()["verdict"], "dissent");
+    }
+    assert_eq!(tag_digest(&env.host(), "acme/production", "latest"), None);
+}
+
+#[test]
 fn a_dissent_is_copied_with_the_release() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");

@@ -12,3 +12,31 @@ pub(super) fn promote(env: &TestEnv, release: &Release, more: &[&str]) -> Progra
 pub(super) fn list_writes(env: &TestEnv) -> Vec<String> {
     env.bed.registry.writes().into_iter().map(|write| format!("{} {}", write.method, write.path)).collect()
 }
+
+/// Promotes a release as a person does, with the policy in the current folder. The output must fit one screen.
+#[track_caller]
+pub(super) fn promote_by_hand(env: &TestEnv, release: &Release, options: &[&str]) -> ProgramOutput {
+    let mut command = env.command(&[&["promote", &release.reference], options].concat());
+    ProgramOutput::from_command(command.env_remove("QUORATE_POLICY")).fits_screen()
+}
+
+/// A dry run, and then the real run. Below their headlines, the reports are equal.
+#[track_caller]
+pub(super) fn preview_and_promote(env: &TestEnv, release: &Release, options: &[&str]) -> [ProgramOutput; 2] {
+    env.bed.registry.clear_requests();
+    let dry = promote_by_hand(env, release, &[options, &["--dry-run"]].concat());
+    assert_eq!(list_writes(env), [""; 0]);
+
+    let real = promote_by_hand(env, release, options);
+    assert_eq!(dry.stdout.split_once('\n').unwrap().1, real.stdout.split_once('\n').unwrap().1);
+    [dry, real]
+}
+
+/// The output of a promotion that writes nothing. Its dry run has the same output.
+#[track_caller]
+pub(super) fn promote_without_effect(env: &TestEnv, release: &Release, options: &[&str]) -> ProgramOutput {
+    let [dry, real] = preview_and_promote(env, release, options);
+    assert_eq!((dry.code, &dry.stdout, &dry.stderr), (real.code, &real.stdout, &real.stderr));
+    assert_eq!(list_writes(env), [""; 0]);
+    real
+}

@@ -7,7 +7,7 @@ use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use serde_json::Value;
 use snapbox::str;
 
-use super::steps::promote;
+use super::steps::{preview_and_promote, promote, promote_by_hand, promote_without_effect};
 
 /// The tag rules of a project with several release lines.
 pub(super) const LINE_RULES: &str = "\
@@ -148,7 +148,7 @@ fn without_tag_rules_the_tag_of_a_line_is_immutable() {
     let run = promote(&env, &first, &["--tag", "latest,1.4.2,1.4"]).exits(0);
     assert!(run.stderr.contains("`1.4` will always name this release"), "{}", run.stderr);
     let next = approved_release(&env, "refs/tags/v1.4.3", "20");
-    promote(&env, &next, &["--tag", "latest,1.4.3,1.4"]).exits(1).fails_with("name = \"{major}.{minor}\"");
+    promote_without_effect(&env, &next, &["--tag", "latest,1.4.3,1.4"]).shows(str![""]);
     assert_eq!(env.tag_digest("1.4.3"), None);
     assert_eq!(tag_results(&promote(&env, &next, &[]).exits(0).json()), ["1.4.3 created", "latest moved"]);
 }
@@ -181,7 +181,7 @@ fn the_tags_of_a_withdrawn_release_move_to_a_valid_one() {
     // The tags move to the older release without an option. The job of the withdrawn release changes nothing.
     let report = promote(&env, &good, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.0 unchanged", "1.0.0 unchanged", "latest moved"]);
-    env.quorate(&["promote", &bad.reference]).fits_screen().shows(str![""]);
+    promote_by_hand(&env, &bad, &[]).shows(str![""]);
     assert_eq!(env.tag_digest("latest").unwrap(), good.digest);
 }
 
@@ -508,8 +508,47 @@ fn a_release_needs_no_new_votes_if_its_tag_was_given_to_another_variant() {
     write_policy("lts");
     release("lts", "1.3.0").exits(0);
     write_policy("edge");
-    release("edge", "1.2.0").shows(str![""]);
-    release("edge", "1.3.0").shows(str![""]);
+    release("edge", "1.2.0").shows(str![[r#"
+--- stdout
+✗ not promoted: `alpine` cannot move  server1.example/acme/app
+  version 1.2.0, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  target edge
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  1 (1 needed)  ✓ counted  · missing  · missing
+linux/arm64  1 (1 needed)  ✓ counted  · missing  · missing
+
+· 1.2.0-edge  not written, because `alpine` cannot move
+✗ alpine      cannot move: `alpine` names 1.3.0, and this is 1.2.0; the newer
+    release is not approved (it belongs to another `[[image]]` rule)
+    (tag-unverified)
+--- stderr
+error: no tag moved, because `alpine` cannot move (tag-unverified)
+
+hint: the tag moves with the next release of its own rule that is not older than 1.3.0. To release now, and leave the tags of 1.3.0 where they are, use:
+--tag 1.2.0-edge
+If 1.3.0 is no release, and the tag was moved by hand, add this option:
+--adopt sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+--- exit code 1
+
+"#]]);
+    release("edge", "1.3.0").shows(str![[r#"
+--- stdout
+✓ promoted  server1.example/acme/app
+  version 1.3.0, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  target edge
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  1 (1 needed)  ✓ counted  · missing  · missing
+linux/arm64  1 (1 needed)  ✓ counted  · missing  · missing
+
+✓ 1.3.0-edge  new
+✓ alpine      1.3.0 → 1.3.0
+--- exit code 0
+
+"#]]);
     env.quorate(&["verify", &env.reference("alpine"), &env.reference("1.3.0-lts")]).exits(0);
 }
 
@@ -566,10 +605,54 @@ fn tags_of_several_old_images_are_adopted() {
     old.sort();
     let both = old.join(",");
     let first = approved_release(&env, "refs/tags/v1.5.0", "10");
+    promote_without_effect(&env, &first, &[]).shows(str![[r#"
+--- stdout
+✗ not promoted: `1` cannot move  server1.example/acme/app
+  version 1.5.0, commit 4a44dc153642, sequence 10
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✗ 1       cannot move: `1` names sha256:bbbbbbbbbbbb… (not-an-index: it is the
+    image of one platform, and the policy requires several) (tag-unverified)
+· 1.5     not written, because `1` cannot move
+· 1.5.0   not written, because `1` cannot move
+✗ latest  cannot move: `latest` names sha256:cccccccccccc… (not-an-index: it is
+    the image of one platform, and the policy requires several) (tag-unverified)
+--- stderr
+note: using the policy `quorate.toml`
+error: no tag moved, because `1` cannot move (tag-unverified)
+
+hint: check the image that the tag names; if the tag may leave it, add this option:
+--adopt sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb,sha256:cccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccc
+--- exit code 1
+
+"#]]);
+    promote_by_hand(&env, &first, &["--adopt", "latest"]).shows(str![[r#"
+--- stderr
+error: invalid value 'latest' for '--adopt <OLD_DIGEST>': `latest` is not a digest: it must be `sha256:` and 64 lower-case hex digits; `quorate resolve IMAGE:TAG` prints the digest of a tag
+
+For more information, try '--help'.
+--- exit code 2
+
+"#]]);
+
+    let plan = promote(&env, &first, &["--adopt", &old[0], "--dry-run"]).exits(1).json();
+    let blocked = &plan["tags"][2];
+    assert!(blocked["action"] == "created" && blocked["afterRealRun"].is_null(), "{blocked}");
     promote(&env, &first, &["--adopt", &old[0]]).exits(1).fails_with(&format!("--adopt {both}"));
     assert_eq!(env.tag_digest("1.5.0"), None);
-    let report = promote(&env, &first, &["--adopt", &both]).exits(0).json();
-    assert_eq!(tag_results(&report), ["1 moved", "1.5 created", "1.5.0 created", "latest moved"]);
+
+    let plan = promote(&env, &first, &["--adopt", &both, "--dry-run"]).exits(0).json();
+    assert_eq!(tag_results(&plan), ["1 moved", "1.5 created", "1.5.0 created", "latest moved"]);
+    let [dry, real] = preview_and_promote(&env, &first, &["--adopt", &both]);
+    dry.shows(str![""]);
+    real.shows(str![""]);
+    for tag in ["1", "latest"] {
+        assert_eq!(env.tag_digest(tag).as_ref(), Some(&first.digest), "{tag}");
+    }
 }
 
 /// Projects that package the version of another one count their builds after a `+`.

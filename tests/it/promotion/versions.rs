@@ -1,10 +1,13 @@
 //! The forms of versions, and promotions whose result may not be the one that the user wants.
 
 use quorate_support::{Release, TestEnv};
+use snapbox::str;
 
 use super::blocked_release::follow_hint;
 use super::former_release::edit_policy;
 use super::latest_tag::{move_tag_by_hand, promote, start_env, tag_result, vote, voted_build};
+use super::steps::{preview_and_promote, promote_without_effect};
+use super::tags::{self, LINE_RULES, approved_release};
 
 fn release(env: &TestEnv, git_tag: &str, sequence: &str) -> Release {
     let release = voted_build(env, &format!("refs/tags/{git_tag}"), sequence);
@@ -91,12 +94,12 @@ fn a_candidate_of_a_version_fails_if_its_votes_name_a_branch() {
     release(&env, "v1.5.0", "10");
     let build = voted_build(&env, "refs/heads/main", "20");
 
-    let of_branch = env.quorate(&["promote", &build.reference]).exits(0).notes("`--ref refs/tags/vVERSION`");
+    let of_branch = env.quorate(&["promote", &build.reference]).exits(0).notes("`git checkout vVERSION`");
     assert!(!of_branch.stdout.contains("newer"), "{}", of_branch.stdout);
 
     move_tag_by_hand(&env, &build.digest, "git-v2.0.0", "");
     let promote_version = || env.quorate(&["promote", &env.reference("git-v2.0.0")]);
-    promote_version().exits(1).notes("version-missing").notes("`--ref refs/tags/v2.0.0`");
+    promote_version().exits(1).notes("version-missing").notes("`git checkout v2.0.0`");
 
     vote(&env, &build, "github", "refs/tags/v2.0.0", "20");
     promote_version().exits(0);
@@ -105,14 +108,152 @@ fn a_candidate_of_a_version_fails_if_its_votes_name_a_branch() {
 
 #[test]
 fn a_rollback_prints_the_withdrawal_that_makes_it_last() {
-    let env = start_env("");
-    let good = release(&env, "v1.3.0", "10");
-    release(&env, "v1.4.0", "20");
+    let env = tags::start_env(LINE_RULES);
+    let good = approved_release(&env, "refs/tags/v1.4.3", "10");
+    promote(&env, &good, &[]).exits(0);
 
-    let rollback = promote(&env, &good, &["--tag", "latest", "--allow-rollback"]).exits(0);
+    let broken = approved_release(&env, "refs/tags/v1.5.0", "20");
+    let [dry, real] = preview_and_promote(&env, &broken, &[]);
+    dry.shows(str![[r#"
+--- stdout
+✓ can be promoted (dry run)  server1.example/acme/app
+  version 1.5.0, commit f5ca38f748a1, sequence 20
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1       1.4.3 → 1.5.0
+✓ 1.5     new
+✓ 1.5.0   new
+✓ latest  1.4.3 → 1.5.0
+--- stderr
+note: using the policy `quorate.toml`
+--- exit code 0
+
+"#]]);
+    real.shows(str![[r#"
+--- stdout
+✓ promoted  server1.example/acme/app
+  version 1.5.0, commit f5ca38f748a1, sequence 20
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1       1.4.3 → 1.5.0
+✓ 1.5     new
+✓ 1.5.0   new
+✓ latest  1.4.3 → 1.5.0
+--- stderr
+note: using the policy `quorate.toml`
+--- exit code 0
+
+"#]]);
+
+    promote_without_effect(&env, &good, &[]).shows(str![[r#"
+--- stdout
+✓ already promoted  server1.example/acme/app
+  version 1.4.3, commit 4a44dc153642, sequence 10
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+= 1       stays on 1.5.0, which is newer
+= 1.4     already names this release
+= 1.4.3   already names this release
+= latest  stays on 1.5.0, which is newer
+--- stderr
+note: using the policy `quorate.toml`
+--- exit code 0
+
+"#]]);
+
+    let [dry, real] = preview_and_promote(&env, &good, &["--allow-rollback"]);
+    dry.shows(str![[r#"
+--- stdout
+✓ can be promoted (dry run)  server1.example/acme/app
+  version 1.4.3, commit 4a44dc153642, sequence 10
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1       1.5.0 → 1.4.3 (`--allow-rollback`)
+= 1.4     already names this release
+= 1.4.3   already names this release
+✓ latest  1.5.0 → 1.4.3 (`--allow-rollback`)
+--- stderr
+note: using the policy `quorate.toml`
+note: a later promotion, also of a fix for this release, can move `1`, `latest` to a newer release again. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy:
+quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+--- exit code 0
+
+"#]]);
+    let rollback = real.shows(str![[r#"
+--- stdout
+✓ promoted  server1.example/acme/app
+  version 1.4.3, commit 4a44dc153642, sequence 10
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1       1.5.0 → 1.4.3 (`--allow-rollback`)
+= 1.4     already names this release
+= 1.4.3   already names this release
+✓ latest  1.5.0 → 1.4.3 (`--allow-rollback`)
+--- stderr
+note: using the policy `quorate.toml`
+note: a later promotion, also of a fix for this release, can move `1`, `latest` to a newer release again. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy:
+quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+--- exit code 0
+
+"#]]);
+
+    // The fix would get none of the named tags, so `latest` does not move to 1.5.0 either.
+    let fix = approved_release(&env, "refs/tags/v1.4.4", "30");
+    promote_without_effect(&env, &fix, &["--tag", "latest"]).shows(str![[r#"
+--- stdout
+✗ not promoted: no tag can name this release  server1.example/acme/app
+  version 1.4.4, commit 624b60c58c9d, sequence 30
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+= latest  stays on 1.4.3: `1.5.0` is a newer release (tag-not-newest)
+--- stderr
+note: using the policy `quorate.toml`
+error: no tag moved: `1.5.0` is a newer release (tag-not-newest)
+
+hint: to move the tag to this release, add `--allow-rollback`
+--- exit code 1
+
+"#]]);
+
+    let plan = promote(&env, &fix, &["--dry-run", "--quiet"]).exits(0).notes("warning: ").json();
+    let latest = tag_result(&plan, "latest");
+    assert_eq!([&latest["action"], &latest["reason"]], ["skipped", "tag-not-newest"]);
+    assert_eq!([&latest["after"], &latest["afterRealRun"]], [&good.digest, &broken.digest]);
+
+    let [dry, real] = preview_and_promote(&env, &fix, &[]);
+    dry.shows(str![""]);
+    let real = real.shows(str![""]);
+    assert_eq!(env.tag_digest("latest"), Some(broken.digest));
+
+    assert_eq!(real.stderr.lines().last(), rollback.stderr.lines().last());
     let withdrawal = follow_hint(&env, &rollback).exits(0).stdout;
     edit_policy(&env, "[[builder]]", &format!("{withdrawal}\n[[builder]]"));
-
-    let fix = release(&env, "v1.3.1", "30");
+    let [dry, real] = preview_and_promote(&env, &fix, &[]);
+    dry.shows(str![""]);
+    real.shows(str![""]);
     assert_eq!(env.tag_digest("latest"), Some(fix.digest));
 }

@@ -32,6 +32,14 @@ json_types! {
         error: Option<ErrorJson>,
     }
     pub(crate) struct TagJson<'a> {
+        #[serde(flatten)]
+        state: TagStateJson<'a>,
+        /// In a dry run, the image on which the real run would leave the tag. Otherwise it equals `after`. If `action` is
+        /// `skipped`, it can be a newer release than the promoted one.
+        after_real_run: Option<String> as Digest and AddedLater,
+    }
+    // The journal stores these fields.
+    pub(super) struct TagStateJson<'a> {
         tag: &'a str,
         before: Option<String> as Digest,
         after: Option<String> as Digest,
@@ -104,8 +112,12 @@ pub fn render_promote_json(report: &PromoteReport) -> Value {
 }
 
 pub(crate) fn to_tag_json(report: &TagReport) -> TagJson<'_> {
+    TagJson { state: to_tag_state_json(report), after_real_run: to_optional_string(report.after_real_run) }
+}
+
+pub(super) fn to_tag_state_json(report: &TagReport) -> TagStateJson<'_> {
     let (reason, detail) = report.refusal.as_ref().map(|(reason, detail)| (reason.code(), detail)).unzip();
-    TagJson {
+    TagStateJson {
         tag: report.tag.as_str(),
         before: to_optional_string(report.before),
         after: to_optional_string(report.after),

@@ -6,19 +6,21 @@ mod refusal;
 mod render;
 mod unapproved_image;
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_types::reason::Reason;
-use quorate_verify::policy::Verdict;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange};
+use quorate_verify::policy::{TagKind, Verdict};
 use serde_json::Value;
 
 #[cfg(test)]
 pub(crate) use self::json::PromoteJson;
 pub use self::json::render_promote_json;
-use self::json::{to_record_json, to_tag_json};
+use self::json::{to_record_json, to_tag_state_json};
 pub use self::notes::RELEASE_LINE_RULES_HINT;
 pub use self::render::{render_promote_html, render_promote_markdown, render_promote_text};
 pub use self::unapproved_image::UnapprovedImage;
@@ -91,7 +93,13 @@ pub struct TagReport {
     pub is_before_approved: bool,
     /// The image that the tag names now. Meaningless if the action is `Unknown`.
     pub after: Option<Digest>,
-    /// The action.
+    /// In a dry run, the image on which the real run would leave the tag. Otherwise it equals `after`.
+    #[doc(hidden)]
+    pub after_real_run: Option<Digest>,
+    /// The version of that image, if the plan gives it the tag.
+    #[doc(hidden)]
+    pub after_version: Option<ReleaseVersion>,
+    /// The action. It is about the promoted release, so a tag that moves to a newer one counts as skipped.
     pub action: TagAction,
     /// The option that allowed the move: `rollback` or `adopt`.
     pub allowed: Option<&'static str>,
@@ -261,9 +269,19 @@ impl TagReport {
         matches!(self.action, TagAction::Created | TagAction::Moved | TagAction::Unchanged)
     }
 
-    /// The tag as in JSON and in the journal.
+    /// Whether the promotion leaves the tag on a new image of its plan, or would do so without `--dry-run`.
+    fn is_written(&self) -> bool {
+        (self.points_to_release() || self.is_passed_to_newer_release) && self.after_real_run != self.before
+    }
+
+    /// Whether that image is a release that the request does not name.
+    fn moves_to_newer_release(&self) -> bool {
+        self.is_passed_to_newer_release && self.is_written()
+    }
+
+    /// The tag as in the journal.
     pub fn to_json(&self) -> Value {
-        to_json_value(to_tag_json(self))
+        to_json_value(to_tag_state_json(self))
     }
 }
 
@@ -296,17 +314,21 @@ impl PromoteReport {
     pub fn merge_earlier_attempt(mut self, earlier: Option<Self>) -> Self {
         let Some(earlier) = earlier else { return self };
 
-        for tag in &mut self.tags {
-            let Some(earlier_tag) = earlier.tags.iter().find(|earlier_tag| earlier_tag.tag == tag.tag) else {
-                continue;
-            };
+        for earlier_tag in earlier.tags {
+            let Some(tag) = self.tags.iter_mut().find(|tag| tag.tag == earlier_tag.tag) else { continue };
             if tag.action == TagAction::Unchanged
                 && earlier_tag.before != tag.before
                 && earlier_tag.action != TagAction::Elsewhere
             {
                 tag.action = if earlier_tag.before.is_some() { TagAction::Moved } else { TagAction::Created };
                 tag.before = earlier_tag.before;
-                tag.before_version.clone_from(&earlier_tag.before_version);
+                tag.before_version = earlier_tag.before_version;
+            } else if tag.action == TagAction::Skipped
+                && earlier_tag.moves_to_newer_release()
+                && earlier_tag.after == tag.after
+                && !self.dry_run
+            {
+                *tag = earlier_tag;
             }
         }
 
@@ -342,6 +364,13 @@ impl PromoteReport {
     /// The first tag that a rule does not allow to move. Then no tag is written.
     pub fn find_refused_tag(&self) -> Option<&TagReport> {
         self.tags.iter().find(|tag| tag.action == TagAction::Refused)
+    }
+
+    /// Whether the promotion writes a tag such as `latest`, or would do so without `--dry-run`.
+    #[doc(hidden)]
+    pub fn writes_moving_tag(&self) -> bool {
+        let kind = |tag: &TagReport| self.verdict.approval()?.permitted_tag_kind(&tag.tag);
+        self.tags.iter().any(|tag| tag.is_written() && kind(tag) != Some(TagKind::Immutable))
     }
 
     /// Whether none of the tags that the user named can name the release, for example because all name newer releases.
@@ -425,14 +454,20 @@ impl RenderReport for PromoteReport {
     }
 
     fn describe_changes(&self) -> Option<String> {
-        let moved =
-            self.tags.iter().filter(|tag| matches!(tag.action, TagAction::Created | TagAction::Moved));
-        let moved: Vec<String> = moved.map(|tag| format!("`{}`", tag.tag)).collect();
-        if moved.is_empty() || self.dry_run || !self.outcome().is_success() {
+        let mut tags_by_image: BTreeMap<Digest, Vec<String>> = BTreeMap::new();
+        for tag in self.tags.iter().filter(|tag| tag.is_written()) {
+            if let Some(image) = tag.after {
+                tags_by_image.entry(image).or_default().push(format!("`{}`", tag.tag));
+            }
+        }
+        if tags_by_image.is_empty() || self.dry_run || !self.outcome().is_success() {
             return None;
         }
 
-        let verb = if moved.len() == 1 { "has" } else { "have" };
-        Some(format!("{} {verb} moved to {}", moved.join(", "), self.verdict.digest))
+        let moves = tags_by_image.iter().map(|(image, tags)| {
+            let verb = if tags.len() == 1 { "has" } else { "have" };
+            format!("{} {verb} moved to {image}", tags.join(", "))
+        });
+        Some(moves.collect::<Vec<_>>().join(", and "))
     }
 }

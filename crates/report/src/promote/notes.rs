@@ -28,6 +28,32 @@ impl PromoteReport {
         notes
     }
 
+    /// A warning for each release that gets a tag, although the request does not name it.
+    #[doc(hidden)]
+    pub fn list_warnings(&self) -> Vec<String> {
+        let mut tags_by_release: BTreeMap<(String, Digest), Vec<String>> = BTreeMap::new();
+        for tag in self.tags.iter().filter(|tag| tag.moves_to_newer_release()) {
+            if let Some(image) = tag.after_real_run {
+                tags_by_release
+                    .entry((tag.format_new_release(), image))
+                    .or_default()
+                    .push(format!("`{}`", tag.tag));
+            }
+        }
+
+        let verb = if self.dry_run { "would move" } else { "moved" };
+        let mut warnings = Vec::new();
+        for ((release, image), tags) in tags_by_release {
+            warnings.push(format!(
+                "{} {verb} to {release}, the newest approved release. A rollback only lasts with a withdrawal: if \
+                 {release} is broken, withdraw it, and promote again. {}",
+                tags.join(", "),
+                self.advise_on_withdrawal(image)
+            ));
+        }
+        warnings
+    }
+
     /// The notes that also apply to `publish`, which chooses the tags itself.
     pub(crate) fn list_release_notes(&self) -> Vec<String> {
         let Some(approval) = self.verdict.approval() else { return Vec::new() };
@@ -57,7 +83,7 @@ impl PromoteReport {
         {
             notes.push(format!(
                 "`{newest}` follows the order of commits, because too few votes state a git tag; for the order of \
-                 versions, run `quorate attest` with `--ref refs/tags/v{version}`"
+                 versions, build and attest after `git checkout v{version}`"
             ));
         }
 
@@ -131,8 +157,8 @@ impl PromoteReport {
 
         let git_ref = self.verdict.git_ref.as_deref().unwrap_or("no git ref");
         Some(format!(
-            "the votes name {git_ref}, and no version. To release a version, each builder must attest again, with its git \
-             tag: `--ref refs/tags/v{version}`"
+            "the votes name {git_ref}, and no version. To release a version, each builder must run \
+             `git checkout v{version}`, build, and attest again"
         ))
     }
 
@@ -147,7 +173,6 @@ impl PromoteReport {
 
         let advise = |(newer, tags): (Digest, Vec<String>)| {
             let tags = tags.join(", ");
-            let withdraw = PrintedCommand::new("policy withdraw", self.verdict.repository.at_digest(newer));
             // A release log determines which release a tag should name.
             let risk = if self.anchored.is_empty() {
                 format!(
@@ -157,11 +182,19 @@ impl PromoteReport {
                 format!("`verify` refuses {tags} until the newer release is withdrawn")
             };
             format!(
-                "{risk}. To make the rollback last, withdraw each newer release. Releases can share images, so preview \
-                 that change with `status --all --new-policy`. This command prints the lines for the policy:\n{}",
-                self.vote_commands.user_options.format(withdraw)
+                "{risk}. To make the rollback last, withdraw each newer release. {}",
+                self.advise_on_withdrawal(newer)
             )
         };
         tags_by_image.into_iter().map(advise).collect()
+    }
+
+    fn advise_on_withdrawal(&self, image: Digest) -> String {
+        let withdraw = PrintedCommand::new("policy withdraw", self.verdict.repository.at_digest(image));
+        format!(
+            "Releases can share images, so preview that change with `status --all --new-policy`. This command prints \
+             the lines for the policy:\n{}",
+            self.vote_commands.user_options.format(withdraw)
+        )
     }
 }

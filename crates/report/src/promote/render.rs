@@ -6,6 +6,7 @@ use quorate_types::oci::{Digest, Tag};
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::Verdict;
+use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::{
     CopySummary, PromoteReport, PromotionOutcome, PromotionRecordOutcome, TagAction, TagRemoval, TagReport,
@@ -114,39 +115,33 @@ impl PromoteReport {
         }
 
         let has_tag = self.tags.iter().any(TagReport::points_to_release);
-        match (self.outcome(), self.find_refused_tag()) {
-            (PromotionOutcome::Undecided, _) => ReportHeadline::new(ResultTone::Pending, "not finished"),
+        let (tone, result) = match (self.outcome(), self.find_refused_tag()) {
+            (PromotionOutcome::Undecided, _) => (ResultTone::Pending, "not finished"),
             (PromotionOutcome::Refused, Some(TagReport { tag, .. })) => {
-                ReportHeadline::new(ResultTone::Bad, format!("not promoted: `{tag}` cannot move"))
+                return ReportHeadline::new(ResultTone::Bad, format!("not promoted: `{tag}` cannot move"));
             }
             (PromotionOutcome::Refused, None) => {
-                ReportHeadline::new(ResultTone::Bad, "not promoted: no tag can name this release")
+                (ResultTone::Bad, "not promoted: no tag can name this release")
             }
-            _ if !has_tag => ReportHeadline::new(ResultTone::Good, "approved, without a tag"),
-            (PromotionOutcome::Moved, _) if self.dry_run => {
-                ReportHeadline::new(ResultTone::Good, "can be promoted (dry run)")
-            }
-            (PromotionOutcome::Moved, _) => ReportHeadline::new(ResultTone::Good, "promoted"),
-            (PromotionOutcome::Unchanged, _) => ReportHeadline::new(ResultTone::Good, "already promoted"),
-        }
-    }
+            _ if !has_tag => (ResultTone::Good, "approved, without a tag"),
+            (PromotionOutcome::Moved, _) if self.dry_run => (ResultTone::Good, "can be promoted"),
+            (PromotionOutcome::Moved, _) => (ResultTone::Good, "promoted"),
+            (PromotionOutcome::Unchanged, _) => (ResultTone::Good, "already promoted"),
+        };
 
-    /// The release that a tag names: its version, or the first digits of its digest.
-    fn format_release_for_tag(&self, tag: &TagReport) -> String {
-        let approval = self.verdict.approval();
-        let version = approval
-            .and_then(|approval| approval.release_order_for(&tag.tag))
-            .and_then(|(version, _)| version);
-        version.map_or_else(|| format_short_digest(self.verdict.digest), |version| version.to_string())
+        // The lines of the tags are equal in both runs, so only the headline shows that nothing was written.
+        let suffix =
+            if self.dry_run && self.tags.iter().any(TagReport::is_written) { " (dry run)" } else { "" };
+        ReportHeadline::new(tone, format!("{result}{suffix}"))
     }
 
     /// The symbol of a tag and its result in words.
     fn describe_tag_result(&self, tag: &TagReport) -> (TagMark, String) {
-        let before = tag
-            .before_version
-            .as_ref()
-            .map(ToString::to_string)
-            .or_else(|| tag.before.map(format_short_digest));
+        if tag.is_written() {
+            return (TagMark::Written, tag.describe_write());
+        }
+
+        let before = format_release(tag.before_version.as_ref(), tag.before);
         let stays = before.as_ref().map_or("not written".to_owned(), |before| format!("stays on {before}"));
         let why = tag
             .refusal
@@ -154,31 +149,21 @@ impl PromoteReport {
             .map(|(reason, detail)| (*reason, shorten_digests(&to_printable_line(detail))));
 
         match (tag.action, why) {
-            (TagAction::Created | TagAction::Moved | TagAction::Skipped, None)
-                if self.find_refused_tag().is_some() =>
-            {
-                let refused =
-                    self.find_refused_tag().map(|refused| refused.tag.to_string()).unwrap_or_default();
-                (TagMark::Unwritten, format!("{stays}, because `{refused}` cannot move"))
+            (TagAction::Created | TagAction::Moved, _) | (TagAction::Skipped, None) => {
+                let cause =
+                    self.find_refused_tag().map(|refused| format!(", because `{}` cannot move", refused.tag));
+                (TagMark::Unwritten, format!("{stays}{}", cause.unwrap_or_default()))
             }
-            (TagAction::Created, _) => (TagMark::Written, "new".to_owned()),
-            (TagAction::Moved, _) => (
-                TagMark::Written,
-                format!("{} → {}", before.unwrap_or_default(), self.format_release_for_tag(tag)),
-            ),
             (TagAction::Unchanged, _) => (TagMark::Kept, "already names this release".to_owned()),
             (TagAction::Restored, _) => {
                 (TagMark::Failed, format!("moved back to {}", before.unwrap_or_default()))
             }
-            // The tag moved to a newer release.
-            (TagAction::Skipped, Some((_, detail))) if tag.after != tag.before => (TagMark::Written, detail),
             (TagAction::Skipped, Some((Reason::TagNotNewest, _))) if self.is_older_than(tag) => {
                 (TagMark::Kept, format!("{stays}, which is newer"))
             }
             (TagAction::Skipped, Some((reason, detail))) => {
                 (TagMark::Kept, format!("{stays}: {detail} ({reason})"))
             }
-            (TagAction::Skipped, None) => (TagMark::Unwritten, "not written".to_owned()),
             (TagAction::Unknown, _) => {
                 (TagMark::Failed, "unknown: the registry did not return the tag".to_owned())
             }
@@ -211,7 +196,8 @@ impl PromoteReport {
 
     /// The action on each tag, and the images that it names.
     fn to_tag_table(&self) -> ReportTable {
-        let mut rows = vec![["tag", "action", "now", "before"].map(TableCell::plain).to_vec()];
+        let after = if self.dry_run { "after the real run" } else { "now" };
+        let mut rows = vec![["tag", "action", after, "before"].map(TableCell::plain).to_vec()];
         for tag in &self.tags {
             rows.push(self.to_tag_row(tag));
         }
@@ -232,17 +218,21 @@ impl PromoteReport {
         let planned = if self.dry_run { " (dry run)" } else { "" };
         let allowed = tag.allowed.map(|allowed| format!(" (allowed: {allowed})")).unwrap_or_default();
         let (reason, detail) = tag.refusal.clone().map(|(reason, detail)| (reason.code(), detail)).unzip();
-        let action = TableCell {
-            reason,
-            detail,
-            ..TableCell::plain(format!("{}{planned}{allowed}", tag.action.as_str()))
+        let name = match tag.action {
+            _ if tag.moves_to_newer_release() => "moved to a newer release",
+            TagAction::Created | TagAction::Moved if !tag.is_written() => TagAction::Skipped.as_str(),
+            action => action.as_str(),
         };
+        let action = TableCell { reason, detail, ..TableCell::plain(format!("{name}{planned}{allowed}")) };
 
         let image = |digest: Option<Digest>| {
             digest.as_ref().map_or_else(|| TableCell::plain("nothing"), TableCell::code)
         };
-        let now =
-            if tag.action == TagAction::Unknown { TableCell::plain("not known") } else { image(tag.after) };
+        let now = if tag.action == TagAction::Unknown {
+            TableCell::plain("not known")
+        } else {
+            image(tag.after_real_run)
+        };
 
         vec![TableCell::code(&tag.tag), action, now, image(tag.before)]
     }
@@ -253,8 +243,30 @@ impl PromoteReport {
         copied
             .chain(self.record.iter().map(PromotionRecordOutcome::format_line))
             .chain(self.anchored.iter().map(LoggedReleaseReport::format_line))
-            .chain(self.unmoved_tags.iter().map(describe_unmoved_tag))
+            .chain(self.unmoved_tags.iter().map(|(tag, verdict)| describe_unmoved_tag(tag, verdict)))
     }
+}
+
+impl TagReport {
+    fn describe_write(&self) -> String {
+        let after = self.format_new_release();
+        match (format_release(self.before_version.as_ref(), self.before), self.is_passed_to_newer_release) {
+            (None, false) => "new".to_owned(),
+            (None, true) => format!("new → {after} (newer than this release)"),
+            (Some(before), false) => format!("{before} → {after}"),
+            (Some(before), true) => format!("{before} → {after} (newer than this release)"),
+        }
+    }
+
+    /// The release to which the tag is written.
+    pub(super) fn format_new_release(&self) -> String {
+        format_release(self.after_version.as_ref(), self.after_real_run).unwrap_or_default()
+    }
+}
+
+/// The version of a release, or else the first digits of its digest.
+fn format_release(version: Option<&ReleaseVersion>, digest: Option<Digest>) -> Option<String> {
+    version.map(ToString::to_string).or_else(|| digest.map(format_short_digest))
 }
 
 impl PromotionRecordOutcome {
@@ -303,7 +315,7 @@ impl TagMark {
     }
 }
 
-fn describe_unmoved_tag((tag, verdict): &(Tag, Verdict)) -> String {
+fn describe_unmoved_tag(tag: &Tag, verdict: &Verdict) -> String {
     let release = match (&verdict.version, &verdict.group) {
         (Some(version), _) => version.to_string(),
         (None, Some(group)) => format!("commit {:.12}", group.commit.as_str()),

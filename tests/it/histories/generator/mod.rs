@@ -279,7 +279,7 @@ impl Generator {
             (PromoteOption::ExpectCommit, 10),
             (PromoteOption::Pinned, 5),
             (PromoteOption::Record, 5),
-            (PromoteOption::DryRunFirst, 8),
+            (PromoteOption::DryRunFirst, 25),
             (PromoteOption::Abandon, 20),
             (PromoteOption::Untag, 10),
         ] {

@@ -8,8 +8,9 @@ use super::{Player, split_arguments};
 use crate::histories::faults::Fault;
 use crate::histories::model::Model;
 use crate::histories::process::Outcome;
+use crate::histories::promises::dry_run::{check_dry_run_is_dry, check_prediction};
 use crate::histories::promises::promote::{Request, check_newest_tags, check_result, check_success};
-use crate::histories::promises::recovery::{Attempt, check_dry_run_is_dry, check_prediction, check_recovery};
+use crate::histories::promises::recovery::{Attempt, check_recovery};
 use crate::histories::promises::tag_writes::check_tag_write;
 use crate::histories::promises::untag::check_nothing_is_lost;
 use crate::histories::steps::{ConcurrentEvent, PromoteOption, Promotion, RepositoryRole, Step};
@@ -46,10 +47,8 @@ impl Player<'_> {
         if first.outcome.fault.is_some() {
             return self.recover(request, start, &first);
         }
-        if let Some((dry_run, release)) =
-            dry_run.zip(request.find_release(before)).filter(|_| request.is_predictable(before))
-        {
-            self.record_violation(check_prediction(&dry_run, &first.outcome, &release.digest));
+        if let Some(dry_run) = dry_run {
+            self.record_violation(check_prediction(&dry_run, &first.outcome));
         }
         if step.is_repeated && first.outcome.is_success() {
             self.repeat(|player| drop(player.attempt_promotion(request, None)));

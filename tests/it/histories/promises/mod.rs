@@ -17,6 +17,7 @@ pub mod advice;
 pub mod build;
 pub mod check;
 pub mod disputes;
+pub mod dry_run;
 pub mod promote;
 pub mod publish;
 pub mod recovery;
@@ -63,7 +64,8 @@ pub enum Promise {
     RepeatRecovers,
     /// After a success, a repeat stores nothing and logs nothing (invariant 14).
     RepeatChangesNothing,
-    /// `--dry-run` stores nothing, and predicts the exit code and the tags.
+    /// `--dry-run` stores nothing, and predicts the exit code, and exactly the written release tags with their images
+    /// (invariant 16).
     DryRunPredicts,
     /// `status` stores nothing, marks the tags that `verify` refuses, and shows the plan of `promote`.
     StatusAgrees,

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::Value;
-
 use super::CheckResult;
 use crate::histories::model::{Completeness, Model};
 use crate::histories::process::Outcome;
@@ -54,41 +52,6 @@ pub fn check_recovery(
 pub fn check_repeat(before: &Model, after: &Model, new_log_entries: u64) -> CheckResult {
     require!(before.store == after.store, RepeatChangesNothing, "the repeat changed the registry");
     require!(new_log_entries == 0, RepeatChangesNothing, "the repeat added an entry to the log");
-    Ok(())
-}
-
-pub fn check_dry_run_is_dry(before: &Model, after: &Model) -> CheckResult {
-    require!(before.store == after.store, DryRunPredicts, "the dry run changed the registry");
-    Ok(())
-}
-
-/// Compares the JSON of a dry run with the real run, which promoted the image with this digest.
-pub fn check_prediction(dry_run: &Outcome, real: &Outcome, digest: &str) -> CheckResult {
-    require!(
-        dry_run.code == real.code,
-        DryRunPredicts,
-        "exit code {:?} in the dry run, and {:?} in the real one",
-        dry_run.code,
-        real.code
-    );
-    if !real.is_success() {
-        return Ok(());
-    }
-    let report: Value = serde_json::from_str(&dry_run.stdout).unwrap();
-    let planned = report["tags"]
-        .as_array()
-        .unwrap()
-        .iter()
-        .filter(|tag| tag["action"] == "created" || tag["action"] == "moved");
-    let planned: BTreeSet<&str> = planned.map(|tag| tag["tag"].as_str().unwrap()).collect();
-    let written: BTreeSet<&str> = real.tag_writes.iter().map(|write| write.tag.as_str()).collect();
-    let are_planned =
-        real.tag_writes.iter().all(|write| write.digest != digest || planned.contains(write.tag.as_str()));
-    require!(
-        are_planned && planned.is_subset(&written),
-        DryRunPredicts,
-        "the dry run planned {planned:?}, and the real one wrote {written:?}"
-    );
     Ok(())
 }
 
