@@ -142,10 +142,10 @@ fn release_own_image(crane: &Path) {
     let verified = env.quorate(&["verify", &format!("{image}:{VERSION}"), "-o", "json"]).exits(0).json();
     assert_eq!(describe_cell(&verified, "linux/arm64", "github"), "counted");
 
-    // The votes cover every package, as CONTRIBUTING.md describes.
+    // The votes cover every package, as RELEASING.md describes.
     fs::copy(env.path("quorate.toml"), env.path("release.toml")).unwrap();
-    let page = fs::read_to_string(format!("{ROOT}/CONTRIBUTING.md")).unwrap();
-    let (_, section) = page.split_once("### Check the published files").unwrap();
+    let page = fs::read_to_string(format!("{ROOT}/RELEASING.md")).unwrap();
+    let (_, section) = page.split_once("## Check the published files").unwrap();
     let check = section.split("```").nth(1).unwrap().strip_prefix("sh").unwrap().replace("VERSION", VERSION);
     let check = check.replace("ghcr.io/OWNER/quorate", &image).replace("crane", crane.to_str().unwrap());
     let run = || ProgramOutput::from_command(&mut env.script_command("bash".as_ref(), &["-c", &check]));
