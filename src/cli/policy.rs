@@ -332,8 +332,9 @@ fn explain_refused_builder(error: Error, policy: &Path, session: &CommandSession
     Error::invalid_request(format!("this builder cannot be added to `{}`", format_path(policy)))
         .caused_by(error.causes().join(": "))
         .hint(
-            "each builder needs its own name and key. To give a builder a new key, add it to its `keys` in \
-             the policy",
+            "each builder needs its own name and key. To give a builder a new key, replace its `key = OLD` by this \
+             line. If OLD was stolen, add `, revoked = \"compromised\"` after it:\n\
+             keys = [{ key = OLD }, { key = \"NEW.pub\" }]",
         )
 }
 

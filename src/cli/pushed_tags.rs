@@ -95,10 +95,24 @@ pub(super) struct MissingIndex<'a> {
 impl MissingIndex<'_> {
     /// Adds the next command to the error about a tag that does not exist.
     pub(super) async fn advise_on_missing_tag(&self, error: Error, session: &CommandSession) -> Error {
-        match &self.image.target {
-            TagOrDigest::Tag(tag) if error.is_not_found() => self.advise(error, tag, session).await,
-            _ => error,
+        if !error.is_not_found() {
+            return error;
         }
+
+        let error = match self.advise_listing("check the reference", session) {
+            Some(hint) => error.hint(hint),
+            None => error,
+        };
+        match &self.image.target {
+            TagOrDigest::Tag(tag) => self.advise(error, tag, session).await,
+            TagOrDigest::Digest(_) => error,
+        }
+    }
+
+    /// `None` without a policy, which `status` needs.
+    fn advise_listing(&self, lead: &str, session: &CommandSession) -> Option<String> {
+        let status = session.format_command(PrintedCommand::new("status", &self.image.repository));
+        self.has_policy.then(|| format!("{lead}. To list the releases and candidates:\n{status}"))
     }
 
     /// Adds the next command to the refusal of a tag such as `1.4.2-amd64`.
@@ -128,15 +142,17 @@ impl MissingIndex<'_> {
     fn find_hint(&self, pushed: &PushedTags, tag: &Tag, session: &CommandSession) -> Option<String> {
         let candidate_tag = to_candidate_tag(tag);
         let candidate = self.image.repository.at_tag(candidate_tag.clone());
+        let mut same_version = pushed.0.iter().filter(|other| find_version(other) == find_version(tag));
+        let released = same_version.find(|other| is_version_tag(other));
         if pushed.0.contains(&candidate_tag) {
             let command = (self.for_candidate)(&candidate).filter(|_| candidate != *self.image)?;
-            let mut same_version = pushed.0.iter().filter(|other| find_version(other) == find_version(tag));
-            let released = same_version.find(|other| is_version_tag(other));
             let start = released.map(|other| format!("the registry has `{other}`, and ")).unwrap_or_default();
             return Some(format!("{start}the candidate of this release is `{candidate_tag}`:\n{command}"));
         }
 
-        let found = pushed.find_platform_tags(tag)?;
+        let Some(found) = pushed.find_platform_tags(tag) else {
+            return self.advise_listing(&format!("the registry has `{}`", released?), session);
+        };
         let base = (found.base != candidate_tag.as_str()).then_some(&found.base);
         let mut command = PrintedCommand::new("assemble", candidate).with_options("--from-tags", base);
         if let Some((name, value)) = found.find_platform_option(self.has_policy) {

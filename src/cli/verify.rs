@@ -229,9 +229,13 @@ async fn add_parent_index_hint(refusal: Error, registry: &Registry, verdict: &Ve
     let parents = find_parent_indexes(&registry, repository, &[digest].into()).await;
 
     match parents.get(&digest).and_then(|indexes| indexes.first()) {
-        Some(index) => refusal.hint(format!(
-            "name the index that contains it: `{repository}@{index}`. Or set `single = true` in the image rule"
-        )),
+        Some(index) => refusal.hint_with_command(
+            &format!(
+                "name the index that contains it: `{repository}@{index}`\n\
+                 If a release tag was overwritten, this command shows how to move it back:\n"
+            ),
+            PrintedCommand::new("status", repository),
+        ),
         None => refusal,
     }
 }

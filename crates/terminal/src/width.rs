@@ -21,34 +21,24 @@ pub(super) fn fit_headline(text: &str, columns: usize) -> String {
 }
 
 /// Breaks the first line of a message between words. It begins after `used` columns. Further lines are meant to be
-/// copied, and stay as they are.
+/// copied, and stay as they are. So does a word that is wider than the terminal, such as a reference with a digest.
 pub(super) fn wrap_first_line(message: &str, mut used: usize, columns: usize) -> String {
     const INDENT: &str = "  ";
 
     let (first, rest) = message.split_at(message.find('\n').unwrap_or(message.len()));
     let mut text = String::new();
     for (number, word) in split_words(first).enumerate() {
-        // A reference that is wider than the terminal breaks before its digest.
-        let is_too_wide = word.chars().count() + INDENT.len() > columns;
-        let at = match word.find("@sha256:") {
-            Some(at) if is_too_wide => at + 1,
-            _ => word.len(),
-        };
-        let (name, digest) = word.split_at(at);
-
-        for (space, part) in [(if number == 0 { "" } else { " " }, name), ("", digest)] {
-            let width = part.chars().count();
-            if !text.is_empty() && width > 0 && used + space.len() + width > columns {
-                text.push('\n');
-                text.push_str(INDENT);
-                used = INDENT.len();
-            } else {
-                text.push_str(space);
-                used += space.len();
-            }
-            text.push_str(part);
-            used += width;
+        let width = word.chars().count();
+        if number > 0 && width > 0 && used + 1 + width > columns {
+            text.push('\n');
+            text.push_str(INDENT);
+            used = INDENT.len();
+        } else if number > 0 {
+            text.push(' ');
+            used += 1;
         }
+        text.push_str(word);
+        used += width;
     }
 
     text + rest
@@ -94,7 +84,7 @@ mod tests {
         let missing = format!("no image `ghcr.io/acme/app@{}`", sample_digest());
         assert_eq!(
             wrap_first_line(&missing, 7, 80),
-            format!("no image `ghcr.io/acme/app@\n  {}`", sample_digest())
+            format!("no image\n  `ghcr.io/acme/app@{}`", sample_digest())
         );
         assert_eq!(wrap_first_line(&missing, 7, 120), missing);
     }

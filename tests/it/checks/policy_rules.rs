@@ -270,7 +270,7 @@ fn an_image_of_an_index_is_judged_by_its_digest_if_the_policy_allows_it() {
     let alone = format!("{}@{}", env.repository(), release.images[0].manifest_digest);
 
     env.bed.registry.clear_requests();
-    let run = env.quorate(&["verify", &alone, "-o", "json"]).exits(1).fails_with("`single = true`");
+    let run = env.quorate(&["verify", &alone, "-o", "json"]).exits(1).fails_with("not-an-index");
     let refused = run.json();
     assert_eq!(
         (&refused["verdict"], &refused["refusals"][0]["reason"]),

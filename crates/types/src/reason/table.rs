@@ -156,8 +156,9 @@ codes! {
         {
             NotAnIndex = "not-an-index",
                 meaning: "The image is not an index, and the policy accepts only indexes for this repository.",
-                cause: "the reference names the image of one platform",
-                fix: "name the index that contains the image, or set `single = true` in the image rule",
+                cause: "the reference names the image of one platform. Only a project that releases without an index needs \
+                    `single = true` in its image rule",
+                fix: "name the index that contains the image. If a release tag was overwritten, move it back",
                 see: "policy.md#platforms";
             IndexMalformed = "index-malformed",
                 meaning: "The index is not strict JSON in the OCI format.",
@@ -263,7 +264,7 @@ codes! {
             VersionMissing = "version-missing",
                 meaning: "The vote does not name the git tag that other votes name.",
                 cause: "the builder voted for a branch, or without `--ref`",
-                fix: "run `attest` again with `--ref refs/tags/…`";
+                fix: "check out the git tag, build, and run `attest` again";
             FieldMissing = "field-missing",
                 meaning: "The vote lacks a field that the policy requires.",
                 cause: "attested without the option for this field",
@@ -412,9 +413,10 @@ codes! {
                 see: "concepts.md#one-image-for-several-commits";
             TagVersion = "tag-version",
                 meaning: "The votes do not state the version in the name of the tag.",
-                cause: "another release, votes without a git tag, or another form of git tags",
-                fix: "use the release of that version, or set `git_tags` in the policy. A tag with a suffix, such as \
-                    `1.9.0-zarf-25`, needs a tag rule such as `{version}-zarf-25`",
+                cause: "another release, votes without a git tag, another form of git tags, or a suffix without a tag \
+                    rule such as `{version}-alpine`",
+                fix: "use the release of that version, or set `git_tags` in the policy. If you changed the tag of a pinned \
+                    image, delete the digest and pin again",
                 see: "policy.md#versions";
             TagRaced = "tag-raced",
                 meaning: "The tag changed while it was being moved.",
@@ -550,8 +552,8 @@ codes! {
                 meaning: "The registry does not have a layer.",
                 fix: "push the image again: the registry lacks a layer";
             LayerMalformed = "layer-malformed",
-                meaning: "A layer has the wrong size, is not valid gzip or zstd, or is larger than 1 GiB or 1,100 times \
-                    its compressed size.",
+                meaning: "A layer has the wrong size, or is not valid gzip or zstd. Or a zstd layer expands to more than \
+                    1 GiB plus 1,100 times its compressed size.",
                 fix: "push the image again, uncompressed or with gzip, or with zstd at a lower level";
             LayerType = "layer-type",
                 meaning: "The type of a layer is not supported.",

@@ -245,9 +245,12 @@ impl Candidate {
             Err(refusal) => refusals.push(refusal.clone()),
             Ok(CandidateRoot::Single(_)) if single_rule.is_none() => refusals.push(Refusal {
                 reason: Reason::NotAnIndex,
-                detail:
+                detail: if rule.is_some_and(|rule| rule.required.len() > 1) {
+                    "it is the image of one platform, and the policy requires several"
+                } else {
                     "it is one image without an index, and the policy does not have `single = true` for it"
-                        .to_owned(),
+                }
+                .to_owned(),
             }),
             Ok(_) => {
                 for descriptor in self.manifest_descriptors() {
