@@ -6,15 +6,14 @@ use quorate_types::error::Error;
 use quorate_types::reason::{Reason, VerdictNoteCode};
 use quorate_verify::policy::{BuilderCell, Verdict, VerdictOutcome, VoteStatus};
 
-use crate::missing_votes::{lacks_active_builders, lacks_required_platform};
+use crate::missing_votes::{has_revoked_vote, lacks_active_builders, lacks_required_platform};
 use crate::split::advise_on_unread_images;
 use crate::verdict::{
-    VerifiedImage, has_vote_from_future, is_only_about_nar_hashes, refusal_reason_and_hint,
-    to_error_with_hint,
+    VerifiedImage, has_vote_from_future, may_need_waiver, refusal_reason_and_hint, to_error_with_hint,
 };
 
-const DISSENT_ADVICE: &str = "do not use this image until the project's maintainers have found the cause. If a vote is a \
-    mistake, they add a waiver (`[[waive]]`), which you get with a new copy of the policy";
+const DISSENT_ADVICE: &str =
+    "do not use this image until its maintainers have found the cause, and their current policy approves it";
 const DO_NOT_USE: &str = "do not use this image unless the project's current policy approves it";
 const OTHER_REPOSITORY_ADVICE: &str = "If the project names a further repository for votes, or you use a mirror that lacks \
     them, add `--votes-from REPOSITORY`";
@@ -52,8 +51,7 @@ fn advise_image_user(verdict: &Verdict, notes: &[VerdictNoteCode]) -> Option<Str
             format!("{}. For its maintainers: {for_maintainers}", advise_on_missing_votes(verdict, notes))
         }
         VerdictOutcome::Short if !lacks_platform => advise_on_missing_votes(verdict, notes),
-        VerdictOutcome::Dissent if !is_only_about_nar_hashes(verdict) => DISSENT_ADVICE.to_owned(),
-        VerdictOutcome::Equivocation => DISSENT_ADVICE.to_owned(),
+        _ if may_need_waiver(verdict) => DISSENT_ADVICE.to_owned(),
         _ if reason.is_some_and(is_fixed_by_another_request) => for_maintainers.to_owned(),
         _ => format!("{DO_NOT_USE}. For its maintainers: {for_maintainers}"),
     })
@@ -71,6 +69,10 @@ fn is_fixed_by_another_request(reason: Reason) -> bool {
 }
 
 fn advise_on_missing_votes(verdict: &Verdict, notes: &[VerdictNoteCode]) -> String {
+    if list_cells(verdict).any(has_revoked_vote) {
+        return format!("{DO_NOT_USE}. Its builders can replace the revoked vote by a vote with a new key");
+    }
+
     // A check of files cannot read another repository.
     let is_offline =
         notes.iter().any(|note| matches!(note, VerdictNoteCode::PackAlone | VerdictNoteCode::FilesAlone));

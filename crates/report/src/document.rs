@@ -1,7 +1,7 @@
 //! A verdict for people, in no particular format. `text`, `markdown` and `html` only lay it out and escape it.
 
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Reference, Tag};
+use quorate_types::oci::{Digest, Platform, Reference, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::BuildContent;
 use quorate_verify::policy::decision::verdict::OtherDissent;
@@ -9,9 +9,9 @@ use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 
 use crate::anchor::describe_log_entry;
 use crate::split::PlatformDifferences;
-use crate::style::{ReportHeadline, ResultTone, format_commit};
+use crate::style::{ReportHeadline, ResultTone, format_commit, join_with_conjunction};
 use crate::verdict::{VerifiedImage, format_vote_count, to_refusal_error_at, verdict_headline};
-use crate::vote_command::{VoteCommandSettings, VoteCommands};
+use crate::vote_command::{VoteAdvice, VoteCommandSettings, VoteCommands};
 
 /// Everything that a report shows about a verdict. All text in it is untrusted.
 pub(crate) struct VerdictDocument<'a> {
@@ -32,8 +32,7 @@ pub(crate) struct VerdictDocument<'a> {
     pub votes: ReportTable,
     /// The votes and statements that the table does not explain.
     pub remarks: Vec<VoteRemark>,
-    /// For each platform with too few votes, the command of each builder that can still vote.
-    pub attest_commands: Vec<Vec<String>>,
+    pub vote_advice: Option<VoteAdvice>,
     pub splits: &'a [PlatformDifferences],
     /// Release logs, and limits of the check.
     pub notes: Vec<String>,
@@ -63,7 +62,9 @@ pub(crate) struct VoteRemark {
 
 /// Different results of one build.
 pub(crate) struct BuildDisagreement {
-    pub title: String,
+    pub platform: Platform,
+    pub builder: String,
+    pub reason: Reason,
     /// Each result, with its builder or statement.
     pub sides: Vec<(String, BuildContent)>,
     /// The statements of the builder, which a waiver would name.
@@ -83,7 +84,7 @@ impl<'a> VerdictDocument<'a> {
         Self {
             problem: to_refusal_error_at(verdict, commands.repository)
                 .map(|error| error.with_user_options(&commands.settings.user_options)),
-            attest_commands: commands.list(verdict),
+            vote_advice: commands.advise(verdict),
             ..Self::without_advice(verdict)
         }
     }
@@ -100,7 +101,7 @@ impl<'a> VerdictDocument<'a> {
             refusals: verdict.refusals.iter().map(|one| format!("{}: {}", one.reason, one.detail)).collect(),
             votes: build_vote_table(verdict),
             remarks: collect_vote_remarks(verdict),
-            attest_commands: Vec::new(),
+            vote_advice: None,
             splits: &[],
             notes: Vec::new(),
         }
@@ -158,6 +159,27 @@ impl TableCell {
 }
 
 impl BuildDisagreement {
+    pub(crate) fn title(&self) -> String {
+        let verb = if self.reason == Reason::Equivocation { "has conflicting votes" } else { "dissents" };
+        format!("{}: {} {verb}", self.platform, self.builder)
+    }
+
+    /// Whether both are about the same results, as if two builders contradict each other.
+    pub(crate) fn has_sides_of(&self, other: &Self) -> bool {
+        self.platform == other.platform
+            && self.reason == other.reason
+            && self.reason != Reason::Equivocation
+            && self.sides.len() == other.sides.len()
+            && self.sides.iter().all(|side| other.sides.contains(side))
+    }
+
+    /// Whether two sides have the same image, and only differ in their narHashes.
+    pub(crate) fn needs_nar_hashes(&self) -> bool {
+        self.sides.iter().any(|(_, one)| {
+            self.sides.iter().any(|(_, other)| one != other && one.config_digest == other.config_digest)
+        })
+    }
+
     /// The fields of a build result: the name, whether the sides differ, and the value of each side.
     pub(crate) fn compared_fields(&self) -> [(&'static str, bool, Vec<String>); 2] {
         let field = |name, value: fn(&BuildContent) -> String| {
@@ -196,10 +218,8 @@ impl BuildDisagreement {
 fn describe_build(verdict: &Verdict) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(group) = &verdict.group {
-        if let Some(version) = &verdict.version {
-            lines.push(format!("version {version}"));
-        }
-        lines.push(format_commit(&group.commit, group.sequence));
+        let version = verdict.version.as_ref().map(|version| format!("version {version}, "));
+        lines.push(version.unwrap_or_default() + &format_commit(&group.commit, group.sequence));
         match (&group.source, &group.target) {
             (Some(source), Some(target)) => lines.push(format!("source {source}, target {target}")),
             (Some(source), None) => lines.push(format!("source {source}")),
@@ -242,14 +262,29 @@ fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
         cell.reason.is_some() || cell.status == VoteStatus::Counted && cell.detail.is_some()
     };
 
-    let mut remarks = Vec::new();
+    // A revoked key, for example, gives the same sentence on each platform.
+    let mut sentences: Vec<(Vec<String>, VoteRemark)> = Vec::new();
     for row in &verdict.platforms {
         for cell in row.cells.iter().filter(has_remark) {
             let reason = cell.reason.map(|reason| format!("{reason}: ")).unwrap_or_default();
-            let detail = cell.detail.as_deref().unwrap_or_default();
-            let text = format!("{} {}: {reason}{detail}", row.platform, cell.builder);
-            remarks.push(VoteRemark { text, disagreement: find_disagreement(row, cell) });
+            let text = format!("{}: {reason}{}", cell.builder, cell.detail.as_deref().unwrap_or_default());
+            let disagreement = find_disagreement(row, cell);
+
+            let equal =
+                sentences.iter_mut().find(|(_, known)| known.text == text && known.disagreement.is_none());
+            match equal.filter(|_| disagreement.is_none()) {
+                Some((platforms, _)) => platforms.push(row.platform.to_string()),
+                None => sentences.push((vec![row.platform.to_string()], VoteRemark { text, disagreement })),
+            }
         }
+    }
+
+    let mut remarks = Vec::new();
+    for (platforms, mut remark) in sentences {
+        if platforms.len() == 1 || platforms.len() < verdict.platforms.len() {
+            remark.text = format!("{} {}", join_with_conjunction(&platforms, "and"), remark.text);
+        }
+        remarks.push(remark);
     }
 
     let waived = verdict
@@ -280,9 +315,13 @@ fn find_disagreement(row: &PlatformRow, cell: &BuilderCell) -> Option<BuildDisag
         return None;
     }
 
-    let verb = if cell.status == VoteStatus::Equivocation { "has conflicting votes" } else { "dissents" };
-    let title = format!("{}: {} {verb}", row.platform, cell.builder);
-    Some(BuildDisagreement { title, sides, statements: cell.statements.keys().copied().collect() })
+    Some(BuildDisagreement {
+        platform: row.platform.clone(),
+        builder: cell.builder.clone(),
+        reason: cell.reason?,
+        sides,
+        statements: cell.statements.keys().copied().collect(),
+    })
 }
 
 /// The different results behind a disagreement, each with its builder or statement. Empty for every other cell.

@@ -189,12 +189,11 @@ impl HtmlWriter {
         ]);
 
         self.add_votes(document);
-        if !document.attest_commands.is_empty() {
-            self.add_markup("<h2>To add a vote</h2>\n<p>Build this commit and run one of these commands, ")
-                .add_markup("with your own file names:</p>\n");
-        }
-        for command in document.attest_commands.iter().flatten() {
-            self.add_preformatted(command);
+        if let Some(advice) = &document.vote_advice {
+            self.add_markup("<h2>To add a vote</h2>\n").add_paragraph(&advice.lead);
+            for command in advice.commands.iter().flatten() {
+                self.add_preformatted(command);
+            }
         }
 
         for split in document.splits {
@@ -217,7 +216,7 @@ impl HtmlWriter {
         self.add_list(document.remarks.iter().map(|remark| &remark.text));
         for disagreement in document.remarks.iter().filter_map(|remark| remark.disagreement.as_ref()) {
             self.add_markup("<h3>")
-                .add_text(&disagreement.title)
+                .add_text(&disagreement.title())
                 .add_markup("</h3>\n")
                 .add_table(&disagreement.to_table());
             for (label, statement) in disagreement.label_statements() {

@@ -69,7 +69,7 @@ pub(crate) fn render_document_markdown(document: &VerdictDocument) -> String {
     render_markdown_list(&mut text, document.remarks.iter().map(|remark| &remark.text));
 
     for disagreement in document.remarks.iter().filter_map(|remark| remark.disagreement.as_ref()) {
-        let _ = writeln!(text, "\n#### {}", escape_markdown(&disagreement.title));
+        let _ = writeln!(text, "\n#### {}", escape_markdown(&disagreement.title()));
         render_markdown_table(&mut text, &disagreement.to_table());
         for (label, statement) in disagreement.label_statements() {
             let _ = writeln!(text, "\n{label}: `{statement}`");

@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
+use quorate_verify::policy::alarms::is_revocation;
 use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
 
 use crate::style::join_with_conjunction;
@@ -99,6 +100,11 @@ pub(crate) fn lacks_active_builders(row: &PlatformRow) -> bool {
 
 fn list_builder_names(cells: &[&BuilderCell]) -> Vec<String> {
     cells.iter().map(|cell| to_printable_line(&cell.builder)).collect()
+}
+
+/// Whether the builder's vote is rejected because the policy revokes its key.
+pub(crate) fn has_revoked_vote(cell: &BuilderCell) -> bool {
+    cell.status == VoteStatus::Rejected && cell.reason.is_some_and(is_revocation)
 }
 
 /// A vote for another commit of the same image is not wrong: its builder has yet to vote for this commit.

@@ -2,13 +2,14 @@
 
 use std::fmt::{Display, Write as _};
 
+use quorate_types::reason::Reason;
 use quorate_types::text::{strip_hidden_chars, to_printable_line};
 use quorate_verify::policy::{Verdict, VerdictOutcome};
 
-use crate::document::{BuildDisagreement, ReportTable, TableCell, VerdictDocument};
+use crate::document::{BuildDisagreement, ReportTable, TableCell, VerdictDocument, VoteRemark};
 use crate::split;
 use crate::style::{
-    ReportHeadline, ResultTone, SHORT_HASH_DIGITS, STDOUT_COLUMNS, TextStyle, format_count,
+    ReportHeadline, ResultTone, SHORT_HASH_DIGITS, TextStyle, format_count, join_with_conjunction,
     push_wrapped_line, shorten_digests, text_columns,
 };
 use crate::verdict::{ImageVerifyResult, VerifiedImage, describe_missing_votes, format_version_suffix};
@@ -25,11 +26,6 @@ pub fn render_verified_text(verified: &VerifiedImage, style: TextStyle) -> Strin
     }
 
     // Scripts deploy the third word of this line, so an approved image is named by digest, never by a tag.
-    let headline = document.headline.to_terminal_line(&document.image, TextStyle { color: false });
-    if STDOUT_COLUMNS.get().is_some_and(|columns| headline.trim_end().chars().count() > *columns) {
-        return render_document_text(&document, &verdict.repository, style);
-    }
-
     render_heading(&document, &document.image, style) + &render_details(&document, style)
 }
 
@@ -132,18 +128,20 @@ fn render_details(document: &VerdictDocument, style: TextStyle) -> String {
     if !document.remarks.is_empty() {
         text.push('\n');
     }
-    for remark in &document.remarks {
-        push_wrapped_line(&mut text, "", 2, &shorten_digests(&to_printable_line(&remark.text)));
-        if let Some(found) = &remark.disagreement {
-            render_disagreement(&mut text, found);
-        }
+    let have_same_sides = |one: &VoteRemark, other: &VoteRemark| {
+        let both = one.disagreement.as_ref().zip(other.disagreement.as_ref());
+        both.is_some_and(|(one, other)| one.has_sides_of(other))
+    };
+    for remarks in document.remarks.chunk_by(have_same_sides) {
+        render_remarks(&mut text, remarks);
     }
 
-    if !document.attest_commands.is_empty() {
-        text.push_str("\nTo add a vote, build this commit and run, with your own file names:\n");
-    }
-    for command in document.attest_commands.iter().filter_map(|all| all.first()) {
-        let _ = writeln!(text, "{command}");
+    if let Some(advice) = &document.vote_advice {
+        text.push('\n');
+        push_wrapped_line(&mut text, "", 0, &advice.lead);
+        for command in advice.commands.iter().filter_map(|all| all.first()) {
+            let _ = writeln!(text, "{command}");
+        }
     }
 
     text.push_str(&split::render_splits_text(document.splits));
@@ -154,21 +152,54 @@ fn render_details(document: &VerdictDocument, style: TextStyle) -> String {
     text
 }
 
-/// The different results, and the statements that contain them. Only the digests that a waiver needs are shown in full.
-fn render_disagreement(text: &mut String, disagreement: &BuildDisagreement) {
-    let shown = "sha256:".len() + SHORT_HASH_DIGITS;
-    for (name, differs, values) in disagreement.compared_fields() {
-        if differs {
-            for ((side, _), value) in disagreement.sides.iter().zip(values) {
-                let _ = writeln!(text, "  ≠ {name} of {}: {value:.shown$}…", to_printable_line(side));
-            }
-        } else if let Some(value) = values.first() {
-            let _ = writeln!(text, "  = {name}: {value:.shown$}…");
+/// One remark, or the remarks on the builders of one disagreement. Only the digests that a waiver needs are shown in full.
+fn render_remarks(text: &mut String, remarks: &[VoteRemark]) {
+    let Some(remark) = remarks.first() else { return };
+    let sentence = shorten_digests(&to_printable_line(&remark.text));
+    let Some(first) = &remark.disagreement else { return push_wrapped_line(text, "", 2, &sentence) };
+
+    if first.reason == Reason::Equivocation {
+        push_wrapped_line(text, "", 2, &sentence);
+        for (label, statement) in first.label_statements() {
+            let _ = writeln!(text, "  {label}\n    {statement}");
+        }
+    } else {
+        let dissents = remarks.iter().flat_map(|remark| &remark.disagreement);
+        let builders: Vec<_> = dissents.clone().map(|dissent| to_printable_line(&dissent.builder)).collect();
+        let statements: Vec<_> = dissents.flat_map(|dissent| &dissent.statements).collect();
+
+        let builders = join_with_conjunction(&builders, "and");
+        let noun = if statements.len() == 1 { "statement" } else { "statements" };
+        push_wrapped_line(
+            text,
+            "",
+            2,
+            &format!("{} {builders}: {}, in the {noun}", first.platform, first.reason),
+        );
+        for statement in statements {
+            let _ = writeln!(text, "  {statement}");
         }
     }
+    render_results(text, first);
+}
 
-    for (label, statement) in disagreement.label_statements() {
-        let _ = writeln!(text, "  {label}\n    {statement}");
+/// The values that tell the sides apart. Different images have different narHashes anyway.
+fn render_results(text: &mut String, disagreement: &BuildDisagreement) {
+    let shown = "sha256:".len() + SHORT_HASH_DIGITS;
+    let mut push_values = |label: &str, values: &[String]| {
+        let sides = (disagreement.sides.iter().zip(values))
+            .map(|((side, _), value)| format!("{} {value:.shown$}…", to_printable_line(side)));
+        push_wrapped_line(text, &format!("  {label}: "), 4, &sides.collect::<Vec<_>>().join(", "));
+    };
+
+    let [(_, _, nar_hashes), (_, configs_differ, configs)] = disagreement.compared_fields();
+    if configs_differ {
+        push_values("≠ config", &configs);
+    }
+    if disagreement.needs_nar_hashes() {
+        push_values("≠ narHash", &nar_hashes);
+    } else if !configs_differ {
+        push_values("config", &configs);
     }
 }
 

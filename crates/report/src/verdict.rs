@@ -15,7 +15,8 @@ use quorate_verify::policy::{
 };
 
 use crate::missing_votes::{
-    MissingVotesText, find_missing_votes, has_vote_to_fix, lacks_active_builders, lacks_required_platform,
+    MissingVotesText, find_missing_votes, has_revoked_vote, has_vote_to_fix, lacks_active_builders,
+    lacks_required_platform,
 };
 use crate::printed_command::{KEY_PLACEHOLDER, PrintedCommand, UserOptions};
 use crate::split::PlatformDifferences;
@@ -164,7 +165,8 @@ pub fn to_refusal_error(verdict: &Verdict) -> Option<Error> {
 /// Like [`to_refusal_error`], for an image that is still in `source`, as before the copy of `promote --to`.
 pub fn to_refusal_error_at(verdict: &Verdict, source: &Repository) -> Option<Error> {
     let (_, hint) = refusal_reason_and_hint(verdict)?;
-    to_error_with_hint(verdict, source, hint)
+    // The suggested command prints the waiver.
+    to_error_with_hint(verdict, source, if may_need_waiver(verdict) { "trust neither build" } else { hint })
 }
 
 /// The error of a release that is not approved. The changes of the policy and the next command follow `hint`.
@@ -192,16 +194,17 @@ pub(crate) fn to_error_with_hint(verdict: &Verdict, source: &Repository, hint: &
 
 /// The command that follows a refusal, with its purpose. A verdict has no plan, so it never advises a promotion.
 fn suggest_command(verdict: &Verdict, source: &Repository) -> Option<(&'static str, PrintedCommand)> {
-    if matches!(verdict.outcome, VerdictOutcome::Dissent) && !is_only_about_nar_hashes(verdict) {
+    if may_need_waiver(verdict) {
         // Another commit of the image may be approved.
         let command = PrintedCommand::new("verify", source.at_digest(verdict.digest))
             .with_switch("--explain-dissent")
             .with_options("--expect-commit", verdict.group.as_ref().map(|group| &group.commit));
-        return Some(("To see what differs", command));
+        return Some(("To see what differs, and how to waive a mistake", command));
     }
 
     match verdict.refusals.first()?.reason {
         Reason::Withdrawn
+        | Reason::NotAnIndex
         | Reason::AnchorMissing
         | Reason::TagOutdated
         | Reason::TagFeed
@@ -221,7 +224,16 @@ fn suggest_command(verdict: &Verdict, source: &Repository) -> Option<(&'static s
     }
 }
 
-pub(crate) fn is_only_about_nar_hashes(verdict: &Verdict) -> bool {
+/// Whether the release is disputed, and no setting of the policy explains that.
+pub(crate) fn may_need_waiver(verdict: &Verdict) -> bool {
+    match verdict.outcome {
+        VerdictOutcome::Dissent => !is_only_about_nar_hashes(verdict),
+        VerdictOutcome::Equivocation => true,
+        _ => false,
+    }
+}
+
+fn is_only_about_nar_hashes(verdict: &Verdict) -> bool {
     verdict.repairs.is_empty() && verdict.platforms.iter().all(has_only_equal_images)
 }
 
@@ -255,8 +267,7 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
         ),
         VerdictOutcome::Dissent if is_only_about_nar_hashes(verdict) => (
             "a builder dissents",
-            "the builders got equal images, and only the narHashes of their results differ, as with two archives of one image. \
-             To accept this, add this line to `[[image]]` in the policy:\n\
+            "the images are equal. To ignore narHashes, set this in `[[image]]`:\n\
              agree = \"image\"",
         ),
         VerdictOutcome::Dissent => ("a builder dissents", DISSENT_HINT),
@@ -307,11 +318,13 @@ pub(crate) fn has_vote_from_future(verdict: &Verdict) -> bool {
 fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     let short = verdict.platforms.iter().filter(|row| row.have < row.need);
     let rejected = |cell: &&BuilderCell| has_vote_to_fix(cell) && cell.is_able_now;
-    let reasons: BTreeSet<Reason> =
-        short.flat_map(|row| row.cells.iter().filter(rejected)).filter_map(|cell| cell.reason).collect();
+    let mut to_fix = short.flat_map(|row| row.cells.iter().filter(rejected));
+    let reasons: BTreeSet<Reason> = to_fix.clone().filter_map(|cell| cell.reason).collect();
 
     if reasons.contains(&Reason::VersionMissing) {
-        "some builders have not voted for the git tag of this version: run `quorate attest` there with `--ref`"
+        "these builders must check out the git tag, build, and attest again"
+    } else if to_fix.any(has_revoked_vote) {
+        "attest again with the new key, or have another builder attest"
     } else if reasons.contains(&Reason::OtherGroup) {
         "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy"
     } else if !reasons.is_empty() {

@@ -6,20 +6,16 @@ use jiff::{SignedDuration, Timestamp};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::text::to_printable_line;
-use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
+use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 
-use crate::verdict::is_only_about_nar_hashes;
+use crate::verdict::may_need_waiver;
 
 /// The proposed duration of a waiver: a year.
 const WAIVER_DURATION: SignedDuration = SignedDuration::from_hours(365 * 24);
 
 /// Adds a waiver for each disputed statement to the hint of a refusal. The refusal of an undisputed release stays as it is.
 pub fn add_waivers_to_hint(error: Error, verdict: &Verdict, now: Timestamp) -> Error {
-    let needs_waiver = match verdict.outcome {
-        VerdictOutcome::Dissent => !is_only_about_nar_hashes(verdict),
-        VerdictOutcome::Equivocation => true,
-        _ => false,
-    };
+    let needs_waiver = may_need_waiver(verdict);
     let until = now.checked_add(WAIVER_DURATION).unwrap_or(now).strftime("%Y-%m-%dT00:00:00Z").to_string();
 
     let mut waivers = String::new();

@@ -58,10 +58,10 @@ impl PublishRun<'_> {
                 Some(how) if knows_all_images => withdraw(how),
                 // An unread release may share the image of a platform.
                 Some(_) => withdraw(SafeWithdrawal::Index(*digest)),
-                None => Remedy {
-                    detail: self.describe_shared_index(&offer.tag),
-                    command: self.request.user_options.format(PrintedCommand::new("inspect", &image)),
-                },
+                None => Remedy::new(
+                    self.describe_shared_index(&offer.tag),
+                    self.request.user_options.format(PrintedCommand::new("inspect", &image)),
+                ),
             });
         }
         self.offers = offers;
@@ -113,9 +113,11 @@ impl PublishRun<'_> {
 
             let detail = format!("{version} is released, but lacks `{tag}`");
             marks.push(TagMark { tag: tag.clone(), is_behind: true, reason: None, detail });
-            status.remedies.extend(advisor.advise(arguments, plan).map(|command| Remedy {
-                detail: format!("if the project has moved `{tag}` after {version} was published, follow it"),
-                command: command.to_string(),
+            status.remedies.extend(advisor.advise(arguments, plan).map(|command| {
+                Remedy::new(
+                    format!("if the project has moved `{tag}` after {version} was published, follow it"),
+                    command.to_string(),
+                )
             }));
 
             let others = status

@@ -227,9 +227,8 @@ fn add_next_commands(status: &mut RepositoryStatus) {
     };
 
     let plans = status.rows.iter().flat_map(|row| &row.promotion).filter(moves_marked_tag);
-    let remedies = plans.filter_map(|plan| plan.command.as_ref()).map(|command| Remedy {
-        detail: "to move the tags to an approved release, run".to_owned(),
-        command: command.to_string(),
+    let remedies = plans.filter_map(|plan| plan.command.as_ref()).map(|command| {
+        Remedy::new("to move the tags to an approved release, run".to_owned(), command.to_string())
     });
     status.remedies.splice(..0, remedies);
 }

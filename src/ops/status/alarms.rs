@@ -47,7 +47,7 @@ impl StatusRun<'_> {
                 has_votes: row.has_votes,
                 is_promotable: rows_of_image.clone().any(|row| row.promotion.is_some()),
                 has_other_tag: rows_of_image.flat_map(|row| &row.tags).any(|tag| !tag.is_alarm()),
-                is_from_before_votes: tag.is_from_before_votes && row.candidate_tag().is_none(),
+                is_from_before_votes: tag.is_from_before_votes,
                 has_newer_alarm: row.tags.iter().any(|tag| tag.is_alarm() && !tag.is_from_before_votes),
                 withdrawal: approved.find_safe_withdrawal(row),
                 is_public_copy: build.is_some(),
@@ -61,8 +61,8 @@ impl StatusRun<'_> {
 
         let remedies = by_remedy.into_iter().filter_map(|((remedy, move_command), alarms)| {
             let &(row, tag) = alarms.iter().find(|(_, tag)| is_version_tag(tag)).or(alarms.first())?;
-            RemedyText { run: self, status, approved, build, alarms: &alarms, row, tag }
-                .describe(remedy, move_command)
+            let text = RemedyText { run: self, status, approved, build, alarms: &alarms, row, tag };
+            Some(Remedy { rank: remedy.rank(), ..text.describe(remedy, move_command)? })
         });
         remedies.collect()
     }
@@ -107,6 +107,7 @@ impl RemedyText<'_, '_> {
                 &format!("{subject} {has} no quorum. If that is a release"),
                 "run `quorate rebuild --since any`",
             ),
+            AlarmRemedy::ReplaceVote => self.advise_replacing_vote(&format!("{subject} {has} a revoked vote")),
             AlarmRemedy::VoteForWithdrawn => self.advise_votes(
                 &format!(
                     "{subject} {points} to a withdrawn image, but no quorum states that version. If it was a release"
@@ -147,7 +148,7 @@ impl RemedyText<'_, '_> {
             AlarmRemedy::KeepImage => return self.advise_keeping_image(),
             AlarmRemedy::RemoveTag => (self.advise_removal(), format!("regctl tag delete {image}")),
         };
-        Some(Remedy { detail, command })
+        Some(Remedy::new(detail, command))
     }
 
     fn name_tags(&self) -> String {
@@ -179,6 +180,21 @@ impl RemedyText<'_, '_> {
         (detail, self.run.user_options.format(command))
     }
 
+    fn advise_replacing_vote(&self, problem: &str) -> (String, String) {
+        let Some(vote) = self.row.next_vote.as_ref().filter(|_| self.build.is_none()) else {
+            return self
+                .advise_votes(&format!("{problem}. If that is a release"), "attest it with a new key");
+        };
+
+        let key = if vote.needs_new_key { "its new key and " } else { "" };
+        let detail = format!(
+            "{problem}. Have {} check out and build each release that is still in use, and vote with {key}today's \
+             policy. For `{}`",
+            vote.builder, self.tag.name
+        );
+        (detail, self.run.user_options.format(vote.command.clone()))
+    }
+
     fn advise_moving_back(&self) -> String {
         let tags: Vec<_> = self.alarms.iter().map(|(_, tag)| tag.name.clone()).collect();
         let (verb, pronoun) = if tags.len() == 1 { ("was", "it") } else { ("were", "them") };
@@ -190,18 +206,13 @@ impl RemedyText<'_, '_> {
 
     fn advise_keeping_image(&self) -> Option<Remedy> {
         let digest = self.row.digest?;
-        Some(Remedy {
-            detail: format!(
-                "if `{}` is no release, first give its image another tag, so that a clean-up keeps the image and its \
-                 statements. Then run `status` again",
-                self.tag.name
-            ),
-            command: format!(
-                "crane tag {} kept-{:.12}",
-                self.status.repository.at_digest(digest),
-                digest.to_hex()
-            ),
-        })
+        let detail = format!(
+            "if `{}` is no release, first give its image another tag, so that a clean-up keeps the image and its \
+             statements. Then run `status` again",
+            self.tag.name
+        );
+        let image = self.status.repository.at_digest(digest);
+        Some(Remedy::new(detail, format!("crane tag {image} kept-{:.12}", digest.to_hex())))
     }
 
     fn advise_removal(&self) -> String {
@@ -248,7 +259,7 @@ impl RemedyText<'_, '_> {
     }
 }
 
-fn is_version_tag(tag: &RowTag) -> bool {
+pub(super) fn is_version_tag(tag: &RowTag) -> bool {
     tag.kind == Some(TagKind::Immutable)
 }
 

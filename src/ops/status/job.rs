@@ -8,6 +8,7 @@ use quorate_report::status::{JobTask, ReleaseRow, ReleaseState, Remedy, Reposito
 use quorate_report::verdict::describe_refusal;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_verify::policy::alarms::RemedyRank;
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
 use quorate_verify::policy::plan::release_tags::ImageVersions;
 use quorate_verify::policy::plan::scheduled_job::{
@@ -173,10 +174,8 @@ impl StatusRun<'_> {
         JobPromotion { arguments, refusal, command }: &JobPromotion,
     ) -> JobTask {
         let image = &arguments.image;
-        let remedy = |detail: &str, command: PrintedCommand| Remedy {
-            detail: detail.to_owned(),
-            command: command.to_string(),
-        };
+        let remedy =
+            |detail: &str, command: PrintedCommand| Remedy::new(detail.to_owned(), command.to_string());
         let problem = match refusal {
             Some(refusal) => format!("{version} is approved, but cannot be promoted ({refusal})"),
             None => format!("a builder dissents about {version}"),
@@ -237,19 +236,20 @@ impl StatusRun<'_> {
         } else {
             let version_tag =
                 row.tags.iter().find(|tag| tag.kind == Some(TagKind::Immutable) && tag.refusal.is_some());
-            let removal = version_tag.map(|tag| Remedy {
-                detail: "to give up this version, also remove only its tag".to_owned(),
-                command: format!("regctl tag delete {}", repository.at_tag(tag.name.clone())),
+            let removal = version_tag.map(|tag| {
+                Remedy::new(
+                    "to give up this version, delete its git tag, and remove only its version tag".to_owned(),
+                    format!("regctl tag delete {}", repository.at_tag(tag.name.clone())),
+                )
             });
             let advice = "resolve the dissent, or delete the git tag of this version. Do not withdraw its image, which \
                           is also an approved release";
             (advice, removal)
         };
 
-        let explanation = Remedy {
-            detail: format!("{advice}. This command shows the dissent"),
-            command: verify.to_string(),
-        };
+        let explanation =
+            Remedy::new(format!("{advice}. This command shows the dissent"), verify.to_string());
+        let giving_up = giving_up.map(|remedy| Remedy { rank: RemedyRank::LastResort, ..remedy });
         [explanation].into_iter().chain(giving_up).collect()
     }
 }

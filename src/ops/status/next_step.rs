@@ -9,6 +9,7 @@ use quorate_verify::policy::TagKind;
 use quorate_verify::policy::withdrawn_images::{ReleaseImages, SafeWithdrawal};
 
 use super::StatusRun;
+use super::alarms::is_version_tag;
 
 impl StatusRun<'_> {
     /// The most urgent command for these repositories. A preview has none, and the plan of the scheduled job replaces it.
@@ -40,7 +41,10 @@ impl StatusRun<'_> {
         };
         let mut newest = status.rows.iter().take_while(|row| !is_released(row));
         newest.find_map(|row| match row.state {
-            ReleaseState::Disputed => Some(to_verify_command(status, row, row.candidate_tag()?)),
+            ReleaseState::Disputed => {
+                let candidate = row.candidate_tag()?;
+                Some(to_verify_command(status, row, find_tag_to_explain(row).unwrap_or(candidate)))
+            }
             ReleaseState::Waiting
                 if row.commit.is_some()
                     && row.can_reach_quorum
@@ -68,11 +72,14 @@ fn to_awaited_promotion(status: &RepositoryStatus, row: &ReleaseRow) -> Option<P
 fn explain_refused_tag(status: &RepositoryStatus) -> Option<PrintedCommand> {
     let mut rows =
         status.rows.iter().filter(|row| !matches!(row.state, ReleaseState::Withdrawn | ReleaseState::Other));
-    rows.find_map(|row| {
-        let mut unexcused = row.release_tags().filter(|tag| tag.excuse.is_none());
-        let tag = unexcused.find(|tag| tag.refusal.as_ref().is_some_and(|refusal| !refusal.lacks_votes))?;
-        Some(to_verify_command(status, row, &tag.name))
-    })
+    rows.find_map(|row| Some(to_verify_command(status, row, find_tag_to_explain(row)?)))
+}
+
+/// The remedy of an alarm prefers the version tag too, so the text needs the command only once.
+fn find_tag_to_explain(row: &ReleaseRow) -> Option<&Tag> {
+    let unexcused = row.release_tags().filter(|tag| tag.excuse.is_none());
+    let refused = unexcused.filter(|tag| tag.refusal.as_ref().is_some_and(|refusal| !refusal.lacks_votes));
+    refused.min_by_key(|tag| !is_version_tag(tag)).map(|tag| &tag.name)
 }
 
 pub(super) fn to_verify_command(status: &RepositoryStatus, row: &ReleaseRow, tag: &Tag) -> PrintedCommand {
@@ -121,7 +128,7 @@ impl StatusRun<'_> {
             "if the promotion of {} was interrupted, or a client moved {tags} by mistake, complete the release",
             name_release(row)
         );
-        let completion = completing_command.map(|command| Remedy { detail, command: command.to_string() });
+        let completion = completing_command.map(|command| Remedy::new(detail, command.to_string()));
         let withdrawal = approved.find_withdrawal_after_rollback(row).and_then(|withdrawal| {
             let preview = approved.advise_preview(withdrawal);
             let lead = format!("if you have rolled back {tags}, withdraw {}{preview}", name_release(row));

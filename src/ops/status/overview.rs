@@ -7,7 +7,7 @@ use quorate_report::status::{ReleaseRow, ReleaseState, RepositoryStatus};
 use quorate_types::limits::MAX_STATUS_CANDIDATES;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::ImageRule;
-use quorate_verify::policy::alarms::{CheckedRepository, Excuse, find_excuses};
+use quorate_verify::policy::alarms::{CheckedRepository, Excuse, FirstApprovals, find_excuses};
 use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::tags::is_candidate_tag;
@@ -20,7 +20,8 @@ pub(super) fn mark_excused_tags(
     replaced: &BTreeSet<Tag>,
     rules: &[&ImageRule],
 ) {
-    let unvoted_images = list_unvoted_images(rows);
+    let candidates = list_candidate_images(rows);
+    let unvoted_images = list_unvoted_images(rows, &candidates);
     let (unreadable, readable): (Vec<_>, Vec<_>) =
         rows.iter().partition(|row| row.state == ReleaseState::Unreadable);
     let tags = readable.iter().flat_map(|row| &row.tags);
@@ -38,9 +39,10 @@ pub(super) fn mark_excused_tags(
     excuses.remove_excuses_by_age(replaced);
 
     for row in rows {
+        let is_candidate = row.digest.is_some_and(|digest| candidates.contains(&digest));
         for tag in row.tags.iter_mut().filter(|tag| tag.is_alarm()) {
             tag.excuse = excuses.by_tag.remove(&tag.name);
-            tag.is_from_before_votes = excuses.before_votes.contains(&tag.name);
+            tag.is_from_before_votes = excuses.before_votes.contains(&tag.name) && !is_candidate;
         }
 
         let is_unapproved =
@@ -55,14 +57,26 @@ pub(super) fn mark_excused_tags(
     }
 }
 
-/// The images without votes that have neither a candidate tag, nor a tag that an approved release would take.
-fn list_unvoted_images(rows: &[ReleaseRow]) -> BTreeSet<Digest> {
+/// The images with a candidate tag. Many projects had such tags before their first vote, so the tag does not count on a
+/// version that is older than the quorum.
+fn list_candidate_images(rows: &[ReleaseRow]) -> BTreeSet<Digest> {
+    let first_approvals =
+        FirstApprovals::find(rows.iter().flat_map(|row| &row.tags).flat_map(|tag| &tag.check));
+    let is_candidate = |row: &&ReleaseRow| {
+        row.tags.iter().any(|tag| is_candidate_tag(&tag.name))
+            && !row.tags.iter().flat_map(|tag| &tag.check).any(|tag| first_approvals.is_old_refused_tag(tag))
+    };
+    rows.iter().filter(is_candidate).filter_map(|row| row.digest).collect()
+}
+
+/// The images without votes that are no candidates, and have no tag that an approved release would take.
+fn list_unvoted_images(rows: &[ReleaseRow], candidates: &BTreeSet<Digest>) -> BTreeSet<Digest> {
     let planned = rows.iter().flat_map(|row| &row.promotion).flat_map(|promotion| &promotion.tags);
     let planned: BTreeSet<&Tag> = planned.map(|tag| &tag.name).collect();
-    let has_own_tag = |row: &ReleaseRow| {
-        row.tags.iter().any(|tag| is_candidate_tag(&tag.name) || planned.contains(&tag.name))
-    };
-    rows.iter().filter(|row| !row.has_votes && !has_own_tag(row)).filter_map(|row| row.digest).collect()
+    let has_planned_tag = |row: &ReleaseRow| row.tags.iter().any(|tag| planned.contains(&tag.name));
+
+    let unvoted = rows.iter().filter(|row| !row.has_votes && !has_planned_tag(row));
+    unvoted.filter_map(|row| row.digest).filter(|digest| !candidates.contains(digest)).collect()
 }
 
 pub(super) fn arrange_rows(status: &mut RepositoryStatus, reads_all: bool) {

@@ -3,6 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use quorate_report::promote::TagAction;
 use quorate_report::status::{EndingWaiver, Promotion, RefusalSummary, ReleaseRow, ReleaseState, RowTag};
+use quorate_report::vote_command::NextVote;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
@@ -73,6 +74,7 @@ fn to_row(
         can_reach_quorum: verdict.can_still_reach_quorum(),
         has_dissent: verdict.has_any_dispute(),
         ending_waiver: find_ending_waiver(&verdict, policy),
+        next_vote: NextVote::find(&verdict, policy),
         images: Some(verdict.images),
         version: verdict.version,
         environment: verdict.environment,

@@ -103,21 +103,14 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
     env.attest(&against, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
     let text =
         assert_all_formats_show(&env, &[&against.reference], &[OTHER_NAR_HASH, quorate_support::NAR_HASH]);
-    assert!(
-        text.contains("≠ narHash of basement: sha256-47D")
-            && text.contains("≠ narHash of the others: sha256-pQp"),
-        "{text}"
-    );
-    assert!(text.contains("= configuration: sha256:"), "the configuration is the same: {text}");
+    assert!(text.contains("≠ narHash: basement sha256-47DEQpj8HBSa…, the others sha256-pQp"), "{text}");
+    assert!(!text.contains("config"), "the configuration is the same: {text}");
 
     let tie = env.assemble_candidate("git-2", "two");
     env.attest(&tie, "github", AMD64.1, &[]).exits(0);
     env.attest(&tie, "garnix", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
     let text = assert_all_formats_show(&env, &[&tie.reference], &[OTHER_NAR_HASH, quorate_support::NAR_HASH]);
-    assert!(
-        text.contains("≠ narHash of github: sha256-pQp") && text.contains("≠ narHash of garnix: sha256-47D"),
-        "{text}"
-    );
+    assert!(text.contains("≠ narHash: github sha256-pQpattmS9VmO…, garnix sha256-47D"), "{text}");
 
     let itself = env.assemble_candidate("git-3", "three");
     let apart = ["--nar-hash", OTHER_NAR_HASH, "--no-attach", "--vote-out", "bundle.json"];
@@ -129,12 +122,12 @@ fn both_sides_of_a_contradiction_are_shown_in_every_form() {
         &[&itself.reference, "--votes", "bundle.json"],
         &[OTHER_NAR_HASH, quorate_support::NAR_HASH],
     );
+    let text = text.split_whitespace().collect::<Vec<_>>().join(" ");
     for side in [
-        "≠ narHash of statement 1:",
-        "≠ narHash of statement 2:",
-        "≠ narHash of the others: sha256-pQp",
-        "= configuration:",
-        "waiver of statement 2\n",
+        "≠ narHash: statement 1 sha256-",
+        ", statement 2 sha256-",
+        "the others sha256-pQp",
+        "waiver of statement 2 sha256:",
     ] {
         assert!(text.contains(side), "{side}: {text}");
     }

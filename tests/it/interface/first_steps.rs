@@ -163,7 +163,7 @@ fn equal_images_with_different_nar_hashes_get_the_line_for_the_policy() {
         env.attest(&release, "garnix", system, &["--nar-hash", &NAR_HASH.replace("pQ", "AA")]).exits(0);
     }
 
-    let refused = env.quorate(&["promote", &release.reference]).exits(1).notes("equal images");
+    let refused = env.quorate(&["promote", &release.reference]).exits(1).notes("the images are equal");
     edit_policy(&env, "quorum", &format!("{}\nquorum", last_line(&refused)));
     env.quorate(&["promote", &release.reference]).exits(0);
 }

@@ -269,14 +269,14 @@ fn a_refusal_leads_to_the_differing_file_and_to_the_waiver() {
     user.env.write("app/result-amd64", build_image("amd64", "other").docker_archive());
     user.follow("quorate attest APP:git-v1.4.2 --key ../home.key --result result-amd64", "config-differs");
 
-    let explain = user.read_printed_commands("quorate promote APP:git-v1.4.2", "[[waive]]");
+    let explain = user.read_printed_commands("quorate promote APP:git-v1.4.2", "how to waive");
     let compare = user.read_printed_commands(&explain, "[[waive]]");
     let compared = user.run(&compare).exits(1).stdout;
     assert!(compared.contains("layer 1 of 1: message"), "{compared}");
 
     // The pushed layers are compressed, so the dissent still does not lead to them.
     let again = user.run(&explain).exits(1).notes("quorate compare").stdout;
-    assert!(again.contains("statement digest for a waiver\n    sha256:"), "{again}");
+    assert!(again.contains("in the statement\n  sha256:"), "{again}");
     assert!(user.run("quorate explain signed-dissent").exits(0).stdout.contains("[[waive]]"));
 }
 
@@ -367,22 +367,21 @@ fn the_hints_lead_from_a_mistaken_dissent_to_a_clean_status() {
         let lines = refusal.stderr.lines().skip_while(|line| *line != "[[waive]]");
         lines.collect::<Vec<_>>().join("\n")
     };
-    let waiver = read_waiver(&user.run(promote).exits(1));
+    let waiver = read_waiver(&user.run(&user.read_printed_commands(promote, "dissents")).exits(1));
     let explained = read_waiver(&user.run(&user.ask_status().remove(0)).exits(1));
     assert_eq!(waiver.lines().count(), 4, "{waiver}");
     assert_eq!(explained.lines().nth(1), waiver.lines().nth(1));
     user.run(&format!("echo '{waiver}' >> quorate.toml")).exits(0);
 
     let votes = list_printed_commands(&user.run(promote).exits(1));
-    let [for_waived, for_other] = votes.try_into().unwrap();
-    assert!(for_waived.contains("result-amd64") && for_other.contains("result-arm64"), "{for_waived}");
+    let [vote] = votes.try_into().unwrap();
+    assert!(vote.contains("result-amd64") && vote.contains("result-arm64"), "{vote}");
 
-    let stop = user.run(&for_waived).exits(2).notes("a copy outside the checkout").stderr;
+    let stop = user.run(&vote).exits(2).notes("a copy outside the checkout").stderr;
     let (_, commands) = stop.split_once("also for `promote`:\n").unwrap();
     user.run(commands).exits(0);
 
     let with_copy = "--policy ../edited-policy/quorate.toml";
-    user.run(&for_other).exits(0);
     user.run(&format!("{promote} {with_copy}")).exits(0);
     assert_clean_status(&user, with_copy);
 }
@@ -409,6 +408,28 @@ fn a_vote_for_another_commit_than_the_candidate_gets_a_warning() {
     user.run(attest).exits(2).notes("needs a candidate of its own");
     run_git(&user.env.path("app"), &["commit", "-q", "-a", "-m", "policy"]);
     assert_eq!(candidates.map(is_warned), [true, true, true, false, false]);
+}
+
+#[test]
+fn the_hints_lead_from_a_stolen_key_to_a_clean_status() {
+    let user = start_with_committed_policy();
+    user.assemble_and_vote("1.4.3", &["home"]);
+    user.run("quorate promote APP:git-v1.4.3\nquorate key generate ../new.key").exits(0);
+
+    let tip = user.run("quorate key revoke").exits(2).stderr;
+    let line = tip.lines().find_map(|line| line.strip_prefix("  tip: keys")).unwrap();
+    let policy = std::fs::read_to_string(user.env.path("app/quorate.toml")).unwrap();
+    let (before, rest) = policy.split_once("\nkey = ").unwrap();
+    let (pem_key, after) = rest.split_once("\n\n").unwrap();
+    assert!(pem_key.contains("-----BEGIN"), "{policy}");
+    let line = line.replace("NEW.pub", "new.key.pub").replace("OLD", pem_key);
+    user.env.write("revoked.toml", format!("{before}\nkeys{line}\n{after}"));
+
+    let with_policy = "--policy ../revoked.toml";
+    let status = user.run(&format!("quorate status APP {with_policy}")).exits(0);
+    let vote = list_printed_commands(&status).pop().unwrap();
+    user.run(&vote.replace("NEW.key", "../new.key")).exits(0);
+    assert_clean_status(&user, with_policy);
 }
 
 #[test]

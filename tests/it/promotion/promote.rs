@@ -580,7 +580,7 @@ fn the_command_for_a_missing_vote_names_the_git_tag() {
     let release = env.assemble_candidate("git-1", "hello");
     vote_for_ref(&env, &release, "github", "refs/tags/v1.7.0;reboot");
     let text = env.quorate(&["promote", &release.reference]).exits(1).stdout;
-    assert!(text.contains("--platform amd64 --result") && !text.contains("--ref"), "{text}");
+    assert!(text.contains("--result result-amd64") && !text.contains("--ref"), "{text}");
 }
 
 #[test]

@@ -59,7 +59,8 @@ fn hide_addresses(text: &str) -> String {
 
 /// The first digest becomes `sha256:aaa…`, and so on. So a snapshot still shows which digests are equal.
 fn hide_digests(text: &str) -> String {
-    static DIGEST: LazyLock<Regex> = LazyLock::new(|| Regex::new("(sha256[:-])([0-9a-f]{8,64})").unwrap());
+    static DIGEST: LazyLock<Regex> =
+        LazyLock::new(|| Regex::new("(sha256[:-]|kept-)([0-9a-f]{8,64})").unwrap());
 
     let mut seen = Vec::new();
     let rename = |found: &Captures| {

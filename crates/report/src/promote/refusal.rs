@@ -19,9 +19,10 @@ impl PromoteReport {
         };
 
         // `verify --explain-dissent` needs a rule for the repository of the image, which a publisher's policy lacks.
-        let is_dissent = matches!(self.verdict.outcome, VerdictOutcome::Dissent);
+        let is_disputed =
+            matches!(self.verdict.outcome, VerdictOutcome::Dissent | VerdictOutcome::Equivocation);
         match refusal_reason_and_hint(&self.verdict) {
-            Some((_, hint)) if is_dissent && policy.find_image_rule(&self.source).is_none() => error
+            Some((_, hint)) if is_disputed && policy.find_image_rule(&self.source).is_none() => error
                 .hint_with_command(
                     &format!("{hint}. To see the result of each builder:\n"),
                     PrintedCommand::new("inspect", self.source.at_digest(self.verdict.digest)),

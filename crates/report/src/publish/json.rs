@@ -184,6 +184,6 @@ fn to_mark_json(mark: &TagMark) -> TagMarkJson<'_> {
     }
 }
 
-fn to_remedy_json(Remedy { detail, command }: &Remedy) -> PublishRemedyJson<'_> {
+fn to_remedy_json(Remedy { detail, command, .. }: &Remedy) -> PublishRemedyJson<'_> {
     PublishRemedyJson { detail, command }
 }

@@ -29,7 +29,7 @@ pub(super) fn render_publish_text(report: &PublishReport, style: TextStyle) -> S
         push_marked_line(&mut marks, &shorten_digests(&mark.detail), style);
     }
     sections.push(marks);
-    sections.extend(list_remedies(report).iter().map(format_remedy));
+    sections.extend(Remedy::sort_for_reading(list_remedies(report)).into_iter().map(format_remedy));
 
     let mut summary = String::new();
     for line in list_summary_lines(report) {
@@ -42,7 +42,7 @@ pub(super) fn render_publish_text(report: &PublishReport, style: TextStyle) -> S
 
 pub(super) fn render_publish_markdown(report: &PublishReport) -> String {
     let mut text = String::new();
-    let push_remedy = |text: &mut String, Remedy { detail, command }: &Remedy| {
+    let push_remedy = |text: &mut String, Remedy { detail, command, .. }: &Remedy| {
         let _ = writeln!(text, "\n{}:\n\n    {}", escape_markdown(detail), to_printable_line(command));
     };
 
@@ -60,7 +60,7 @@ pub(super) fn render_publish_markdown(report: &PublishReport) -> String {
     for mark in report.list_marks() {
         let _ = writeln!(text, "\n✗ {}", escape_markdown(&mark.detail));
     }
-    for remedy in list_remedies(report) {
+    for remedy in Remedy::sort_for_reading(list_remedies(report)) {
         push_remedy(&mut text, remedy);
     }
     for line in list_summary_lines(report) {
@@ -101,7 +101,7 @@ fn push_hint(text: &mut String, hint: &str) {
     }
 }
 
-fn format_remedy(Remedy { detail, command }: &Remedy) -> String {
+fn format_remedy(Remedy { detail, command, .. }: &Remedy) -> String {
     let mut text = String::new();
     push_wrapped_line(&mut text, "", 2, &format!("{}:", to_printable_line(detail)));
     format!("{text}{}\n", wrap_command(&to_printable_line(command)))

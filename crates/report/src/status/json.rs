@@ -217,7 +217,7 @@ fn to_job_task_json(JobTask { step, detail, remedies }: &JobTask) -> JobTaskJson
 }
 
 fn to_remedies_json(remedies: &[Remedy]) -> Vec<RemedyJson<'_>> {
-    remedies.iter().map(|Remedy { detail, command }| RemedyJson { detail, command }).collect()
+    remedies.iter().map(|Remedy { detail, command, .. }| RemedyJson { detail, command }).collect()
 }
 
 fn to_vote_count_json(row: &PlatformRow) -> VoteCountJson<'_> {

@@ -7,6 +7,7 @@ mod row;
 use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Repository};
+use quorate_verify::policy::alarms::RemedyRank;
 use quorate_verify::policy::withdrawn_images::SafeWithdrawal;
 use serde_json::Value;
 
@@ -64,9 +65,21 @@ pub struct LeftOut {
 pub struct Remedy {
     pub detail: String,
     pub command: String,
+    pub rank: RemedyRank,
 }
 
 impl Remedy {
+    pub fn new(detail: String, command: String) -> Self {
+        Self { detail, command, rank: RemedyRank::Usual }
+    }
+
+    /// The order for people: the remedy that most readers need comes last. In JSON, the steps that lose nothing come first.
+    pub(crate) fn sort_for_reading(remedies: &[Self]) -> Vec<&Self> {
+        let mut sorted = Vec::from_iter(remedies);
+        sorted.sort_by_key(|remedy| remedy.rank);
+        sorted
+    }
+
     /// The command that prints the lines of a withdrawal for the policy. `lead` states when to withdraw `image`.
     pub fn withdrawal(
         lead: &str,
@@ -81,7 +94,7 @@ impl Remedy {
                 format!(r#"printf '\n[[image.withdrawn]]\nconfigs = ["{index}"]\nreason = "withdrawn"\n'"#),
             ),
         };
-        Self { detail: format!("{lead}. This command prints the lines for the policy{scope}"), command }
+        Self::new(format!("{lead}. This command prints the lines for the policy{scope}"), command)
     }
 }
 

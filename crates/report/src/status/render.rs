@@ -1,11 +1,12 @@
 //! The report of `status` for people: as text, and as the summary of a CI job.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
 use jiff::{SignedDuration, Timestamp};
 use quorate_types::text::to_printable_line;
-use quorate_verify::policy::alarms::Excuse;
+use quorate_verify::policy::alarms::{Excuse, RemedyRank};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::scheduled_job::JobStep;
 
@@ -41,18 +42,17 @@ pub(super) fn render_status_text(report: &StatusReport, style: TextStyle) -> Str
             push_wrapped_line(&mut text, "", 2, &to_printable_line(&line));
         }
         sections.push(text);
-
-        for Remedy { detail, command } in list_remedies(report, status) {
-            let mut text = String::new();
-            push_wrapped_line(&mut text, "", 2, &format!("{}:", to_printable_line(detail)));
-            sections.push(format!("{text}{}\n", wrap_command(&to_printable_line(command))));
-        }
+        sections.extend(list_remedies(report, status).map(format_step_text));
     }
 
-    if let Some(command) = &report.next_command {
-        sections.push(format!("Next:\n{}\n", wrap_command(&to_printable_line(&command.to_string()))));
-    }
+    sections.extend(list_closing_steps(report).iter().map(format_step_text));
     sections.join("\n")
+}
+
+fn format_step_text(Remedy { detail, command, .. }: &Remedy) -> String {
+    let mut text = String::new();
+    push_wrapped_line(&mut text, "", 2, &format!("{}:", to_printable_line(detail)));
+    format!("{text}{}\n", wrap_command(&to_printable_line(command)))
 }
 
 pub(super) fn render_status_markdown(report: &StatusReport) -> String {
@@ -71,15 +71,15 @@ pub(super) fn render_status_markdown(report: &StatusReport) -> String {
         for line in describe_repository(report, status) {
             let _ = writeln!(text, "\n{}", escape_markdown(&line));
         }
-        for Remedy { detail, command } in list_remedies(report, status) {
-            let _ = writeln!(text, "\n{}:\n\n    {}", escape_markdown(detail), to_printable_line(command));
-        }
+        text.extend(list_remedies(report, status).map(format_step_markdown));
     }
 
-    if let Some(command) = &report.next_command {
-        let _ = writeln!(text, "\nNext:\n\n    {}", to_printable_line(&command.to_string()));
-    }
+    text.extend(list_closing_steps(report).iter().map(format_step_markdown));
     text
+}
+
+fn format_step_markdown(Remedy { detail, command, .. }: &Remedy) -> String {
+    format!("\n{}:\n\n    {}\n", escape_markdown(detail), to_printable_line(command))
 }
 
 /// Adds rows with aligned columns. Tags that do not fit continue in the next line.
@@ -134,7 +134,17 @@ fn describe_rows(report: &StatusReport, status: &RepositoryStatus) -> Vec<RowTex
     };
     let describe =
         |row| RowText { cells: list_cells(row, report.now), remarks: list_remarks(row, report.now) };
-    status.rows.iter().filter(|row| !is_folded(report, row)).filter(is_shown).map(describe).collect()
+    let shown: Vec<_> = status.rows.iter().filter(|row| !is_folded(report, row)).filter(is_shown).collect();
+    sort_by_version(&shown).into_iter().map(describe).collect()
+}
+
+/// The rows are sorted by time, which puts a backport above higher versions. A row without a version keeps its place.
+fn sort_by_version<'r>(rows: &[&'r ReleaseRow]) -> Vec<&'r ReleaseRow> {
+    let mut by_version = rows.to_vec();
+    by_version.sort_by_key(|&row| Reverse(&row.version));
+
+    let mut by_version = by_version.into_iter();
+    rows.iter().filter_map(|&row| if row.version.is_some() { by_version.next() } else { Some(row) }).collect()
 }
 
 /// Whether a release from before a raised quorum or `min_sequence` is only counted below the table.
@@ -142,8 +152,35 @@ fn is_folded(report: &StatusReport, row: &ReleaseRow) -> bool {
     row.is_history() && !report.shows_history && !row.is_affected_by_new_policy()
 }
 
-fn list_remedies<'s>(report: &StatusReport, status: &'s RepositoryStatus) -> &'s [Remedy] {
-    if report.new_policy.is_some() { &[] } else { &status.remedies }
+/// The remedies below the table of a repository.
+fn list_remedies<'s>(
+    report: &StatusReport,
+    status: &'s RepositoryStatus,
+) -> impl Iterator<Item = &'s Remedy> {
+    let remedies = Remedy::sort_for_reading(&status.remedies).into_iter();
+    remedies.filter(|remedy| report.new_policy.is_none() && !is_closing_step(report, remedy))
+}
+
+/// The end of the report: the next command, and then the urgent remedies of all repositories.
+fn list_closing_steps(report: &StatusReport) -> Vec<Remedy> {
+    let remedies = report.repositories.iter().flat_map(|status| &status.remedies);
+    let mut steps: Vec<Remedy> = remedies
+        .filter(|remedy| report.new_policy.is_none() && is_closing_step(report, remedy))
+        .cloned()
+        .collect();
+
+    if let Some(next) = report.next_command.as_ref().map(ToString::to_string)
+        && steps.iter().all(|step| step.command != next)
+    {
+        steps.push(Remedy::new("Next".to_owned(), next));
+    }
+    steps.sort_by_key(|step| step.rank);
+    steps
+}
+
+fn is_closing_step(report: &StatusReport, remedy: &Remedy) -> bool {
+    remedy.rank == RemedyRank::Urgent
+        || report.next_command.as_ref().is_some_and(|next| next.to_string() == remedy.command)
 }
 
 fn list_cells(row: &ReleaseRow, now: Timestamp) -> [TableCell; HEADER.len()] {
@@ -198,24 +235,7 @@ fn list_remarks(row: &ReleaseRow, now: Timestamp) -> Vec<String> {
     }
 
     let mut remarks = Vec::from_iter(row.detail().filter(|_| row.state != ReleaseState::Superseded));
-    for tag in row.tags.iter().filter(|tag| tag.is_alarm()) {
-        let Some(refusal) = &tag.refusal else { continue };
-        if row.is_artifact {
-            remarks.push(format!(
-                "✗ `{}` points to an artifact that is no image, such as a Helm chart",
-                tag.name
-            ));
-            continue;
-        }
-
-        let mark = format!("✗ `{}` names an unapproved image", tag.name);
-        remarks.push(if remarks.contains(&refusal.detail) {
-            mark
-        } else {
-            format!("{mark}: {}", refusal.detail)
-        });
-    }
-
+    remarks.extend(describe_alarms(row, remarks.first()));
     remarks.extend(row.promotion.as_ref().and_then(|promotion| describe_plan(row, promotion)));
     if let Some(released) = &row.commit_released_as {
         remarks.push(format!(
@@ -230,6 +250,31 @@ fn list_remarks(row: &ReleaseRow, now: Timestamp) -> Vec<String> {
         ));
     }
     remarks
+}
+
+/// One sentence for the tags of each cause. It does not repeat the cause that the row already shows.
+fn describe_alarms(row: &ReleaseRow, shown_cause: Option<&String>) -> Vec<String> {
+    let alarms = row.tags.iter().filter(|tag| tag.is_alarm());
+    let mut by_cause: Vec<(&String, Vec<String>)> = Vec::new();
+    for (tag, refusal) in alarms.filter_map(|tag| Some((format!("`{}`", tag.name), tag.refusal.as_ref()?))) {
+        match by_cause.iter_mut().find(|(cause, _)| **cause == refusal.detail) {
+            Some((_, tags)) => tags.push(tag),
+            None => by_cause.push((&refusal.detail, vec![tag])),
+        }
+    }
+
+    let sentences = by_cause.into_iter().map(|(cause, tags)| {
+        let [points, names] = if tags.len() == 1 { ["points", "names"] } else { ["point", "name"] };
+        let tags = join_with_conjunction(&tags, "and");
+        if row.is_artifact {
+            format!("✗ {tags} {points} to an artifact that is no image, such as a Helm chart")
+        } else if Some(cause) == shown_cause {
+            format!("✗ {tags} {names} an unapproved image")
+        } else {
+            format!("✗ {tags} {names} an unapproved image: {cause}")
+        }
+    });
+    sentences.collect()
 }
 
 /// What a new policy would change. An approval is no good news if it needs the end of a dispute.
@@ -320,10 +365,13 @@ fn describe_other_images(report: &StatusReport, status: &RepositoryStatus) -> Op
         parts.push(format_count(tag_count, "other tag"));
     }
     if !versions.is_empty() {
-        parts.push(format!("{} without votes", format_count(versions.len(), "version")));
+        parts.push(format!(
+            "{} without votes, which `verify` refuses",
+            format_count(versions.len(), "version")
+        ));
     }
     parts.extend(describe_folded_versions(report, status));
-    (!parts.is_empty()).then(|| format!("not shown: {}", parts.join(", ")))
+    (!parts.is_empty()).then(|| format!("not shown: {}", parts.join("; ")))
 }
 
 /// Lost, unread and replaced votes look like a raised quorum, so the reader must be able to check the versions.

@@ -19,6 +19,7 @@ use super::Remedy;
 use crate::printed_command::PrintedCommand;
 use crate::promote::TagAction;
 use crate::verdict::{describe_refusal, describe_repairs};
+use crate::vote_command::NextVote;
 
 /// One commit of one index.
 #[derive(Default)]
@@ -41,6 +42,7 @@ pub struct ReleaseRow {
     /// Whether a builder has signed anything about the image, whether it counts or not.
     pub has_votes: bool,
     pub can_reach_quorum: bool,
+    pub next_vote: Option<NextVote>,
     /// Whether the manifest is no image, as that of a Helm chart.
     pub is_artifact: bool,
     /// Whether the policy lists the index, or the configuration of every image in it.
@@ -96,7 +98,7 @@ pub struct RowTag {
     pub check: Option<CheckedTag>,
     /// Why the refusal needs no alarm.
     pub excuse: Option<Excuse>,
-    /// Whether the tag is refused, and has a version from before the first vote.
+    /// Whether the tag is refused, and has a version from before the first vote, and its image is no candidate.
     pub is_from_before_votes: bool,
     /// The version of the commit that a version tag has in its name. For other tags, the version in the verdict.
     pub version: Option<ReleaseVersion>,

@@ -8,6 +8,7 @@ use super::{
     approve, dissent, push_index_without_votes, read_text, release, run_printed_command, run_status,
     start_with_line_tags, start_with_quorum_of_two,
 };
+use crate::promotion::former_release::edit_policy;
 use crate::promotion::latest_tag::{move_tag_by_hand, vote, voted_build};
 
 fn list_commands(env: &TestEnv) -> Vec<String> {
@@ -36,7 +37,27 @@ fn one_vote_makes_no_unvoted_version_look_old() {
     assert_alarms(&env, &["2.0.0"]);
     env.quorate(&["status", "--new-policy", "quorate.toml"]).exits(3).notes(&env.reference("2.0.0"));
 
-    assert_eq!(list_remedies(&env), ["quorate attest", "regctl tag"]);
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state       tags
+1.5.0    4a44dc1  -    2 (2 needed)  released    latest, 1.5.0
+-        -        -    0 (2 needed)  unapproved  2.0.0
+  2 votes are missing on linux/amd64: github, garnix or basement
+  ✗ `2.0.0` names an unapproved image
+not shown: 1 earlier version below today's quorum (0.0.1), which `verify`
+  refuses
+
+if `2.0.0` is no release, or you give it up, remove only this tag. The registry
+  must permit deletions. Other tools may delete the image with all its tags:
+regctl tag delete server1.example/acme/app:2.0.0
+
+`2.0.0` has no quorum. If that is a release, have the missing builders run
+  `quorate rebuild --since any`, or restore its votes from an offline bundle:
+quorate attest server1.example/acme/app:2.0.0 --votes FILE
+--- exit code 0
+
+"#]]);
     assert_eq!(list_commands(&env)[1], format!("regctl tag delete {}", env.reference("2.0.0")));
 }
 
@@ -51,6 +72,31 @@ fn an_approved_release_or_a_dissent_never_loses_its_last_tag() {
         }
 
         move_tag_by_hand(&env, &first.digest, "9.0.0", "another index");
+        if !is_disputed {
+            env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state     tags
+1.5.0    4a44dc1  -    2 (2 needed)  released  latest, 1.5.0
+1.5.0    4a44dc1  -    2 (2 needed)  refused   9.0.0
+  tag-immutable: `1.5.0` names sha256:aaaaaaaaaaaa…
+  ✗ `9.0.0` names an unapproved image: tag-version: `9.0.0` needs a release of
+    the version in its name, and the votes state 1.5.0
+
+if `9.0.0` is no release, first give its image another tag, so that a clean-up
+  keeps the image and its statements. Then run `status` again:
+crane tag server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb kept-bbbbbbbbbbbb
+
+`9.0.0` has no quorum. If that is a release, have the missing builders run
+  `quorate rebuild --since any`, or restore its votes from an offline bundle:
+quorate attest server1.example/acme/app:9.0.0 --votes FILE
+
+Next:
+quorate verify server1.example/acme/app:9.0.0
+--- exit code 0
+
+"#]]);
+        }
         let remedies = list_remedies(&env);
         assert!(
             remedies.contains(&"crane tag".to_owned()) && !remedies.contains(&"regctl tag".to_owned()),
@@ -79,7 +125,20 @@ fn the_tags_from_before_the_first_vote_get_no_advice_to_remove_them() {
     push_index_without_votes(&env, "0.9.0");
     move_tag_by_hand(&env, "0.9.0", "latest", "");
     assert_alarms(&env, &["latest", "0.9.0"]);
-    assert_eq!(list_remedies(&env), ["quorate promote"]);
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit  age  votes         state       tags
+-        -       -    0 (2 needed)  unapproved  latest, 0.9.0
+  2 votes are missing on linux/amd64: github, garnix or basement
+  ✗ `latest` and `0.9.0` name an unapproved image
+
+`latest` has no approved release to return to. Get the votes for a candidate,
+  and plan its promotion:
+quorate promote server1.example/acme/app:CANDIDATE --dry-run
+--- exit code 0
+
+"#]]);
 }
 
 #[test]
@@ -94,7 +153,7 @@ fn an_overwritten_line_is_read_among_many_versions() {
 
     // The version tag of another line does not explain the tag.
     move_tag_by_hand(&env, "2", "0.0.1", "");
-    assert!(read_text(&env).contains("✗ `2` names"));
+    assert_alarms(&env, &["0.0.1", "2"]);
 }
 
 #[test]
@@ -119,8 +178,58 @@ fn a_missing_trusted_root_is_the_only_remedy() {
     std::fs::rename(env.path("root.json"), env.path("FILE")).unwrap();
     env.write("root.json", TestEnv::start().bed.trusted_root().to_string());
 
-    assert_alarms(&env, &["latest", "1.5.0"]);
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit  age  votes         state       tags
+-        -       -    0 (2 needed)  unapproved  latest, 1.5.0, git-10
+  2 votes are missing on linux/amd64: basement; rejected: github (log-unknown),
+    garnix (log-unknown)
+  ✗ `latest` and `1.5.0` name an unapproved image
+
+`1.5.0` and 1 more have votes from a log or authority that the trusted root
+  lacks (log-unknown). Pass the project's current trusted root to each command,
+  as here:
+quorate verify server1.example/acme/app:1.5.0 --trusted-root FILE
+--- exit code 0
+
+"#]]);
     let commands = list_commands(&env);
     assert_eq!(commands, [format!("quorate verify {} --trusted-root FILE", env.reference("1.5.0"))]);
     run_printed_command(&env, &commands[0].as_str().into()).exits(0);
+}
+
+#[test]
+fn rejected_votes_lead_to_their_explanation() {
+    let env = start_with_quorum_of_two();
+    release(&env, "1.5.0", "10");
+    edit_policy(&env, "quorum = 2", "quorum = 2\nrefs = ['refs/tags/v2*']");
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state       tags
+-        4a44dc1  -    0 (2 needed)  unapproved  latest, 1.5.0, git-10
+  2 votes are missing on linux/amd64: basement; rejected: github
+    (ref-not-allowed), garnix (ref-not-allowed)
+  ✗ `latest` and `1.5.0` name an unapproved image
+
+if `1.5.0` is no release, or you give it up, remove only this tag. The registry
+  must permit deletions. Other tools may delete the image with all its tags:
+regctl tag delete server1.example/acme/app:1.5.0
+
+`latest` has no approved release to return to. Get the votes for a candidate,
+  and plan its promotion:
+quorate promote server1.example/acme/app:CANDIDATE --dry-run
+
+`1.5.0` and 1 more have rejected votes (ref-not-allowed). This command explains
+  their cause and its fix:
+quorate explain ref-not-allowed
+
+`1.5.0` and 1 more have no quorum. If that is a release, have the missing
+  builders run `quorate rebuild --since any`, or restore its votes from an
+  offline bundle:
+quorate attest server1.example/acme/app:1.5.0 --votes FILE
+--- exit code 0
+
+"#]]);
 }

@@ -7,7 +7,7 @@ use super::{dissent, list_states, read_text, release, run_status};
 use crate::promotion::former_release::edit_policy;
 use crate::promotion::latest_tag::{move_tag_by_hand, promote, start_env, vote, voted_build};
 
-pub(super) const LINES: &str = "tag = [{ name = '{version}', rule = 'immutable' }, { name = '{major}.{minor}', rule = 'newest' }, \
+pub(crate) const LINES: &str = "tag = [{ name = '{version}', rule = 'immutable' }, { name = '{major}.{minor}', rule = 'newest' }, \
                      { name = '{major}', rule = 'newest' }, { name = 'latest', rule = 'newest' }]";
 
 /// Releases two versions with one vote, and raises the quorum.
@@ -31,7 +31,8 @@ fn preview(env: &TestEnv, quorum: usize) -> ProgramOutput {
 #[track_caller]
 pub(super) fn assert_alarms(env: &TestEnv, expected: &[&str]) {
     let text = read_text(env);
-    let alarms: Vec<_> = text.split("✗ `").skip(1).filter_map(|rest| rest.split('`').next()).collect();
+    let tag_lists = text.split("✗ `").skip(1).filter_map(|rest| rest.split("` name").next());
+    let alarms: Vec<_> = tag_lists.flat_map(|list| list.split('`').step_by(2)).collect();
     assert_eq!(alarms, expected, "{text}");
 }
 
@@ -39,7 +40,8 @@ pub(super) fn assert_alarms(env: &TestEnv, expected: &[&str]) {
 fn earlier_releases_are_folded_once_a_release_has_the_new_quorum() {
     for tag_rules in ["", LINES] {
         let (env, _) = start_with_history(tag_rules, ["1.4.2", "1.5.0-rc.1"]);
-        assert!(read_text(&env).contains("✗ `1.4.2`"));
+        let text = env.quorate(&["status"]).exits(0).stdout;
+        assert!(text.lines().any(|line| line.contains('✗') && line.contains("`1.4.2`")), "{text}");
         preview(&env, 2).exits(3);
 
         release(&env, "1.5.0", "30");

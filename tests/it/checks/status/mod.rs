@@ -4,7 +4,7 @@ mod alarms;
 mod clean_up;
 mod cost;
 mod ended_disputes;
-mod history;
+pub(super) mod history;
 mod next_command;
 mod other_tags;
 mod registries;
@@ -149,9 +149,27 @@ fn each_release_has_its_state_and_the_next_commands_work() {
     assert_eq!(list_rows(&report)[1]["votes"][0]["missing"], json!(["garnix", "basement"]));
     assert_eq!(list_rows(&report)[3]["reason"], "tag-immutable");
 
-    let text = env.quorate(&["status"]).exits(0).stdout;
-    assert!(text.contains("1 vote is missing on linux/amd64: garnix or basement"), "{text}");
-    assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state             tags
+1.4.0    1a65625  -    2 (2 needed)  dissent           git-50
+  a builder dissents: basement
+1.3.0    d59eced  -    1 (2 needed)  waiting           git-40
+  1 vote is missing on linux/amd64: garnix or basement
+1.2.0    624b60c  -    2 (2 needed)  ready to promote  git-30
+  lacks `1.2.0` and `latest`
+1.1.0    f5ca38f  -    2 (2 needed)  withdrawn         1.1.0, git-20
+  withdrawn: linux/amd64, configuration sha256:aaaaaaaaaaaa…: withdrawn
+1.0.0    b7a5687  -    2 (2 needed)  refused           git-25
+  tag-immutable: `1.0.0` names sha256:bbbbbbbbbbbb…
+1.0.0    4a44dc1  -    2 (2 needed)  released          latest, 1.0.0
+
+Next:
+quorate promote server1.example/acme/app:git-30
+--- exit code 0
+
+"#]]);
 
     run_next_command(&env).exits(0);
     assert_eq!(env.tag_digest("latest"), Some(ready.digest));

@@ -40,6 +40,23 @@ fn a_moved_version_tag_is_no_version_from_before() {
     let first = release(&env, "1.0.0", "10");
     release(&env, "1.1.0", "20");
     push_index_without_votes(&env, "1.0.0");
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state       tags
+1.1.0    f5ca38f  -    2 (2 needed)  released    latest, 1.1.0
+1.0.0    4a44dc1  -    2 (2 needed)  refused     git-10
+  tag-immutable: `1.0.0` names sha256:aaaaaaaaaaaa…
+-        -        -    0 (2 needed)  unapproved  1.0.0
+  2 votes are missing on linux/amd64: github, garnix or basement
+  ✗ `1.0.0` names an unapproved image
+
+another image is approved for `1.0.0`, but `promote` never moves an immutable
+  tag. If the tag was moved by hand, move it back:
+crane tag server1.example/acme/app:git-10 1.0.0
+--- exit code 0
+
+"#]]);
 
     let report = run_status(&env, 0, &[]);
     assert_eq!(
@@ -208,11 +225,31 @@ fn one_remedy_moves_several_tags_back() {
         move_tag_by_hand(&env, &unapproved.digest, tag, "");
     }
 
-    let text = read_text(&env);
-    assert!(
-        text.contains("if `latest` and `1` were moved by hand") && text.matches("--adopt").count() == 1,
-        "{text}"
-    );
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state       tags
+1.5.0    f5ca38f  -    1 (2 needed)  unapproved  latest, 1.5.0, 1, git-20
+  1 vote is missing on linux/amd64: garnix or basement
+  ✗ `latest`, `1.5.0` and `1` name an unapproved image
+1.4.0    4a44dc1  -    2 (2 needed)  released    1.4.0
+
+if `1.5.0` is no release, or you give it up, remove only this tag. The registry
+  must permit deletions. Other tools may delete the image with all its tags:
+regctl tag delete server1.example/acme/app:1.5.0
+
+if `latest` and `1` were moved by hand, move them back to the newest approved
+  release:
+quorate promote server1.example/acme/app:git-10 \
+  --adopt sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+`1.5.0` and 2 more have no quorum. If that is a release, have the missing
+  builders run `quorate rebuild --since any`, or restore its votes from an
+  offline bundle:
+quorate attest server1.example/acme/app:1.5.0 --votes FILE
+--- exit code 0
+
+"#]]);
     run_printed_command(&env, &run_status(&env, 0, &[])["repositories"][0]["remedies"][0]["command"])
         .exits(0);
     assert_eq!(["latest", "1"].map(|tag| env.tag_digest(tag).unwrap()), [good.digest.as_str(); 2]);

@@ -3,9 +3,11 @@
 use quorate_types::limits::{MAX_STATUS_CANDIDATES, MAX_STATUS_OTHER_IMAGES};
 use serde_json::{Value, json};
 
+use super::history::assert_alarms;
 use super::{
     list_rows, list_states, push_index_without_votes, release, run_status, start_with_quorum_of_two,
 };
+use crate::promotion::former_release::edit_policy;
 use crate::promotion::latest_tag::{move_tag_by_hand, voted_build};
 
 #[test]
@@ -16,17 +18,54 @@ fn other_tags_and_earlier_versions_share_one_line() {
     }
     release(&env, "1.0.0", "10");
 
-    let text = env.quorate(&["status"]).exits(0).stdout;
-    assert_eq!(
-        text.lines().skip(3).collect::<Vec<_>>(),
-        ["not shown: 2 other tags, 4 versions without votes"]
-    );
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state     tags
+1.0.0    4a44dc1  -    2 (2 needed)  released  latest, 1.0.0
+not shown: 2 other tags; 4 versions without votes, which `verify` refuses
+--- exit code 0
+
+"#]]);
     let report = run_status(&env, 0, &[]);
     assert_eq!(list_rows(&report).iter().filter(|row| row["state"] == "other").count(), 6);
     assert_eq!((&report["complete"], &report["next"]), (&json!(true), &Value::Null));
 
     push_index_without_votes(&env, "1.0.1");
     assert!(env.quorate(&["status"]).exits(0).stdout.contains("✗ `1.0.1` names an unapproved image"));
+}
+
+#[test]
+fn a_commit_tag_keeps_no_version_from_before_the_quorum_in_the_table() {
+    let env = start_with_quorum_of_two();
+    let push_version = |version: &str, commit_tag: &str| {
+        push_index_without_votes(&env, commit_tag);
+        move_tag_by_hand(&env, commit_tag, version, "");
+    };
+    push_version("1.2.0", "git-1111111");
+    push_version("1.3.0", "git-2222222");
+    assert_alarms(&env, &["1.3.0", "1.2.0"]);
+
+    release(&env, "1.4.0", "10");
+    push_index_without_votes(&env, "git-v1.3.1");
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state     tags
+-        -        -    0 (2 needed)  waiting   git-v1.3.1
+  2 votes are missing on linux/amd64: github, garnix or basement
+1.4.0    4a44dc1  -    2 (2 needed)  released  latest, 1.4.0
+not shown: 2 versions without votes, which `verify` refuses
+--- exit code 0
+
+"#]]);
+
+    push_version("1.4.1", "git-3333333");
+    assert_alarms(&env, &["1.4.1"]);
+
+    // Votes below the quorum make no version old.
+    edit_policy(&env, "quorum = 2", "quorum = 3");
+    assert_alarms(&env, &["latest", "1.4.0", "1.4.1", "1.3.0", "1.2.0"]);
 }
 
 #[test]
@@ -37,7 +76,17 @@ fn a_backport_only_ends_the_earlier_versions_of_its_own_line() {
     }
     release(&env, "1.5.0", "10");
     release(&env, "1.3.5", "20");
-    assert!(!env.quorate(&["status"]).exits(0).stdout.contains('✗'));
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state     tags
+1.5.0    4a44dc1  -    2 (2 needed)  released  latest, 1.5.0
+1.3.5    f5ca38f  -    2 (2 needed)  released  1.3.5
+not shown: 2 versions without votes, which `verify` refuses
+--- exit code 0
+
+"#]]);
+    assert_eq!(list_rows(&run_status(&env, 0, &[]))[0]["version"], "1.3.5");
 
     push_index_without_votes(&env, "1.3.6");
     assert!(env.quorate(&["status"]).exits(0).stdout.contains("✗ `1.3.6` names an unapproved image"));

@@ -44,7 +44,7 @@ fn an_image_in_schema_1_is_an_image_without_votes() {
     assert_eq!(lines["configs"], json!([digest]));
 
     serve_schema_1(&env, "2.0.0", &digest);
-    assert!(env.quorate(&["status"]).exits(0).stdout.contains("✗ `2.0.0` names"));
+    assert!(env.quorate(&["status"]).exits(0).stdout.contains("✗ `2.0.0` and `0.13.0` name"));
 
     serve_schema_1(&env, "2.0.1", &image::digest(b"other"));
     env.quorate(&["verify", &env.reference("2.0.1")]).exits(3).fails_with("registry-digest-mismatch");

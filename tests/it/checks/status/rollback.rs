@@ -51,7 +51,24 @@ fn the_tip_for_a_rollback_moves_all_tags() {
 fn the_advice_leads_from_a_rollback_to_a_withdrawal() {
     let env = start_with_line_tags();
     let [good, _] = roll_back(&env);
-    assert!(read_text(&env).contains("✗ lacks `latest`, although it is released"));
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state       tags
+1.5.0    f5ca38f  -    2 (2 needed)  tag behind  1.5.0, 1, git-20
+  ✗ lacks `latest`, although it is released
+1.4.0    4a44dc1  -    2 (2 needed)  released    latest, 1.4.0
+
+if the promotion of 1.5.0 was interrupted, or a client moved `latest` by
+  mistake, complete the release:
+quorate promote server1.example/acme/app:git-20
+
+if you have rolled back `latest`, withdraw 1.5.0. This command prints the lines
+  for the policy:
+quorate policy withdraw server1.example/acme/app:1.5.0
+--- exit code 0
+
+"#]]);
 
     let [_, withdrawal] = read_choices(&env);
     let lines = run_printed_command(&env, &withdrawal).exits(0).stdout;

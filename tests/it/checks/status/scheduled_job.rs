@@ -92,6 +92,24 @@ fn the_options_of_the_job_change_its_plan() {
     approve(&env, "1.0.0", "10");
 
     assert_eq!(plan_job(&env, &[]), ["1.0.0 fail refused"]);
+    env.quorate(&["status", "--scheduled-job", "git-"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state       tags
+-        -        -    0 (2 needed)  unapproved  latest
+  2 votes are missing on linux/amd64: github, garnix or basement
+  ✗ `latest` names an unapproved image
+1.0.0    4a44dc1  -    2 (2 needed)  refused     git-10
+  tag-unverified: `latest` names sha256:aaaaaaaaaaaa… (it has no votes)
+  the scheduled job fails: 1.0.0 is approved, but cannot be promoted
+    (tag-unverified: `latest` names sha256:aaaaaaaaaaaa… (it has no votes))
+
+this command shows the next step:
+quorate promote server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb \
+  --expect-commit 4a44dc15364204a80fe80e9039455cc160828182 --dry-run
+--- exit code 0
+
+"#]]);
     assert_eq!(plan_job(&env, &[adopt]), ["1.0.0 promote 1.0.0,latest"]);
     assert_eq!(plan_job(&env, &[("QUORATE_PROMOTE_TAG", "1.0.0")]), ["1.0.0 promote 1.0.0"]);
     assert_eq!(plan_job(&env, &[adopt, ("QUORATE_QUORUM", "3")]), [""; 0]);
@@ -150,6 +168,25 @@ fn a_corrected_release_ends_the_failure_for_a_dissent() {
     let newest = release(&env, "2.0.0", "10");
     dissent(&env, &approve(&env, "1.4.3", "20"), "1.4.3", "20");
     assert_eq!(plan_job(&env, &[]), ["1.4.3 fail dissent"]);
+    env.quorate(&["status", "--scheduled-job", "git-"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state     tags
+2.0.0    4a44dc1  -    2 (2 needed)  released  latest, 2.0.0
+1.4.3    f5ca38f  -    2 (2 needed)  dissent   git-20
+  a builder dissents: basement
+  the scheduled job fails: a builder dissents about 1.4.3
+
+to give up this version, withdraw it. This command prints the lines for the
+  policy:
+quorate policy withdraw server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+resolve the dissent. This command shows the dissent:
+quorate verify server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
+  --expect-commit f5ca38f748a1d6eaf726b8a42fb575c3c71f1864
+--- exit code 0
+
+"#]]);
 
     let remedies = list_rows(&run_status(&env, 0, &PLAN[3..]))[0]["job"]["remedies"].clone();
     run_printed_command(&env, &remedies[0]["command"]).exits(1).fails_with("a builder dissents");

@@ -41,7 +41,20 @@ fn latest_keeps_its_alarm_without_a_valid_release() {
     let env = start_with_lines();
     withdraw(&env, &release(&env, "1.5.0", "20"));
     assert_alarms(&env, &["latest"]);
-    assert!(read_text(&env).contains("`latest` has no approved release to return to"));
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state      tags
+1.5.0    f5ca38f  -    2 (2 needed)  withdrawn  latest, 1.5, 1.5.0, 1, git-20
+  withdrawn: linux/amd64, configuration sha256:aaaaaaaaaaaa…: withdrawn
+  ✗ `latest` names an unapproved image
+
+`latest` has no approved release to return to. Get the votes for a candidate,
+  and plan its promotion:
+quorate promote server1.example/acme/app:CANDIDATE --dry-run
+--- exit code 0
+
+"#]]);
 }
 
 #[test]
@@ -71,12 +84,44 @@ fn a_withdrawal_ends_no_alarm_about_a_release_with_one_vote() {
     let entry = format!("[[image.withdrawn]]\nconfigs = ['{other}']\ncommit = '{commit}'\nreason = 'bad'");
     edit_policy(&env, "[[builder]]", &format!("{entry}\n[[builder]]"));
     assert_eq!(list_rows(&run_status(&env, 0, &[]))[0]["state"], "withdrawn");
-    assert_alarms(&env, &["2.0.0"]);
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state      tags
+2.0.0    f5ca38f  -    1 (2 needed)  withdrawn  2.0.0, git-20
+  withdrawn: commit f5ca38f748a1d6eaf726b8a42fb575c3c71f1864: bad
+  ✗ `2.0.0` names an unapproved image
+1.4.2    4a44dc1  -    2 (2 needed)  released   latest, 1.4.2, 1.4, 1
 
+`2.0.0` points to an image that is only withdrawn in part. Withdraw it by
+  digest. This command prints the lines for the policy:
+quorate policy withdraw server1.example/acme/app:2.0.0
+--- exit code 0
+
+"#]]);
     assert_eq!(list_remedies(&env), ["quorate policy"]);
 
     withdraw(&env, &unapproved);
-    assert_alarms(&env, &["2.0.0"]);
+    env.quorate(&["status"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state      tags
+2.0.0    f5ca38f  -    1 (2 needed)  withdrawn  2.0.0, git-20
+  withdrawn: linux/amd64, configuration sha256:aaaaaaaaaaaa…: withdrawn
+  ✗ `2.0.0` names an unapproved image
+1.4.2    4a44dc1  -    2 (2 needed)  released   latest, 1.4.2, 1.4, 1
+
+if `2.0.0` is no release, or you give it up, remove only this tag. The registry
+  must permit deletions. Other tools may delete the image with all its tags:
+regctl tag delete server1.example/acme/app:2.0.0
+
+`2.0.0` points to a withdrawn image, but no quorum states that version. If it
+  was a release, have the missing builders attest it, or restore its votes from
+  an offline bundle:
+quorate attest server1.example/acme/app:2.0.0 --votes FILE
+--- exit code 0
+
+"#]]);
     assert_eq!(list_remedies(&env), ["quorate attest", "regctl tag"]);
 
     vote(&env, &unapproved, "garnix", "refs/tags/v2.0.0", "20");

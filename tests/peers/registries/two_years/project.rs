@@ -195,7 +195,7 @@ impl<'a> Project<'a> {
 
         let report =
             self.run(&format!("verify {} --policy quorate.toml", self.image(&build.tag))).exits(1).stdout;
-        report.split_once("digest for a waiver").unwrap().1.split_whitespace().next().unwrap().to_owned()
+        report.split_once("in the statement").unwrap().1.split_whitespace().next().unwrap().to_owned()
     }
 
     pub(super) fn dispute(&mut self, build: Build, builder: &'static str, options: &str) {

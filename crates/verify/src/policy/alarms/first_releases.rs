@@ -36,6 +36,11 @@ impl<'a> FirstApprovals<'a> {
         self.find_limit_for(version).is_some() && !self.protects(version)
     }
 
+    /// Whether a tag is refused, and the version in its name is older than the quorum.
+    pub fn is_old_refused_tag(&self, tag: &CheckedTag) -> bool {
+        tag.to_versioned_refusal().is_some_and(|(version, _)| self.is_older_than_quorum(version))
+    }
+
     /// Whether a version is not below the limit, or follows a backport of its own minor line.
     pub fn protects(&self, version: &ReleaseVersion) -> bool {
         let mut released = self.valid.iter().filter_map(|release| release.version.as_ref());

@@ -19,7 +19,7 @@ use quorate_types::oci::{Digest, Tag};
 pub use self::checked_tag::CheckedTag;
 pub use self::first_releases::FirstApprovals;
 use self::first_releases::FirstVotes;
-pub use self::remedy::{Alarm, AlarmRemedy, Successor};
+pub use self::remedy::{Alarm, AlarmRemedy, RemedyRank, Successor, is_revocation};
 pub use self::voted_releases::find_voted_spelling;
 use super::model::ImageRule;
 use super::model::tag::TagKind;

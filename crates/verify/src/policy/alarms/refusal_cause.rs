@@ -2,6 +2,7 @@
 
 use quorate_types::reason::Reason;
 
+use super::remedy::is_revocation;
 use crate::policy::decision::verdict::{Verdict, VerdictOutcome, VoteStatus};
 use crate::policy::question::ImageEvidence;
 
@@ -29,7 +30,10 @@ impl RefusalCause {
     pub(super) fn find(verdict: &Verdict, evidence: &ImageEvidence, is_withdrawn_by_digest: bool) -> Self {
         let has_refusal = |reason| verdict.refusals.iter().any(|refusal| refusal.reason == reason);
         let cells = verdict.platforms.iter().flat_map(|platform| &platform.cells);
-        let rejection = cells.filter(|cell| cell.status == VoteStatus::Rejected).find_map(|cell| cell.reason);
+        let mut rejections =
+            cells.filter(|cell| cell.status == VoteStatus::Rejected).filter_map(|cell| cell.reason);
+        let revocation = rejections.clone().find(|reason| is_revocation(*reason));
+        let rejection = rejections.next();
         let reason = verdict.refusals.first().map(|refusal| refusal.reason).or(rejection);
 
         if is_withdrawn_by_digest || reason == Some(Reason::SequenceTooLow) {
@@ -46,7 +50,7 @@ impl RefusalCause {
                 let mut unverified = evidence.rejections.iter().map(|rejection| rejection.reason);
                 unverified
                     .find(|reason| depends_on_trusted_root(*reason))
-                    .map_or(Self::TooFewVotes(rejection), Self::UntrustedVotes)
+                    .map_or(Self::TooFewVotes(revocation.or(rejection)), Self::UntrustedVotes)
             }
             (_, Some(Reason::TagFeed | Reason::TagPrerelease)) => Self::WrongTag,
             _ => Self::Other,

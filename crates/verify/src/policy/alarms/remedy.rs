@@ -39,7 +39,7 @@ pub enum Successor {
     Blocked,
 }
 
-/// A step that can resolve an alarm, in the order of the report. Steps that lose nothing come first.
+/// A step that can resolve an alarm, in the order of the JSON report. Steps that lose nothing come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlarmRemedy {
     /// Votes are rejected for this reason, because the trusted root lacks their log or authority.
@@ -53,6 +53,8 @@ pub enum AlarmRemedy {
     /// Votes are rejected for this reason.
     FixVotes(Reason),
     Vote,
+    /// A vote that replaces the vote of a revoked key.
+    ReplaceVote,
     /// A vote that gives a withdrawn release the quorum for its version.
     VoteForWithdrawn,
     SettleDispute {
@@ -69,6 +71,42 @@ pub enum AlarmRemedy {
     /// The image needs another tag before it loses this one.
     KeepImage,
     RemoveTag,
+}
+
+/// How many readers need a remedy. People run the last command of a report, so its text has this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RemedyRank {
+    /// Gives a release up.
+    LastResort,
+    /// Leaves the refused release as it is.
+    Detour,
+    Usual,
+    /// Precedes all work on new releases.
+    Urgent,
+}
+
+impl AlarmRemedy {
+    pub fn rank(self) -> RemedyRank {
+        match self {
+            Self::StopOffers(_) | Self::KeepImage | Self::RemoveTag => RemedyRank::LastResort,
+            Self::MoveBack | Self::NextRelease => RemedyRank::Detour,
+            Self::UseTrustedRoot(_)
+            | Self::CopyImage
+            | Self::RestoreTag
+            | Self::FixVotes(_)
+            | Self::Vote
+            | Self::VoteForWithdrawn
+            | Self::SettleDispute { .. }
+            | Self::CompleteWithdrawal(_)
+            | Self::ReadRefusal => RemedyRank::Usual,
+            Self::ReplaceVote => RemedyRank::Urgent,
+        }
+    }
+}
+
+/// Whether a vote with this rejection was signed by a key that the policy revokes.
+pub fn is_revocation(reason: Reason) -> bool {
+    matches!(reason, Reason::KeyRevoked | Reason::KeyCompromised)
 }
 
 impl Alarm<'_> {
@@ -111,6 +149,7 @@ impl Alarm<'_> {
             RefusalCause::Other if self.has_votes => repairs,
             RefusalCause::DeletedImage if self.has_votes && !self.is_public_copy => repairs,
             _ if has_version => [repairs, self.list_removal_steps(image)].concat(),
+            RefusalCause::TooFewVotes(Some(reason)) if is_revocation(reason) => repairs,
             RefusalCause::TooFewVotes(_) if self.has_votes => {
                 [repairs, vec![AlarmRemedy::NextRelease]].concat()
             }
@@ -135,6 +174,9 @@ impl Alarm<'_> {
                 vec![AlarmRemedy::SettleDispute { can_withdraw }]
             }
             RefusalCause::UntrustedVotes(reason) => vec![AlarmRemedy::UseTrustedRoot(reason)],
+            RefusalCause::TooFewVotes(Some(reason)) if is_revocation(reason) => {
+                vec![AlarmRemedy::ReplaceVote]
+            }
             RefusalCause::TooFewVotes(rejection) => {
                 rejection.map(AlarmRemedy::FixVotes).into_iter().chain([AlarmRemedy::Vote]).collect()
             }

@@ -42,6 +42,16 @@ fn new_image(commits: &[&str]) -> SampleImage {
 }
 
 #[test]
+fn a_deletion_precedes_each_other_remedy_in_the_text() {
+    for other in [Vote, VoteForWithdrawn, ReadRefusal, CopyImage, MoveBack, NextRelease] {
+        assert!(
+            RemoveTag.rank() < other.rank() && other.rank() < AlarmRemedy::ReplaceVote.rank(),
+            "{other:?}"
+        );
+    }
+}
+
+#[test]
 fn only_a_tag_with_a_version_is_removed() {
     let image = &new_image(&["5 v1.5.0"]);
     assert_eq!(choose_remedies("", "1.5.0", image, |_| ()), [Vote, RemoveTag]);
