@@ -43,6 +43,7 @@ mod status;
 pub(crate) mod timeouts;
 mod trust;
 mod typed_command;
+mod unstated_git_tag;
 mod usage_tips;
 mod value_parsers;
 mod verify;

@@ -13,9 +13,7 @@ use quorate_clients::registry::Access;
 use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_report::printed_command::KEY_PLACEHOLDER;
 use quorate_report::promote::{self as report, PromoteReport, PromotionOutcome};
-use quorate_report::waivers::add_waivers_to_hint;
 use quorate_system::ci::git;
-use quorate_system::clock;
 use quorate_system::interrupt::Interrupt;
 use quorate_terminal::Printer;
 use quorate_types::error::Error;
@@ -36,6 +34,7 @@ use super::release_records::ReleaseRecordArgs;
 use super::session::CommandSession;
 use super::signing::SigningArgs;
 use super::timeouts;
+use super::unstated_git_tag::find_unstated_git_tag;
 use super::value_parsers::{
     NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration, parse_image_name,
     parse_page_url,
@@ -212,6 +211,9 @@ impl CliCommand for PromoteArgs {
             session.warn(text);
         }
         session.adapt_vote_commands(&mut report.vote_commands);
+        if self.git_ref.is_none() {
+            report.vote_commands.unstated_git_tag = find_unstated_git_tag(&report.verdict, &policy).await;
+        }
         let links_page = report.is_released() && !self.dry_run;
         report.page_url = if links_page { self.page_url.clone().map(String::from) } else { None };
 
@@ -235,9 +237,7 @@ fn to_command_output(report: PromoteReport, policy: &Policy) -> CommandOutput {
             return CommandOutput::success(report).with_notes(notes);
         }
         PromotionOutcome::Undecided => report.unfinished.clone(),
-        PromotionOutcome::Refused => {
-            Some(add_waivers_to_hint(report.to_refusal_error(policy), &report.verdict, clock::now()))
-        }
+        PromotionOutcome::Refused => Some(report.to_refusal_error(policy)),
     };
     CommandOutput::new(report, error)
 }

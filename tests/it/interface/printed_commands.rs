@@ -411,6 +411,30 @@ fn a_vote_for_another_commit_than_the_candidate_gets_a_warning() {
 }
 
 #[test]
+fn the_hints_lead_from_a_vote_on_the_branch_to_the_version() {
+    let user = NewUser::start();
+    user.create_policy();
+    user.run("quorate assemble APP:candidate --from-tags 1.4.2").exits(0);
+    user.run("quorate attest APP:candidate --key ../ci.key --result result-amd64 --result result-arm64")
+        .exits(0);
+    user.run("git add quorate.toml").exits(0);
+    run_git(&user.env.path("app"), &["commit", "-q", "-m", "policy"]);
+
+    let for_branch = user.run("quorate promote APP:candidate --ref refs/heads/main").exits(1).stdout;
+    assert!(for_branch.contains("--ref refs/heads/main"), "{for_branch}");
+
+    for builder in ["home", "ci"] {
+        let refusal = user.run("quorate promote APP:candidate").exits(1);
+        let checkout = refusal.stdout.split('`').find(|part| part.starts_with("git checkout")).unwrap();
+        let [vote] = list_printed_commands(&refusal).try_into().unwrap();
+        assert!(vote.contains(&format!("--builder {builder}")), "{vote}");
+        user.run(&format!("{checkout}\n{vote}\ngit checkout main")).exits(0);
+    }
+    user.run("quorate promote APP:candidate").exits(0);
+    assert_eq!(user.env.tag_digest("1.4.2"), user.env.tag_digest("candidate"));
+}
+
+#[test]
 fn the_hints_lead_from_a_stolen_key_to_a_clean_status() {
     let user = start_with_committed_policy();
     user.assemble_and_vote("1.4.3", &["home"]);

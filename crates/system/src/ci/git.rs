@@ -136,8 +136,13 @@ pub async fn list_tags_of_head(commit: &CommitHash) -> Vec<String> {
     if find_head_commit().await.as_ref() != Some(commit) {
         return Vec::new();
     }
+    list_tags_of_commit(commit).await
+}
 
-    let listed = run_git(&["for-each-ref", "--points-at=HEAD", "--format=%(refname)", "refs/tags"]).await;
+/// The full names of the git tags of `commit`.
+pub async fn list_tags_of_commit(commit: &CommitHash) -> Vec<String> {
+    let listed =
+        run_git(&["for-each-ref", "--points-at", commit.as_str(), "--format=%(refname)", "refs/tags"]).await;
     listed.map(|listed| listed.stdout).unwrap_or_default().lines().map(str::to_owned).collect()
 }
 
