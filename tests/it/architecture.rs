@@ -166,6 +166,27 @@ fn the_functions_that_the_invariants_and_threats_name_exist() {
     }
 }
 
+/// Messages, templates and comments name a page by its whole path.
+#[test]
+fn each_page_that_the_program_names_exists() {
+    const PAGES_OF_OTHER_PROJECTS: [&str; 2] = ["docs/cri/config.md", "docs/oid-info.md"];
+    let places = [".ci", ".github", "crates", "nix", "schemas", "src", "templates"];
+
+    let mut named = BTreeSet::new();
+    let files = places.iter().flat_map(|place| list_files_below(&root().join(place)));
+    for file in files.filter(|file| !file.starts_with(root().join("crates/page/node_modules"))) {
+        let text = String::from_utf8_lossy(&fs::read(file).unwrap()).into_owned();
+        let words = text.split(|c: char| !c.is_ascii_alphanumeric() && !"/.-".contains(c));
+        let paths = words.filter(|word| word.starts_with("docs/") && word.contains(".md"));
+        named.extend(paths.map(|path| path.trim_end_matches('.').to_owned()));
+    }
+
+    assert!(named.len() >= 10, "{named:?}");
+    for page in named.iter().filter(|page| !PAGES_OF_OTHER_PROJECTS.contains(&page.as_str())) {
+        assert!(root().join(page).is_file(), "{page}");
+    }
+}
+
 #[test]
 fn tests_start_no_program_with_the_variables_of_the_developer() {
     let inheriting = ["Command", "::new"].concat();

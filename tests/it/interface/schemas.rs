@@ -178,7 +178,7 @@ fn policies_that_load_are_accepted() {
     let mut all = read_policies(&root.join("policies"));
     assert!(all.len() >= 6);
     all.extend(read_policies(&root.join("tests/vectors")));
-    for page in ["docs/first-release.md", "docs/policy.md", "docs/versions.md"] {
+    for page in ["docs/first-release.md", "docs/policy.md"] {
         let text = fs::read_to_string(root.join(page)).unwrap();
         let blocks = text.split("\n```toml\n").skip(1).filter_map(|rest| rest.split("\n```").next());
         all.extend(blocks.filter(|block| block.starts_with("version")).map(str::to_owned));

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_support::source_tree::list_folder;
+use quorate_support::source_tree::list_manual_pages;
 use quorate_support::{AMD64, NAR_HASH, TestEnv};
 use serde_json::Value;
 
@@ -14,14 +14,8 @@ use crate::released::command_line::{all_commands, help, run};
 /// Former names that are in use for something else: `promote --record`, and options of other tools.
 const OTHER_MEANINGS: [&str; 2] = ["--record", "useradd --system"];
 
-const FIRST_PAGES: [&str; 6] = [
-    "README.md",
-    "docs/README.md",
-    "docs/install.md",
-    "docs/first-release.md",
-    "docs/init.md",
-    "docs/tutorial.md",
-];
+const FIRST_PAGES: [&str; 5] =
+    ["README.md", "docs/README.md", "docs/install.md", "docs/first-release.md", "docs/init.md"];
 
 fn project_path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(name)
@@ -41,13 +35,7 @@ fn list_texts() -> Vec<(String, String)> {
     let mut texts: Vec<_> =
         all_commands().into_iter().map(|command| (command.clone(), help(&command))).collect();
     texts.push(("README.md".to_owned(), read("README.md")));
-    for folder in ["docs", "docs/cli"] {
-        for path in list_folder(project_path(folder)) {
-            if path.extension().is_some_and(|extension| extension == "md") {
-                texts.push((path.display().to_string(), fs::read_to_string(path).unwrap()));
-            }
-        }
-    }
+    texts.extend(list_manual_pages().iter().map(|page| (page.clone(), read(&format!("docs/{page}")))));
     texts
 }
 

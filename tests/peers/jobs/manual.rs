@@ -5,7 +5,7 @@ use std::path::Path;
 
 use quorate::policy::Glob;
 
-pub(crate) const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs");
+const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs");
 
 fn read_page(page: &str) -> String {
     fs::read_to_string(Path::new(MANUAL).join(page)).unwrap()

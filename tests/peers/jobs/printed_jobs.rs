@@ -10,12 +10,12 @@ use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fulcio, Issuer, RegistryOptions};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::source_tree::list_names;
+use quorate_support::source_tree::list_manual_pages;
 use quorate_support::{AMD64, ARM64, GITHUB_ISSUER, ProgramOutput, build_image};
 use serde_json::json;
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
-use super::manual::{MANUAL, list_printed_blocks, read_printed_block};
+use super::manual::{list_printed_blocks, read_printed_block};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
@@ -74,15 +74,17 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 
 fn check_all_jobs_are_run() {
     let tested: Vec<(&str, &str)> = MANUAL_JOBS.iter().map(|job| (job.0, job.1)).chain(OTHER_JOBS).collect();
-    let names = list_names(MANUAL).into_iter();
+    let is_job = |block: &String| block.lines().any(|line| matches!(line, "jobs:" | "include:"));
 
-    for page in names.filter(|name| Path::new(name).extension().is_some_and(|end| end == "md")) {
-        for block in list_printed_blocks(&page) {
-            let is_job = block.lines().any(|line| matches!(line, "jobs:" | "include:"));
+    let mut found = 0;
+    for page in list_manual_pages() {
+        for block in list_printed_blocks(&page).into_iter().filter(is_job) {
             let has_test = tested.iter().any(|(name, text)| *name == page && block.contains(text));
-            assert!(!is_job || has_test, "no test runs this job of {page}:\n{block}");
+            assert!(has_test, "no test runs this job of {page}:\n{block}");
+            found += 1;
         }
     }
+    assert!(found >= tested.len(), "the manual has only {found} jobs");
 }
 
 /// A project whose `ghcr.io` and Sigstore are those of the test bed.

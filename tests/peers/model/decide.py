@@ -430,7 +430,7 @@ class Policy:
             for k in b.keys:
                 need(k not in self.signers, "policy", "one key of two builders")
                 self.signers[k] = b
-        # policy.md, "What is refused at load": a quorum that a platform cannot reach.
+        # Refused at load: a quorum that a platform cannot reach.
         for at, r in enumerate(self.rules):
             # policy.md, "Platforms": only the first can go without rules.
             if r.unruled and any(r.repository == other.repository for other in self.rules[:at]):
@@ -637,7 +637,7 @@ class SignedStatement:
         return not self.reason and not self.st.dissents and self.st.manifest == manifest
 
 
-# --- The image (image-spec; concepts.md, "How the decision goes", 1) ---------------------------
+# --- The image (image-spec; concepts.md, "How a release is approved", 1) ---------------------------
 
 
 def index_children(image):
@@ -856,7 +856,7 @@ def they_are_ambiguous(groups, backings, found):
 
 def their_agreement(here, backed, manifest, config):
     """Point 3: the content with the most votes among those that fit the manifest, or none after a tie
-    (concepts.md, "How the decision goes", 4). The second value tells whether there is a voted content."""
+    (concepts.md, "How a release is approved", 4). The second value tells whether there is a voted content."""
     # A builder with two conflicting statements supports neither.
     liars = {
         b
@@ -952,7 +952,7 @@ class Group:
         self.raised = raised
         # The orders of the versions that count. Empty: all of them.
         self.named = []
-        # policy.md, "What builders agree on"
+        # concepts.md, "What builders compare"
         for s in declared + backings:
             s.st.nar = s.st.stated if rule.agree == "build" else None
         for s in declared:
@@ -1181,7 +1181,7 @@ class Commits:
             return False
 
         def may_keep(ref: str | None) -> bool:
-            """policy.md, "Versions in checks"."""
+            """README.md, "Versions in checks"."""
             version = version_of(ref, self.rule.git_tags)
             return version is None or self.rule.git_tags is None and len(version.numbers) != 3
 
@@ -1205,7 +1205,7 @@ class Commits:
         )
 
     def rank(self, g: Group) -> tuple:
-        """promote.md, "Which release is promoted". If no release is approved, the worst one is reported. A
+        """promotion-rules.md, "Which release is promoted". If no release is approved, the worst one is reported. A
         tie goes to the release with the most agreement."""
         met = g.word == "met"
         fitting = [(tag, name) for tag, name in self.requested if met and not self.refusal(g, tag, name)]
@@ -1281,7 +1281,7 @@ class Commits:
         return max(losing, key=self.rank) if losing else None
 
     def limit_to_named(self, g: Group) -> Group:
-        """promotion-rules.md, "One commit with several versions": a promotion only counts the versions that it names."""
+        """promotion-rules.md, "Which release is promoted": a promotion only counts the versions that it names."""
         stated = g.version_names(self.rule)
         whole = [v for v in stated if not fits_version(v.text, [w for w in stated if w.order > v.order])]
         named = [v.order for v in whole if any(self.is_named([v], name) for name in self.names)]

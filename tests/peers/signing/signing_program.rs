@@ -37,7 +37,7 @@ fn install_program(env: &TestEnv, text: &str) {
 
 /// A signing program with the two commands that the manual has for this key service.
 fn read_program_of_key_service(service: &str) -> String {
-    let mut rows = include_str!("../../../docs/signing.md").lines();
+    let mut rows = include_str!("../../../docs/attest.md").lines();
     let row = rows.find(|line| line.starts_with(&format!("| {service}"))).unwrap();
     let commands: Vec<&str> = row.split('|').filter_map(|cell| cell.split('`').nth(1)).collect();
     format!("#!/bin/sh\nset -eu\ncase $1 in\npublic) {} ;;\nsign) {} ;;\nesac\n", commands[0], commands[1])

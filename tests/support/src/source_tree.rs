@@ -29,6 +29,22 @@ pub fn list_files_below(path: &Path) -> Vec<PathBuf> {
     list_folder(path).iter().flat_map(|entry| list_files_below(entry)).collect()
 }
 
+/// The pages in all folders of the manual, as sorted paths below `docs`. Fails if there are too few, so that no test of all pages
+/// passes without reading them.
+pub fn list_manual_pages() -> Vec<String> {
+    const MIN_PAGES: usize = 76;
+
+    let manual = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs");
+    let files =
+        list_files_below(&manual).into_iter().filter(|file| file.extension().is_some_and(|end| end == "md"));
+    let mut pages: Vec<String> =
+        files.map(|file| file.strip_prefix(&manual).unwrap().display().to_string()).collect();
+    pages.sort();
+
+    assert!(pages.len() >= MIN_PAGES, "the manual has only these pages: {pages:?}");
+    pages
+}
+
 /// Whether this is the name of a swap file, a lock, a backup, or the settings of a file manager.
 fn is_stray_file(name: &str) -> bool {
     name.starts_with(['.', '#'])

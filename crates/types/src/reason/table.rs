@@ -940,7 +940,7 @@ codes! {
                 meaning: "A release tag names an image that lacks votes.",
                 cause: "the tag was moved by hand, the votes were deleted, or the policy no longer counts them",
                 fix: "follow the remedy that `status` prints",
-                see: "status.md";
+                see: "promote.md#see-what-is-released";
             Superseded = "superseded",
                 meaning: "A candidate is approved, but `promote` would move no tag to it.",
                 cause: "newer releases have its tags",

@@ -34,7 +34,8 @@ fn find_in_guide(start: &str) -> &'static str {
         include_str!("../../../../docs/dissent.md"),
         include_str!("../../../../docs/clean-up.md")
     )
-    .split(['\n', '`']);
+    .split(['\n', '`'])
+    .map(|part| part.trim_start_matches("$ "));
     parts.find(|part| part.starts_with(start)).unwrap_or_else(|| panic!("the guide lacks `{start}`"))
 }
 
@@ -153,8 +154,8 @@ fn remove_builder(project: &mut Project<'_>) {
 
 fn roll_back(project: &mut Project<'_>) {
     let older = &project.releases[project.releases.len() - 2].version;
-    let dry_run =
-        find_in_guide("quorate promote IMAGE:VERSION").replace("IMAGE:VERSION", &project.image(older));
+    let dry_run = find_in_guide("quorate promote ghcr.io/acme/app:1.4.3 --allow-rollback --dry-run")
+        .replace("ghcr.io/acme/app:1.4.3", &project.image(older));
     project.run(&dry_run).exits(0);
     project.run(&dry_run.replace(" --dry-run", "")).exits(0);
     project.assert_latest(older);
@@ -197,7 +198,8 @@ fn clean_up(project: &mut Project<'_>) {
 
 fn lose_votes(project: &mut Project<'_>) {
     let image = project.image(&project.newest().version);
-    project.run(&find_in_guide("quorate pack IMAGE").replace("IMAGE", &image)).exits(0);
+    let read_step = |start| find_in_guide(start).replace("ghcr.io/acme/app:1.4.2", &image);
+    project.run(&read_step("quorate pack ")).exits(0);
 
     let report = project.verify("latest").json();
     let images: Vec<_> = report["platforms"]
@@ -212,5 +214,5 @@ fn lose_votes(project: &mut Project<'_>) {
     project.delete_manifests(list_kept_digests(row).iter().filter(|digest| !images.contains(digest)));
     project.verify("latest").exits(1);
 
-    project.run(&find_in_guide("quorate attest IMAGE --votes").replace("IMAGE", &image)).exits(0);
+    project.run(&read_step("quorate attest ghcr.io/acme/app:1.4.2 --votes")).exits(0);
 }

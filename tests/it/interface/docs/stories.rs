@@ -1,0 +1,293 @@
+//! Runs the commands of each page, from the situation with which the page begins.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use quorate_bed::Witness;
+use quorate_support::clean_command;
+
+use super::reader::{COMMIT, Reader};
+use super::{FIRST_RELEASE, POLICY, README, blocks, chapter, list_pages, read};
+use crate::votes::attest::nix2container_image;
+
+const DISSENT: &str = "docs/dissent.md";
+const ROLLBACK: &str = "docs/roll-back.md";
+
+/// Defines a test for each page, and `TESTED_PAGES`. A story gets its page, and returns how many of its commands it has run.
+macro_rules! stories {
+    ($($name:ident: $page:expr => $story:expr,)+) => {
+        const TESTED_PAGES: &[&str] = &[$($page),+];
+
+        $(#[test]
+        fn $name() {
+            assert_eq!($story($page), count_commands($page), "the story must run each command of {}", $page);
+        })+
+    };
+}
+
+stories! {
+    readme: README => |page| release_nix_images(page, false),
+    readme_in_a_job: README => |page| release_nix_images(page, true),
+    attest: "docs/attest.md" => vote_in_job,
+    kubernetes: "docs/kubernetes.md" => continue_trial,
+    nodes: "docs/nodes.md" => continue_trial,
+    other_tools: "docs/other-tools.md" => continue_trial,
+    promote: "docs/promote.md" => release_version_and_backport,
+    promote_to: "docs/promote-to.md" => release_to_staging_and_production,
+    release_log: "docs/release-log.md" => start_release_log,
+    reproducible: "docs/reproducible.md" => continue_trial,
+    verify: "docs/verify.md" => continue_trial,
+    troubleshoot: "docs/operations.md" => restore_moved_tag,
+    change_policy: "docs/change-policy.md" => make_each_policy_change,
+    clean_up: "docs/clean-up.md" => |page| Reader::after_releases(&["1.4.2"]).follow(&read(page)),
+    dissent: DISSENT => sign_and_waive_dissent,
+    roll_back: ROLLBACK => roll_back_and_release_fix,
+    actions: "docs/actions.md" => continue_trial_in_job,
+    images: "docs/images.md" => continue_trial,
+    policy: POLICY => continue_trial,
+    promotion: "docs/promotion-rules.md" => continue_trial,
+}
+
+/// Also counts the commands of indented blocks, so that a story cannot skip them.
+fn count_commands(page: &str) -> usize {
+    let text = read(page);
+    let lines = text.split("```").filter(|block| block.starts_with("console\n")).flat_map(str::lines);
+    lines.filter(|line| line.trim_start().starts_with("$ ")).count()
+}
+
+#[test]
+fn each_page_with_commands_has_a_story() {
+    let pages = list_pages();
+    let with_commands: BTreeSet<&str> =
+        pages.iter().map(String::as_str).filter(|page| count_commands(page) > 0).collect();
+    // The trial is the beginning of several stories.
+    assert_eq!(with_commands, TESTED_PAGES.iter().copied().chain([FIRST_RELEASE]).collect());
+
+    let commands: usize = with_commands.into_iter().map(count_commands).sum();
+    assert!(commands >= 70, "the pages have only {commands} commands");
+}
+
+fn continue_trial(page: &str) -> usize {
+    Reader::after_trial().follow(&read(page))
+}
+
+fn continue_trial_in_job(page: &str) -> usize {
+    let mut reader = Reader::after_trial();
+    reader.enter_github_job(COMMIT, "refs/heads/main");
+    reader.follow(&read(page))
+}
+
+/// Splits a page at a text, before which something else happens.
+fn split_page(page: &str, text: &str) -> (String, String) {
+    let mut before = read(page);
+    let after = before.split_off(before.find(text).unwrap_or_else(|| panic!("{page} lacks `{text}`")));
+    (before, after)
+}
+
+fn release_nix_images(page: &str, is_github_job: bool) -> usize {
+    let mut reader = Reader::in_checkout();
+    let whole_policy = blocks(&read(FIRST_RELEASE), "toml").remove(0);
+    let other_builders = &whole_policy[whole_policy.find("[[builder]]\nname = \"garnix\"").unwrap()..];
+    reader.write("quorate.toml", &format!("{}\n{other_builders}", blocks(&read(page), "toml")[0]));
+
+    let commit = reader.tag_commit("1.4.2");
+    reader.add_placeholder(&COMMIT[..7], &commit[..7]);
+    if is_github_job {
+        reader.enter_github_job(&commit, "refs/tags/v1.4.2");
+    }
+    for architecture in ["amd64", "arm64"] {
+        let (result, image) = nix2container_image(architecture);
+        fs::write(reader.folder.join(format!("result-{architecture}")), result).unwrap();
+        image
+            .push(&reader.bed.registry.host(), "acme/app", &format!("git-{}-{architecture}", &commit[..7]))
+            .unwrap();
+    }
+
+    let (votes, release) = split_page(page, "**The release job**");
+    reader.prepare("git checkout v1.4.2");
+    let commands = reader.follow(&votes);
+    reader.prepare("git switch main");
+    commands + reader.follow(&release)
+}
+
+fn vote_in_job(page: &str) -> usize {
+    let mut reader = Reader::in_checkout();
+    let commit = reader.add_candidate("1.4.2", &[]);
+    reader.enter_github_job(&commit, "refs/tags/v1.4.2");
+    reader.follow(&read(page))
+}
+
+fn release_version_and_backport(page: &str) -> usize {
+    let mut reader = Reader::after_releases(&["1.4.2"]);
+    reader.add_candidate("1.5.0", &["github", "garnix"]);
+    let mut commands = reader.follow(&split_page(page, "\n## ").0);
+
+    reader.add_candidate("1.5.1", &["github"]);
+    commands += reader.follow(&chapter(page, "See what is released"));
+
+    reader.add_candidate("1.4.3", &["github", "garnix"]);
+    commands + reader.follow(&chapter(page, "Maintain several versions"))
+}
+
+fn release_to_staging_and_production(page: &str) -> usize {
+    let (staging, production) = split_page(page, "In the release job");
+    let mut reader = Reader::in_checkout();
+    // The page has its own tag rules.
+    reader.write("quorate.toml", &blocks(&read(FIRST_RELEASE), "toml")[0]);
+    reader.add_candidate("1.4.2", &["github"]);
+    let commands = reader.follow(&staging);
+
+    reader.vote("1.4.2", "garnix");
+    commands + reader.follow(&production)
+}
+
+fn start_release_log(page: &str) -> usize {
+    let (new_key, rest) = split_page(page, "```text");
+    let mut reader = Reader::after_trial();
+    let commands = reader.follow(&new_key);
+
+    let line = reader.last_output.lines().next().unwrap().to_owned();
+    let _witnesses = ["one", "two", "three"].map(|name| {
+        let witness = Witness::start(&format!("witness-{name}.example"));
+        witness.add_log(line.strip_prefix("log ").unwrap());
+        reader.add_placeholder(&format!("witness-{name}.example+…"), &witness.key());
+        reader.add_placeholder(&format!("https://witness-{name}.example/"), &witness.url());
+        witness
+    });
+    reader.write("releases.tlog", &blocks(&rest, "text")[0].replace("log ghcr.io/acme/app+…", &line));
+    reader.write("quorate.toml", &(reader.read("quorate.toml") + &blocks(&rest, "toml")[0]));
+    commands + reader.follow(&rest)
+}
+
+fn restore_moved_tag(page: &str) -> usize {
+    let (diagnosis, rest) = split_page(page, "Run the command under `Next:`");
+    let mut reader = Reader::after_releases(&["1.4.2"]);
+    reader.push_unvoted_latest();
+    let commands = reader.follow(&diagnosis);
+
+    let status = reader.prepare("quorate status");
+    reader.prepare(status.split_once("Next:\n").unwrap().1);
+    assert_latest(&reader, "1.4.2");
+    commands + reader.follow(&rest)
+}
+
+/// Each chapter is a task of its own, after which the preview of the introduction must pass.
+fn make_each_policy_change(page: &str) -> usize {
+    let preview = blocks(&read(page), "sh").remove(0);
+    let (check_out_main, compare) = preview.split_once('\n').unwrap();
+
+    let changes = [
+        ("Revoke a stolen key", ""),
+        ("Replace a key", "quorate key generate ../garnix-2.key; cp ../garnix-2.key.pub ."),
+        ("Add a platform", ""),
+        ("Move to another registry", ""),
+    ];
+    let make_change = |(heading, first_steps)| {
+        let mut reader = Reader::after_releases(&["1.4.2"]);
+        let key = reader.read("garnix.key.pub");
+        reader.add_placeholder(
+            "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE…",
+            key.split("-----").nth(2).unwrap().trim(),
+        );
+        reader.prepare(&format!("{check_out_main}\n{first_steps}"));
+
+        let commands = reader.follow(&chapter(page, heading));
+        reader.prepare(&format!("git switch main\n{compare}"));
+        assert_latest(&reader, "1.4.2");
+        commands
+    };
+    changes.into_iter().map(make_change).sum()
+}
+
+fn sign_and_waive_dissent(page: &str) -> usize {
+    let mut reader = Reader::after_releases(&["1.4.2"]);
+    let mut commands = reader.follow(&chapter(page, "Sign a dissent"));
+    reader.prepare("git switch main");
+    commands += reader.follow(&chapter(page, "Show the difference"));
+
+    let waiver = chapter(page, "Waive a mistaken dissent");
+    let find_statement =
+        |text: &str| text.lines().find(|line| line.contains("statement = ")).unwrap().to_owned();
+    reader.add_placeholder(&find_statement(&waiver), &find_statement(&reader.last_output));
+    commands + reader.follow(&waiver)
+}
+
+fn roll_back_and_release_fix(page: &str) -> usize {
+    let mut reader = Reader::after_releases(&["1.4.3", "1.5.0"]);
+    let commands = reader.follow(&read(page));
+
+    reader.run_step("quorate promote ghcr.io/acme/app:git-v1.5.0\n…(withdrawn)…\n# exit code 1");
+    assert_latest(&reader, "1.4.3");
+
+    reader.add_candidate("1.4.4", &["github", "garnix"]);
+    reader.prepare("quorate promote ghcr.io/acme/app:git-v1.4.4");
+    assert_latest(&reader, "1.4.4");
+    commands
+}
+
+/// The jobs of `init` rely on this.
+#[test]
+fn a_promotion_after_the_withdrawal_replaces_the_rollback() {
+    let mut reader = Reader::after_releases(&["1.4.3", "1.5.0"]);
+    reader.follow(&chapter(ROLLBACK, "Withdraw a release"));
+
+    reader.run_step("quorate promote ghcr.io/acme/app:1.4.3\n…the withdrawn release…`1.5`,…`1.5.0`…");
+    assert_latest(&reader, "1.4.3");
+}
+
+#[track_caller]
+fn assert_latest(reader: &Reader, version: &str) {
+    let report = reader.prepare("quorate verify ghcr.io/acme/app:latest --policy quorate.toml");
+    assert!(report.contains(&format!("version {version}")), "{report}");
+}
+
+/// Prints what `jq -r .image.digest FILE` prints, so that the tests do not need `jq`.
+#[cfg(unix)]
+const JQ: &str = r#"while read -r key value; do
+    case $key in
+    '"image":') image=yes ;;
+    '"digest":') if [ -n "${image-}" ]; then value=${value#\"}; echo "${value%%\"*}"; exit; fi ;;
+    esac
+done < "$3""#;
+
+/// Runs the deployment script with a fake `kubectl` that records its arguments.
+#[cfg(unix)]
+#[test]
+fn the_deployment_script_starts_only_the_judged_image() {
+    use std::os::unix::fs::{PermissionsExt as _, symlink};
+
+    let mut reader = Reader::after_releases(&["1.4.2"]);
+    let folder = reader.folder.clone();
+    let script =
+        blocks(&read("docs/verify.md"), "sh").into_iter().find(|block| block.contains("kubectl")).unwrap();
+    reader.write("deploy", &script);
+    fs::create_dir(folder.join("bin")).unwrap();
+    symlink(env!("CARGO_BIN_EXE_quorate"), folder.join("bin/quorate")).unwrap();
+    for (name, program) in [("kubectl", "echo \"$*\" >> \"$STARTED\""), ("jq", JQ)] {
+        let file = folder.join("bin").join(name);
+        fs::write(&file, format!("#!/bin/sh\n{program}\n")).unwrap();
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    let deploy = |reader: &Reader| {
+        let started = folder.join("started");
+        let _ = fs::remove_file(&started);
+        let output = clean_command("/bin/sh")
+            .arg("deploy")
+            .envs(&reader.environment)
+            .env("PATH", folder.join("bin"))
+            .env("STARTED", &started)
+            .current_dir(&folder)
+            .output()
+            .unwrap();
+        (output.status.code(), fs::read_to_string(started).ok())
+    };
+    let repository = reader.fill_placeholders("ghcr.io/acme/app");
+    let digest = reader.prepare("quorate resolve ghcr.io/acme/app:1.4.2");
+    assert_eq!(
+        deploy(&reader),
+        (Some(0), Some(format!("set image deployment/app app={repository}@{digest}")))
+    );
+
+    reader.follow(&chapter(DISSENT, "Sign a dissent"));
+    assert_eq!(deploy(&reader), (Some(1), None));
+}
