@@ -1,4 +1,4 @@
-# A flake-parts module that provides images, plans for their indexes, and recipes to release them. docs/nix-options.md lists
+# A flake-parts module that provides images, plans for their indexes, and recipes to release them. docs/reference/nix-module.md lists
 # every option.
 { quorate, nix2container }:
 {

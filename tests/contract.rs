@@ -357,7 +357,7 @@ fn count_random_votes(tools: &Path) {
         "{seen:?}"
     );
 
-    // The costs in docs/contract.md.
+    // The costs in docs/guides/contract.md.
     for (systems, operators, output) in [(2, 2, 106_000_u64), (4, 3, 205_000)] {
         let address = chain
             .deploy(&to_prefixed_hex(&contract::encode_creation_code(operators, &known).unwrap()))

@@ -1,5 +1,5 @@
 # Reports unexpected signatures in the name of a policy's builders. Call this workflow from a scheduled workflow of your
-# own, as described in docs/monitor.md.
+# own, as described in docs/guides/monitor.md.
 name: monitor
 
 on:

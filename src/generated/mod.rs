@@ -15,7 +15,7 @@ use std::path::Path;
 use quorate_support::source_tree::{is_update_requested, list_folder};
 
 /// The page with the list of commands and the limits. Parts of it are written by hand.
-const OVERVIEW_PATH: &str = "docs/commands.md";
+const OVERVIEW_PATH: &str = "docs/reference/commands.md";
 
 /// The path and the content of each generated file. Cargo runs tests in the folder of the package.
 fn generate_files() -> Vec<(String, String)> {

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use quorate_report::explain::all_topics;
 use quorate_types::reason::CodeExplanation;
 
-pub(super) const REASONS_PAGE_PATH: &str = "docs/reasons.md";
+pub(super) const REASONS_PAGE_PATH: &str = "docs/reference/reasons.md";
 
 const INTRODUCTION: &str = "\
 <!-- Generated from crates/types/src/reason/table.rs. -->
@@ -33,7 +33,7 @@ pub(super) fn generate_page() -> String {
         });
         for CodeExplanation { code, meaning, cause, fix, manual_section: manual } in topic.codes {
             let cause = if has_causes { format!(" {} |", cause.unwrap_or_default()) } else { String::new() };
-            let link = manual.map(|section| format!(" ([more]({section}))")).unwrap_or_default();
+            let link = manual.map(|section| format!(" ([more](../{section}))")).unwrap_or_default();
             let _ = writeln!(page, "| `{code}` | {meaning} |{cause} {fix}{link} |");
         }
     }

@@ -1,7 +1,7 @@
 # Generated from templates/quorate/source/component.yml of quorate, and from the scripts that it includes.
 #
 # A GitLab CI/CD component. It builds a candidate for each system, assembles the index, and moves the tags when the quorum
-# is met. docs/other-ci.md describes how to include it.
+# is met. docs/guides/other-ci.md describes how to include it.
 #
 # The job `quorate:build` runs the code of the commit. The jobs after it have the environment `quorate`, so the builder's
 # key can be a variable for this environment only. The variable PULL_LOGIN can have read-only logins for the build.

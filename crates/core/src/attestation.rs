@@ -63,7 +63,7 @@ pub mod operators {
     pub use quorate_verify::attestation::operators::LogOperators as Operators;
 }
 
-/// The predicate `https://quorate.dev/predicates/build/v1`, documented in `docs/predicates.md`.
+/// The predicate `https://quorate.dev/predicates/build/v1`, documented in `docs/reference/predicates.md`.
 pub mod predicate {
     pub use quorate_verify::attestation::predicate::{
         BUILD_V1, BuildContent, BuildPredicate, BuildRemarks, CommitHash, CommitHashError, DISSENT_V1,

@@ -10,7 +10,7 @@ use clap::{Arg, Command};
 use self::markdown::{escape_prose, format_anchor, format_argument, format_footer, split_default};
 use crate::cli::{build_documented_command, list_command_groups};
 
-pub(super) const FOLDER: &str = "docs/cli";
+pub(super) const FOLDER: &str = "docs/reference/cli";
 const SHARED_PAGE: &str = "shared-options.md";
 const GENERATED_NOTE: &str = "<!-- Generated from src/cli. -->";
 /// In the overview, the text after this line is written by hand.

@@ -15,10 +15,10 @@ use quorate_types::oci::media_type;
 
 use super::rebuild::new_project;
 
-const OPERATIONS_PAGE: &str = include_str!("../../../docs/operations.md");
-const BUILDER_PAGE: &str = include_str!("../../../docs/rebuilder.md");
-const MERGE_JOB_PAGE: &str = include_str!("../../../docs/merge-job.md");
-const DISSENT_PAGE: &str = include_str!("../../../docs/dissent.md");
+const OPERATIONS_PAGE: &str = include_str!("../../../docs/runbooks/README.md");
+const BUILDER_PAGE: &str = include_str!("../../../docs/guides/rebuilder.md");
+const MERGE_JOB_PAGE: &str = include_str!("../../../docs/guides/merge-job.md");
+const DISSENT_PAGE: &str = include_str!("../../../docs/runbooks/dissent.md");
 
 /// The words with which `status` raises an alarm about a tag.
 const ALARM: &str = "an unapproved image";

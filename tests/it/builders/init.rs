@@ -123,7 +123,7 @@ fn github_gets_a_workflow_and_a_policy_for_its_jobs() {
 
 #[test]
 fn the_tutorial_describes_the_files_and_jobs_of_its_command() {
-    let tutorial = fs::read_to_string("docs/init.md").unwrap();
+    let tutorial = fs::read_to_string("docs/guides/init.md").unwrap();
     let command = tutorial.lines().find(|line| line.starts_with("quorate init")).unwrap();
     let checkout = Checkout::with_origin("https://github.com/acme/app");
     checkout.run(&command.split(' ').skip(1).collect::<Vec<_>>()).exits(0);

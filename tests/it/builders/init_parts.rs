@@ -48,9 +48,9 @@ fn the_build_job_keeps_its_attestations_and_gets_the_settings_of_the_script() {
     let run = project_with(&[DOCKERFILE, (".github/workflows/old.yml", &old)]).run(&ONLY_SCRIPT).exits(0);
     let run = run.notes("guesses these arguments and labels: version, ");
     let run = run.notes("old.yml:\n      line 14: the option `build-contexts`\nNext steps:");
-    run.notes("See docs/merge-job.md")
+    run.notes("See docs/guides/merge-job.md")
         .notes(" sh ./build-image --settings\n")
-        .notes("second builder: see docs/rebuilder.md");
+        .notes("second builder: see docs/guides/rebuilder.md");
 }
 
 #[test]

@@ -322,7 +322,7 @@ fn a_project_with_a_docker_build_learns_first_that_it_can_keep_it() {
         (workflow_with(action), "build at .github/workflows/old.yml:6, and add one job that releases it"),
     ] {
         let run = project(&workflow).run(&["init"]).exits(0);
-        let note = format!("note: you can keep your {kept}: see docs/merge-job.md ");
+        let note = format!("note: you can keep your {kept}: see docs/guides/merge-job.md ");
         assert!(run.stderr.starts_with(&note), "{}", run.stderr);
 
         let preview = project(&workflow).run(&["init", "--dry-run"]).exits(0).stderr;

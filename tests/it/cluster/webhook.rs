@@ -766,7 +766,7 @@ fn the_manual_lists_all_metrics() {
         assert!(types.len() > 4, "{metrics}");
         for (name, kind) in types {
             let row = format!("\n| `{name}{}` |", if kind == "counter" { "_total" } else { "" });
-            assert!(include_str!("../../../docs/cluster-reference.md").contains(&row), "{row}");
+            assert!(include_str!("../../../docs/reference/cluster.md").contains(&row), "{row}");
         }
     });
 }

@@ -178,7 +178,7 @@ fn policies_that_load_are_accepted() {
     let mut all = read_policies(&root.join("policies"));
     assert!(all.len() >= 6);
     all.extend(read_policies(&root.join("tests/vectors")));
-    for page in ["docs/first-release.md", "docs/policy.md"] {
+    for page in ["docs/first-release.md", "docs/reference/policy.md"] {
         let text = fs::read_to_string(root.join(page)).unwrap();
         let blocks = text.split("\n```toml\n").skip(1).filter_map(|rest| rest.split("\n```").next());
         all.extend(blocks.filter(|block| block.starts_with("version")).map(str::to_owned));
@@ -195,7 +195,7 @@ fn policies_that_load_are_accepted() {
 /// Only the schema is tested, with the examples of two pages: a build without `anchor-evm` refuses contracts.
 #[test]
 fn a_release_log_and_a_contract_have_different_fields() {
-    let pages = ["docs/release-log.md", "docs/contract.md"]
+    let pages = ["docs/guides/release-log.md", "docs/guides/contract.md"]
         .map(|page| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(page)).unwrap())
         .concat();
     let blocks = pages.split("\n```toml\n").skip(1).filter_map(|rest| rest.split("\n```").next());

@@ -15,7 +15,7 @@ use crate::released::command_line::{all_commands, help, run};
 const OTHER_MEANINGS: [&str; 2] = ["--record", "useradd --system"];
 
 const FIRST_PAGES: [&str; 5] =
-    ["README.md", "docs/README.md", "docs/install.md", "docs/first-release.md", "docs/init.md"];
+    ["README.md", "docs/README.md", "docs/install.md", "docs/first-release.md", "docs/guides/init.md"];
 
 fn project_path(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(name)

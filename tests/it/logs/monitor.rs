@@ -794,7 +794,7 @@ fn compressed_files_of_a_log_are_read() {
     assert_eq!(monitor(&env, &[]).exits(0).json()["totals"]["accounted"], 4);
 }
 
-/// Like the example in `docs/monitor.md`, but one `attest` fails.
+/// Like the example in `docs/guides/monitor.md`, but one `attest` fails.
 #[test]
 fn the_output_of_a_failed_attest_is_a_record() {
     let env = start_monitored_env();

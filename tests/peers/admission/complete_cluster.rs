@@ -416,7 +416,8 @@ fn build_idle_image(version: &str) -> Image {
 /// The code blocks of a section of the guides for clusters, each with its language, for the registry of the cluster.
 fn read_section(section: &str) -> Vec<(String, String)> {
     // The title of a page counts as a section.
-    let read_page = |name| format!("\n#{}", fs::read_to_string(format!("{ROOT}/docs/{name}.md")).unwrap());
+    let read_page =
+        |name| format!("\n#{}", fs::read_to_string(format!("{ROOT}/docs/guides/{name}.md")).unwrap());
     let page = ["kubernetes", "helm", "nodes"].map(read_page).concat().replace("ghcr.io", REGISTRY);
     let (_, text) = page.split_once(&format!("\n## {section}\n")).unwrap();
     let blocks = text.split("\n## ").next().unwrap().split("\n```").skip(1).step_by(2);

@@ -168,8 +168,8 @@ fn follow_goreleaser_recipe([go, goreleaser, buildkit]: [&Path; 3]) {
     project.env.write("app/Dockerfile", "FROM scratch\nCOPY app /app\n");
     let (_, command) = project.init("run: goreleaser release");
 
-    let recipe =
-        read_printed_block("dockerfile.md", "-X main.version").replace("go1.25.5", &project.go_version);
+    let recipe = read_printed_block("guides/dockerfile.md", "-X main.version")
+        .replace("go1.25.5", &project.go_version);
     let script = fs::read_to_string(project.env.path("app/build-image")).unwrap();
     project
         .env

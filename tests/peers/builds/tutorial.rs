@@ -133,7 +133,7 @@ fn read_code_and_outputs(machines: &NixMachines) -> (Vec<String>, Vec<String>) {
         block.replace("ghcr.io", machines.registry.host()).replace("https://github.com/acme/app", &url)
     };
     let (mut code, mut outputs) = (Vec::new(), Vec::new());
-    for (language, block) in list_blocks_of_chapter("init.md", "From a git tag to a release") {
+    for (language, block) in list_blocks_of_chapter("guides/init.md", "From a git tag to a release") {
         if language == "text" { &mut outputs } else { &mut code }.push(adapt(block));
     }
     (code, outputs)

@@ -191,7 +191,7 @@ impl<'a> SecondBuilder<'a> {
         run_script("rm basement.key basement.key.pub; quorate key generate basement.key");
         run_script("ssh-keygen -q -t ed25519 -N '' -f maintainer");
 
-        let manual = include_str!("../../../docs/ci-builder.md").replace("\\\n", "");
+        let manual = include_str!("../../../docs/guides/ci-builder.md").replace("\\\n", "");
         run_script(
             manual
                 .lines()
@@ -368,7 +368,7 @@ fn vote_for_cross_flake(act: &Path, nix: &Path) {
         checkout.env.write("repository/quorate.toml", project.read("quorate.toml") + second_image);
         Round::run_with_act(checkout, file).ends(NOT_PLANNED).logs("describe one image");
 
-        let printed = read_printed_block("ci-builder.md", "./quorate rebuild");
+        let printed = read_printed_block("guides/ci-builder.md", "./quorate rebuild");
         let (command, _) = printed.split_once(" --").unwrap();
         let command = replace_printed(command, "ghcr.io/acme/api", &project.env.repository());
         fs::write(file, replace_printed(&fs::read_to_string(file).unwrap(), "./quorate rebuild", &command))

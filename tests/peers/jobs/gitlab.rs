@@ -251,7 +251,7 @@ fn run_release(checkout: &Checkout, gitlab: &mut GitLab) {
 }
 
 fn run_printed_component(checkout: &Checkout, gitlab: &mut GitLab) {
-    let job = read_printed_block("other-ci.md", "component:")
+    let job = read_printed_block("guides/other-ci.md", "component:")
         .replace("component: $CI_SERVER_FQDN/GROUP/quorate/quorate@COMMIT", "local: component.yml");
     let rules = "[[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n[[builder]]\nname = \"gitlab\"";
     commit_policy(checkout, &checkout.env.policy_text(1).replace("[[builder]]\nname = \"github\"", rules));

@@ -17,7 +17,7 @@ use super::gitea::Gitea;
 use super::manual::{read_printed_block, replace_printed};
 use super::raised_quorum::{assert_nothing_needs_attention, preview_policy};
 
-const PAGE: &str = "release-log.md";
+const PAGE: &str = "guides/release-log.md";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     use Peer::{Buildkit, Bwrap, ForgeModules, GiteaRunner, Node, Skopeo};

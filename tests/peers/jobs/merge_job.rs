@@ -22,8 +22,8 @@ use super::manual::{assert_output_is_shown, read_printed_block, replace_printed}
 use super::merge_project::MergeProject;
 use super::raised_quorum::{assert_nothing_needs_attention, preview_policy};
 
-pub(super) const PAGE: &str = "merge-job.md";
-const BUILDER_PAGE: &str = "rebuilder.md";
+pub(super) const PAGE: &str = "guides/merge-job.md";
+const BUILDER_PAGE: &str = "guides/rebuilder.md";
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     use Peer::{
@@ -178,7 +178,7 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
         assert_eq!(project.tag_digest(tag), newest, "{tag}");
     }
 
-    let branch_settings = read_printed_block("promote.md", "refs/heads/main");
+    let branch_settings = read_printed_block("guides/promote.md", "refs/heads/main");
     let rule = &branch_settings[branch_settings.find("[[image.tag]]").unwrap()..];
     project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), rule);
     add_to_image_rule(&project, "sources = ");

@@ -19,7 +19,7 @@ use super::manual::{list_printed_blocks, read_printed_block};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
-const GITHUB_PAGE: &str = "github-actions.md";
+const GITHUB_PAGE: &str = "guides/github-actions.md";
 const READY_WORKFLOW: &str = "OWNER/quorate/.github/workflows/images.yml@COMMIT";
 const VERSION: &str = "1.4.2";
 const TAG_RULES: &str = "[[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n\n[[builder]]";
@@ -29,20 +29,20 @@ type PrintedJob = (&'static str, &'static str, fn(&mut PrintedProject<'_>, &str)
 
 const MANUAL_JOBS: [PrintedJob; 6] = [
     (GITHUB_PAGE, "vars.RELEASE_TAGS", release_one_image),
-    ("actions.md", "take-build@", sign_in_own_workflow),
-    ("merge-job.md", "build-metadata:", keep_own_build),
-    ("other-ci.md", "flake-output:", sign_on_forgejo),
-    ("monitor.md", "monitor.yml@", monitor_log),
-    ("nix.md", "build-in-seed.yml@", build_in_seed),
+    ("reference/actions.md", "take-build@", sign_in_own_workflow),
+    ("guides/merge-job.md", "build-metadata:", keep_own_build),
+    ("guides/other-ci.md", "flake-output:", sign_on_forgejo),
+    ("guides/monitor.md", "monitor.yml@", monitor_log),
+    ("guides/nix.md", "build-in-seed.yml@", build_in_seed),
 ];
 
-const PULL_REQUEST_JOB: (&str, &str) = ("reproducible.md", "on: pull_request");
+const PULL_REQUEST_JOB: (&str, &str) = ("guides/reproducible.md", "on: pull_request");
 /// The jobs of the manual that have a test of their own: here, in `gitlab.rs`, `late_votes.rs` and `merge_job.rs`.
 const OTHER_JOBS: [(&str, &str); 4] = [
     PULL_REQUEST_JOB,
     (super::merge_job::PAGE, "imagetools create"),
-    ("late-votes.md", "needs: release"),
-    ("other-ci.md", "component:"),
+    ("guides/late-votes.md", "needs: release"),
+    ("guides/other-ci.md", "component:"),
 ];
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -65,7 +65,11 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         with_act("any_other_ci_service", release_on_buildkite),
         peers.trial(&name("all_images_of_a_flake"), [Peer::Act, Peer::Nix], release_all_images),
         peers.trial(&name("example_toolbox"), [Peer::Act, Peer::Nix], release_toolbox),
-        peers.trial(&name("reproducible.md"), [Peer::Act, Peer::Buildkit, Peer::Bwrap], check_pull_request),
+        peers.trial(
+            &name("guides/reproducible.md"),
+            [Peer::Act, Peer::Buildkit, Peer::Bwrap],
+            check_pull_request,
+        ),
         peers.trial(&name("the_check_of_a_flake"), [Peer::Act, Peer::Nix, Peer::Bwrap], check_flake),
         peers.trial(&name("each_job_of_the_manual_has_a_test"), [], |[]| check_all_jobs_are_run()),
     ]);
@@ -272,7 +276,7 @@ fn release_with_all_options(project: &mut PrintedProject<'_>) {
     let workflow = replace_package(&read_printed_block(GITHUB_PAGE, "build: sh ./build-image"));
     let workflow = add_inputs(&workflow, "  images:\n", &read_printed_block(GITHUB_PAGE, "builder-key:"));
     let workflow =
-        add_inputs(&workflow, "  release:\n", &read_printed_block("release-page.md", "record-key:"));
+        add_inputs(&workflow, "  release:\n", &read_printed_block("guides/release-page.md", "record-key:"));
 
     project.assert_releases(&workflow, "acme/app:1.4.2").logs("record  signed and attached");
     assert!(project.checkout.path("artifacts/page-app/app.html").exists());
@@ -384,7 +388,7 @@ fn release_on_forgejo(project: &mut PrintedProject<'_>) {
     );
     let workflow =
         read_example("forgejo", "build.yml").replace("git.toph.so", &host).replace("--wait 1h", "--wait 1s");
-    let page = read_printed_block("release-page.md", "actions/page@");
+    let page = read_printed_block("guides/release-page.md", "actions/page@");
     project.assert_releases(&(workflow + &page), "toph/dojo:main").logs("release.html");
 }
 
@@ -458,8 +462,9 @@ fn release_on_buildkite(project: &mut PrintedProject<'_>) {
     let commit = project.commit();
 
     let run = |text: &str, system: &str| {
-        let script =
-            read_printed_block("other-ci.md", text).replace("ghcr.io", &env.host()).replace(AMD64.1, system);
+        let script = read_printed_block("guides/other-ci.md", text)
+            .replace("ghcr.io", &env.host())
+            .replace(AMD64.1, system);
         let mut job = env.example_command(&script.replace("--wait 30m", "--wait 1s"));
         job.current_dir(env.path("repository")).env("PATH", project.checkout.search_path());
         job.envs([

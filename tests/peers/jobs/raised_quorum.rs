@@ -10,7 +10,7 @@ use super::manual::read_printed_block;
 pub(super) fn preview_policy(shell: impl Fn(&str) -> Command) -> ProgramOutput {
     let run = |script: &str| ProgramOutput::from_command(&mut shell(script));
     run("git fetch --quiet origin").exits(0);
-    let preview = run(&read_printed_block("change-policy.md", "git worktree add"));
+    let preview = run(&read_printed_block("runbooks/change-policy.md", "git worktree add"));
     run("git worktree remove ../main").exits(0);
     preview
 }

@@ -2,7 +2,7 @@
 
     python3 decide.py [--limit N] FILE|-
 
-It follows docs/: policy.md for the fields of a policy, concepts.md for the decision, reasons.md for the
+It follows docs/: policy.md for the fields of a policy, votes.md for the decision, reasons.md for the
 reasons, and predicates/ for the statements. A release must satisfy five points. They are `Image` and the
 four functions from `their_build` to `their_standing`. `decide` combines them. The model shares no code
 with the crate. If the manual does not order two commits, `Commits.rank` follows the crate.
@@ -637,7 +637,7 @@ class SignedStatement:
         return not self.reason and not self.st.dissents and self.st.manifest == manifest
 
 
-# --- The image (image-spec; concepts.md, "How a release is approved", 1) ---------------------------
+# --- The image (image-spec; votes.md, "How a release is approved", 1) ---------------------------
 
 
 def index_children(image):
@@ -818,7 +818,7 @@ def their_build(rule, repository, expect, declared):
         (st.source, rule.sources, "source"),
         (st.target, rule.targets, "target"),
     ):
-        # promotion-rules.md: a signed dissent needs no target, and no allowed source.
+        # promotion.md: a signed dissent needs no target, and no allowed source.
         if st.dissents and (word == "source" or value is None):
             continue
         if listed is not None and value is None:
@@ -856,7 +856,7 @@ def they_are_ambiguous(groups, backings, found):
 
 def their_agreement(here, backed, manifest, config):
     """Point 3: the content with the most votes among those that fit the manifest, or none after a tie
-    (concepts.md, "How a release is approved", 4). The second value tells whether there is a voted content."""
+    (votes.md, "How a release is approved", 4). The second value tells whether there is a voted content."""
     # A builder with two conflicting statements supports neither.
     liars = {
         b
@@ -952,7 +952,7 @@ class Group:
         self.raised = raised
         # The orders of the versions that count. Empty: all of them.
         self.named = []
-        # concepts.md, "What builders compare"
+        # votes.md, "What builders compare"
         for s in declared + backings:
             s.st.nar = s.st.stated if rule.agree == "build" else None
         for s in declared:
@@ -1036,7 +1036,7 @@ class Group:
             self.word = "refused"
 
     def add_dissents(self, other: "Group") -> None:
-        """promotion-rules.md: a dissent counts under every name and source that the rule accepts."""
+        """promotion.md: a dissent counts under every name and source that the rule accepts."""
         for p in other.disputed:
             cells = self.cells.setdefault(p, {})
             for name, status in other.cells[p].items():
@@ -1124,7 +1124,7 @@ def fits_version(name: str, versions: list[Version]) -> bool:
 
 
 class Commits:
-    """concepts.md, "One image for several commits": all groups of an image, and the one that a request means."""
+    """votes.md, "One image for several commits": all groups of an image, and the one that a request means."""
 
     def __init__(self, rules: list["Rule"], rule: "Rule", groups: list[Group], expect: dict) -> None:
         self.rules, self.rule, self.commit = rules, rule, expect["commit"]
@@ -1205,7 +1205,7 @@ class Commits:
         )
 
     def rank(self, g: Group) -> tuple:
-        """promotion-rules.md, "Which release is promoted". If no release is approved, the worst one is reported. A
+        """promotion.md, "Which release is promoted". If no release is approved, the worst one is reported. A
         tie goes to the release with the most agreement."""
         met = g.word == "met"
         fitting = [(tag, name) for tag, name in self.requested if met and not self.refusal(g, tag, name)]
@@ -1252,7 +1252,7 @@ class Commits:
         return next((g for g in selected if g.word != "met"), None) or self.bypassed(selected) or selected[0]
 
     def bypassed(self, selected: list[Group]) -> Group | None:
-        """promotion-rules.md: only what a quorum states leads a request away from a disputed release."""
+        """promotion.md: only what a quorum states leads a request away from a disputed release."""
         disputed = [g for g in self.all if g.disputed]
         confirmed = [v for g in selected for v in g.versions(self.rule)]
         stated = [name for name in self.names if any(self.is_named(g.version_names(self.rule), name) for g in self.all)]
@@ -1281,7 +1281,7 @@ class Commits:
         return max(losing, key=self.rank) if losing else None
 
     def limit_to_named(self, g: Group) -> Group:
-        """promotion-rules.md, "Which release is promoted": a promotion only counts the versions that it names."""
+        """promotion.md, "Which release is promoted": a promotion only counts the versions that it names."""
         stated = g.version_names(self.rule)
         whole = [v for v in stated if not fits_version(v.text, [w for w in stated if w.order > v.order])]
         named = [v.order for v in whole if any(self.is_named([v], name) for name in self.names)]
@@ -1382,7 +1382,7 @@ def decide_under(case, pol, rules, rule):
         one = Group(pol, rule, n, raised, image, key, own, [b for b in backings if b.st.joins(key)])
         # The same target, commit and sequence, under any name and source.
         same = [s for other, of in groups.items() if other[2:] == key[2:] for s in of]
-        # promotion-rules.md: a signed dissent without a target counts for every target.
+        # promotion.md: a signed dissent without a target counts for every target.
         if key[2] is not None:
             without_target = [s for other, of in groups.items() if other[2:] == (None, *key[3:]) for s in of]
             same += [s for s in without_target if s.st.dissents]

@@ -148,7 +148,7 @@ class Case(unittest.TestCase):
 
 
 class Concepts(Case):
-    """The table of concepts.md, "How a release is approved": three builders, quorum 2."""
+    """The table of votes.md, "How a release is approved": three builders, quorum 2."""
 
     def row(self, amd64, arm64, word):
         self.release = Release("linux/amd64", "linux/arm64")

@@ -1,6 +1,6 @@
 //! Compares the decision with a second model in Python, on random cases from the unit tests of the verifier.
 //!
-//! `model/decide.py` is based only on docs/policy.md and docs/concepts.md, and not on the Rust code.
+//! `model/decide.py` is based only on docs/reference/policy.md and docs/concepts/votes.md, and not on the Rust code.
 
 use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};

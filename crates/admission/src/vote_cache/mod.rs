@@ -1,4 +1,4 @@
-//! The votes on the images of a cluster. `docs/admission.md` has a diagram.
+//! The votes on the images of a cluster. `docs/concepts/admission.md` has a diagram.
 //!
 //! A request takes the first of these that has an answer:
 //!

@@ -149,7 +149,7 @@ impl InitAdvice<'_> {
                 self.run.map(|run| run.format_restart("--pieces", "github.com/OWNER/quorate@COMMIT"));
             let text = format!(
                 "use runners that have `quorate`, or publish your own copy on github.com (see {}) and start again:",
-                cite_page("install")
+                cite_page("docs/install.md")
             );
             steps.push(AdviceParagraph::new(text).with_lines(restart));
         }

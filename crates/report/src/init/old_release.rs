@@ -23,7 +23,7 @@ pub fn render_kept_build_note(jobs: &ExistingReleaseJobs<'_>, columns: usize) ->
     };
     let note = format!(
         "you can keep your {way}: see {}. `init` writes new build jobs instead",
-        cite_page("merge-job")
+        cite_page("docs/guides/merge-job.md")
     );
 
     let mut text = String::new();

@@ -52,8 +52,8 @@ impl WorkflowPathShortener {
 }
 
 /// A page of the manual. An installed program has no copy of it.
-pub(super) fn cite_page(name: &str) -> String {
-    format!("docs/{name}.md in the source of quorate")
+pub(super) fn cite_page(path: &str) -> String {
+    format!("{path} in quorate's source")
 }
 
 pub(super) fn render_next_steps(steps: &[AdviceParagraph], columns: usize) -> String {

@@ -38,12 +38,12 @@ pub fn render_script_advice(
         AdviceParagraph::new(format!(
             "in your build job, build with docker/build-push-action, and give it the output of this command. See \
              {}:",
-            cite_page("merge-job")
+            cite_page("docs/guides/merge-job.md")
         ))
         .with_lines([format!("{BUILD_SCRIPT_COMMAND} --settings")]),
         AdviceParagraph::new(format!(
             "make a release, and add the second builder: see {}",
-            cite_page("rebuilder")
+            cite_page("docs/guides/rebuilder.md")
         )),
     ];
     let steps: Vec<_> =

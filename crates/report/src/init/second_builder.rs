@@ -41,7 +41,7 @@ impl InitAdvice<'_> {
         let condition = if self.project.is_further_image() { "if the quorum is still 1, " } else { "" };
         AdviceParagraph::new(format!(
             "{condition}add a second builder, and set `quorum = 2`: see {}",
-            cite_page("rebuilder")
+            cite_page("docs/guides/rebuilder.md")
         ))
     }
 

@@ -39,7 +39,7 @@ codes! {
                 meaning: "The payload is not a strict in-toto statement.",
                 cause: "a duplicate key, an unknown field, or a repository without a host",
                 fix: "attest with `quorate attest`, or sign the statement that `quorate predicate` prints",
-                see: "predicates.md#vote";
+                see: "reference/predicates.md#vote";
             StatementType = "statement-type",
                 meaning: "The `_type` of the statement is not in-toto Statement v1 or v0.1.",
                 cause: "an unknown signing tool",
@@ -52,12 +52,12 @@ codes! {
                 meaning: "The predicate type does not count as a vote.",
                 cause: "provenance, an SBOM or another attestation",
                 fix: "none needed; the policy can accept some other types with `types`",
-                see: "policy.md#other-types";
+                see: "reference/policy.md#other-types";
             PredicateMalformed = "predicate-malformed",
                 meaning: "The predicate lacks a required field, or has a malformed or unknown field.",
                 cause: "written by hand, or for another version",
                 fix: "sign the statement that `quorate predicate` prints; put your own data under `extensions`",
-                see: "predicates.md#vote";
+                see: "reference/predicates.md#vote";
             SignerUnknown = "signer-unknown",
                 meaning: "No builder of the policy made this signature.",
                 cause: "the builder is not in this copy of the policy, or its key was replaced",
@@ -137,7 +137,7 @@ codes! {
                 meaning: "A timestamp is not valid under the trusted root.",
                 cause: "another timestamp authority, an outdated trusted root, or an authority that cannot be read",
                 fix: "use the timestamp authority of the trusted root",
-                see: "policy.md#trust";
+                see: "reference/policy.md#trust";
             NoVerifiedTime = "no-verified-time",
                 meaning: "No trusted log or timestamp authority confirms the time of the signature.",
                 cause: "signed without a timestamp",
@@ -159,7 +159,7 @@ codes! {
                 cause: "the reference names the image of one platform. Only a project that releases without an index needs \
                     `single = true` in its image rule",
                 fix: "name the index that contains the image. If a release tag was overwritten, move it back",
-                see: "policy.md#platforms";
+                see: "reference/policy.md#platforms";
             IndexMalformed = "index-malformed",
                 meaning: "The index is not strict JSON in the OCI format.",
                 cause: "the index was written by a tool that adds unknown keys",
@@ -197,7 +197,7 @@ codes! {
                 meaning: "The policy has withdrawn this release.",
                 cause: "its owner found a fault and withdrew the release; the detail has the reason",
                 fix: "use another release; if `latest` names this one, `quorate status` prints the command that moves it",
-                see: "policy.md#withdrawn-releases";
+                see: "reference/policy.md#withdrawn-releases";
             NoRule = "no-rule",
                 meaning: "The policy has no rule for this image.",
                 cause: "another repository than in the policy, or the wrong policy",
@@ -273,7 +273,7 @@ codes! {
                 meaning: "The vote is older than the policy allows.",
                 cause: "an old release, or builders that voted at very different times",
                 fix: "release a newer commit, or raise `max_age` or `verify_max_age` in the policy",
-                see: "policy.md#rules-on-time";
+                see: "reference/policy.md#rules-on-time";
             BeforeEpoch = "before-epoch",
                 meaning: "The vote was signed before the epoch of the policy.",
                 cause: "a release from before `epoch`",
@@ -302,7 +302,7 @@ codes! {
                 meaning: "The attestation names no build result, and no vote for this build confirms it.",
                 cause: "provenance was signed before any builder voted with `quorate attest`",
                 fix: "vote with `quorate attest`; the policy accepts other types only in addition",
-                see: "policy.md#other-types";
+                see: "reference/policy.md#other-types";
             UnboundAmbiguous = "unbound-ambiguous",
                 meaning: "The attestation fits several builds or platforms.",
                 cause: "votes for one commit have different sources, targets or sequences; or a manifest is in the index \
@@ -318,7 +318,7 @@ codes! {
                 cause: "the build is not reproducible, or a builder is compromised",
                 fix: "compare the builds: `verify --explain-dissent` shows what differs. If only the narHashes differ, \
                       set `agree = \"image\"` in the policy. If the vote is a mistake, add a waiver (`[[waive]]`)",
-                see: "dissent.md";
+                see: "runbooks/dissent.md";
             BuilderSilent = "builder-silent",
                 meaning: "The builder has not voted, but the policy requires a vote from every builder.",
                 cause: "the builder is slow or down, or an attacker hides its vote",
@@ -328,7 +328,7 @@ codes! {
                 cause: "its build result was another one",
                 fix: "compare the builds: `verify --explain-dissent` shows what differs. If the dissent is a mistake, add a \
                     waiver (`[[waive]]`) to the policy",
-                see: "dissent.md";
+                see: "runbooks/dissent.md";
             Equivocation = "equivocation",
                 meaning: "The builder signed two different results for one build.",
                 cause: "the build is not reproducible on one machine, or the key was stolen",
@@ -358,7 +358,7 @@ codes! {
                 meaning: "The release log has a newer release for this tag.",
                 cause: "the tag was moved back or was not moved, or the registry returns an old answer",
                 fix: "`quorate status` shows the newer release, and how to complete or withdraw it",
-                see: "policy.md#withdrawn-releases";
+                see: "reference/policy.md#withdrawn-releases";
         }
         topic "Tags that do not move" {
             TagImmutable = "tag-immutable",
@@ -373,19 +373,19 @@ codes! {
                 meaning: "The tag only moves forward, but too few votes state the sequence of this release.",
                 cause: "attestations of other types, which have no sequence",
                 fix: "vote with `quorate attest`; or if this is the newest release, add `--allow-rollback`",
-                see: "policy.md#other-types";
+                see: "reference/policy.md#other-types";
             TagUnverified = "tag-unverified",
                 meaning: "The tag names an image that the policy does not approve.",
                 cause: "an image from before `quorate`, or a newer release that has a dissent, has lost its votes, or no \
                     longer meets the policy",
                 fix: "leave the tag out with `--tag`, or restore or withdraw the newer release; for an image from before \
                     `quorate`, or a tag that was moved by hand, add `--adopt DIGEST`",
-                see: "promotion-rules.md#a-tag-names-an-unapproved-image";
+                see: "reference/promotion.md#a-tag-names-an-unapproved-image";
             TagFeed = "tag-feed",
                 meaning: "The tag does not accept releases with this target, git ref or version.",
                 cause: "a build of a branch or another target, or votes without a git ref",
                 fix: "use a release that the tag accepts, or correct `targets`, `refs` and `versions` of the tag rule",
-                see: "policy.md#tags";
+                see: "reference/policy.md#tags";
             TagUnexpected = "tag-unexpected",
                 meaning: "The tag does not name the image that `--expect-old` states.",
                 cause: "another job moved the tag",
@@ -405,19 +405,19 @@ codes! {
                 meaning: "The tag follows the newest release and does not accept pre-releases.",
                 cause: "a release such as `1.5.0-rc.1`",
                 fix: "use a final release for this tag, or set `prereleases = true` in the tag rule",
-                see: "policy.md#tags";
+                see: "reference/policy.md#tags";
             SeveralReleases = "several-releases",
                 meaning: "The request names several commits, but the index has the time of one commit.",
                 cause: "two versions have the same images, and each has its own index",
                 fix: "promote each release by its own candidate tag, and only with its own version in `--tag`",
-                see: "concepts.md#one-image-for-several-commits";
+                see: "concepts/votes.md#one-image-for-several-commits";
             TagVersion = "tag-version",
                 meaning: "The votes do not state the version in the name of the tag.",
                 cause: "another release, votes without a git tag, another form of git tags, or a suffix without a tag \
                     rule such as `{version}-alpine`",
                 fix: "use the release of that version, or set `git_tags` in the policy. If you changed the tag of a pinned \
                     image, delete the digest and pin again",
-                see: "policy.md#versions";
+                see: "reference/policy.md#versions";
             TagRaced = "tag-raced",
                 meaning: "The tag changed while it was being moved.",
                 cause: "another job moved the tag at the same time (exit code 3)",
@@ -465,7 +465,7 @@ codes! {
                 fix: "build for a supported platform, and state it by the name that OCI uses: `arm64` for \
                     `aarch64`, `amd64` for `x86_64`. With Nix, set `arch` of nix2container or `architecture` \
                     of dockerTools",
-                see: "policy.md#platforms";
+                see: "reference/policy.md#platforms";
             DuplicatePlatform = "duplicate-platform",
                 meaning: "Two sources are for the same platform.",
                 fix: "leave one of them out";
@@ -512,7 +512,7 @@ codes! {
                 meaning: "The store paths on this machine do not give the layer that the image names.",
                 fix: "repair the store with `nix-store --verify --check-contents --repair`, or build the image on this \
                     machine, and push again",
-                see: "images.md#push-an-image";
+                see: "reference/images.md#push-an-image";
         }
     }
 
@@ -529,7 +529,7 @@ codes! {
                 meaning: "The pushed configuration is not the configuration that this builder got.",
                 fix: "check that you built the same commit, without changed files. If the difference stays, \
                     `--record-dissent` signs a dissent, which blocks the release",
-                see: "dissent.md";
+                see: "runbooks/dissent.md";
             ConfigAbsent = "config-absent",
                 meaning: "The registry does not have the configuration.",
                 fix: "push the image again: the registry lacks its configuration";
@@ -547,7 +547,7 @@ codes! {
                 meaning: "A pushed layer is not the layer that the configuration names.",
                 fix: "do not release this image: its layers are not the layers of its configuration; if `quorate push` \
                     pushed it, push it again with `--no-reuse`",
-                see: "attest.md#what-attest-compares";
+                see: "guides/attest.md#what-attest-compares";
             LayerAbsent = "layer-absent",
                 meaning: "The registry does not have a layer.",
                 fix: "push the image again: the registry lacks a layer";
@@ -602,7 +602,7 @@ codes! {
                 meaning: "The registry itself has confirmed that the image does not exist. A failed read never has this code.",
                 cause: "the tag was not pushed yet, or the name is misspelt",
                 fix: "check the reference",
-                see: "registries.md#missing-objects";
+                see: "reference/registries.md#missing-objects";
         }
     }
 
@@ -641,12 +641,12 @@ codes! {
             Setup = "registry-setup",
                 meaning: "The certificates or TLS roots cannot be loaded.",
                 fix: "check `--ca-file`, `SSL_CERT_FILE` and the folder `certs.d`",
-                see: "registries.md#logins";
+                see: "reference/registries.md#logins";
             Unreachable = "registry-unreachable",
                 meaning: "There was no connection, it broke each time, or a 404 came from another server than a registry.",
                 fix: "check host and network; add `--plain-http HOST` for a server without TLS, or `--ca-file FILE` for \
                     your own certificate authority",
-                see: "registries.md#logins";
+                see: "reference/registries.md#logins";
             Timeout = "registry-timeout",
                 meaning: "The answer was not complete in time.",
                 fix: "check the network and try again; if the whole command ran out of time, raise `--timeout`";
@@ -738,7 +738,7 @@ codes! {
             LogMissed = "log-missed",
                 meaning: "Images run while a release log cannot be read. An attacker could block the log.",
                 fix: "remove `unreachable = \"pass\"`",
-                see: "policy.md#anchor";
+                see: "reference/policy.md#anchor";
             RekorV1Only = "rekor-v1-only",
                 meaning: "The builder has an Ed25519 key, which Rekor v2 does not support.",
                 fix: "use a P-256 key for this builder";
@@ -820,7 +820,7 @@ codes! {
                     not released yet, the project runs all its CI jobs again. Or it makes a new release, and gives up \
                     this one with `quorate policy withdraw`, which ends this failure. If the published image is wrong, \
                     `--record-dissent` blocks the release",
-                see: "dissent.md#if-rebuild-reports-a-difference";
+                see: "runbooks/dissent.md#if-rebuild-reports-a-difference";
             Unstable = "unstable",
                 meaning: "Two builds of one commit on this machine gave different images, or a derivation had two \
                     different outputs.",
@@ -911,7 +911,7 @@ codes! {
                 cause: "the build is not reproducible, or a builder is compromised",
                 fix: "compare the builds: `verify --explain-dissent` shows what differs. If the dissent is a mistake, add a \
                     waiver (`[[waive]]`) to the policy",
-                see: "dissent.md";
+                see: "runbooks/dissent.md";
             Refused = "refused",
                 meaning: "The release is not approved. In JSON, it means that more votes do not help.",
                 cause: "the image, its tag or a release log does not fit the policy",
@@ -927,7 +927,7 @@ codes! {
                     and let a spare builder vote: run `quorate key generate` on another trusted machine, add the key with \
                     `quorate policy add-builder`, roll out the policy, and run `quorate rebuild` there, with the same \
                     `--signed-by` and `--on-branch`. With `hear_all`, a spare does not help",
-                see: "operations.md#if-a-builder-is-down";
+                see: "runbooks/README.md#if-a-builder-is-down";
             Rejected = "rejected",
                 meaning: "The builder has a vote for this platform, but it does not count.",
                 cause: "the code below the table of votes",
@@ -940,7 +940,7 @@ codes! {
                 meaning: "A release tag names an image that lacks votes.",
                 cause: "the tag was moved by hand, the votes were deleted, or the policy no longer counts them",
                 fix: "follow the remedy that `status` prints",
-                see: "promote.md#see-what-is-released";
+                see: "guides/promote.md#see-what-is-released";
             Superseded = "superseded",
                 meaning: "A candidate is approved, but `promote` would move no tag to it.",
                 cause: "newer releases have its tags",

@@ -1,4 +1,4 @@
-//! The predicate `https://quorate.dev/predicates/build/v1`, documented in `docs/predicates.md`.
+//! The predicate `https://quorate.dev/predicates/build/v1`, documented in `docs/reference/predicates.md`.
 
 use std::fmt;
 use std::str::FromStr;

@@ -1,4 +1,4 @@
-//! The advice of `status` after each step of `docs/roll-back.md`.
+//! The advice of `status` after each step of `docs/runbooks/roll-back.md`.
 
 use quorate_support::{Release, TestEnv};
 use serde_json::{Value, json};

@@ -17,10 +17,10 @@ use serde_json::Value;
 const README: &str = "README.md";
 const FIRST_RELEASE: &str = "docs/first-release.md";
 const INDEX: &str = "docs/README.md";
-const MONITOR: &str = "docs/monitor.md";
-const POLICY: &str = "docs/policy.md";
-const PREDICATES: &str = "docs/predicates.md";
-const CONTRACT: &str = "docs/contract.md";
+const MONITOR: &str = "docs/guides/monitor.md";
+const POLICY: &str = "docs/reference/policy.md";
+const PREDICATES: &str = "docs/reference/predicates.md";
+const CONTRACT: &str = "docs/guides/contract.md";
 const BENCHMARKS: &str = "benches/README.md";
 
 /// Pages outside of the manual, to which it links.
@@ -124,11 +124,12 @@ fn sections(text: &str) -> Vec<String> {
 fn every_section_that_creates_a_key_links_to_the_warning() {
     let creates_key = |section: &String| section.contains("quorate key generate");
     // These pages repeat the help and `explain`, whose texts have no links.
-    let is_generated = |page: &str| page.starts_with("docs/cli/") || page == "docs/reasons.md";
+    let is_generated =
+        |page: &str| page.starts_with("docs/reference/cli/") || page == "docs/reference/reasons.md";
     for page in list_pages().iter().filter(|page| !is_generated(page)) {
         for section in sections(&read(page)).iter().filter(|section| creates_key(section)) {
             let heading = section.lines().next().unwrap_or_default();
-            assert!(section.contains("threat-model.md#keys-that-vote)"), "{page}: {heading}");
+            assert!(section.contains("security.md#keys-that-vote)"), "{page}: {heading}");
         }
     }
 }
@@ -142,7 +143,9 @@ fn no_page_has_a_private_key_in_the_checkout() {
     let is_private_key = |word: &&str| Path::new(word).extension().is_some_and(|end| end == "key");
 
     let mut found = Vec::new();
-    for page in list_pages().iter().filter(|page| *page != FIRST_RELEASE && !page.starts_with("docs/cli/")) {
+    for page in
+        list_pages().iter().filter(|page| *page != FIRST_RELEASE && !page.starts_with("docs/reference/cli/"))
+    {
         let text = read(page).replace("\\\n", " ");
         for line in text.lines().filter(|line| line.trim_start_matches(['$', ' ']).starts_with("quorate ")) {
             let keys = line.split_whitespace().filter(is_private_key);
@@ -215,7 +218,7 @@ fn the_figures_in_the_readme_are_measured() {
     for (what, table, work) in [
         ("push a Nix-built image, 120 MB in 100 layers", nix_image, ", first push |"),
         (
-            "push its next release, with the [layer cache](docs/images.md#the-layer-cache)",
+            "push its next release, with the [layer cache](docs/reference/images.md#the-layer-cache)",
             nix_image,
             ", one layer changed |",
         ),
@@ -286,7 +289,7 @@ fn every_policy_loads() {
 #[test]
 fn the_example_of_a_plan_is_valid() {
     let (repository, tag) = ("ghcr.io/acme/app".parse().unwrap(), "git-5f1c2d9".parse().unwrap());
-    let help = read("docs/cli/assemble.md");
+    let help = read("docs/reference/cli/assemble.md");
     let example = &help[help.find("{\"version\"").unwrap()..help.find("}}").unwrap() + 2];
     let plan = AssemblyPlan::parse(example.replace('…', &"0".repeat(64)).as_bytes(), &repository, Some(&tag));
     assert_eq!(plan.unwrap().sources.len(), 2);

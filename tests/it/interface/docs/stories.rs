@@ -10,8 +10,8 @@ use super::reader::{COMMIT, Reader};
 use super::{FIRST_RELEASE, POLICY, README, blocks, chapter, list_pages, read};
 use crate::votes::attest::nix2container_image;
 
-const DISSENT: &str = "docs/dissent.md";
-const ROLLBACK: &str = "docs/roll-back.md";
+const DISSENT: &str = "docs/runbooks/dissent.md";
+const ROLLBACK: &str = "docs/runbooks/roll-back.md";
 
 /// Defines a test for each page, and `TESTED_PAGES`. A story gets its page, and returns how many of its commands it has run.
 macro_rules! stories {
@@ -28,24 +28,24 @@ macro_rules! stories {
 stories! {
     readme: README => |page| release_nix_images(page, false),
     readme_in_a_job: README => |page| release_nix_images(page, true),
-    attest: "docs/attest.md" => vote_in_job,
-    kubernetes: "docs/kubernetes.md" => continue_trial,
-    nodes: "docs/nodes.md" => continue_trial,
-    other_tools: "docs/other-tools.md" => continue_trial,
-    promote: "docs/promote.md" => release_version_and_backport,
-    promote_to: "docs/promote-to.md" => release_to_staging_and_production,
-    release_log: "docs/release-log.md" => start_release_log,
-    reproducible: "docs/reproducible.md" => continue_trial,
-    verify: "docs/verify.md" => continue_trial,
-    troubleshoot: "docs/operations.md" => restore_moved_tag,
-    change_policy: "docs/change-policy.md" => make_each_policy_change,
-    clean_up: "docs/clean-up.md" => |page| Reader::after_releases(&["1.4.2"]).follow(&read(page)),
+    attest: "docs/guides/attest.md" => vote_in_job,
+    kubernetes: "docs/guides/kubernetes.md" => continue_trial,
+    nodes: "docs/guides/nodes.md" => continue_trial,
+    other_tools: "docs/guides/other-tools.md" => continue_trial,
+    promote: "docs/guides/promote.md" => release_version_and_backport,
+    promote_to: "docs/guides/promote-to.md" => release_to_staging_and_production,
+    release_log: "docs/guides/release-log.md" => start_release_log,
+    reproducible: "docs/guides/reproducible.md" => continue_trial,
+    verify: "docs/guides/verify.md" => continue_trial,
+    troubleshoot: "docs/runbooks/README.md" => restore_moved_tag,
+    change_policy: "docs/runbooks/change-policy.md" => make_each_policy_change,
+    clean_up: "docs/runbooks/clean-up.md" => |page| Reader::after_releases(&["1.4.2"]).follow(&read(page)),
     dissent: DISSENT => sign_and_waive_dissent,
     roll_back: ROLLBACK => roll_back_and_release_fix,
-    actions: "docs/actions.md" => continue_trial_in_job,
-    images: "docs/images.md" => continue_trial,
+    actions: "docs/reference/actions.md" => continue_trial_in_job,
+    images: "docs/reference/images.md" => continue_trial,
     policy: POLICY => continue_trial,
-    promotion: "docs/promotion-rules.md" => continue_trial,
+    promotion: "docs/reference/promotion.md" => continue_trial,
 }
 
 /// Also counts the commands of indented blocks, so that a story cannot skip them.
@@ -258,8 +258,10 @@ fn the_deployment_script_starts_only_the_judged_image() {
 
     let mut reader = Reader::after_releases(&["1.4.2"]);
     let folder = reader.folder.clone();
-    let script =
-        blocks(&read("docs/verify.md"), "sh").into_iter().find(|block| block.contains("kubectl")).unwrap();
+    let script = blocks(&read("docs/guides/verify.md"), "sh")
+        .into_iter()
+        .find(|block| block.contains("kubectl"))
+        .unwrap();
     reader.write("deploy", &script);
     fs::create_dir(folder.join("bin")).unwrap();
     symlink(env!("CARGO_BIN_EXE_quorate"), folder.join("bin/quorate")).unwrap();

@@ -56,7 +56,7 @@ fn check_past_entries(setup: &RekorV1Project, thefts: &[Finding<'_>]) {
     run_monitor(setup, 0, &["monitor.json", "--first"]);
     assert_eq!(run_monitor(setup, 0, &["monitor.json"])["outcome"], "clear");
 
-    let command = read_printed_block("monitor.md", "--from 0");
+    let command = read_printed_block("guides/monitor.md", "--from 0");
     assert_eq!(read_printed_block("../CHANGELOG.md", "--from 0").trim(), command.trim());
     let arguments: Vec<&str> = command.strip_prefix("quorate ").unwrap().split_whitespace().collect();
     let past = setup.project.run_json(1, &arguments);

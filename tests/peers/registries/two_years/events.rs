@@ -29,10 +29,10 @@ pub(super) const EVENTS: [Event; 15] = [
 /// The command or the policy line in the guide that begins with this text.
 fn find_in_guide(start: &str) -> &'static str {
     let mut parts = concat!(
-        include_str!("../../../../docs/change-policy.md"),
-        include_str!("../../../../docs/roll-back.md"),
-        include_str!("../../../../docs/dissent.md"),
-        include_str!("../../../../docs/clean-up.md")
+        include_str!("../../../../docs/runbooks/change-policy.md"),
+        include_str!("../../../../docs/runbooks/roll-back.md"),
+        include_str!("../../../../docs/runbooks/dissent.md"),
+        include_str!("../../../../docs/runbooks/clean-up.md")
     )
     .split(['\n', '`'])
     .map(|part| part.trim_start_matches("$ "));
