@@ -8,6 +8,7 @@ mod dissents;
 mod explanations;
 mod later_policy;
 mod model_rules;
+mod names;
 mod newest_releases;
 mod offers;
 mod one_builder;

@@ -1,0 +1,136 @@
+//! What each reader finds in the tags of real projects. The tables are in the folder `names`.
+//!
+//! A row begins with its input: a tag, its rule, and the git tag of its release. A rule is immutable, unless it is `moving`.
+//! With `main`, it only accepts that branch.
+
+use std::collections::BTreeSet;
+
+use quorate_types::oci::Tag;
+
+use super::samples::{SampleImage, sample_policy};
+use super::vectors::sample_commit;
+use crate::policy::model::tag::is_version_tag;
+use crate::policy::model::tag_role::{
+    find_tag_role, find_version_in_name, has_whole_version, is_final_version_tag, is_tag_named_after,
+};
+use crate::policy::model::version::{
+    ReleaseVersion, fits_version_tag, list_versions_in_candidate_tag, list_versions_in_tag, suggest_rule_name,
+};
+use crate::policy::plan::release_tags::VersionTagName;
+use crate::policy::plan::tag_names::{TagName, TagNames};
+use crate::policy::{Policy, ReleaseExpectations, TagSearchScope};
+
+struct Row {
+    tag: Tag,
+    policy: Policy,
+    git_ref: String,
+    /// The version in the git tag.
+    version: Option<ReleaseVersion>,
+}
+
+impl Row {
+    fn parse(tag: &str, rule: &str, git_tag: &str) -> Self {
+        let fields = match rule.split_once(' ') {
+            Some((name, "moving")) => format!("name = '{name}', rule = 'newest'"),
+            Some((name, branch)) => format!("name = '{name}', rule = 'immutable', refs = ['{branch}']"),
+            None => format!("name = '{rule}', rule = 'immutable'"),
+        };
+        let rules = format!("quorum = 2\ntag = [{{ name = 'latest', rule = 'newest' }}, {{ {fields} }}]");
+        let policy = sample_policy(if rule == "default" { "quorum = 2" } else { &rules }, "");
+
+        let git_ref = format!("refs/tags/{git_tag}");
+        let version = policy.image_rules()[0].parse_version_of_ref(&git_ref);
+        Self { tag: tag.parse().unwrap(), policy, git_ref, version }
+    }
+
+    fn read_for_publish(&self) -> String {
+        let git_tags = format!("{} {}", sample_commit('a'), self.git_ref).parse().unwrap();
+        match TagNames::new(&[&self.policy.image_rules()[0]], &git_tags).read(&self.tag) {
+            Some(TagName::Version(offer)) => format!("{} {:?}", offer.version, offer.spelling),
+            Some(TagName::Unknown(version)) => format!("Unknown {}", join(version)),
+            Some(TagName::GitTag(_)) => "GitTag".to_owned(),
+            other => join(other.map(|name| format!("{name:?}"))),
+        }
+    }
+
+    /// When a promotion of 1.5.0 reads the tag: always, or if `latest` leaves a withdrawn or an unapproved image.
+    fn list_searches(&self) -> String {
+        let image = SampleImage::new("app", &["5 v1.5.0 v1.5.0"]);
+        let verdict = image.verdict(&self.policy, &ReleaseExpectations::default());
+        let approval = verdict.approval().unwrap();
+        let latest = "latest".parse().unwrap();
+        let listed = BTreeSet::from([self.tag.clone()]);
+
+        let is_read = |scope| !approval.possibly_newer_tags(&latest, &listed, scope).is_empty();
+        join_true([
+            ("always", is_read(TagSearchScope::HigherVersions)),
+            ("withdrawn", is_read(TagSearchScope::AllTags)),
+            ("unapproved", !approval.list_higher_version_tags(&latest, &[], &listed).is_empty()),
+        ])
+    }
+}
+
+fn join(values: impl IntoIterator<Item = impl ToString>) -> String {
+    let mut texts: Vec<_> = values.into_iter().map(|value| value.to_string()).collect();
+    texts.dedup();
+    if texts.is_empty() { "-".to_owned() } else { texts.join(" ") }
+}
+
+fn join_true<const N: usize>(facts: [(&str, bool); N]) -> String {
+    join(facts.into_iter().filter(|(_, is_true)| *is_true).map(|(name, _)| name))
+}
+
+#[track_caller]
+fn assert_table(table: &str, read: impl Fn(&Row) -> Vec<String>) {
+    let mut differing = Vec::new();
+    for line in table.lines().skip(1) {
+        let cells: Vec<_> = line.split('|').map(str::trim).collect();
+        let (input, expected) = cells.split_at(3);
+        let answers = read(&Row::parse(input[0], input[1], input[2]));
+        if answers != expected {
+            differing.push(format!("{} | {}", input.join(" | "), answers.join(" | ")));
+        }
+    }
+    assert!(differing.is_empty(), "these rows have other answers:\n{}", differing.join("\n"));
+}
+
+/// Older clusters must reach the same verdicts, so no answer in this table may change.
+#[test]
+fn the_exact_readers_keep_their_answers() {
+    assert_table(include_str!("names/exact.txt"), |Row { tag, policy, version, .. }| {
+        let image = &policy.image_rules()[0];
+        vec![
+            join(image.find_tag_rule(tag).and_then(|rule| rule.parse_version_in_tag(tag))),
+            join(VersionTagName::parse(&[image], tag).map(|name| name.version)),
+            join(ReleaseVersion::find_in_name(tag.as_str()).map(|(_, version)| version)),
+            join_true([
+                ("version", is_version_tag(tag)),
+                ("final", is_final_version_tag(tag)),
+                ("fits", fits_version_tag(tag, version.as_slice())),
+            ]),
+            join(list_versions_in_tag(tag)),
+            join(list_versions_in_candidate_tag(tag)),
+        ]
+    });
+}
+
+#[test]
+fn plans_alarms_and_reports_guess_the_version() {
+    assert_table(include_str!("names/guessed.txt"), |row| {
+        let Row { tag, policy, version, .. } = row;
+        let rules = [&policy.image_rules()[0]];
+        let kind = find_tag_role(tag, &rules).kind_in_checks();
+        vec![
+            join(rules[0].find_tag_rule(tag).and_then(|rule| rule.guess_version_in_tag(tag))),
+            join(ReleaseVersion::find_in_tag(tag)),
+            join(kind.and_then(|kind| find_version_in_name(tag, kind, &rules))),
+            join_true([
+                ("named", version.iter().any(|version| is_tag_named_after(tag, version, &rules))),
+                ("whole", version.iter().any(|version| has_whole_version(tag, version, &rules))),
+            ]),
+            row.read_for_publish(),
+            row.list_searches(),
+            suggest_rule_name(tag),
+        ]
+    });
+}
