@@ -5,9 +5,9 @@ use std::sync::OnceLock;
 use quorate_init::ImageVariant;
 use quorate_types::oci::Tag;
 use quorate_verify::policy::Policy;
-use quorate_verify::policy::model::version::{
-    GitTagTemplate, ReleaseVersion, list_versions_in_candidate_tag,
-};
+use quorate_verify::policy::model::names::exact::list_versions_in_candidate_tag;
+use quorate_verify::policy::model::names::guess::NameGuess;
+use quorate_verify::policy::model::version::{GitTagTemplate, ReleaseVersion};
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
 use quorate_verify::policy::plan::scheduled_job::split_candidate_tag;
 use quorate_verify::policy::plan::tag_names::{TagName, TagNames};
@@ -30,7 +30,10 @@ pub fn version(bytes: &[u8]) -> bool {
     }
     if let Ok(tag) = text.parse::<Tag>() {
         check_name_for_publish(&tag);
-        versions.extend(ReleaseVersion::from_tag(&tag));
+        let guessed = NameGuess::new(&tag, &[]).version;
+        assert!(guessed.iter().all(|version| text.contains(&version.to_string())), "{tag}");
+        assert!(ReleaseVersion::from_tag(&tag).is_none_or(|exact| guessed == Some(exact)), "{tag}");
+        versions.extend(guessed);
         versions.extend(list_versions_in_candidate_tag(&tag));
         if let Some((prefix, commit)) = split_candidate_tag(&tag) {
             assert!(tag.as_str().starts_with(&format!("{prefix}{commit}")), "{tag}");

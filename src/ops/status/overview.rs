@@ -8,7 +8,7 @@ use quorate_types::limits::MAX_STATUS_CANDIDATES;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::ImageRule;
 use quorate_verify::policy::alarms::{CheckedRepository, Excuse, FirstApprovals, find_excuses};
-use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::model::names::guess::NameGuess;
 
 use super::tags::is_candidate_tag;
 
@@ -112,13 +112,13 @@ fn sort_newest_first(rows: &mut [ReleaseRow]) {
         let assumed_time = match row.state {
             ReleaseState::Unreadable => u64::MAX,
             // An image under a tag such as `latest`.
-            _ if row.release_tags().any(|tag| ReleaseVersion::find_in_tag(&tag.name).is_none()) => u64::MAX,
+            _ if row.release_tags().any(|tag| NameGuess::new(&tag.name, &[]).version.is_none()) => u64::MAX,
             // A candidate without votes is most likely new.
             _ if row.release_tags().next().is_none() => after_releases,
             _ => 0,
         };
         let version =
-            row.version.clone().or_else(|| ReleaseVersion::find_in_tag(&row.release_tags().next()?.name));
+            row.version.clone().or_else(|| NameGuess::new(&row.release_tags().next()?.name, &[]).version);
         Reverse((row.state != ReleaseState::Other, row.sequence.unwrap_or(assumed_time), version, row.digest))
     });
 }

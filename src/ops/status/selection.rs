@@ -14,6 +14,7 @@ use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::policy::Candidate;
 use quorate_verify::policy::alarms::{find_highest_old_version, list_refused_versions};
+use quorate_verify::policy::model::names::guess::NameGuess;
 use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::tags::{ListedTag, RepositoryTags, TaggedImage, is_candidate_tag};
@@ -115,7 +116,7 @@ fn first_word(tag: &Tag) -> &str {
 pub(super) fn has_untagged_version(image: &TaggedImage) -> bool {
     let list_versions = |is_selected: fn(&ListedTag) -> bool| -> BTreeSet<_> {
         let tags = image.tags.iter().filter(|tag| is_selected(tag));
-        tags.filter_map(|tag| ReleaseVersion::find_in_tag(&tag.name))
+        tags.filter_map(|tag| NameGuess::new(&tag.name, &[]).version)
             .filter(ReleaseVersion::is_usual)
             .collect()
     };

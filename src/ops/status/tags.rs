@@ -11,7 +11,8 @@ use quorate_system::progress;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_STATUS_TAGS;
 use quorate_types::oci::{Digest, Repository, Tag};
-use quorate_verify::policy::model::tag_role::{find_tag_role, find_version_in_name};
+use quorate_verify::policy::model::names::guess::NameGuess;
+use quorate_verify::policy::model::tag_role::find_tag_role;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};
 
@@ -38,6 +39,8 @@ pub(super) struct ListedTag {
     pub(super) kind: Option<TagKind>,
     /// The version or line in the name of a release tag.
     pub(super) version: Option<ReleaseVersion>,
+    /// The version or line that the name suggests, also for a candidate.
+    pub(super) guessed_version: Option<ReleaseVersion>,
     /// Whether the tag is for the image of one platform, such as `git-5f1c2d9-amd64`.
     pub(super) is_of_platform: bool,
 }
@@ -71,10 +74,12 @@ impl ListedTag {
     pub(super) fn new(name: &Tag, rules: &[&ImageRule]) -> Self {
         let mut platforms = rules.iter().filter(|rule| !rule.single).flat_map(|rule| rule.platforms());
         let kind = find_tag_role(name, rules).kind_in_checks();
+        let guess = NameGuess::new(name, rules);
         Self {
             name: name.clone(),
             kind,
-            version: kind.and_then(|kind| find_version_in_name(name, kind, rules)),
+            guessed_version: guess.version.clone(),
+            version: kind.and(guess.into_promised_version()),
             is_of_platform: platforms
                 .any(|(_, system)| name.as_str().ends_with(&format!("-{}", system.tag_suffix()))),
         }
@@ -82,12 +87,11 @@ impl ListedTag {
 
     /// Whether it is a release tag such as `latest`, which moves and has no version.
     pub(super) fn follows_releases(&self) -> bool {
-        self.kind.is_some_and(|kind| kind != TagKind::Immutable)
-            && ReleaseVersion::find_in_tag(&self.name).is_none()
+        self.kind.is_some_and(|kind| kind != TagKind::Immutable) && self.guessed_version.is_none()
     }
 
     pub(super) fn priority(&self) -> TagPriority {
-        let version = self.version.clone().or_else(|| ReleaseVersion::find_in_tag(&self.name));
+        let version = self.guessed_version.clone();
         TagPriority {
             is_of_index: !self.is_of_platform,
             is_release_tag: self.kind.is_some(),

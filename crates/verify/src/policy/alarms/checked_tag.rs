@@ -10,9 +10,10 @@ use super::refusal_cause::RefusalCause;
 use super::voted_releases::{Agreement, VotedRelease, list_voted_releases};
 use crate::policy::decision::candidate::Candidate;
 use crate::policy::decision::verdict::{Approval, Verdict, VerdictOutcome};
+use crate::policy::model::names::guess::NameGuess;
 use crate::policy::model::tag::TagKind;
 use crate::policy::model::tag_role::{
-    find_version_in_name, find_whole_version, has_whole_version, is_tag_for_version, is_tag_named_after,
+    find_whole_version, has_whole_version, is_tag_for_version, is_tag_named_after,
 };
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
@@ -65,7 +66,7 @@ impl CheckedTag {
         verdict: &Verdict,
     ) -> Self {
         let rules = &policy.rules_for_tags(candidate.repository(), std::slice::from_ref(name));
-        let version_in_name = find_version_in_name(name, kind, rules);
+        let version_in_name = NameGuess::new(name, rules).into_promised_version();
         let voted =
             rules.iter().flat_map(|rule| list_voted_releases(policy, rule, candidate, evidence, now, name));
         let check = TagCheck {

@@ -10,10 +10,11 @@ use quorate_types::oci::{Digest, Repository, Tag};
 use super::release::{Release, ReleasePosition};
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
+use crate::policy::model::names::exact::is_final_version_tag;
+use crate::policy::model::names::guess::NameGuess;
 use crate::policy::model::tag::{
     ReleaseOrder, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule, derive_version_tags,
 };
-use crate::policy::model::tag_role::is_final_version_tag;
 use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
 
 /// Permission to move the tags of the policy to one digest. Only [`decide`](crate::policy::decide()) creates it.
@@ -270,16 +271,24 @@ impl Approval {
     pub fn possibly_newer_tags(&self, tag: &Tag, listed: &BTreeSet<Tag>, scope: TagSearchScope) -> Vec<Tag> {
         let Some(rule) = self.rule_for_tag(tag) else { return Vec::new() };
         let own_version = if rule.kind == TagKind::Newest { self.version_for(tag) } else { None };
+        // `2` takes releases of another line than `1`.
+        let is_ruled_out = |version: &ReleaseVersion| {
+            own_version.is_some_and(|ours| !version.may_name_newer_than(ours))
+                || rule.derive_tag(Some(version)).is_some_and(|own| own != *tag)
+        };
 
         let mut candidates: Vec<(Option<ReleaseVersion>, &Tag)> = Vec::new();
         for other in listed.iter().filter(|other| *other != tag) {
             let Some(other_rule) = self.rule_for_tag(other) else { continue };
-            let version = other_rule.guess_version_in_tag(other);
+            let NameGuess { version, is_ambiguous, .. } = NameGuess::under_rule(other, Some(other_rule));
             let may_be_newer = match &version {
                 _ if other_rule.feed.has_disjoint_targets(&rule.feed) => false,
                 None => scope == TagSearchScope::AllTags,
-                Some(version) if !self.has_order_with(Some(version), tag) => false,
-                Some(version) if own_version.is_some_and(|ours| !version.may_name_newer_than(ours)) => false,
+                // A wrong guess must not hide a release, and a suffix may mark a later build of our version.
+                Some(version) if is_ambiguous && scope == TagSearchScope::AllTags => {
+                    !version.is_usual() || own_version == Some(version) || !is_ruled_out(version)
+                }
+                Some(version) if !self.has_order_with(Some(version), tag) || is_ruled_out(version) => false,
                 // Projects with other versions use such tags for nightly builds.
                 Some(version)
                     if version.is_dashed_date()
@@ -287,8 +296,6 @@ impl Approval {
                 {
                     false
                 }
-                // `2` takes releases of another line than `1`.
-                Some(version) if rule.derive_tag(Some(version)).is_some_and(|own| own != *tag) => false,
                 // A tag that is not named by a template may have any release.
                 Some(_) if scope == TagSearchScope::AllTags && !other_rule.is_template() => true,
                 // Build numbers such as `1532` are not versions, unless the policy uses them as versions.
@@ -318,9 +325,10 @@ impl Approval {
         let Some(rule) = self.rule_for_tag(tag).filter(|rule| rule.feed.accepts_git_tags()) else {
             return Vec::new();
         };
-        let version_in = |tag: &Tag| match self.rule_for_tag(tag) {
-            Some(rule) => rule.guess_version_in_tag(tag).filter(|version| !version.is_single_number()),
-            None => ReleaseVersion::from_tag(tag).filter(|_| is_final_version_tag(tag)),
+        let version_in = |tag: &Tag| {
+            let rule = self.rule_for_tag(tag);
+            let version = NameGuess::under_rule(tag, rule).version?;
+            (rule.is_some() && !version.is_single_number() || is_final_version_tag(tag)).then_some(version)
         };
 
         let own_version = self.version().cloned().or_else(|| requested.iter().filter_map(version_in).max());
@@ -330,10 +338,8 @@ impl Approval {
 
         let mut higher: Vec<_> =
             listed.iter().filter_map(|other| Some((version_in(other)?, other))).collect();
-        higher.retain(|(version, _)| {
-            let accepted = rule.accepted_version(tag, true, std::slice::from_ref(version));
-            accepted.is_ok_and(|accepted| accepted > own_version.as_ref())
-        });
+        higher
+            .retain(|(version, _)| rule.takes_version(tag, version) && Some(version) > own_version.as_ref());
         higher.sort();
         higher.into_iter().rev().map(|(_, other)| other.clone()).collect()
     }

@@ -11,7 +11,8 @@ use quorate_types::oci::Tag;
 use super::vote::{Vote, VoteGroup};
 use crate::attestation::{Statement, StatementClaim};
 use crate::policy::model::Policy;
-use crate::policy::model::version::{GitTagTemplate, list_versions_in_candidate_tag};
+use crate::policy::model::names::exact::list_versions_in_candidate_tag;
+use crate::policy::model::version::GitTagTemplate;
 use crate::policy::question::ImageEvidence;
 
 /// Without a policy, the votes of this many builders are taken for a quorum.

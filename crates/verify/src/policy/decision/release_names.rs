@@ -4,8 +4,8 @@ use quorate_types::oci::Tag;
 
 use super::release::Release;
 use crate::policy::model::ImageRule;
-use crate::policy::model::tag::is_commit_hash;
-use crate::policy::model::version::{ReleaseVersion, list_versions_in_tag};
+use crate::policy::model::names::exact::{is_commit_hash, list_versions_in_tag};
+use crate::policy::model::version::ReleaseVersion;
 
 /// The fewest hex digits in a tag that are compared with the commits of the votes.
 const MIN_HASH_DIGITS: usize = 4;

@@ -4,6 +4,7 @@ mod anchor;
 pub mod builder;
 pub mod git_refs;
 mod image;
+pub mod names;
 pub mod tag;
 pub mod tag_role;
 pub mod time_values;

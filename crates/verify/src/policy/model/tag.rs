@@ -11,11 +11,6 @@ use semver::VersionReq;
 use super::git_refs::matches_ref;
 use super::version::{GitTagTemplate, ReleaseVersion, TagTemplate};
 
-/// The length of a short commit hash, as git prints it by default.
-const MIN_COMMIT_DIGITS: usize = 7;
-/// The length of a full SHA-256 commit hash.
-const MAX_COMMIT_DIGITS: usize = 64;
-
 /// Sorts the releases that a tag may name: by version, then by sequence.
 pub type ReleaseOrder = (Option<ReleaseVersion>, u64);
 
@@ -128,6 +123,11 @@ impl TagRule {
         Ok(self.highest_version(versions))
     }
 
+    /// Whether `tag` could point to a release of this version.
+    pub(crate) fn takes_version(&self, tag: &Tag, version: &ReleaseVersion) -> bool {
+        self.accepted_version(tag, true, std::slice::from_ref(version)) == Ok(Some(version))
+    }
+
     /// The highest of these versions that the rule takes.
     pub(crate) fn highest_version<'a>(
         &self,
@@ -155,18 +155,6 @@ impl TagRule {
         match &self.tags {
             TagPattern::Named(template) => template.parse_version(tag.as_str()),
             _ => ReleaseVersion::from_tag(tag),
-        }
-    }
-
-    /// The version or line in the name of a tag, such as `release-1.5.0`. It is only a hint: only votes prove
-    /// a version.
-    pub(crate) fn guess_version_in_tag(&self, tag: &Tag) -> Option<ReleaseVersion> {
-        match &self.tags {
-            TagPattern::Named(template) => {
-                template.parse_version(tag.as_str()).or_else(|| template.parse_release_line(tag.as_str()))
-            }
-            _ => ReleaseVersion::from_tag(tag)
-                .or_else(|| ReleaseVersion::find_in_name(tag.as_str()).map(|(_, version)| version)),
         }
     }
 
@@ -303,7 +291,7 @@ impl TagPattern {
     }
 
     /// Whether the pattern matches `tag`. With `allow_any_version`, a `{version}` may have any form.
-    fn matches(&self, tag: &str, allow_any_version: bool) -> bool {
+    pub(super) fn matches(&self, tag: &str, allow_any_version: bool) -> bool {
         match self {
             Self::Glob(glob) => glob.matches(tag),
             Self::Named(template) => template.matches(tag, allow_any_version),
@@ -334,20 +322,6 @@ pub(crate) fn default_version_rule(quorum: &RequiredQuorum, git_tags: &GitTagTem
         feed: BuildFilter { git_tags: git_tags.clone(), ..BuildFilter::default() },
         overriding_patterns: Vec::new(),
     }
-}
-
-/// Whether a release may have `tag` if the policy has no tag rules. A commit hash is not a version.
-pub fn is_version_tag(tag: &Tag) -> bool {
-    let first_word = tag.as_str().split('-').next().unwrap_or_default();
-    TagPattern::Version.matches(tag.as_str(), false) && !is_commit_hash(first_word)
-}
-
-/// Whether a word is a commit hash, or as many of its first digits as git prints. Decimal digits without a letter may be
-/// a date or a build number.
-pub(crate) fn is_commit_hash(word: &str) -> bool {
-    (MIN_COMMIT_DIGITS..=MAX_COMMIT_DIGITS).contains(&word.len())
-        && word.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
-        && word.bytes().any(|b| b.is_ascii_alphabetic())
 }
 
 /// The first of `rules` that applies to `tag`. A tag such as `1.4` may be a line, and `2026-03-16` a nightly build. Such
@@ -401,23 +375,6 @@ mod tests {
         assert_eq!(kind("v2"), Some(TagKind::Immutable));
         assert_eq!(kind("git-0123"), None);
         assert_eq!(kind("vnext"), None);
-    }
-
-    #[test]
-    fn a_commit_hash_is_not_a_version() {
-        for (tag, version) in [
-            ("1.4.2", true),
-            ("v2", true),
-            ("1.4.2-amd64", true),
-            ("20260105", true),
-            ("1532", true),
-            ("91bcabc", false),
-            ("3f6a5c2d9e01b7c8d4f2a6e0913bc57d8e4f1a20-arm64", false),
-            ("git-91bcabc", false),
-            ("latest", false),
-        ] {
-            assert_eq!(is_version_tag(&tag.parse().unwrap()), version, "{tag}");
-        }
     }
 
     #[test]

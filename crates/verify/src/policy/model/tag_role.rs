@@ -6,8 +6,10 @@ use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{NixSystem, Repository, Tag};
 
 use super::ImageRule;
-use super::tag::{TagKind, TagRule, is_version_tag};
-use super::version::{ReleaseVersion, TagTemplate, list_versions_in_tag};
+use super::names::exact::{is_final_version_tag, is_version_tag};
+use super::names::guess::NameGuess;
+use super::tag::{TagKind, TagRule};
+use super::version::{ReleaseVersion, TagTemplate};
 
 /// What a tag is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,25 +52,6 @@ pub fn find_tag_role(tag: &Tag, rules: &[&ImageRule]) -> TagRole {
     }
 }
 
-/// The version or line in the name of a release tag. The number in a moving tag such as `latest-cuda12` is neither.
-pub fn find_version_in_name(tag: &Tag, kind: TagKind, rules: &[&ImageRule]) -> Option<ReleaseVersion> {
-    match rules.iter().find_map(|rule| rule.find_tag_rule(tag)) {
-        Some(rule) if rule.is_template() => rule.guess_version_in_tag(tag),
-        _ if kind == TagKind::Immutable => {
-            find_leading_version(tag).or_else(|| ReleaseVersion::find_in_tag(tag))
-        }
-        _ => list_versions_in_tag(tag).into_iter().next(),
-    }
-}
-
-/// The version with which `1.4.0-ubuntu22.04` or `1.7.0.post1` begins. The single number of `3proxy-1.7.0` is no version.
-fn find_leading_version(tag: &Tag) -> Option<ReleaseVersion> {
-    let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
-    let numbers = name.split(|c: char| !c.is_ascii_digit() && c != '.').next()?.trim_end_matches('.');
-    let version = list_versions_in_tag(tag).into_iter().next().or_else(|| ReleaseVersion::parse(numbers));
-    version.filter(|_| numbers.contains('.'))
-}
-
 /// A tag from a registry that lists tags in lower case, with the capitals of the longest spelling that it contains. The
 /// spelling `1.5.0-RC1` turns `1.5.0-rc1-alpine` into `1.5.0-RC1-alpine`, but leaves `1.5.0-rc10` alone.
 pub fn restore_capitals<'s>(listed: &Tag, spellings: impl IntoIterator<Item = &'s str>) -> Tag {
@@ -87,12 +70,12 @@ pub fn restore_capitals<'s>(listed: &Tag, spellings: impl IntoIterator<Item = &'
 
 /// Whether the name of a tag has this version or one of its lines, as `1.4.2` and `1.4` do for 1.4.2.
 pub fn is_tag_named_after(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRule]) -> bool {
-    guess_versions(tag, rules).iter().any(|in_name| in_name.equals_or_is_line_of(version))
+    NameGuess::new(tag, rules).list_versions().any(|in_name| in_name.equals_or_is_line_of(version))
 }
 
 /// Whether the name of a tag has this version, and not only one of its lines.
 pub fn has_whole_version(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRule]) -> bool {
-    guess_versions(tag, rules).iter().any(|in_name| in_name.is_whole_name_of(version))
+    NameGuess::new(tag, rules).list_versions().any(|in_name| in_name.is_whole_name_of(version))
 }
 
 /// The version of a commit that a tag has in its name. The versions ascend, so `1.5.0-rc.1` is not read as 1.5.0 with a
@@ -107,32 +90,16 @@ pub fn find_whole_version<'v>(
 
 /// Whether a tag is named after this version or one of its lines, and its rule accepts the version.
 pub fn is_tag_for_version(tag: &Tag, version: &ReleaseVersion, rules: &[&ImageRule]) -> bool {
-    let accepts_version =
-        |rule: &TagRule| rule.accepted_version(tag, true, std::slice::from_ref(version)) == Ok(Some(version));
     is_tag_named_after(tag, version, rules)
-        && rules.iter().find_map(|rule| rule.find_tag_rule(tag)).is_none_or(accepts_version)
+        && rules
+            .iter()
+            .find_map(|rule| rule.find_tag_rule(tag))
+            .is_none_or(|rule| rule.takes_version(tag, version))
 }
 
 /// Whether a tag could point to a pre-release. A line such as `1.4` usually cannot.
 pub fn accepts_prereleases(tag: &Tag, rules: &[&ImageRule]) -> bool {
     rules.iter().find_map(|rule| rule.find_tag_rule(tag)).is_none_or(TagRule::accepts_prereleases)
-}
-
-/// The versions that the name of a tag may have, with and without its rule.
-fn guess_versions(tag: &Tag, rules: &[&ImageRule]) -> Vec<ReleaseVersion> {
-    let by_rule = rules.iter().find_map(|rule| {
-        let rule = rule.find_tag_rule(tag)?;
-        find_leading_version(tag).filter(|_| !rule.is_template()).or_else(|| rule.guess_version_in_tag(tag))
-    });
-    by_rule.into_iter().chain(list_versions_in_tag(tag)).collect()
-}
-
-/// Whether a tag is a final version of three or more numbers, such as `2.0.7` or `v2.0.7`.
-pub(crate) fn is_final_version_tag(tag: &Tag) -> bool {
-    // Nightly builds have tags such as `2026-03-16`.
-    ReleaseVersion::from_tag(tag).is_some_and(|version| {
-        !version.is_prerelease() && !version.is_release_line() && !version.is_dashed_date()
-    })
 }
 
 /// Whether a tag ends in a platform, and the policy has no releases with this ending.

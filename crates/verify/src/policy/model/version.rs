@@ -9,7 +9,7 @@ use quorate_types::oci::Tag;
 use semver::Prerelease;
 
 // The positions of the numbers in a version.
-const MAJOR: usize = 0;
+pub(super) const MAJOR: usize = 0;
 const MINOR: usize = 1;
 
 /// Words with which a suffix names a pre-release, as in `1.5.0-rc.1`. Other suffixes name a variant, as in `1.5.0-alpine`.
@@ -24,7 +24,7 @@ const PYTHON_SEPARATORS: [char; 3] = ['.', '_', '-'];
 #[derive(Debug, Clone)]
 pub struct ReleaseVersion {
     /// Each number with its text: the `03` of a calendar version stays `03`.
-    numbers: Box<[(u64, String)]>,
+    pub(super) numbers: Box<[(u64, String)]>,
     prerelease: Prerelease,
     /// The number of a Python development release, which precedes the same version without it.
     development: Option<u64>,
@@ -126,12 +126,6 @@ impl ReleaseVersion {
     #[doc(hidden)]
     pub fn from_tag(tag: &Tag) -> Option<Self> {
         Self::parse(tag.as_str().strip_prefix('v').unwrap_or(tag.as_str()))
-    }
-
-    /// The version in a tag that may have a prefix, such as `1.4.2` in `web-1.4.2`.
-    #[doc(hidden)]
-    pub fn find_in_tag(tag: &Tag) -> Option<Self> {
-        Self::from_tag(tag).or_else(|| Some(Self::find_in_name(tag.as_str())?.1))
     }
 
     /// Whether it is neither a build number nor the date of a nightly build.
@@ -241,7 +235,7 @@ impl ReleaseVersion {
         version
     }
 
-    fn number_text(&self, index: usize) -> Option<&str> {
+    pub(super) fn number_text(&self, index: usize) -> Option<&str> {
         self.numbers.get(index).map(|(_, text)| text.as_str())
     }
 }
@@ -286,80 +280,8 @@ impl PartialEq for ReleaseVersion {
 
 impl Eq for ReleaseVersion {}
 
-/// Whether a tag that begins like a version may name a commit with these versions, if the policy has no tag rules.
-///
-/// The tag must name one of the versions or its line, with an optional `v` and suffix. Commit hashes, dates and build
-/// numbers name no version, and fit any commit.
-pub(crate) fn fits_version_tag(tag: &Tag, versions: &[ReleaseVersion]) -> bool {
-    let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
-    let (numbers, rest) = name.split_at(find_end_of_numbers(name));
-    let has_v_prefix = tag.as_str().starts_with('v');
-    if !numbers.contains('.') && !has_v_prefix {
-        let major_digits = versions.iter().filter_map(|version| version.number_text(MAJOR)).map(str::len);
-        // Two digits can always be a major version.
-        let is_longer_than_a_major = numbers.len() > major_digits.max().unwrap_or(0).max(2);
-        if is_longer_than_a_major || rest.starts_with(|c: char| c.is_ascii_alphabetic()) {
-            return true;
-        }
-    }
-
-    list_versions_in_tag(tag)
-        .iter()
-        .any(|named| versions.iter().any(|version| named.equals_or_is_line_of(version)))
-}
-
-/// The ways to read a tag as a version with an optional `v` and suffix, the longest first: `1.4.2-2` and `1.4.2`.
-pub(crate) fn list_versions_in_tag(tag: &Tag) -> Vec<ReleaseVersion> {
-    let name = tag.as_str().strip_prefix('v').unwrap_or(tag.as_str());
-    let suffix_starts = name.rmatch_indices(['-', '_']).map(|(at, _)| at);
-
-    let mut versions = Vec::new();
-    for end in [name.len()].into_iter().chain(suffix_starts).chain([find_end_of_numbers(name)]) {
-        let (version, suffix) = name.split_at(end);
-        if !begins_with_prerelease_word(suffix) {
-            versions.extend(ReleaseVersion::parse(version));
-        }
-    }
-    versions
-}
-
-/// The ways to read the version in a tag such as `git-v1.4.2` or `git-v1.4.2-amd64`, the longest first.
-pub fn list_versions_in_candidate_tag(tag: &Tag) -> Vec<ReleaseVersion> {
-    let endings = list_number_starts(tag.as_str()).filter_map(|at| tag.as_str()[at..].parse().ok());
-    let versions = endings.flat_map(|ending| list_versions_in_tag(&ending));
-    // The digits in a commit hash or a build number are no version.
-    versions.filter(|version| version.numbers.len() > 1).collect()
-}
-
-/// The name of a tag rule for this tag, and for the same tag of later releases: `v{version}` for `v1.0.1`.
-pub fn suggest_rule_name(tag: &Tag) -> String {
-    let name = tag.as_str();
-    let replace_version = |at: usize| {
-        let (prefix, rest) = name.split_at(at);
-        // The shortest reading leaves the name of a variant, such as `-alpine`.
-        let version = list_versions_in_tag(&rest.parse().ok()?).pop()?;
-        let suffix = rest.strip_prefix(&*version.text)?;
-
-        let is_word = prefix
-            .strip_suffix('v')
-            .unwrap_or(prefix)
-            .chars()
-            .next_back()
-            .is_none_or(|c| !c.is_alphanumeric());
-        let placeholder = match version.numbers.len() {
-            _ if !is_word => return None,
-            1 if matches!(prefix, "" | "v") && suffix.is_empty() => "{major}",
-            1 => return None,
-            _ if version.is_release_line() => "{major}.{minor}",
-            _ => "{version}",
-        };
-        Some(format!("{prefix}{placeholder}{suffix}"))
-    };
-    list_number_starts(name).find_map(replace_version).unwrap_or_else(|| name.to_owned())
-}
-
 /// The positions in a name at which a version can begin.
-fn list_number_starts(name: &str) -> impl Iterator<Item = usize> {
+pub(super) fn list_number_starts(name: &str) -> impl Iterator<Item = usize> {
     let is_start = |(at, c): &(usize, char)| {
         let before = name[..*at].chars().next_back();
         c.is_ascii_digit() && !before.is_some_and(|c| c.is_ascii_digit() || matches!(c, '.' | '+'))
@@ -368,7 +290,7 @@ fn list_number_starts(name: &str) -> impl Iterator<Item = usize> {
 }
 
 /// Whether a suffix such as `-rc.1` begins with a word for pre-releases.
-fn begins_with_prerelease_word(suffix: &str) -> bool {
+pub(super) fn begins_with_prerelease_word(suffix: &str) -> bool {
     let mut words = suffix.trim_start_matches(['-', '_']).split(|c: char| !c.is_ascii_alphabetic());
     let word = words.next().unwrap_or_default();
     PRERELEASE_WORDS.iter().any(|known| word.eq_ignore_ascii_case(known))
@@ -383,7 +305,7 @@ fn parse_python_number(text: &str) -> Option<u64> {
     Some(number)
 }
 
-fn find_end_of_numbers(name: &str) -> usize {
+pub(super) fn find_end_of_numbers(name: &str) -> usize {
     name.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(name.len())
 }
 
@@ -562,70 +484,44 @@ impl TagTemplate {
 
     /// The whole version in the name of a tag.
     pub(super) fn parse_version(&self, tag: &str) -> Option<ReleaseVersion> {
-        fn literal_text(part: Option<&TagTemplatePart>) -> &str {
-            if let Some(TagTemplatePart::Text(text)) = part { text } else { "" }
-        }
-
-        let at = self.0.iter().position(|part| *part == TagTemplatePart::Version)?;
-        let before = at.checked_sub(1).and_then(|at| self.0.get(at));
-        ReleaseVersion::parse(
-            tag.strip_prefix(literal_text(before))?.strip_suffix(literal_text(self.0.get(at + 1)))?,
-        )
+        self.parse_version_or_line(tag).filter(|_| self.0.contains(&TagTemplatePart::Version))
     }
 
-    /// The numbers in the name of a tag without a whole version: 1.4 in `v1.4-slim`, for
-    /// `v{major}.{minor}-slim`.
-    pub(super) fn parse_release_line(&self, tag: &str) -> Option<ReleaseVersion> {
-        let mut rest = tag;
-        let mut numbers = Vec::new();
-        for part in &self.0 {
-            match part {
-                TagTemplatePart::Text(text) => rest = rest.strip_prefix(text.as_str())?,
-                TagTemplatePart::Number(_) => {
-                    let (number, after) =
-                        rest.split_at(rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len()));
-                    numbers.push(number);
-                    rest = after;
-                }
-                TagTemplatePart::Version => return None,
-            }
-        }
-
-        ReleaseVersion::parse(&numbers.join("."))
+    /// The version or line in the name of a tag: 1.4 in `v1.4-slim`, for `v{major}.{minor}-slim`.
+    pub(super) fn parse_version_or_line(&self, tag: &str) -> Option<ReleaseVersion> {
+        ReleaseVersion::parse(&self.read_placeholders(tag)?.join("."))
     }
 
     /// Whether a tag matches the template. A `{version}` has at least three numbers and the usual spelling, unless
     /// `allow_any_version` is set.
     pub(super) fn matches(&self, tag: &str, allow_any_version: bool) -> bool {
-        let mut rest = tag;
-        for (at, part) in self.0.iter().enumerate() {
-            match part {
-                TagTemplatePart::Text(text) => match rest.strip_prefix(text.as_str()) {
-                    Some(after) => rest = after,
-                    None => return false,
-                },
-                TagTemplatePart::Number(_) => {
-                    let after = rest.trim_start_matches(|c: char| c.is_ascii_digit());
-                    if after.len() == rest.len() {
-                        return false;
-                    }
-                    rest = after;
-                }
-                // Only text can follow a version.
-                TagTemplatePart::Version => {
-                    let end = self
-                        .0
-                        .get(at + 1)
-                        .map_or("", |part| if let TagTemplatePart::Text(text) = part { text } else { "" });
-                    let version = rest.strip_suffix(end).and_then(ReleaseVersion::parse);
-                    return version.is_some_and(|version| {
-                        allow_any_version || version.numbers.len() > 2 && version.spelling == Spelling::Usual
-                    });
-                }
-            }
+        if !self.0.contains(&TagTemplatePart::Version) {
+            return self.read_placeholders(tag).is_some();
         }
+        self.parse_version(tag).is_some_and(|version| {
+            allow_any_version || version.numbers.len() > 2 && version.spelling == Spelling::Usual
+        })
+    }
 
-        rest.is_empty()
+    /// The text that a tag has for each placeholder. `None` if the tag does not have the form of the template.
+    fn read_placeholders<'t>(&self, tag: &'t str) -> Option<Vec<&'t str>> {
+        let mut rest = tag;
+        let mut values = Vec::new();
+        for (at, part) in self.0.iter().enumerate() {
+            let value = match (part, self.0.get(at + 1)) {
+                (TagTemplatePart::Text(text), _) => {
+                    rest = rest.strip_prefix(text.as_str())?;
+                    continue;
+                }
+                (TagTemplatePart::Number(_), _) => rest.split(|c: char| !c.is_ascii_digit()).next()?,
+                // Only text can follow a version.
+                (TagTemplatePart::Version, Some(TagTemplatePart::Text(end))) => rest.strip_suffix(end)?,
+                (TagTemplatePart::Version, _) => rest,
+            };
+            values.push(value);
+            rest = &rest[value.len()..];
+        }
+        (rest.is_empty() && !values.contains(&"")).then_some(values)
     }
 }
 
@@ -650,42 +546,6 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-
-    #[test]
-    fn a_suggested_rule_also_fits_later_versions() {
-        for (tag, name) in [
-            ("v1.0.1", "v{version}"),
-            ("v1.5.0-rc.1", "v{version}"),
-            ("s3-proxy-1.0.1-alpine3.20", "s3-proxy-{version}-alpine3.20"),
-            ("v1.0", "v{major}.{minor}"),
-            ("1", "{major}"),
-            ("stable", "stable"),
-            ("pr-12", "pr-12"),
-            ("latest-cuda12.4", "latest-cuda12.4"),
-        ] {
-            assert_eq!(suggest_rule_name(&tag.parse().unwrap()), name);
-        }
-    }
-
-    #[test]
-    fn a_version_tag_names_a_version_or_its_line() {
-        for (version, fitting, other) in [
-            (
-                "1.4.2",
-                "1.4.2 v1.4.2 1.4 1 v1 1.4.2-alpine 1.4-alpine3.20 1-slim 1.4.2_k3s2 1.4.2-2 1.4.2jre",
-                "1.4.3 1.4.20 1.5 2 v2 v1532 14 1.4.2.1 1.4.3-alpine 2-slim 1.4.2-rc.1 1.4.2rc1 1.4.2-Beta 1..4 1.",
-            ),
-            ("1.5.0-rc.1", "1.5.0-rc.1 1.5.0-rc.1-alpine 1.5", "1.5.0 1.5.0-rc.10 1.5.0-rc.2 1.5.0-alpine"),
-            ("1.4.2", "1532 20260105 20260105-amd64 91bcabc 3f6a5c2d-arm64", "2026.01.05"),
-            ("2026.03.16", "2026.03.16 2026.03 2026 20260316", "2025 2026.04"),
-        ] {
-            let fits = |tag: &str| {
-                fits_version_tag(&tag.parse().unwrap(), &[ReleaseVersion::parse(version).unwrap()])
-            };
-            assert_eq!(fitting.split(' ').find(|tag| !fits(tag)), None, "{version}");
-            assert_eq!(other.split(' ').find(|tag| fits(tag)), None, "{version}");
-        }
-    }
 
     fn parse_version(text: &str) -> ReleaseVersion {
         ReleaseVersion::parse(text).unwrap()
@@ -824,17 +684,6 @@ mod tests {
     }
 
     #[test]
-    fn the_version_in_a_candidate_tag_begins_at_a_whole_number_and_has_several() {
-        for (tag, expected) in
-            [("git-v11.4.2", &["11.4.2"][..]), ("git-v1.4-amd64", &["1.4-amd64", "1.4"]), ("git-1532", &[])]
-        {
-            let mut versions = list_versions_in_candidate_tag(&tag.parse().unwrap());
-            versions.dedup();
-            assert_eq!(versions.iter().map(ToString::to_string).collect::<Vec<_>>(), expected, "{tag}");
-        }
-    }
-
-    #[test]
     fn git_tags_makes_each_version_binding_except_for_python_prereleases() {
         let forms = [GitTagTemplate::default(), GitTagTemplate::parse("v{version}").unwrap()];
         for (version, expected) in
@@ -955,10 +804,10 @@ mod tests {
             assert_eq!(parse_version(tag).may_name_newer_than(&parse_version(other)), newer, "{tag} {other}");
         }
         let line = |template: &str, tag: &str| {
-            Some(TagTemplate::parse(template)?.parse_release_line(tag)?.to_string())
+            Some(TagTemplate::parse(template)?.parse_version_or_line(tag)?.to_string())
         };
         assert_eq!(line("v{major}.{minor}-slim", "v1.4-slim").as_deref(), Some("1.4"));
-        for (template, tag) in [("{major}.{minor}", "1"), ("{major}", "x"), ("{version}", "1.4.3")] {
+        for (template, tag) in [("{major}.{minor}", "1"), ("{major}", "x"), ("{major}", "1.4")] {
             assert_eq!(line(template, tag), None, "{template} {tag}");
         }
         let within = |name: &str| ReleaseVersion::find_in_name(name).map(|(_, version)| version.to_string());

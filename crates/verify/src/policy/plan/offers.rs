@@ -8,6 +8,7 @@ use quorate_types::oci::Tag;
 
 use super::tag_names::{TagName, TagNames, VersionOffer, VersionSpelling, find_release_rule};
 use crate::policy::model::ImageRule;
+use crate::policy::model::names::guess::NameGuess;
 use crate::policy::model::tag::{Glob, TagKind, TagPattern, TagRule};
 use crate::policy::model::tag_role::{TagRole, find_tag_role};
 use crate::policy::model::version::ReleaseVersion;
@@ -127,7 +128,7 @@ impl Offers {
                 offers.single_tags.push(tag.clone());
             } else if is_new {
                 // The version 1.6 gets its tag from the rule for lines, and keeps it until 1.6.1.
-                let in_name = rule.guess_version_in_tag(tag);
+                let in_name = NameGuess::new(tag, rules).version;
                 let version = in_name.filter(|version| !is_line_of_any(version, &built_versions));
                 offers.versions.extend(version.and_then(|one| names.offer(tag, one, VersionSpelling::Plain)));
             }

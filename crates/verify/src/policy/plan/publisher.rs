@@ -9,11 +9,11 @@ use super::ceilings::{Ceiling, TagCeilings};
 use super::offers::{OfferSkipCause, TagRoute, accepts_branches, is_channel, is_excluded};
 use super::release_tags::{ImageVersions, ReleaseTag, ReleaseTags, TagChange, TagForm};
 use super::tag_names::{
-    TagName, TagNames, VersionOffer, VersionSpelling, find_release_rule, reads_as_version, spells_commit,
-    spells_git_tag,
+    TagName, TagNames, VersionOffer, VersionSpelling, find_release_rule, spells_git_tag, spells_other_commit,
 };
 use crate::attestation::CommitHash;
 use crate::policy::decision::verdict::{Approval, Verdict};
+use crate::policy::model::names::guess::{list_commit_words, reads_as_commit, reads_as_version};
 use crate::policy::model::tag::{TagKind, TagPattern, TagRule};
 use crate::policy::model::version::ReleaseVersion;
 
@@ -80,7 +80,9 @@ impl<'a> Publisher<'a> {
         let Some(approval) = verdict.approval() else {
             return judge_refusal(verdict, offer.spelling == VersionSpelling::WithSuffix);
         };
-        if !approval.refs_by_version().contains_key(&offer.version) {
+        if !approval.refs_by_version().contains_key(&offer.version)
+            || spells_other_commit(&offer.to_free_text(), approval.commit())
+        {
             return OfferStep::Skip(OfferSkipCause::NameUnconfirmed);
         }
         if !self.names.git_tags.has_voted_tag(approval, &offer.version) {
@@ -180,10 +182,12 @@ impl<'a> Publisher<'a> {
         // Such names have no order, so nothing shows whether an image without votes is older than the quorum.
         let Some(approval) = verdict.approval() else { return judge_refusal(verdict, true) };
 
-        let is_confirmed = spells_commit(tag, approval.commit())
+        let text = tag.as_str();
+        let has_commit = list_commit_words(text).any(|word| approval.commit().as_str().starts_with(word));
+        let is_confirmed = has_commit && (*name == TagName::Commit || reads_as_commit(text))
             || self.names.git_tags.list_voted_tags(approval).any(|git_ref| spells_git_tag(tag, git_ref))
-            || *name == TagName::Commit && !reads_as_version(tag.as_str());
-        if is_confirmed {
+            || !reads_as_version(text);
+        if is_confirmed && !spells_other_commit(text, approval.commit()) {
             OfferStep::Plan(vec![tag.clone()])
         } else {
             OfferStep::Skip(OfferSkipCause::NameUnconfirmed)
@@ -245,7 +249,7 @@ impl<'a> Publisher<'a> {
         let Some(rule) = self.find_rule(tag) else { return false };
         let mut versions = self.built_versions.values().chain(&self.public_versions);
         let is_needed = is_channel(self.names.rules, tag)
-            || self.list_versions_under(tag).is_empty() && versions.any(|one| takes_version(rule, tag, one));
+            || self.list_versions_under(tag).is_empty() && versions.any(|one| rule.takes_version(tag, one));
         is_needed && !self.points_to_excluded_version(tag)
     }
 
@@ -253,7 +257,7 @@ impl<'a> Publisher<'a> {
     pub fn find_ceiling(&self, tag: &Tag, approval: Option<&Approval>) -> Option<Ceiling> {
         let rule = self.find_rule(tag)?;
         let tagged = self.list_versions_under(tag).into_iter();
-        let by_version_tag = tagged.max_by_key(|version| (takes_version(rule, tag, version), *version));
+        let by_version_tag = tagged.max_by_key(|version| (rule.takes_version(tag, version), *version));
         let version = approval.and_then(|approval| approval.version_for(tag)).or(by_version_tag)?;
         let is_current = |approval: &&Approval| {
             rule.kind == TagKind::Forward || self.names.git_tags.has_voted_tag(approval, version)
@@ -277,7 +281,7 @@ impl<'a> Publisher<'a> {
             let Some(rule) = self.find_rule(tag) else { continue };
             ceiling.is_held = versions.iter().any(|(other, version)| {
                 *version > ceiling.version
-                    && takes_version(rule, tag, version)
+                    && rule.takes_version(tag, version)
                     && !other.feed.has_disjoint_targets(&rule.feed)
             });
         }
@@ -324,10 +328,6 @@ fn judge_refusal(verdict: &Verdict, needs_votes: bool) -> OfferStep {
     } else {
         OfferStep::Refuse
     }
-}
-
-fn takes_version(rule: &TagRule, tag: &Tag, version: &ReleaseVersion) -> bool {
-    rule.accepted_version(tag, true, std::slice::from_ref(version)) == Ok(Some(version))
 }
 
 /// The version of a release, unless `tag` follows a branch. The head of a branch can have a version too.

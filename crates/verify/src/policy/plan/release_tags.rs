@@ -131,7 +131,7 @@ impl ReleaseTags {
     }
 }
 
-/// What the name of a version tag suggests. Only votes prove it.
+/// A tag that is exactly a version. It is no guess: `1.4.0-ubuntu22.04` must not show that 1.4.0 has its version tag.
 pub struct VersionTagName {
     pub version: ReleaseVersion,
     /// Whether a tag rule governs the tag. Otherwise `promote` has not written it, so its version may still be due.

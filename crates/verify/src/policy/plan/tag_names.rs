@@ -4,20 +4,18 @@
 //! version, it must spell the git tag, the version or the commit of its release. Otherwise CI could get 1.0.0 published as
 //! `v9.9.9`.
 
-use std::ops::RangeInclusive;
-
 use quorate_types::oci::Tag;
 
 use super::forge_tags::{ForgeTags, TaggedVersions};
 use crate::attestation::CommitHash;
 use crate::policy::model::ImageRule;
-use crate::policy::model::tag::{TagKind, TagRule, is_commit_hash};
-use crate::policy::model::tag_role::{TagRole, find_tag_role, is_final_version_tag, restore_capitals};
-use crate::policy::model::version::{ReleaseVersion, list_versions_in_tag};
-
-const SEPARATORS: [char; 2] = ['-', '_'];
-/// The lengths of a commit hash, from git's abbreviation to a whole SHA-256.
-const COMMIT_LENGTHS: RangeInclusive<usize> = 7..=64;
+use crate::policy::model::names::exact::{is_commit_hash, is_final_version_tag};
+use crate::policy::model::names::guess::{
+    NameGuess, is_named_by_hash, list_commit_words, reads_as_commit, reads_as_version,
+};
+use crate::policy::model::tag::{TagKind, TagRule};
+use crate::policy::model::tag_role::{TagRole, find_tag_role, restore_capitals};
+use crate::policy::model::version::ReleaseVersion;
 
 /// Reads the names of tags.
 pub struct TagNames<'a> {
@@ -65,40 +63,46 @@ pub enum VersionSpelling {
     WithSuffix,
 }
 
+impl VersionOffer {
+    /// The part of the name that neither a template nor the git tag fixes.
+    pub(super) fn to_free_text(&self) -> String {
+        let is_fixed = matches!(self.spelling, VersionSpelling::Plain | VersionSpelling::GitTag);
+        if is_fixed { String::new() } else { self.tag.as_str().replacen(&self.version.to_string(), "-", 1) }
+    }
+}
+
 impl<'a> TagNames<'a> {
     pub fn new(rules: &'a [&'a ImageRule], git_tags: &'a ForgeTags) -> Self {
         Self { rules, git_tags, git_versions: git_tags.list_versions(rules) }
     }
 
-    /// `None` for a moving tag, and for the tag of a branch's build.
+    /// `None` for a moving tag, and for the tag of a branch's build that has no hash.
     pub fn read(&self, tag: &Tag) -> Option<TagName> {
         let (image, rule) = find_release_rule(self.rules, tag)?;
         if rule.kind != TagKind::Immutable {
             return None;
         }
         if !rule.feed.accepts_git_tags() {
+            if list_commit_words(tag.as_str()).any(is_commit_hash) {
+                return Some(TagName::Commit);
+            }
             // Beside the tags of versions, a build of `main` must not be named `v8.8.8`.
             let has_versions = (image.tag_rules().iter())
                 .any(|other| other.kind == TagKind::Immutable && other.feed.accepts_git_tags());
             return (has_versions && is_final_version_tag(tag)).then_some(TagName::Unknown(None));
         }
-        if !rule.is_template() {
-            return Some(self.read_without_template(image, tag));
-        }
 
-        let version = rule.guess_version_in_tag(tag);
+        let NameGuess { version, readings, .. } = NameGuess::under_rule(tag, Some(rule));
+        if !rule.is_template() {
+            return Some(self.read_without_template(image, tag, readings));
+        }
         let offer = version.clone().and_then(|version| self.offer(tag, version, VersionSpelling::Plain));
         Some(offer.map_or(TagName::Unknown(version), TagName::Version))
     }
 
-    fn read_without_template(&self, image: &ImageRule, tag: &Tag) -> TagName {
+    fn read_without_template(&self, image: &ImageRule, tag: &Tag, versions: Vec<ReleaseVersion>) -> TagName {
         let name = tag.as_str();
-        let versions = list_versions_in_name(name);
-        let may_be_commit = list_commit_words(name).next().is_some();
-        // The last digits of a hash are no build number.
-        let has_hash = list_commit_words(name).any(is_commit_hash);
-
-        let in_git = versions.iter().filter(|_| !has_hash).find_map(|version| {
+        let in_git = versions.iter().filter(|_| !is_named_by_hash(name)).find_map(|version| {
             let spelling = match name.strip_suffix(&version.to_string()) {
                 Some("" | "v") => VersionSpelling::Plain,
                 Some(_) => VersionSpelling::WithPrefix,
@@ -111,7 +115,7 @@ impl<'a> TagNames<'a> {
             (Some(offer), _) if offer.spelling != VersionSpelling::WithSuffix => TagName::Version(offer),
             (_, Some(as_git_tag)) => as_git_tag,
             (Some(offer), None) => TagName::Version(offer),
-            _ if may_be_commit => TagName::Commit,
+            _ if reads_as_commit(name) => TagName::Commit,
             _ if reads_as_version(name) => {
                 TagName::Unknown(versions.into_iter().next().filter(ReleaseVersion::is_usual))
             }
@@ -198,62 +202,8 @@ pub(super) fn spells_git_tag(tag: &Tag, git_ref: &str) -> bool {
     own.chars().eq(of_git.chars().map(|c| if c == '+' { '-' } else { c }))
 }
 
-/// Whether the tag has the first digits of this commit, and no version.
-pub(super) fn spells_commit(tag: &Tag, commit: &CommitHash) -> bool {
-    list_commit_words(tag.as_str()).any(|word| commit.as_str().starts_with(word))
-}
-
-/// Whether users could take a name for a version. The last digits of `sha-5f1c2d9` are none, but the default rule takes each
-/// name that begins with a digit.
-pub(super) fn reads_as_version(name: &str) -> bool {
-    let other_words: Vec<_> = name.split(SEPARATORS).filter(|word| !is_commit_hash(word)).collect();
-    find_version_start(&other_words.join("-")).is_some() || begins_with_digit(name)
-}
-
-/// The words of a name that could be a commit. `9.9.9-5f1c2d9` and `v9-5f1c2d9` have none, because users would read
-/// their versions first.
-fn list_commit_words(name: &str) -> impl Iterator<Item = &str> {
-    let is_hex = |word: &&str| {
-        COMMIT_LENGTHS.contains(&word.len()) && word.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
-    };
-    let words = name.split(|c: char| !c.is_ascii_alphanumeric());
-
-    let has_dotted_numbers = find_dotted_numbers(name, 2).is_some();
-    let begins_with_number = begins_with_version(name) && !words.clone().take(1).any(|word| is_hex(&word));
-    words.filter(is_hex).filter(move |_| !has_dotted_numbers && !begins_with_number)
-}
-
-/// The ways to read the first version in a name, the longest first. So `9.9.9-1.0.0` is never 1.0.0.
-fn list_versions_in_name(name: &str) -> Vec<ReleaseVersion> {
-    let rest = find_version_start(name).and_then(|at| name[at..].parse::<Tag>().ok());
-    rest.map(|rest| list_versions_in_tag(&rest)).unwrap_or_default()
-}
-
-/// The position of the first word that is a version, or of a version within a word, as in `release.1.4.2`. Two numbers within
-/// a word only count if there is no other version, because of names such as `py3.12-1.4.2`.
-fn find_version_start(name: &str) -> Option<usize> {
-    let mut words = std::iter::once(0).chain(name.match_indices(SEPARATORS).map(|(at, _)| at + 1));
-    let first_word = words.find(|at| begins_with_version(&name[*at..]));
-    let at_end = ReleaseVersion::find_in_name(name).map(|(at, _)| at);
-    let first = [first_word, at_end, find_dotted_numbers(name, 3)].into_iter().flatten().min();
-    first.or_else(|| find_dotted_numbers(name, 2))
-}
-
-/// The first position at which dots join at least `count` numbers.
-fn find_dotted_numbers(name: &str, count: usize) -> Option<usize> {
-    let mut digits = name.match_indices(|c: char| c.is_ascii_digit()).map(|(at, _)| at);
-    digits.find(|at| {
-        let numbers = name[*at..].split(|c: char| !c.is_ascii_digit() && c != '.').next().unwrap_or_default();
-        numbers.split('.').take_while(|number| !number.is_empty()).count() >= count
-    })
-}
-
-/// Whether the first word is a number, or begins with a number and a dot. `3proxy` does not.
-fn begins_with_version(name: &str) -> bool {
-    let rest = name.strip_prefix('v').unwrap_or(name).trim_start_matches(|c: char| c.is_ascii_digit());
-    begins_with_digit(name) && (rest.is_empty() || rest.starts_with(['.', '-', '_']))
-}
-
-fn begins_with_digit(name: &str) -> bool {
-    name.strip_prefix('v').unwrap_or(name).starts_with(|c: char| c.is_ascii_digit())
+/// Whether a name has hashes with a letter, and none of them is this commit.
+pub(super) fn spells_other_commit(name: &str, commit: &CommitHash) -> bool {
+    let mut hashes = list_commit_words(name).filter(|word| is_commit_hash(word)).peekable();
+    hashes.peek().is_some() && !hashes.any(|hash| commit.as_str().starts_with(hash))
 }

@@ -5,17 +5,18 @@
 
 use std::collections::BTreeSet;
 
+use proptest::prelude::*;
 use quorate_types::oci::Tag;
 
 use super::samples::{SampleImage, sample_policy};
 use super::vectors::sample_commit;
-use crate::policy::model::tag::is_version_tag;
-use crate::policy::model::tag_role::{
-    find_tag_role, find_version_in_name, has_whole_version, is_final_version_tag, is_tag_named_after,
+use crate::policy::model::names::exact::{
+    fits_version_tag, is_final_version_tag, is_version_tag, list_versions_in_candidate_tag,
+    list_versions_in_tag,
 };
-use crate::policy::model::version::{
-    ReleaseVersion, fits_version_tag, list_versions_in_candidate_tag, list_versions_in_tag, suggest_rule_name,
-};
+use crate::policy::model::names::guess::{NameGuess, suggest_rule_name};
+use crate::policy::model::tag_role::{find_tag_role, has_whole_version, is_tag_named_after};
+use crate::policy::model::version::ReleaseVersion;
 use crate::policy::plan::release_tags::VersionTagName;
 use crate::policy::plan::tag_names::{TagName, TagNames};
 use crate::policy::{Policy, ReleaseExpectations, TagSearchScope};
@@ -121,9 +122,8 @@ fn plans_alarms_and_reports_guess_the_version() {
         let rules = [&policy.image_rules()[0]];
         let kind = find_tag_role(tag, &rules).kind_in_checks();
         vec![
-            join(rules[0].find_tag_rule(tag).and_then(|rule| rule.guess_version_in_tag(tag))),
-            join(ReleaseVersion::find_in_tag(tag)),
-            join(kind.and_then(|kind| find_version_in_name(tag, kind, &rules))),
+            join(NameGuess::new(tag, &rules).version),
+            join(kind.and(NameGuess::new(tag, &rules).into_promised_version())),
             join_true([
                 ("named", version.iter().any(|version| is_tag_named_after(tag, version, &rules))),
                 ("whole", version.iter().any(|version| has_whole_version(tag, version, &rules))),
@@ -133,4 +133,33 @@ fn plans_alarms_and_reports_guess_the_version() {
             suggest_rule_name(tag),
         ]
     });
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
+
+    #[test]
+    fn no_prefix_or_suffix_hides_a_release_from_the_search(
+        prefix in "(web-|s3-|py3[.]1-|alpine-0[.]9-|jdk-1-|sha-5f1c2d1-)?v?",
+        version in "1[.](5[.]1|6[.]0)",
+        suffix in "(-alpine|-ubuntu22[.]04|_1|-cuda1[.]2[.]1|-5f1c2d0|[.]post1){0,3}",
+    ) {
+        let row = Row::parse(&format!("{prefix}{version}{suffix}"), "*", "-");
+        let guessed = NameGuess::new(&row.tag, &[]).version.unwrap();
+        prop_assert_eq!(guessed.to_final_release().to_string(), version);
+        prop_assert!(row.list_searches().contains("withdrawn"));
+    }
+
+    #[test]
+    fn a_commit_hash_has_no_version(name in "(sha-|main[.])?[0-9a-f]{3}[a-f][0-9a-f]{3,36}") {
+        prop_assert_eq!(NameGuess::new(&name.parse().unwrap(), &[]).version, None);
+    }
+
+    #[test]
+    fn a_guess_is_a_part_of_the_name_and_agrees_with_the_exact_reader(name in "[v0-2a][v0-2arc._-]{0,12}") {
+        let tag = name.parse().unwrap();
+        let guess = NameGuess::new(&tag, &[]);
+        prop_assert!(guess.list_versions().all(|version| name.contains(&version.to_string())));
+        prop_assert!(ReleaseVersion::from_tag(&tag).is_none_or(|exact| guess.version == Some(exact)));
+    }
 }

@@ -30,6 +30,7 @@ const PATTERNS: &str = "quorum = 2
     tag = [
         { name = 'latest', rule = 'newest', refs = ['refs/tags/*'] },
         { name = 'stable-*', rule = 'forward' },
+        { name = 'dev-*', rule = 'immutable', refs = ['main'] },
         { name = '*', rule = 'immutable' },
     ]";
 
@@ -415,7 +416,25 @@ fn a_name_without_a_template_must_spell_its_release() {
         ("", "main-aaaaaaa-1763700000", main, "main-aaaaaaa-1763700000"),
         ("", "sha-1111111", main, UNCONFIRMED),
         ("", "5f1c2d9", main, UNCONFIRMED),
-        ("", "sha-5f1c2d9", main, "sha-5f1c2d9"),
+        ("", "sha-5f1c2d9", main, UNCONFIRMED),
+        ("", "sha-5f1c2da", main, UNCONFIRMED),
+        ("", "base-5f1c2d9-aaaaaaa", main, "base-5f1c2d9-aaaaaaa"),
+        ("", "sha-5f1c2d9-1111111", "1 main main", UNCONFIRMED),
+        ("", "nightly-20260316", main, UNCONFIRMED),
+        ("", "nightly.20260316", main, "nightly.20260316"),
+        ("", "dev-aaaaaaa", main, "dev-aaaaaaa"),
+        ("", "dev-5f1c2d9", main, UNCONFIRMED),
+        ("", "dev-1.4-aaaaaaa", main, "dev-1.4-aaaaaaa"),
+        ("", "dev-1.4-5f1c2d9", main, UNCONFIRMED),
+        ("", "dev-20260316", main, "dev-20260316"),
+        ("", "dev-aaaaaaa", "a - -", UNCONFIRMED),
+        ("", "dev-aaaaaaa", "a main", "Refuse"),
+        ("", "stable-5f1c2d9", main, "stable-5f1c2d9"),
+        ("a:v1.0.0", "1.0.0-aaaaaaa", release, "1.0.0-aaaaaaa"),
+        ("a:v1.0.0", "1.0.0-5f1c2d9", release, UNCONFIRMED),
+        ("a:v1.0.0", "5f1c2d9-1.0.0", release, UNCONFIRMED),
+        ("a:v1.0.0+5f1c2d9", "1.0.0-5f1c2d9", "a v1.0.0+5f1c2d9 v1.0.0+5f1c2d9", "1.0.0-5f1c2d9"),
+        ("a:v1.0.0-5f1c2d9", "web-1.0.0-5f1c2d9", "a v1.0.0-5f1c2d9 v1.0.0-5f1c2d9", "web-1.0.0-5f1c2d9"),
         ("", "sha-5f1c2da", "a - -", UNCONFIRMED),
         ("", "9.9.9-aaaaaaa", main, "Unknown"),
         ("", "v9-aaaaaaa", main, "Unknown"),
@@ -451,7 +470,7 @@ proptest! {
     fn no_name_hides_a_version_that_git_lacks(before in "[a-z][a-zV._-]{0,6}", after in "[a-z0-9._-]{0,8}") {
         let name = format!("{before}9.9.9{after}");
         let offers = list_offers(PATTERNS, "a:v1.0.0", &format!("{name} {name}_1.0.0"), "", 20);
-        prop_assume!(!name.starts_with("stable-"));
+        prop_assume!(!name.starts_with("stable-") && !name.starts_with("dev-"));
         prop_assert!(offers.versions.is_empty() && offers.single_tags.is_empty(), "{:?}", offers);
     }
 }

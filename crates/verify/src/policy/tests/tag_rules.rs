@@ -4,6 +4,7 @@ use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
 use super::samples::{SampleImage, sample_policy};
+use crate::policy::model::names::guess::NameGuess;
 use crate::policy::model::tag_role::{has_whole_version, is_tag_named_after};
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::{ImageRule, ReleaseExpectations, TagKind};
@@ -152,7 +153,7 @@ fn the_text_of_a_template_is_no_part_of_the_version_in_a_tag() {
     ] {
         let rule = parse_rule(&format!("tag = [{{ name = '{pattern}', rule = 'newest' }}]"));
         assert_eq!(
-            rule.tag_rules()[0].guess_version_in_tag(&parse_tag(tag)),
+            NameGuess::new(&parse_tag(tag), &[&rule]).version,
             ReleaseVersion::parse(expected),
             "{pattern}"
         );
