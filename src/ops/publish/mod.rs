@@ -169,9 +169,10 @@ impl PublishRequest<'_> {
 impl PublishRun<'_> {
     /// Returns the number of versions and other immutable tags that are left to a later run.
     async fn make_offers(&mut self, offers: &Offers) -> usize {
-        // Single tags come first. The copy of a version would make its votes look like those of an earlier run.
-        for tag in &offers.single_tags {
-            Box::pin(self.offer_single_tag(tag)).await;
+        // Moving tags come first, because they need the public votes from before the run's first write.
+        Box::pin(self.offer_single_tags(&offers.moving_tags)).await;
+        for tag in &offers.immutable_tags {
+            Box::pin(self.offer_single_tags(std::slice::from_ref(tag))).await;
         }
         for offer in &offers.versions {
             Box::pin(self.offer_version(offer)).await;

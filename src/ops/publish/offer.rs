@@ -12,7 +12,7 @@ use quorate_verify::policy::plan::offers::OfferSkipCause;
 use quorate_verify::policy::plan::publisher::OfferStep;
 use quorate_verify::policy::plan::tag_names::{TagName, VersionOffer};
 use quorate_verify::policy::requested_quorum::RequestedQuorum;
-use quorate_verify::policy::{ReleaseExpectations, VerdictPurpose};
+use quorate_verify::policy::{Approval, ReleaseExpectations, VerdictPurpose};
 
 use super::PublishRun;
 use crate::ops::promote::{PromoteArguments, PromoteRequest, preview_promotion, promote_below_ceilings};
@@ -48,14 +48,19 @@ impl PublishRun<'_> {
         }
     }
 
-    pub(super) async fn offer_single_tag(&mut self, tag: &Tag) {
-        let is_in_place = self.tags.public.listed.contains(tag) && !self.tags.differs(tag);
-        if is_in_place || !self.publisher.needs_verdict(tag) {
-            return;
+    /// Plans all tags before it writes one. Otherwise the votes that it copies would look like those of an earlier run.
+    pub(super) async fn offer_single_tags(&mut self, tags: &[Tag]) {
+        let mut plans = Vec::new();
+        for tag in tags {
+            let is_in_place = self.tags.public.listed.contains(tag) && !self.tags.differs(tag);
+            if !is_in_place && self.publisher.needs_verdict(tag) {
+                let plan = self.snapshot.registry.use_reserved_pulls(self.plan_single_tag(tag));
+                plans.extend(self.request.unless_interrupted(plan).await.map(|plan| (tag, plan)));
+            }
         }
 
-        let plan = self.snapshot.registry.use_reserved_pulls(self.plan_single_tag(tag));
-        if let Some(plan) = self.request.unless_interrupted(plan).await {
+        let interrupt = self.request.interrupt;
+        for (tag, plan) in plans.into_iter().take_while(|_| !interrupt.is_interrupted()) {
             self.carry_out(tag, None, plan).await;
         }
     }
@@ -92,12 +97,12 @@ impl PublishRun<'_> {
             tags.retain(|tag| !is_left_out(tag));
             planned = self.preview(&to_arguments(tags)?).await?;
         }
-        if !planned.outcome().is_success() {
+        let Some(approval) = planned.verdict.approval().filter(|_| planned.outcome().is_success()) else {
             return Ok(OfferPlan::Refuse(Box::new(planned)));
-        }
+        };
 
         // Another run may have been faster.
-        let writes = self.publisher.list_writes(offer, &planned.to_release_tags());
+        let writes = self.publisher.list_writes(offer, approval, &planned.to_release_tags())?;
         Ok(if writes.contains(&offer.tag) {
             OfferPlan::Promote(Box::new(to_arguments(writes)?))
         } else {
@@ -143,9 +148,11 @@ impl PublishRun<'_> {
         }
 
         let arguments = PromoteArguments { commit: Some(approval.commit().clone()), ..arguments };
-        let could_undo =
-            planned.to_release_tags().0.iter().any(|tag| self.publisher.needs_person(approval, tag));
-        if could_undo && self.is_approved_by_public_votes(image, &arguments).await? {
+        if let Some(moved) = planned.to_release_tags().0.first()
+            && self.publisher.needs_person(approval, moved)
+            && (self.publisher.was_published(approval, moved)?
+                || self.has_public_votes(approval, tag).await?)
+        {
             let arguments =
                 PromoteArguments { image: self.request.public.at_digest(image), to: None, ..arguments };
             let pending = PendingMove { tag: tag.clone(), arguments, plan: planned };
@@ -154,21 +161,17 @@ impl PublishRun<'_> {
         Ok(OfferPlan::Promote(Box::new(arguments)))
     }
 
-    /// Whether an earlier run has copied the release, with enough votes for these tags.
-    async fn is_approved_by_public_votes(
-        &self,
-        image: Digest,
-        arguments: &PromoteArguments,
-    ) -> Result<bool, Error> {
+    /// Whether an earlier run has copied the votes that `tag` needs. A tag that moves alone may leave no other sign.
+    async fn has_public_votes(&self, approval: &Approval, tag: &Tag) -> Result<bool, Error> {
         let public = self.request.public;
         let context = self.context(&[], self.request.step_timeout);
-        let Some(root) = context.registry.fetch_manifest(&public.at_digest(image)).await? else {
+        let Some(root) = context.registry.fetch_manifest(&public.at_digest(approval.digest())).await? else {
             return Ok(false);
         };
 
         let expected = ReleaseExpectations {
-            commit: arguments.commit.clone(),
-            purpose: VerdictPurpose::Promote(arguments.tags.clone()),
+            commit: Some(approval.commit().clone()),
+            purpose: VerdictPurpose::Promote(vec![tag.clone()]),
             ..ReleaseExpectations::default()
         };
         Ok(context.judge_without_origins(public, root, &expected).await?.verdict.approval().is_some())

@@ -98,7 +98,7 @@ async fn resolve_tags(
 
 impl ResolvedTags {
     pub(super) fn to_listing(&self) -> TagListing<'_> {
-        TagListing { listed: &self.listed, images: &self.digests }
+        TagListing { listed: &self.listed, images: &self.digests, unreadable: &self.unreadable }
     }
 
     pub(super) fn find_digest(&self, tag: &Tag) -> Option<Digest> {

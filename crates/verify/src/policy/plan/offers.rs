@@ -35,8 +35,10 @@ pub struct Offers {
     pub versions: Vec<VersionOffer>,
     /// The highest version of each line beyond the limit. They are offered if other versions turn out to be skipped.
     pub further_lines: Vec<VersionOffer>,
-    /// The tags that are offered without a version, if the two repositories differ in them.
-    pub single_tags: Vec<Tag>,
+    /// The moving tags that are offered without a version, if the two repositories differ in them.
+    pub moving_tags: Vec<Tag>,
+    /// The new immutable tags without a version.
+    pub immutable_tags: Vec<Tag>,
     /// The tags whose names no git tag confirms.
     pub skipped: Vec<SkippedTag>,
     /// The tags that users would take for versions, although no rule of the policy permits them.
@@ -67,7 +69,7 @@ pub enum OfferSkipCause {
     VersionTagMissing,
     /// The public tag points to a newer release.
     NotNewer,
-    /// The public repository has had this version with its votes before, so the tag may have been rolled back.
+    /// The public repository has had this release before, so the tag may have been rolled back.
     MayUndoRollback,
     /// The version is refused, and older than the quorum.
     BeforeQuorum,
@@ -125,7 +127,7 @@ impl Offers {
                     _ => immutable_tags.push(tag.clone()),
                 }
             } else if TagRoute::find(rules, tag) != Some(TagRoute::WithVersions) {
-                offers.single_tags.push(tag.clone());
+                offers.moving_tags.push(tag.clone());
             } else if is_new {
                 // The version 1.6 gets its tag from the rule for lines, and keeps it until 1.6.1.
                 let in_name = NameGuess::new(tag, rules).version;
@@ -138,7 +140,7 @@ impl Offers {
         offers.skipped.sort_by_key(|skipped| Reverse(skipped.version.clone()));
         offers.limit_versions(limit);
         offers.deferred += immutable_tags.len().saturating_sub(limit);
-        offers.single_tags.extend(immutable_tags.into_iter().rev().take(limit));
+        offers.immutable_tags.extend(immutable_tags.into_iter().rev().take(limit));
         offers
     }
 

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 
 use super::ceilings::{Ceiling, TagCeilings};
@@ -13,7 +14,7 @@ use super::tag_names::{
 };
 use crate::attestation::CommitHash;
 use crate::policy::decision::verdict::{Approval, Verdict};
-use crate::policy::model::names::guess::{list_commit_words, reads_as_commit, reads_as_version};
+use crate::policy::model::names::guess::{NameGuess, list_commit_words, reads_as_commit, reads_as_version};
 use crate::policy::model::tag::{TagKind, TagPattern, TagRule};
 use crate::policy::model::version::ReleaseVersion;
 
@@ -24,8 +25,9 @@ pub struct Publisher<'a> {
     built_images: BTreeMap<Tag, Digest>,
     /// The version of each version tag in the build repository.
     built_versions: BTreeMap<Tag, ReleaseVersion>,
-    /// The image of each release tag in the public repository.
+    /// The image of each release tag in the public repository, before the run's first write.
     public_tags: BTreeMap<Tag, Digest>,
+    unreadable_public_tags: BTreeMap<Tag, Error>,
     /// The versions of the images in the public repository.
     public_images: ImageVersions,
     public_versions: Vec<ReleaseVersion>,
@@ -36,6 +38,7 @@ pub struct Publisher<'a> {
 pub struct TagListing<'a> {
     pub listed: &'a BTreeSet<Tag>,
     pub images: &'a BTreeMap<Tag, Digest>,
+    pub unreadable: &'a BTreeMap<Tag, Error>,
 }
 
 /// What follows from the verdict on an offered tag.
@@ -58,6 +61,7 @@ impl<'a> Publisher<'a> {
             built_images: build.images.clone(),
             built_versions: build.listed.iter().filter_map(with_version).collect(),
             public_tags: public.images.clone(),
+            unreadable_public_tags: public.unreadable.clone(),
             public_images: ImageVersions::from_tags(names.rules, public_images),
             public_versions: public.listed.iter().filter_map(|tag| names.find_version(tag)).collect(),
         }
@@ -153,28 +157,60 @@ impl<'a> Publisher<'a> {
         }
     }
 
-    /// Whether a tag such as `latest` belongs to a release that is public already, but only under names such as
-    /// `v1.30.2-k3s1`. No rule derives these, so `status` would not miss the tag, and it is offered alone.
+    /// Whether `status` would not miss a tag such as `latest`, because no rule derives the public names of its release, such as
+    /// `v1.30.2-k3s1`. The tag is then offered alone.
     fn is_left_behind(&self, tag: &Tag) -> bool {
-        let Some(image) = self.built_images.get(tag) else { return false };
-        let [built, public] = [&self.built_images, &self.public_tags].map(|tags| {
-            let own = tags.iter().filter(|(_, other)| *other == image);
-            own.filter_map(|(name, _)| Some((name, self.names.find_version(name)?)))
-                .collect::<BTreeMap<_, _>>()
-        });
-        let is_derived = |(name, version): (&&Tag, &ReleaseVersion)| {
+        let public = self.built_images.get(tag).into_iter().flat_map(|image| self.list_public_tags(*image));
+        let named: Vec<_> = public.filter_map(|name| Some((name, self.names.find_version(name)?))).collect();
+        let is_derived = |(name, version): &(&Tag, ReleaseVersion)| {
             self.find_rule(name).and_then(|rule| rule.derive_tag(Some(version))).as_ref() == Some(*name)
         };
 
+        let built = self.list_versions_under(tag);
         TagRoute::find(self.names.rules, tag) == Some(TagRoute::WithVersionsOrAlone)
             && !built.is_empty()
-            && built.keys().all(|name| public.contains_key(name))
-            && !public.iter().any(is_derived)
+            && built.iter().all(|version| named.iter().any(|(_, public)| public == *version))
+            && !named.iter().any(is_derived)
     }
 
-    /// Whether only a person may move a single tag, if the public repository has had the release with its votes before.
+    /// Whether only a person may move a single tag, if its release was published. Nothing shows the rollback of a branch.
     pub fn needs_person(&self, approval: &Approval, tag: &ReleaseTag) -> bool {
-        could_be_rolled_back(approval, tag) || tag.may_undo_rollback(self.is_left_behind(&tag.name))
+        tag.change == TagChange::Advance && find_version_under(approval, &tag.name).is_some()
+            || tag.may_undo_rollback(self.is_left_behind(&tag.name))
+    }
+
+    /// Whether the release that is to get `tag` was published before this run: a public tag with its version or line pointed
+    /// to its image. A line counts, because a clean-up can delete the version tag of a release that was rolled back.
+    ///
+    /// # Errors
+    /// If the answer depends on an unreadable tag.
+    pub fn was_published(&self, approval: &Approval, tag: &ReleaseTag) -> Result<bool, Error> {
+        let find_quorum = |name: &Tag| self.find_rule(name).map(|rule| rule.bar.quorum);
+        let shows_release = |public: &Tag| {
+            let in_name = match ReleaseTag::new(approval, public.clone(), TagChange::Keep).form {
+                TagForm::Version => self.names.find_version(public),
+                TagForm::Line if !self.moves_alone(public) => {
+                    NameGuess::new(public, self.names.rules).version
+                }
+                TagForm::Line | TagForm::Channel => None,
+            };
+            // A release for staging is still new for production.
+            find_quorum(public) >= find_quorum(&tag.name)
+                && in_name.zip(tag.version.as_ref()).is_some_and(|(name, own)| name.equals_or_is_line_of(own))
+        };
+
+        if self.list_public_tags(approval.digest()).any(shows_release) {
+            return Ok(true);
+        }
+        let unreadable = self.unreadable_public_tags.iter().find(|(public, _)| shows_release(public));
+        unreadable.map_or(Ok(false), |(public, error)| {
+            let problem = format!("the public `{public}` cannot be read, so a rollback cannot be ruled out");
+            Err(Error::undecided(problem).caused_by(error.clone()))
+        })
+    }
+
+    fn list_public_tags(&self, image: Digest) -> impl Iterator<Item = &Tag> {
+        self.public_tags.iter().filter(move |(_, other)| **other == image).map(|(tag, _)| tag)
     }
 
     /// The step for an immutable tag that is named after a commit, or after a git tag without a version.
@@ -201,14 +237,20 @@ impl<'a> Publisher<'a> {
     }
 
     /// The tags that the promotion of a version names. Without them, a fix would also move `latest` to the newest release.
-    pub fn list_writes(&self, offer: &VersionOffer, plan: &ReleaseTags) -> Vec<Tag> {
-        // A clean-up can delete the version tag of a release that was rolled back.
-        let is_released = plan.is_released(Some(&offer.version));
-        let is_written = |tag: &&ReleaseTag| {
-            tag.is_due(&offer.version, is_released, &self.public_images)
-                && !tag.may_undo_rollback(is_released)
-        };
-        plan.0.iter().filter(is_written).map(|tag| tag.name.clone()).collect()
+    pub fn list_writes(
+        &self,
+        offer: &VersionOffer,
+        approval: &Approval,
+        plan: &ReleaseTags,
+    ) -> Result<Vec<Tag>, Error> {
+        let mut writes = Vec::new();
+        for tag in plan.0.iter().filter(|tag| tag.is_due(&offer.version, false, &self.public_images)) {
+            // A missing tag is no rollback.
+            if tag.change == TagChange::Create || !self.was_published(approval, tag)? {
+                writes.push(tag.name.clone());
+            }
+        }
+        Ok(writes)
     }
 
     /// The tags that an interrupted run has left out, of the tags that the scheduled job would give a public release. Only
@@ -309,12 +351,6 @@ impl<'a> Publisher<'a> {
         TagRoute::find(self.names.rules, tag) == Some(TagRoute::Alone)
             || matches!(self.names.read(tag), Some(TagName::Free))
     }
-}
-
-/// Whether the move of a single tag would undo a rollback, if the public repository has had the release with its votes
-/// before. Nothing shows the rollback of a branch.
-pub(crate) fn could_be_rolled_back(approval: &Approval, tag: &ReleaseTag) -> bool {
-    tag.change == TagChange::Advance && find_version_under(approval, &tag.name).is_some()
 }
 
 /// If the name of a tag `needs_votes` to show which release it is, the tag is no release without them.

@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
+use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::plan::ceilings::TagCeilings;
 use crate::policy::plan::forge_tags::ForgeTags;
 use crate::policy::plan::offers::{Offers, TagRoute, is_channel};
-use crate::policy::plan::publisher::{OfferStep, Publisher, TagListing, could_be_rolled_back};
+use crate::policy::plan::publisher::{OfferStep, Publisher, TagListing};
 use crate::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange};
 use crate::policy::plan::tag_names::{TagName, TagNames, VersionOffer, VersionSpelling};
 use crate::policy::tests::samples::{SampleImage, sample_policy};
@@ -94,8 +95,12 @@ fn with_rules(rules: &str, git: &str, build: &str, test: impl FnOnce(&Publisher<
     let public = BTreeMap::from([(tag("2.0.0"), Digest::of(b"newer"))]);
     let publisher = Publisher::new(
         &names,
-        TagListing { listed: &built.keys().cloned().collect(), images: &built },
-        TagListing { listed: &public.keys().cloned().collect(), images: &public },
+        TagListing { listed: &built.keys().cloned().collect(), images: &built, unreadable: &BTreeMap::new() },
+        TagListing {
+            listed: &public.keys().cloned().collect(),
+            images: &public,
+            unreadable: &BTreeMap::new(),
+        },
     );
     test(&publisher, &policy);
 }
@@ -197,7 +202,8 @@ fn the_limit_keeps_the_highest_versions_with_all_their_tags() {
 
     let offers =
         list_offers(RULES, "", "edge latest stable nightly-1 nightly-2 nightly-3", "edge nightly-3", 1);
-    assert_eq!((join(&offers.single_tags).as_str(), offers.deferred), ("edge latest stable nightly-2", 1));
+    assert_eq!(join(&offers.moving_tags), "edge latest stable");
+    assert_eq!((join(&offers.immutable_tags).as_str(), offers.deferred), ("nightly-2", 1));
 }
 
 #[test]
@@ -271,6 +277,52 @@ fn a_single_tag_only_needs_git_if_it_follows_versions() {
     }
 }
 
+/// In `public`, each tag is followed by its image: `1.5.0=app`, or `1.5.0=unreadable`.
+fn with_public_tags<'a>(names: &'a TagNames<'a>, public: &str) -> Publisher<'a> {
+    let mut images = BTreeMap::new();
+    let mut unreadable = BTreeMap::new();
+    for (name, image) in public.split_whitespace().map(|entry| entry.split_once('=').unwrap()) {
+        match image {
+            "unreadable" => drop(unreadable.insert(tag(name), Error::undecided("denied"))),
+            "app" => _ = images.insert(tag(name), SampleImage::new(image, &[""; 0]).candidate.digest()),
+            _ => _ = images.insert(tag(name), Digest::of(image.as_bytes())),
+        }
+    }
+
+    let listed = images.keys().chain(unreadable.keys()).cloned().collect();
+    let listing = TagListing { listed: &listed, images: &images, unreadable: &unreadable };
+    Publisher::new(names, listing, listing)
+}
+
+#[test]
+fn a_release_was_published_if_its_image_had_a_tag_with_its_version_or_line() {
+    let staged =
+        RULES.replace("tag = [", "tag = [{ name = 'qa-*', rule = 'immutable', environment = 'staging' },");
+    for (rules, public, expected) in [
+        (RULES, "", Some(false)),
+        (RULES, "1.5.0=app", Some(true)),
+        (RULES, "1.5=app", Some(true)),
+        (RULES, "1.5.0=other 1.5=other", Some(false)),
+        (RULES, "1.4.2=app 1.4=app 1.5.0-rc.1=app stable=app edge=app nightly-1.5.0=app", Some(false)),
+        (RULES, "1.5.0=unreadable", None),
+        (RULES, "1.5=unreadable", None),
+        (RULES, "1.5=unreadable 1.5.0=app", Some(true)),
+        (RULES, "1.4.2=unreadable edge=unreadable", Some(false)),
+        (PATTERNS, "v1.5.0=app", Some(true)),
+        (PATTERNS, "web-1.5.0-ubuntu22.04=app", Some(true)),
+        (PATTERNS, "v1.5.0-rc.1=app stable-1.5=app sha-5f1c2d1=app", Some(false)),
+        (&staged, "qa-1.5.0=app", Some(false)),
+    ] {
+        with_rules(rules, "a:v1.5.0", "", |publisher, policy| {
+            let verdict = judge(policy, "a v1.5.0 v1.5.0", "latest");
+            let approval = verdict.approval().unwrap();
+            let latest = ReleaseTag::new(approval, tag("latest"), TagChange::Advance);
+            let publisher = with_public_tags(publisher.names, public);
+            assert_eq!(publisher.was_published(approval, &latest).ok(), expected, "{public}");
+        });
+    }
+}
+
 #[test]
 fn no_write_undoes_a_rollback() {
     use TagChange::{Adopt, Advance, Create, Keep};
@@ -291,7 +343,9 @@ fn no_write_undoes_a_rollback() {
             ([Create, Create, Adopt(newer), Keep], "1.5.0 1.5", ""),
         ] {
             let plan = to_plan(changes);
-            assert_eq!(join(&publisher.list_writes(&offer("1.5.0"), &plan)), writes);
+            let public = if changes[1] == Keep { "1.5=app 2.0.0=newer" } else { "2.0.0=newer" };
+            let publisher = with_public_tags(publisher.names, public);
+            assert_eq!(join(&publisher.list_writes(&offer("1.5.0"), approval, &plan).unwrap()), writes);
             let of_job = Vec::from_iter(parse_tags("1.5.0 1.5 latest staging"));
             assert_eq!(join(&publisher.list_completing_tags(&of_job, &plan)), completing);
         }
@@ -307,7 +361,7 @@ fn no_write_undoes_a_rollback() {
         );
 
         let is_doubtful =
-            |name, change| could_be_rolled_back(approval, &ReleaseTag::new(approval, tag(name), change));
+            |name, change| publisher.needs_person(approval, &ReleaseTag::new(approval, tag(name), change));
         assert_eq!(
             [is_doubtful("staging", Advance), is_doubtful("staging", Create), is_doubtful("edge", Advance)],
             [true, false, false]
@@ -471,7 +525,7 @@ proptest! {
         let name = format!("{before}9.9.9{after}");
         let offers = list_offers(PATTERNS, "a:v1.0.0", &format!("{name} {name}_1.0.0"), "", 20);
         prop_assume!(!name.starts_with("stable-") && !name.starts_with("dev-"));
-        prop_assert!(offers.versions.is_empty() && offers.single_tags.is_empty(), "{:?}", offers);
+        prop_assert!(offers.versions.is_empty() && offers.moving_tags.is_empty() && offers.immutable_tags.is_empty(), "{:?}", offers);
     }
 }
 
