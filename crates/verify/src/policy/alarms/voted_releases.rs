@@ -2,13 +2,13 @@
 //!
 //! One builder can change a verdict, for example with a dissent. It can neither add nor remove the votes of a quorum.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use quorate_types::oci::{Digest, Tag};
+use quorate_types::oci::Tag;
 
-use crate::attestation::StatementClaim;
 use crate::policy::decision::candidate::Candidate;
+use crate::policy::decision::release_votes::ReleaseVotes;
 use crate::policy::decision::vote::{ProvenanceVote, Vote};
 use crate::policy::model::tag_role::restore_capitals;
 use crate::policy::model::version::ReleaseVersion;
@@ -38,9 +38,6 @@ pub(super) enum Agreement {
     Sequence,
 }
 
-/// The operators that have voted for each manifest.
-type Voters<'a> = BTreeMap<Digest, BTreeSet<&'a str>>;
-
 /// The releases of an image under one rule. Only the targets that `tag` accepts count, so the withdrawn 1.5.0 of one target
 /// excuses no `1.5.0-cuda`.
 pub(super) fn list_voted_releases(
@@ -57,35 +54,27 @@ pub(super) fn list_voted_releases(
 
     let votes = (evidence.attestations.iter())
         .filter_map(|attestation| Vote::new(attestation, policy, rule, repository, now, None).ok())
-        .filter(|vote| vote.rejection.is_none() && vote.statement.claim == StatementClaim::Build)
-        .filter(|vote| {
-            tag_rule.is_none_or(|rule| rule.feed.accepts_target(vote.statement.build.target.as_deref()))
-        });
-    let mut by_release: BTreeMap<_, Voters<'_>> = BTreeMap::new();
-    for Vote { builder, statement, .. } in votes {
-        let release = (statement.build.sequence, parse_version(statement.build.git_ref.as_deref()));
-        let voters = by_release.entry(release).or_default();
-        voters.entry(statement.manifest_digest()).or_default().insert(&builder.operator);
-    }
-
-    let provenances = (evidence.provenances.iter())
+        .filter(|vote| vote.rejection.is_none());
+    let votes = ReleaseVotes(votes.map(|vote| (vote.builder.operator.as_str(), vote.statement)).collect())
+        .without_dissents()
+        .filter(|vote| tag_rule.is_none_or(|rule| rule.feed.accepts_target(vote.build.target.as_deref())));
+    let provenances: Vec<_> = (evidence.provenances.iter())
         .filter_map(|attestation| ProvenanceVote::new(attestation, policy, rule, repository, now, None).ok())
-        .filter(|provenance| provenance.rejection.is_none());
-    let mut provenances_by_version: BTreeMap<_, Voters<'_>> = BTreeMap::new();
-    for ProvenanceVote { builder, statement, .. } in provenances {
-        let voters = provenances_by_version.entry(parse_version(statement.git_ref.as_deref())).or_default();
-        voters.entry(statement.manifest).or_default().insert(&builder.operator);
-    }
+        .filter(|provenance| provenance.rejection.is_none())
+        .collect();
 
     let quorum = rule.run.quorum.get() as usize;
     let is_withdrawn_by_digest = is_withdrawn_by_digest(policy, candidate);
-    let releases = by_release.into_iter().filter_map(|((sequence, version), voters)| {
-        let agreement = match count_operators(candidate, &voters, None) {
+    let by_release = votes.group_by(|build| (build.sequence, parse_version(build.git_ref.as_deref())));
+    let releases = by_release.into_iter().filter_map(|((sequence, version), votes)| {
+        let further: Vec<_> = provenances
+            .iter()
+            .filter(|one| parse_version(one.statement.git_ref.as_deref()) == version)
+            .collect();
+        let agreement = match votes.count_on_each_image(candidate, &[]) {
             0 => return None,
             count if count >= quorum => Agreement::Sequence,
-            _ if count_operators(candidate, &voters, provenances_by_version.get(&version)) >= quorum => {
-                Agreement::Version
-            }
+            _ if votes.count_on_each_image(candidate, &further) >= quorum => Agreement::Version,
             _ => Agreement::None,
         };
         let is_withdrawn = is_withdrawn_by_digest || !rule.allows_sequence(sequence);
@@ -113,14 +102,4 @@ pub fn find_voted_spelling(
         }
     }
     restore_capitals(listed, spellings.values().next_back().into_iter().flatten().map(String::as_str))
-}
-
-/// The lowest number of operators among the images of the candidate.
-fn count_operators(candidate: &Candidate, voters: &Voters<'_>, further: Option<&Voters<'_>>) -> usize {
-    let count = |manifest: &Digest| {
-        let own = voters.get(manifest).into_iter().flatten();
-        let further = further.and_then(|further| further.get(manifest)).into_iter().flatten();
-        own.copied().chain(further.copied()).collect::<BTreeSet<&str>>().len()
-    };
-    candidate.manifest_descriptors().iter().map(|image| count(&image.digest)).min().unwrap_or(0)
 }

@@ -14,6 +14,7 @@ pub mod promotion;
 pub mod refusal;
 pub(crate) mod release;
 mod release_names;
+pub(crate) mod release_votes;
 pub mod repairs;
 mod selection;
 mod stated_facts;

@@ -3,13 +3,12 @@
 //! A dissent about another commit, sequence or target blocks none of their votes. That is usually a mistake of the builder.
 //! But one image can belong to several builds, and the votes for the builder's own build may still be missing.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use jiff::Timestamp;
 use quorate_types::oci::Tag;
 
+use super::release_votes::ReleaseVotes;
 use super::vote::{Vote, VoteGroup};
-use crate::attestation::{Statement, StatementClaim};
+use crate::attestation::Statement;
 use crate::policy::model::Policy;
 use crate::policy::model::names::exact::list_versions_in_candidate_tag;
 use crate::policy::model::version::GitTagTemplate;
@@ -34,13 +33,6 @@ pub struct VotedBuild {
     pub group: VoteGroup,
     /// Whether this build has its quorum, and the builder cannot mean another one. Otherwise, votes may be missing.
     pub is_meant: bool,
-}
-
-/// The votes for one build, under all its names and sources.
-struct BuildSupport<'a> {
-    group: VoteGroup,
-    operators: BTreeSet<&'a str>,
-    git_refs: BTreeSet<&'a str>,
 }
 
 impl NewDissent<'_> {
@@ -79,41 +71,32 @@ impl NewDissent<'_> {
         quorum: usize,
         git_tags: &GitTagTemplate,
     ) -> Option<VotedBuild> {
-        let mut builds: BTreeMap<_, BuildSupport<'_>> = BTreeMap::new();
-        for (operator, vote) in statements.filter(|(_, statement)| statement.claim == StatementClaim::Build) {
-            let group = VoteGroup::from_statement(vote);
-            if group.is_same_release(self.statement) {
-                return None;
-            }
-
-            let key = (vote.build.sequence, &vote.build.commit, &vote.build.target);
-            let support = builds.entry(key).or_insert_with(|| BuildSupport {
-                group,
-                operators: BTreeSet::new(),
-                git_refs: BTreeSet::new(),
-            });
-            support.operators.insert(operator);
-            support.git_refs.extend(vote.build.git_ref.as_deref());
+        let votes = ReleaseVotes(statements.collect()).without_dissents();
+        if votes.0.iter().any(|(_, vote)| VoteGroup::from_statement(vote).is_same_release(self.statement)) {
+            return None;
         }
 
-        let has_own_commit = |build: &BuildSupport<'_>| build.group.commit == self.statement.build.commit;
-        let closest =
-            builds.into_values().max_by_key(|build| (has_own_commit(build), build.operators.len()))?;
+        let own_commit = &self.statement.build.commit;
+        let builds = votes.group_by(|build| (build.sequence, &build.commit, &build.target)).into_iter();
+        let (_, closest) =
+            builds.max_by_key(|((_, commit, _), votes)| (*commit == own_commit, votes.operators().len()))?;
 
-        let is_meant = closest.operators.len() >= quorum
-            && (has_own_commit(&closest) || !self.may_mean_own_commit(&closest, git_tags));
-        Some(VotedBuild { group: closest.group, is_meant })
+        let group = VoteGroup::from_statement(closest.0.first()?.1);
+        let is_meant = closest.operators().len() >= quorum
+            && (group.commit == *own_commit || !self.may_mean_own_commit(&closest, git_tags));
+        Some(VotedBuild { group, is_meant })
     }
 
     /// Whether the name of the image fits the builder's commit, although the votes are for another one. A digest fits every
     /// commit, so a builder can always dissent before the first vote for its commit.
-    fn may_mean_own_commit(&self, voted: &BuildSupport<'_>, git_tags: &GitTagTemplate) -> bool {
+    fn may_mean_own_commit(&self, voted: &ReleaseVotes<'_>, git_tags: &GitTagTemplate) -> bool {
         let Some(tag) = self.tag else { return true };
         let build = &self.statement.build;
 
         let is_own_hash =
             |word: &str| word.len() >= MIN_HASH_DIGITS && build.commit.as_str().starts_with(word);
-        let unvoted_ref = build.git_ref.as_deref().filter(|git_ref| !voted.git_refs.contains(git_ref));
+        let is_ref_voted = voted.builds().any(|other| other.git_ref == build.git_ref);
+        let unvoted_ref = build.git_ref.as_deref().filter(|_| !is_ref_voted);
         let own_version = unvoted_ref.and_then(|git_ref| git_tags.parse_version(git_ref));
 
         tag.as_str().split(['-', '_', '.']).any(is_own_hash)

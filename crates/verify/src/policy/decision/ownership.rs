@@ -10,8 +10,7 @@ use quorate_types::oci::{Repository, Tag};
 use super::approval::Approval;
 use super::candidate::Candidate;
 use super::release::Release;
-use crate::attestation::Statement;
-use crate::policy::model::builder::Builder;
+use super::release_votes::ReleaseVotes;
 use crate::policy::model::tag::derive_version_tags;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
@@ -147,7 +146,7 @@ pub fn list_version_tags_to_read(
     let mut versions = BTreeSet::new();
     let mut tags = BTreeSet::new();
 
-    for (_, Statement { build, .. }) in list_builder_statements(policy, candidate, evidence) {
+    for build in list_builder_statements(policy, candidate, evidence).builds() {
         commits.insert(&build.commit);
         for rule in policy.rules_for_repository(candidate.repository()) {
             if let Some(version) =
@@ -167,12 +166,12 @@ pub(crate) fn list_builder_statements<'a>(
     policy: &'a Policy,
     candidate: &Candidate,
     evidence: &'a ImageEvidence,
-) -> Vec<(&'a Builder, &'a Statement)> {
+) -> ReleaseVotes<'a> {
     let images: BTreeSet<_> = candidate.manifest_descriptors().iter().map(|image| image.digest).collect();
     let signed = (evidence.attestations.iter()).filter_map(|attestation| {
-        Some((policy.find_builder(attestation.signer())?, attestation.statement()))
+        Some((policy.find_builder(attestation.signer())?.operator.as_str(), attestation.statement()))
     });
-    signed.filter(|(_, statement)| images.contains(&statement.manifest_digest())).collect()
+    ReleaseVotes(signed.collect()).filter(|statement| images.contains(&statement.manifest_digest()))
 }
 
 /// The version tags that a release of this git ref can have.

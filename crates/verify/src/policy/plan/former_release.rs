@@ -1,15 +1,15 @@
 //! An image under a tag that the policy no longer approves: which release it was, and how to get it approved again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
-use crate::attestation::{BuildPredicate, CommitHash, Statement, StatementClaim};
+use crate::attestation::{BuildPredicate, CommitHash};
 use crate::policy::decision::candidate::Candidate;
 use crate::policy::decision::ownership::{IndexOwnership, list_builder_statements};
+use crate::policy::decision::release_votes::ReleaseVotes;
 use crate::policy::decision::verdict::{Verdict, VerdictOutcome};
-use crate::policy::model::builder::Builder;
 use crate::policy::model::tag::TagKind;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
@@ -50,7 +50,7 @@ pub(super) fn find_former_release(
     let (rule, tag_rule) = rules.into_iter().find_map(|rule| Some((rule, rule.find_tag_rule(tag)?)))?;
 
     let statements = list_builder_statements(policy, candidate, evidence);
-    if statements.iter().all(|(_, statement)| statement.claim != StatementClaim::Build) {
+    if statements.without_dissents().0.is_empty() {
         return None;
     }
 
@@ -60,7 +60,7 @@ pub(super) fn find_former_release(
     } else {
         statements
     };
-    let all_builds: Vec<_> = statements.iter().map(|(_, statement)| &statement.build).collect();
+    let all_builds: Vec<_> = statements.builds().collect();
     let find_newest = |builds: &[&BuildPredicate]| {
         let ownership = IndexOwnership::new(rule, candidate, builds.iter().map(|build| build.sequence));
         let ranked = builds.iter().map(|build| {
@@ -87,8 +87,12 @@ pub(super) fn find_former_release(
     };
 
     // A single statement could claim the index for an old commit. So the votes of a quorum are also read by themselves.
-    let by_quorum =
-        find_newest(&list_builds_with_quorum(&statements, quorum)).filter(|build| build.can_own_index);
+    let votes = statements.without_dissents();
+    let mut releases = votes.group_by(|build| (&build.commit, build.sequence, &build.git_ref, &build.target));
+    releases.retain(|_, votes| votes.operators().len() >= quorum);
+    let quorum_builds: Vec<_> = releases.values().flat_map(ReleaseVotes::builds).collect();
+
+    let by_quorum = find_newest(&quorum_builds).filter(|build| build.can_own_index);
     let newest =
         find_newest(&all_builds).into_iter().chain(by_quorum).max_by_key(|build| build.position.clone());
     let RankedBuild { position, version, .. } = newest?;
@@ -98,55 +102,27 @@ pub(super) fn find_former_release(
 /// If some versions of a commit have their tags on the index, leaves out the statements for its other versions. One builder
 /// could state such a version falsely, so without a quorum, it only replaces the statements of the same operator.
 fn without_unreleased_versions<'a>(
-    statements: &[(&'a Builder, &'a Statement)],
+    statements: &ReleaseVotes<'a>,
     rule: &ImageRule,
     candidate: &Candidate,
     quorum: usize,
-) -> Vec<(&'a Builder, &'a Statement)> {
+) -> ReleaseVotes<'a> {
     let ownership = IndexOwnership::new(rule, candidate, std::iter::empty());
-    let mut kept = Vec::new();
-    let mut by_commit: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for &(builder, statement) in statements {
-        let BuildPredicate { commit, sequence, target, git_ref, .. } = &statement.build;
-        match git_ref.as_deref().and_then(|git_ref| rule.git_tags.parse_version(git_ref)) {
-            Some(version) => {
-                by_commit.entry((commit, sequence, target)).or_default().push((builder, statement, version));
-            }
-            None => kept.push((builder, statement)),
-        }
-    }
+    let find_version = |build: &BuildPredicate| rule.git_tags.parse_version(build.git_ref.as_deref()?);
 
-    for ((_, _, target), own) in by_commit {
-        let versions: Vec<_> = own.iter().map(|(_, _, version)| version.clone()).collect();
+    let mut kept = ReleaseVotes::default();
+    for ((.., target), own) in statements.group_by(|build| (&build.commit, build.sequence, &build.target)) {
+        let versions: Vec<_> = own.builds().filter_map(find_version).collect();
         let tagged = ownership.list_tagged_versions(target.as_deref(), &versions);
-        let for_tagged = own.iter().filter(|(_, _, version)| tagged.contains(version));
-        let operators: BTreeSet<_> = for_tagged.map(|(builder, ..)| &builder.operator).collect();
+        let is_tagged = |version| tagged.contains(&version);
+        let operators = own.filter(|vote| find_version(&vote.build).is_some_and(is_tagged)).operators();
 
-        for (builder, statement, version) in &own {
-            if tagged.contains(version) || operators.len() < quorum && !operators.contains(&builder.operator)
-            {
-                kept.push((*builder, *statement));
-            }
-        }
+        kept.0.extend(own.0.into_iter().filter(|(operator, statement)| {
+            find_version(&statement.build).is_none_or(is_tagged)
+                || operators.len() < quorum && !operators.contains(operator)
+        }));
     }
     kept
-}
-
-/// A vote for each commit and git ref that `quorum` operators have voted for.
-fn list_builds_with_quorum<'a>(
-    statements: &[(&Builder, &'a Statement)],
-    quorum: usize,
-) -> Vec<&'a BuildPredicate> {
-    let mut builds = BTreeMap::new();
-    for (builder, Statement { claim, build, .. }) in statements {
-        if *claim == StatementClaim::Build {
-            let key = (&build.commit, build.sequence, &build.git_ref, &build.target);
-            let (_, operators) = builds.entry(key).or_insert((build, BTreeSet::new()));
-            operators.insert(&builder.operator);
-        }
-    }
-
-    builds.into_values().filter(|(_, operators)| operators.len() >= quorum).map(|(build, _)| build).collect()
 }
 
 /// The step that gets an earlier release approved again. `None` if the verdict shows no cause but missing votes.
