@@ -83,7 +83,8 @@ impl PublishRun<'_> {
                 candidate,
                 evidence,
                 clock::now(),
-                (tag, kind),
+                tag,
+                kind,
                 &verdict,
             ));
         }

@@ -122,8 +122,8 @@ impl StatusRun<'_> {
                 found.has_votes |= has_statements(context.policy, evidence, &judged.verdict);
                 if verdicts.is_empty() {
                     found.is_withdrawn_by_digest = is_withdrawn_by_digest(policy, candidate);
-                    check = tag.and_then(|tag| Some((&tag.name, tag.kind?))).map(|tag| {
-                        CheckedTag::new(policy, candidate, evidence, clock::now(), tag, &judged.verdict)
+                    check = tag.and_then(|tag| Some((&tag.name, tag.kind?))).map(|(tag, kind)| {
+                        CheckedTag::new(policy, candidate, evidence, clock::now(), tag, kind, &judged.verdict)
                     });
                 }
                 verdicts.push(judged.verdict);

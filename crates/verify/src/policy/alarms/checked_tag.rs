@@ -62,7 +62,8 @@ impl CheckedTag {
         candidate: &Candidate,
         evidence: &ImageEvidence,
         now: Timestamp,
-        (name, kind): (&Tag, TagKind),
+        name: &Tag,
+        kind: TagKind,
         verdict: &Verdict,
     ) -> Self {
         let rules = &policy.rules_for_tags(candidate.repository(), std::slice::from_ref(name));

@@ -45,7 +45,7 @@ fn judge_tags(
             &ReleaseExpectations { tag: Some(tag.clone()), ..ReleaseExpectations::default() },
         );
         let check =
-            CheckedTag::new(policy, &image.candidate, &image.evidence, sample_time(), (&tag, kind), &verdict);
+            CheckedTag::new(policy, &image.candidate, &image.evidence, sample_time(), &tag, kind, &verdict);
         checks.push((tag, check, verdict));
     }
 
