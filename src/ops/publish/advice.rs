@@ -77,7 +77,7 @@ impl PublishRun<'_> {
 
         let judged = self.offers.iter().filter(|offer| !offer.is_undecided());
         let judged: BTreeSet<_> = judged.map(|offer| &offer.tag).collect();
-        let other_versions = self.publisher.built_versions().keys().filter(|tag| !judged.contains(tag));
+        let other_versions = self.tags.build.versions.keys().filter(|tag| !judged.contains(tag));
         let indexes = (other_versions.filter_map(|tag| self.tags.build.find_digest(tag)))
             .chain(self.tags.public.list_images().map(|(_, image)| image))
             .chain(self.other_releases.iter().copied());

@@ -51,7 +51,7 @@ impl PublishRun<'_> {
 
         // An unreadable version tag may point to this image.
         let mut unread_versions =
-            unreadable.iter().filter(|(other, _)| self.publisher.built_versions().contains_key(other));
+            unreadable.iter().filter(|(other, _)| self.tags.build.versions.contains_key(other));
         match unread_versions.next() {
             Some((_, error)) if ceiling.is_none() => Err(error.clone()),
             _ => Ok(ceiling),

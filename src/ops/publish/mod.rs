@@ -83,7 +83,7 @@ struct PublishRun<'a> {
     request: &'a PublishRequest<'a>,
     publisher: Publisher<'a>,
     /// The tags before the first write.
-    tags: ComparedTags,
+    tags: &'a ComparedTags,
     snapshot: Snapshot,
     ceilings: TagCeilings,
     /// The moving tags whose ceiling could not be read. A version that would get one of them is left to the next run.
@@ -118,8 +118,8 @@ pub(crate) async fn publish_releases(request: &PublishRequest<'_>) -> Result<Pub
     let offers = Offers::list(&names, &tags.build.listed, &tags.public.listed, limit);
     let mut run = PublishRun {
         request,
-        publisher: Publisher::new(&names, tags.build.to_listing(), tags.public.to_listing()),
-        tags,
+        publisher: Publisher { names: &names, build: &tags.build, public: &tags.public },
+        tags: &tags,
         snapshot,
         ceilings: TagCeilings::default(),
         unknown_ceilings: BTreeMap::new(),
@@ -141,7 +141,7 @@ pub(crate) async fn publish_releases(request: &PublishRequest<'_>) -> Result<Pub
         policy: request.policy.digest(),
         dry_run: request.dry_run,
         git_versions: names.git_versions.count_versions(),
-        built_versions: run.count_built_versions(),
+        built_versions: tags.build.versions.values().collect::<BTreeSet<_>>().len(),
         offers: run.offers,
         deferred,
         without_rule: offers.without_rule,
@@ -225,9 +225,5 @@ impl PublishRun<'_> {
     fn list_vote_repositories(&self) -> Vec<Repository> {
         let build = (!self.tags.build.listed.is_empty()).then(|| self.request.build.clone());
         self.request.evidence_from.iter().cloned().chain(build).collect()
-    }
-
-    fn count_built_versions(&self) -> usize {
-        self.publisher.built_versions().values().collect::<BTreeSet<_>>().len()
     }
 }

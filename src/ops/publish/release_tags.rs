@@ -1,6 +1,6 @@
 //! The release tags of both repositories. HEAD requests show their digests, and are no pulls.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use futures_util::future::{join, try_join};
 use futures_util::stream::{self, StreamExt as _};
@@ -18,16 +18,8 @@ use super::{PublishRequest, Snapshot};
 const MAX_CONCURRENT_TAGS: usize = 64;
 
 pub(super) struct ComparedTags {
-    pub(super) build: ResolvedTags,
-    pub(super) public: ResolvedTags,
-}
-
-/// The release tags of one repository.
-pub(super) struct ResolvedTags {
-    /// All tags. It is empty if the repository does not exist.
-    pub(super) listed: BTreeSet<Tag>,
-    digests: BTreeMap<Tag, Digest>,
-    pub(super) unreadable: BTreeMap<Tag, Error>,
+    pub(super) build: TagListing,
+    pub(super) public: TagListing,
 }
 
 impl PublishRequest<'_> {
@@ -49,8 +41,8 @@ impl PublishRequest<'_> {
         };
 
         let (build, public) = join(
-            resolve_tags(registry, self.build, &build, is_compared),
-            resolve_tags(registry, self.public, &public, is_compared),
+            resolve_tags(registry, self.build, names, &build, is_compared),
+            resolve_tags(registry, self.public, names, &public, is_compared),
         )
         .await;
         Ok(ComparedTags { build, public })
@@ -78,42 +70,28 @@ async fn list_tags(
 async fn resolve_tags(
     registry: &Registry,
     repository: &Repository,
+    names: &TagNames<'_>,
     listed: &BTreeSet<Tag>,
     is_wanted: impl Fn(&Tag) -> bool,
-) -> ResolvedTags {
+) -> TagListing {
     let reads = (listed.iter().filter(|tag| is_wanted(tag)))
         .map(async |tag| (tag, registry.fetch_manifest_head(&repository.at_tag(tag.clone())).await));
     let mut reads = stream::iter(reads).buffered(MAX_CONCURRENT_TAGS);
 
-    let mut tags =
-        ResolvedTags { listed: listed.clone(), digests: BTreeMap::new(), unreadable: BTreeMap::new() };
+    let mut tags = TagListing::new(names, listed.clone());
     while let Some((tag, head)) = reads.next().await {
         match head {
-            Ok(head) => tags.digests.extend(head.map(|head| (tag.clone(), head.digest))),
+            Ok(head) => tags.images.extend(head.map(|head| (tag.clone(), head.digest))),
             Err(error) => drop(tags.unreadable.insert(tag.clone(), error.into())),
         }
     }
     tags
 }
 
-impl ResolvedTags {
-    pub(super) fn to_listing(&self) -> TagListing<'_> {
-        TagListing { listed: &self.listed, images: &self.digests, unreadable: &self.unreadable }
-    }
-
-    pub(super) fn find_digest(&self, tag: &Tag) -> Option<Digest> {
-        self.digests.get(tag).copied()
-    }
-
-    pub(super) fn list_images(&self) -> impl Iterator<Item = (&Tag, Digest)> {
-        self.digests.iter().map(|(tag, digest)| (tag, *digest))
-    }
-}
-
 impl ComparedTags {
     /// The release tags that both repositories have.
     pub(super) fn list_common(&self) -> impl Iterator<Item = &Tag> {
-        self.build.digests.keys().filter(|tag| self.public.digests.contains_key(tag))
+        self.build.images.keys().filter(|tag| self.public.images.contains_key(tag))
     }
 
     pub(super) fn differs(&self, tag: &Tag) -> bool {

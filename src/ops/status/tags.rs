@@ -39,8 +39,6 @@ pub(super) struct ListedTag {
     pub(super) kind: Option<TagKind>,
     /// The version or line in the name of a release tag.
     pub(super) version: Option<ReleaseVersion>,
-    /// The version or line that the name suggests, also for a candidate.
-    pub(super) guessed_version: Option<ReleaseVersion>,
     /// Whether the tag is for the image of one platform, such as `git-5f1c2d9-amd64`.
     pub(super) is_of_platform: bool,
 }
@@ -74,12 +72,10 @@ impl ListedTag {
     pub(super) fn new(name: &Tag, rules: &[&ImageRule]) -> Self {
         let mut platforms = rules.iter().filter(|rule| !rule.single).flat_map(|rule| rule.platforms());
         let kind = find_tag_role(name, rules).kind_in_checks();
-        let guess = NameGuess::new(name, rules);
         Self {
             name: name.clone(),
             kind,
-            guessed_version: guess.version.clone(),
-            version: kind.and(guess.into_promised_version()),
+            version: kind.and_then(|_| NameGuess::new(name, rules).into_promised_version()),
             is_of_platform: platforms
                 .any(|(_, system)| name.as_str().ends_with(&format!("-{}", system.tag_suffix()))),
         }
@@ -87,11 +83,12 @@ impl ListedTag {
 
     /// Whether it is a release tag such as `latest`, which moves and has no version.
     pub(super) fn follows_releases(&self) -> bool {
-        self.kind.is_some_and(|kind| kind != TagKind::Immutable) && self.guessed_version.is_none()
+        self.kind.is_some_and(|kind| kind != TagKind::Immutable)
+            && NameGuess::new(&self.name, &[]).version.is_none()
     }
 
     pub(super) fn priority(&self) -> TagPriority {
-        let version = self.guessed_version.clone();
+        let version = self.version.clone().or_else(|| NameGuess::new(&self.name, &[]).version);
         TagPriority {
             is_of_index: !self.is_of_platform,
             is_release_tag: self.kind.is_some(),

@@ -10,14 +10,12 @@ use super::release_votes::ReleaseVotes;
 use super::vote::{Vote, VoteGroup};
 use crate::attestation::Statement;
 use crate::policy::model::Policy;
-use crate::policy::model::names::exact::list_versions_in_candidate_tag;
+use crate::policy::model::names::exact::{list_commit_words, list_versions_in_candidate_tag};
 use crate::policy::model::version::GitTagTemplate;
 use crate::policy::question::ImageEvidence;
 
 /// Without a policy, the votes of this many builders are taken for a quorum.
 const ASSUMED_QUORUM: usize = 2;
-/// The fewest hex digits in a tag that name a commit.
-const MIN_HASH_DIGITS: usize = 7;
 
 /// A dissent that is yet to be signed.
 #[derive(Clone, Copy)]
@@ -93,13 +91,11 @@ impl NewDissent<'_> {
         let Some(tag) = self.tag else { return true };
         let build = &self.statement.build;
 
-        let is_own_hash =
-            |word: &str| word.len() >= MIN_HASH_DIGITS && build.commit.as_str().starts_with(word);
         let is_ref_voted = voted.builds().any(|other| other.git_ref == build.git_ref);
         let unvoted_ref = build.git_ref.as_deref().filter(|_| !is_ref_voted);
         let own_version = unvoted_ref.and_then(|git_ref| git_tags.parse_version(git_ref));
 
-        tag.as_str().split(['-', '_', '.']).any(is_own_hash)
+        list_commit_words(tag.as_str()).any(|word| build.commit.as_str().starts_with(word))
             || own_version.is_some_and(|version| list_versions_in_candidate_tag(tag).contains(&version))
     }
 }

@@ -407,6 +407,12 @@ enum TagTemplatePart {
     Number(usize),
 }
 
+impl TagTemplatePart {
+    fn as_text(&self) -> Option<&str> {
+        if let Self::Text(text) = self { Some(text) } else { None }
+    }
+}
+
 impl TagTemplate {
     const PLACEHOLDERS: [(&'static str, TagTemplatePart); 3] = [
         ("{version}", TagTemplatePart::Version),
@@ -431,25 +437,19 @@ impl TagTemplate {
             parts.push(TagTemplatePart::Text(rest.to_owned()));
         }
 
-        let placeholders: Vec<&TagTemplatePart> =
-            parts.iter().filter(|part| !matches!(part, TagTemplatePart::Text(_))).collect();
+        let placeholders: Vec<_> = parts.iter().filter(|part| part.as_text().is_none()).collect();
         let has_valid_placeholders = matches!(
             placeholders[..],
             [TagTemplatePart::Version | TagTemplatePart::Number(MAJOR)]
                 | [TagTemplatePart::Number(MAJOR), TagTemplatePart::Number(MINOR)]
         );
         // Two adjacent numbers could be read in several ways.
-        let are_separated =
-            parts.windows(2).all(|pair| pair.iter().any(|part| matches!(part, TagTemplatePart::Text(_))));
-        let text = parts
-            .iter()
-            .filter_map(|part| if let TagTemplatePart::Text(text) = part { Some(text) } else { None });
-        let is_valid_text = text
-            .flat_map(|text| text.bytes())
-            .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
+        let are_separated = parts.windows(2).all(|pair| pair.iter().any(|part| part.as_text().is_some()));
+        let mut bytes = parts.iter().filter_map(TagTemplatePart::as_text).flat_map(str::bytes);
+        let is_valid_tag = !text.starts_with(['.', '-'])
+            && bytes.all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-'));
 
-        (has_valid_placeholders && are_separated && is_valid_text && !has_invalid_start(&parts))
-            .then_some(Self(parts))
+        (has_valid_placeholders && are_separated && is_valid_tag).then_some(Self(parts))
     }
 
     /// The name of the tag for a release of this version. `None` if the version does not have enough numbers.
@@ -466,20 +466,13 @@ impl TagTemplate {
 
     /// How specific the template is. `{version}` is the least specific placeholder.
     pub(super) fn specificity(&self) -> usize {
-        let text: usize = self
-            .0
-            .iter()
-            .map(|part| if let TagTemplatePart::Text(text) = part { text.len() } else { 0 })
-            .sum();
+        let text: usize = self.0.iter().filter_map(TagTemplatePart::as_text).map(str::len).sum();
         2 * text + 1 + usize::from(!self.0.contains(&TagTemplatePart::Version))
     }
 
     /// A glob that matches all tags of the template, and possibly more.
     pub(super) fn to_glob(&self) -> Glob {
-        let part = |part: &TagTemplatePart| {
-            if let TagTemplatePart::Text(text) = part { text.clone() } else { "*".to_owned() }
-        };
-        Glob::new(&self.0.iter().map(part).collect::<String>())
+        Glob::new(&self.0.iter().map(|part| part.as_text().unwrap_or("*")).collect::<String>())
     }
 
     /// The whole version in the name of a tag.
@@ -523,11 +516,6 @@ impl TagTemplate {
         }
         (rest.is_empty() && !values.contains(&"")).then_some(values)
     }
-}
-
-/// A tag must begin with a letter, a digit or `_`.
-fn has_invalid_start(parts: &[TagTemplatePart]) -> bool {
-    matches!(parts.first(), Some(TagTemplatePart::Text(text)) if text.starts_with(['.', '-']))
 }
 
 impl fmt::Display for TagTemplate {

@@ -9,7 +9,7 @@ use quorate_types::oci::Tag;
 use super::tag_names::{TagName, TagNames, VersionOffer, VersionSpelling, find_release_rule};
 use crate::policy::model::ImageRule;
 use crate::policy::model::names::guess::NameGuess;
-use crate::policy::model::tag::{Glob, TagKind, TagPattern, TagRule};
+use crate::policy::model::tag::{TagKind, TagPattern, TagRule};
 use crate::policy::model::tag_role::{TagRole, find_tag_role};
 use crate::policy::model::version::ReleaseVersion;
 
@@ -192,13 +192,6 @@ pub fn is_channel(rules: &[&ImageRule], tag: &Tag) -> bool {
 /// Whether `versions` in the rule of this tag leaves the version out.
 pub(super) fn is_excluded(rules: &[&ImageRule], tag: &Tag, version: &ReleaseVersion) -> bool {
     find_release_rule(rules, tag).is_some_and(|(_, rule)| !rule.feed.accepts_version(version))
-}
-
-pub(super) fn accepts_branches(rules: &[&ImageRule], tag: &Tag) -> bool {
-    let branches = Glob::new("refs/heads/*");
-    find_release_rule(rules, tag).is_some_and(|(_, rule)| {
-        rule.feed.accepts_any_ref() || rule.feed.refs.iter().any(|pattern| pattern.overlaps(&branches))
-    })
 }
 
 /// Whether a name such as `1.6` is the line of a released version such as 1.6.0, and so no version of its own.

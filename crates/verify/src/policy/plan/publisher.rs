@@ -7,38 +7,54 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 
 use super::ceilings::{Ceiling, TagCeilings};
-use super::offers::{OfferSkipCause, TagRoute, accepts_branches, is_channel, is_excluded};
+use super::offers::{OfferSkipCause, TagRoute, is_channel, is_excluded};
 use super::release_tags::{ImageVersions, ReleaseTag, ReleaseTags, TagChange, TagForm};
 use super::tag_names::{
     TagName, TagNames, VersionOffer, VersionSpelling, find_release_rule, spells_git_tag, spells_other_commit,
 };
 use crate::attestation::CommitHash;
 use crate::policy::decision::verdict::{Approval, Verdict};
-use crate::policy::model::names::guess::{NameGuess, list_commit_words, reads_as_commit, reads_as_version};
-use crate::policy::model::tag::{TagKind, TagPattern, TagRule};
+use crate::policy::model::names::exact::list_commit_words;
+use crate::policy::model::names::guess::{NameGuess, reads_as_commit, reads_as_version};
+use crate::policy::model::tag::{Glob, TagKind, TagPattern, TagRule};
 use crate::policy::model::version::ReleaseVersion;
 
-/// What a run knows in addition to the votes.
+/// What a run knows in addition to the votes. The listings are from before its first write.
 pub struct Publisher<'a> {
     pub names: &'a TagNames<'a>,
-    /// The image of each release tag in the build repository.
-    built_images: BTreeMap<Tag, Digest>,
-    /// The version of each version tag in the build repository.
-    built_versions: BTreeMap<Tag, ReleaseVersion>,
-    /// The image of each release tag in the public repository, before the run's first write.
-    public_tags: BTreeMap<Tag, Digest>,
-    unreadable_public_tags: BTreeMap<Tag, Error>,
-    /// The versions of the images in the public repository.
-    public_images: ImageVersions,
-    public_versions: Vec<ReleaseVersion>,
+    pub build: &'a TagListing,
+    pub public: &'a TagListing,
 }
 
-/// The release tags of one repository.
-#[derive(Clone, Copy)]
-pub struct TagListing<'a> {
-    pub listed: &'a BTreeSet<Tag>,
-    pub images: &'a BTreeMap<Tag, Digest>,
-    pub unreadable: &'a BTreeMap<Tag, Error>,
+/// The tags of one repository.
+#[derive(Default)]
+pub struct TagListing {
+    /// All tags. It is empty if the repository does not exist.
+    pub listed: BTreeSet<Tag>,
+    /// The version of each version tag.
+    pub versions: BTreeMap<Tag, ReleaseVersion>,
+    /// The image of each release tag.
+    pub images: BTreeMap<Tag, Digest>,
+    pub unreadable: BTreeMap<Tag, Error>,
+}
+
+impl TagListing {
+    pub fn new(names: &TagNames<'_>, listed: BTreeSet<Tag>) -> Self {
+        let versions = listed.iter().filter_map(|tag| Some((tag.clone(), names.find_version(tag)?)));
+        Self { versions: versions.collect(), listed, ..Self::default() }
+    }
+
+    pub fn find_digest(&self, tag: &Tag) -> Option<Digest> {
+        self.images.get(tag).copied()
+    }
+
+    pub fn list_images(&self) -> impl Iterator<Item = (&Tag, Digest)> {
+        self.images.iter().map(|(tag, digest)| (tag, *digest))
+    }
+
+    fn list_tags_of(&self, image: Option<Digest>) -> impl Iterator<Item = &Tag> {
+        self.list_images().filter(move |(_, other)| Some(*other) == image).map(|(tag, _)| tag)
+    }
 }
 
 /// What follows from the verdict on an offered tag.
@@ -53,25 +69,6 @@ pub enum OfferStep {
 }
 
 impl<'a> Publisher<'a> {
-    pub fn new(names: &'a TagNames<'a>, build: TagListing<'_>, public: TagListing<'_>) -> Self {
-        let with_version = |tag: &Tag| Some((tag.clone(), names.find_version(tag)?));
-        let public_images = public.images.iter().map(|(tag, image)| (tag, *image));
-        Self {
-            names,
-            built_images: build.images.clone(),
-            built_versions: build.listed.iter().filter_map(with_version).collect(),
-            public_tags: public.images.clone(),
-            unreadable_public_tags: public.unreadable.clone(),
-            public_images: ImageVersions::from_tags(names.rules, public_images),
-            public_versions: public.listed.iter().filter_map(|tag| names.find_version(tag)).collect(),
-        }
-    }
-
-    /// The version tags of the build repository.
-    pub fn built_versions(&self) -> &BTreeMap<Tag, ReleaseVersion> {
-        &self.built_versions
-    }
-
     /// The commit of the git tag that the votes in `verdict` state, if git gives the version several commits.
     pub fn select_commit<'o>(&self, offer: &'o VersionOffer, verdict: &Verdict) -> Option<&'o CommitHash> {
         let git_ref = verdict.approval().and_then(Approval::git_ref).or(verdict.git_ref.as_deref());
@@ -84,9 +81,12 @@ impl<'a> Publisher<'a> {
         let Some(approval) = verdict.approval() else {
             return judge_refusal(verdict, offer.spelling == VersionSpelling::WithSuffix);
         };
-        if !approval.refs_by_version().contains_key(&offer.version)
-            || spells_other_commit(&offer.to_free_text(), approval.commit())
-        {
+        // CI cannot choose a hash that is a part of the git tag, or of a template.
+        let affixes = offer.tag.as_str().replacen(&offer.version.to_string(), "-", 1);
+        let has_other_commit =
+            matches!(offer.spelling, VersionSpelling::WithPrefix | VersionSpelling::WithSuffix)
+                && spells_other_commit(&affixes, approval.commit());
+        if has_other_commit || !approval.refs_by_version().contains_key(&offer.version) {
             return OfferStep::Skip(OfferSkipCause::NameUnconfirmed);
         }
         if !self.names.git_tags.has_voted_tag(approval, &offer.version) {
@@ -111,7 +111,7 @@ impl<'a> Publisher<'a> {
             VersionSpelling::WithPrefix => self.follows_versions(tag),
             VersionSpelling::GitTag | VersionSpelling::WithSuffix => false,
         };
-        self.built_images.get(tag) == Some(&image)
+        self.build.images.get(tag) == Some(&image)
             || may_bring && !self.list_versions_under(tag).contains(&&offer.version)
     }
 
@@ -134,7 +134,7 @@ impl<'a> Publisher<'a> {
             == Some(TagRoute::WithVersionsOrAlone)
             && !self.is_left_behind(tag);
         if let Some(version) = verdict.version.as_ref().filter(|_| moves_with_versions) {
-            return if self.built_versions.values().any(|built| built == version) || version.is_release_line()
+            return if self.build.versions.values().any(|built| built == version) || version.is_release_line()
             {
                 OfferStep::LeaveToVersion
             } else {
@@ -160,23 +160,23 @@ impl<'a> Publisher<'a> {
     /// Whether `status` would not miss a tag such as `latest`, because no rule derives the public names of its release, such as
     /// `v1.30.2-k3s1`. The tag is then offered alone.
     fn is_left_behind(&self, tag: &Tag) -> bool {
-        let public = self.built_images.get(tag).into_iter().flat_map(|image| self.list_public_tags(*image));
-        let named: Vec<_> = public.filter_map(|name| Some((name, self.names.find_version(name)?))).collect();
-        let is_derived = |(name, version): &(&Tag, ReleaseVersion)| {
+        let public = self.public.list_tags_of(self.build.find_digest(tag));
+        let named: Vec<_> = public.filter_map(|name| self.public.versions.get_key_value(name)).collect();
+        let is_derived = |(name, version): &(&Tag, &ReleaseVersion)| {
             self.find_rule(name).and_then(|rule| rule.derive_tag(Some(version))).as_ref() == Some(*name)
         };
 
         let built = self.list_versions_under(tag);
         TagRoute::find(self.names.rules, tag) == Some(TagRoute::WithVersionsOrAlone)
             && !built.is_empty()
-            && built.iter().all(|version| named.iter().any(|(_, public)| public == *version))
+            && built.iter().all(|version| named.iter().any(|(_, public)| public == version))
             && !named.iter().any(is_derived)
     }
 
     /// Whether only a person may move a single tag, if its release was published. Nothing shows the rollback of a branch.
     pub fn needs_person(&self, approval: &Approval, tag: &ReleaseTag) -> bool {
         tag.change == TagChange::Advance && find_version_under(approval, &tag.name).is_some()
-            || tag.may_undo_rollback(self.is_left_behind(&tag.name))
+            || tag.may_undo_rollback() && self.is_left_behind(&tag.name)
     }
 
     /// Whether the release that is to get `tag` was published before this run: a public tag with its version or line pointed
@@ -199,18 +199,14 @@ impl<'a> Publisher<'a> {
                 && in_name.zip(tag.version.as_ref()).is_some_and(|(name, own)| name.equals_or_is_line_of(own))
         };
 
-        if self.list_public_tags(approval.digest()).any(shows_release) {
+        if self.public.list_tags_of(Some(approval.digest())).any(shows_release) {
             return Ok(true);
         }
-        let unreadable = self.unreadable_public_tags.iter().find(|(public, _)| shows_release(public));
+        let unreadable = self.public.unreadable.iter().find(|(public, _)| shows_release(public));
         unreadable.map_or(Ok(false), |(public, error)| {
             let problem = format!("the public `{public}` cannot be read, so a rollback cannot be ruled out");
             Err(Error::undecided(problem).caused_by(error.clone()))
         })
-    }
-
-    fn list_public_tags(&self, image: Digest) -> impl Iterator<Item = &Tag> {
-        self.public_tags.iter().filter(move |(_, other)| **other == image).map(|(tag, _)| tag)
     }
 
     /// The step for an immutable tag that is named after a commit, or after a git tag without a version.
@@ -233,7 +229,8 @@ impl<'a> Publisher<'a> {
     /// Whether a version can do without a moving tag that cannot leave the image `current`. A fix for 1.4 does not get
     /// `latest` anyway, so a dissent about 1.5.0 need not stop it.
     pub fn can_leave_out(&self, offer: &VersionOffer, tag: &Tag, current: Digest) -> bool {
-        *tag != offer.tag && self.public_images.is_higher(current, &offer.version)
+        let images = ImageVersions::from_tags(self.names.rules, self.public.list_images());
+        *tag != offer.tag && images.is_higher(current, &offer.version)
     }
 
     /// The tags that the promotion of a version names. Without them, a fix would also move `latest` to the newest release.
@@ -243,10 +240,10 @@ impl<'a> Publisher<'a> {
         approval: &Approval,
         plan: &ReleaseTags,
     ) -> Result<Vec<Tag>, Error> {
+        let images = ImageVersions::from_tags(self.names.rules, self.public.list_images());
         let mut writes = Vec::new();
-        for tag in plan.0.iter().filter(|tag| tag.is_due(&offer.version, false, &self.public_images)) {
-            // A missing tag is no rollback.
-            if tag.change == TagChange::Create || !self.was_published(approval, tag)? {
+        for tag in plan.0.iter().filter(|tag| tag.is_due(&offer.version, false, &images)) {
+            if !tag.may_undo_rollback() || !self.was_published(approval, tag)? {
                 writes.push(tag.name.clone());
             }
         }
@@ -267,7 +264,7 @@ impl<'a> Publisher<'a> {
 
     /// Whether `versions` in the rule of a tag leaves out the release that the tag has in the build repository.
     pub fn points_to_excluded_version(&self, tag: &Tag) -> bool {
-        let own = self.built_versions.get(tag);
+        let own = self.build.versions.get(tag);
         let versions = own.map_or_else(|| self.list_versions_under(tag), |own| vec![own]);
         !versions.is_empty() && versions.iter().all(|version| is_excluded(self.names.rules, tag, version))
     }
@@ -275,7 +272,7 @@ impl<'a> Publisher<'a> {
     /// A tag rule that leaves one version tag out. `None` without tag rules, because a first rule replaces the defaults.
     pub fn suggest_excluding_rule(&self, tag: &Tag) -> Option<String> {
         let has_own_rules = self.find_rule(tag)?.tags != TagPattern::Version;
-        (has_own_rules && self.built_versions.contains_key(tag))
+        (has_own_rules && self.build.versions.contains_key(tag))
             .then(|| format!("{{ name = \"{tag}\", rule = \"immutable\", versions = \"<0\" }}"))
     }
 
@@ -289,7 +286,7 @@ impl<'a> Publisher<'a> {
     /// is only read if its image has no version tag, and if another version could take it.
     pub fn needs_votes_for_ceiling(&self, tag: &Tag) -> bool {
         let Some(rule) = self.find_rule(tag) else { return false };
-        let mut versions = self.built_versions.values().chain(&self.public_versions);
+        let mut versions = self.build.versions.values().chain(self.public.versions.values());
         let is_needed = is_channel(self.names.rules, tag)
             || self.list_versions_under(tag).is_empty() && versions.any(|one| rule.takes_version(tag, one));
         is_needed && !self.points_to_excluded_version(tag)
@@ -306,7 +303,7 @@ impl<'a> Publisher<'a> {
         };
 
         Some(Ceiling {
-            image: *self.built_images.get(tag)?,
+            image: *self.build.images.get(tag)?,
             version: version.clone(),
             sequence: approval.filter(is_current).map(Approval::sequence),
             kind: rule.kind,
@@ -331,9 +328,8 @@ impl<'a> Publisher<'a> {
 
     /// The versions in the version tags of the image that `tag` points to in the build repository.
     fn list_versions_under(&self, tag: &Tag) -> Vec<&ReleaseVersion> {
-        let Some(image) = self.built_images.get(tag) else { return Vec::new() };
-        let same_image = self.built_images.iter().filter(|(_, other)| *other == image);
-        same_image.filter_map(|(other, _)| self.built_versions.get(other)).collect()
+        let same_image = self.build.list_tags_of(self.build.find_digest(tag));
+        same_image.filter_map(|other| self.build.versions.get(other)).collect()
     }
 
     fn find_rule(&self, tag: &Tag) -> Option<&'a TagRule> {
@@ -343,8 +339,11 @@ impl<'a> Publisher<'a> {
     /// Whether a tag such as `latest` moves with versions, and accepts no branch. A release may still lack a version, if the
     /// policy reads none from its git tag.
     fn only_follows_git_tags(&self, tag: &Tag) -> bool {
-        let rules = self.names.rules;
-        TagRoute::find(rules, tag) == Some(TagRoute::WithVersionsOrAlone) && !accepts_branches(rules, tag)
+        let branches = Glob::new("refs/heads/*");
+        TagRoute::find(self.names.rules, tag) == Some(TagRoute::WithVersionsOrAlone)
+            && self.find_rule(tag).is_some_and(|TagRule { feed, .. }| {
+                !feed.accepts_any_ref() && !feed.refs.iter().any(|pattern| pattern.overlaps(&branches))
+            })
     }
 
     fn moves_alone(&self, tag: &Tag) -> bool {

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use quorate_types::oci::{Digest, Tag};
 
+use super::tag_names::find_release_rule;
 use crate::policy::decision::approval::Approval;
 use crate::policy::model::ImageRule;
 use crate::policy::model::tag::{TagKind, TagRule};
@@ -104,9 +105,9 @@ impl ReleaseTag {
         }
     }
 
-    /// Whether only a person can decide about this write. A missing tag is no rollback.
-    pub(super) fn may_undo_rollback(&self, is_released: bool) -> bool {
-        is_released && self.change != TagChange::Create
+    /// Whether only a person can decide about this write, if the release is not new. A missing tag is no rollback.
+    pub(super) fn may_undo_rollback(&self) -> bool {
+        self.change != TagChange::Create
     }
 }
 
@@ -143,21 +144,12 @@ pub struct VersionTagName {
 impl VersionTagName {
     /// `None` unless the tag is immutable under these rules, and its name has a version.
     pub fn parse(rules: &[&ImageRule], tag: &Tag) -> Option<Self> {
-        match find_tag_role(tag, rules) {
-            TagRole::Release(TagKind::Immutable) => Self::parse_governed(rules, tag),
-            TagRole::Version => Some(Self {
-                version: ReleaseVersion::from_tag(tag)?,
-                is_governed: false,
-                moving_tags: Vec::new(),
-            }),
-            TagRole::Release(_) | TagRole::PlatformImage(_) | TagRole::Candidate => None,
-        }
-    }
-
-    fn parse_governed(rules: &[&ImageRule], tag: &Tag) -> Option<Self> {
-        let (image_rule, own_rule) =
-            rules.iter().find_map(|image| Some((image, image.find_tag_rule(tag)?)))?;
-        let version = own_rule.parse_version_in_tag(tag)?;
+        let Some((image_rule, own_rule)) = find_release_rule(rules, tag) else {
+            let version =
+                ReleaseVersion::from_tag(tag).filter(|_| find_tag_role(tag, rules) == TagRole::Version)?;
+            return Some(Self { version, is_governed: false, moving_tags: Vec::new() });
+        };
+        let version = own_rule.parse_version_in_tag(tag).filter(|_| own_rule.kind == TagKind::Immutable)?;
 
         let takes_version = |rule: &&TagRule| {
             rule.kind != TagKind::Immutable

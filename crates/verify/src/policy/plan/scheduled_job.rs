@@ -210,8 +210,9 @@ impl ScheduledJob {
             writes.iter().filter(|tag| is_selected(tag)).map(|tag| tag.name.clone()).collect()
         };
 
-        let behind =
-            list_names(&|tag| tag.may_undo_rollback(release.is_version_released(release.version_of(tag))));
+        let behind = list_names(&|tag| {
+            tag.may_undo_rollback() && release.is_version_released(release.version_of(tag))
+        });
         if !behind.is_empty() {
             JobStep::Fail(FailureCause::TagsBehind(behind))
         } else if is_refused {

@@ -9,10 +9,8 @@ use quorate_types::oci::Tag;
 use super::forge_tags::{ForgeTags, TaggedVersions};
 use crate::attestation::CommitHash;
 use crate::policy::model::ImageRule;
-use crate::policy::model::names::exact::{is_commit_hash, is_final_version_tag};
-use crate::policy::model::names::guess::{
-    NameGuess, is_named_by_hash, list_commit_words, reads_as_commit, reads_as_version,
-};
+use crate::policy::model::names::exact::{is_commit_hash, is_final_version_tag, list_commit_words};
+use crate::policy::model::names::guess::{NameGuess, is_named_by_hash, reads_as_commit, reads_as_version};
 use crate::policy::model::tag::{TagKind, TagRule};
 use crate::policy::model::tag_role::{TagRole, find_tag_role, restore_capitals};
 use crate::policy::model::version::ReleaseVersion;
@@ -61,14 +59,6 @@ pub enum VersionSpelling {
     GitTag,
     /// Before a suffix, as in `1.4.2-alpine`. The name may also belong to a later commit, as `1.4.2-3-g5f1c2d9` does.
     WithSuffix,
-}
-
-impl VersionOffer {
-    /// The part of the name that neither a template nor the git tag fixes.
-    pub(super) fn to_free_text(&self) -> String {
-        let is_fixed = matches!(self.spelling, VersionSpelling::Plain | VersionSpelling::GitTag);
-        if is_fixed { String::new() } else { self.tag.as_str().replacen(&self.version.to_string(), "-", 1) }
-    }
 }
 
 impl<'a> TagNames<'a> {

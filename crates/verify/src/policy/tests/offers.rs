@@ -1,6 +1,6 @@
 //! The tags that `publish` offers, and its decisions about them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use proptest::prelude::*;
 use quorate_types::error::Error;
@@ -79,30 +79,32 @@ fn with_publisher(git: &str, build: &str, test: impl FnOnce(&Publisher<'_>, &Pol
     with_rules(RULES, git, build, test);
 }
 
-/// Runs `test` with a publisher whose public repository has 2.0.0 as the image `newer`. In `build`, a tag may be followed by the
-/// name of its sample image: `1.5.0=app`.
 fn with_rules(rules: &str, git: &str, build: &str, test: impl FnOnce(&Publisher<'_>, &Policy)) {
     let policy = sample_policy(rules, "");
     let rules = [&policy.image_rules()[0]];
     let git_tags = parse_git_tags(git);
-    let names = TagNames::new(&rules, &git_tags);
+    let names = &TagNames::new(&rules, &git_tags);
 
-    let to_entry = |entry: &str| {
-        let (name, image) = entry.split_once('=').unwrap_or((entry, entry));
-        (tag(name), SampleImage::new(image, &[""; 0]).candidate.digest())
-    };
-    let built: BTreeMap<_, _> = build.split_whitespace().map(to_entry).collect();
-    let public = BTreeMap::from([(tag("2.0.0"), Digest::of(b"newer"))]);
-    let publisher = Publisher::new(
-        &names,
-        TagListing { listed: &built.keys().cloned().collect(), images: &built, unreadable: &BTreeMap::new() },
-        TagListing {
-            listed: &public.keys().cloned().collect(),
-            images: &public,
-            unreadable: &BTreeMap::new(),
-        },
-    );
-    test(&publisher, &policy);
+    let [build, public] = [build, "2.0.0=newer"].map(|text| parse_listing(names, text));
+    test(&Publisher { names, build: &build, public: &public }, &policy);
+}
+
+fn sample_digest(image: &str) -> Digest {
+    SampleImage::new(image, &[""; 0]).candidate.digest()
+}
+
+/// A tag may be followed by the name of its sample image: `1.5.0=app`, or `1.5.0=unreadable`.
+fn parse_listing(names: &TagNames<'_>, text: &str) -> TagListing {
+    let entries = text.split_whitespace().map(|entry| entry.split_once('=').unwrap_or((entry, entry)));
+    let mut listing = TagListing::new(names, entries.clone().map(|(name, _)| tag(name)).collect());
+    for (name, image) in entries {
+        if image == "unreadable" {
+            listing.unreadable.insert(tag(name), Error::undecided("denied"));
+        } else {
+            listing.images.insert(tag(name), sample_digest(image));
+        }
+    }
+    listing
 }
 
 fn judge(policy: &Policy, votes: &str, offered: &str) -> Verdict {
@@ -277,23 +279,6 @@ fn a_single_tag_only_needs_git_if_it_follows_versions() {
     }
 }
 
-/// In `public`, each tag is followed by its image: `1.5.0=app`, or `1.5.0=unreadable`.
-fn with_public_tags<'a>(names: &'a TagNames<'a>, public: &str) -> Publisher<'a> {
-    let mut images = BTreeMap::new();
-    let mut unreadable = BTreeMap::new();
-    for (name, image) in public.split_whitespace().map(|entry| entry.split_once('=').unwrap()) {
-        match image {
-            "unreadable" => drop(unreadable.insert(tag(name), Error::undecided("denied"))),
-            "app" => _ = images.insert(tag(name), SampleImage::new(image, &[""; 0]).candidate.digest()),
-            _ => _ = images.insert(tag(name), Digest::of(image.as_bytes())),
-        }
-    }
-
-    let listed = images.keys().chain(unreadable.keys()).cloned().collect();
-    let listing = TagListing { listed: &listed, images: &images, unreadable: &unreadable };
-    Publisher::new(names, listing, listing)
-}
-
 #[test]
 fn a_release_was_published_if_its_image_had_a_tag_with_its_version_or_line() {
     let staged =
@@ -317,7 +302,7 @@ fn a_release_was_published_if_its_image_had_a_tag_with_its_version_or_line() {
             let verdict = judge(policy, "a v1.5.0 v1.5.0", "latest");
             let approval = verdict.approval().unwrap();
             let latest = ReleaseTag::new(approval, tag("latest"), TagChange::Advance);
-            let publisher = with_public_tags(publisher.names, public);
+            let publisher = Publisher { public: &parse_listing(publisher.names, public), ..*publisher };
             assert_eq!(publisher.was_published(approval, &latest).ok(), expected, "{public}");
         });
     }
@@ -334,7 +319,7 @@ fn no_write_undoes_a_rollback() {
             let names = ["1.5.0", "1.5", "latest", "staging"].into_iter().zip(changes);
             ReleaseTags(names.map(|(name, change)| ReleaseTag::new(approval, tag(name), change)).collect())
         };
-        let (older, newer) = (Digest::of(b"older"), Digest::of(b"newer"));
+        let (older, newer) = (sample_digest("older"), sample_digest("newer"));
 
         for (changes, writes, completing) in [
             ([Create, Create, Advance, Keep], "1.5.0 1.5 latest", ""),
@@ -344,7 +329,7 @@ fn no_write_undoes_a_rollback() {
         ] {
             let plan = to_plan(changes);
             let public = if changes[1] == Keep { "1.5=app 2.0.0=newer" } else { "2.0.0=newer" };
-            let publisher = with_public_tags(publisher.names, public);
+            let publisher = Publisher { public: &parse_listing(publisher.names, public), ..*publisher };
             assert_eq!(join(&publisher.list_writes(&offer("1.5.0"), approval, &plan).unwrap()), writes);
             let of_job = Vec::from_iter(parse_tags("1.5.0 1.5 latest staging"));
             assert_eq!(join(&publisher.list_completing_tags(&of_job, &plan)), completing);

@@ -77,7 +77,12 @@ pub(crate) fn is_commit_hash(word: &str) -> bool {
     may_be_commit(word) && word.bytes().any(|b| b.is_ascii_alphabetic())
 }
 
-pub(super) fn may_be_commit(word: &str) -> bool {
+/// The words of a name that could be the first digits of a commit.
+pub(crate) fn list_commit_words(name: &str) -> impl Iterator<Item = &str> {
+    name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| may_be_commit(word))
+}
+
+fn may_be_commit(word: &str) -> bool {
     COMMIT_LENGTHS.contains(&word.len()) && word.bytes().all(|b| matches!(b, b'0'..=b'9' | b'a'..=b'f'))
 }
 

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use quorate_types::oci::Tag;
 
-use super::exact::{is_commit_hash, list_versions_in_tag, may_be_commit};
+use super::exact::{is_commit_hash, list_commit_words, list_versions_in_tag};
 use crate::policy::model::ImageRule;
 use crate::policy::model::tag::{TagKind, TagPattern, TagRule};
 use crate::policy::model::version::{ReleaseVersion, find_end_of_numbers, list_number_starts};
@@ -95,11 +95,6 @@ pub(crate) fn reads_as_commit(name: &str) -> bool {
 /// Whether a name reads as a commit, and cannot be a date or a build number.
 pub(crate) fn is_named_by_hash(name: &str) -> bool {
     reads_as_commit(name) && list_commit_words(name).any(is_commit_hash)
-}
-
-/// The words of a name that could be the first digits of a commit.
-pub(crate) fn list_commit_words(name: &str) -> impl Iterator<Item = &str> {
-    name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| may_be_commit(word))
 }
 
 /// The position of the first word that is a version, or of a version within a word, as in `release.1.4.2`. Two numbers within
