@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use quorate_report::printed_command::PrintedCommand;
 use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Reference, Repository, Tag, TagOrDigest};
-use quorate_verify::policy::model::names::exact::is_version_tag;
+use quorate_verify::policy::model::names::is_version_tag;
 
 use super::session::CommandSession;
 

@@ -7,7 +7,7 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::promotion::parse_commit_in_candidate_tag;
 use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
-use quorate_verify::policy::model::names::exact::list_versions_in_candidate_tag;
+use quorate_verify::policy::model::names::list_versions_in_candidate_tag;
 use quorate_verify::policy::model::version::GitTagTemplate;
 
 use crate::ops::assemble::platform_tags::list_platforms_in_tag;

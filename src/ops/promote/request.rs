@@ -13,7 +13,7 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::promotion::CommitHints;
-use quorate_verify::policy::model::names::guess::suggest_rule_name;
+use quorate_verify::policy::model::names::suggest_rule_name;
 use quorate_verify::policy::model::version::{GitTagTemplate, ReleaseVersion};
 use quorate_verify::policy::plan::TagMoveOptions;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;

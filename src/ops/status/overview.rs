@@ -8,7 +8,7 @@ use quorate_types::limits::MAX_STATUS_CANDIDATES;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::ImageRule;
 use quorate_verify::policy::alarms::{CheckedRepository, Excuse, FirstApprovals, find_excuses};
-use quorate_verify::policy::model::names::guess::NameGuess;
+use quorate_verify::policy::model::names::NameGuess;
 
 use super::tags::is_candidate_tag;
 

@@ -14,7 +14,7 @@ use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::policy::Candidate;
 use quorate_verify::policy::alarms::{find_highest_old_version, list_refused_versions};
-use quorate_verify::policy::model::names::guess::NameGuess;
+use quorate_verify::policy::model::names::NameGuess;
 use quorate_verify::policy::model::version::ReleaseVersion;
 
 use super::tags::{ListedTag, RepositoryTags, TaggedImage, is_candidate_tag};

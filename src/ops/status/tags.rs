@@ -11,7 +11,7 @@ use quorate_system::progress;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_STATUS_TAGS;
 use quorate_types::oci::{Digest, Repository, Tag};
-use quorate_verify::policy::model::names::guess::NameGuess;
+use quorate_verify::policy::model::names::NameGuess;
 use quorate_verify::policy::model::tag_role::find_tag_role;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};

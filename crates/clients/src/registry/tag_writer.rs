@@ -15,7 +15,7 @@ use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::checked_release::CheckedRelease;
-use quorate_verify::policy::model::names::exact::is_version_tag;
+use quorate_verify::policy::model::names::is_version_tag;
 use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role};
 use quorate_verify::policy::{Approval, Candidate, ImageRule};
 

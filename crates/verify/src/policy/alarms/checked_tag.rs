@@ -10,7 +10,7 @@ use super::refusal_cause::RefusalCause;
 use super::voted_releases::{Agreement, VotedRelease, list_voted_releases};
 use crate::policy::decision::candidate::Candidate;
 use crate::policy::decision::verdict::{Approval, Verdict, VerdictOutcome};
-use crate::policy::model::names::guess::NameGuess;
+use crate::policy::model::names::NameGuess;
 use crate::policy::model::tag::TagKind;
 use crate::policy::model::tag_role::{
     find_whole_version, has_whole_version, is_tag_for_version, is_tag_named_after,

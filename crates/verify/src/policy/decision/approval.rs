@@ -10,8 +10,7 @@ use quorate_types::oci::{Digest, Repository, Tag};
 use super::release::{Release, ReleasePosition};
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
-use crate::policy::model::names::exact::is_final_version_tag;
-use crate::policy::model::names::guess::NameGuess;
+use crate::policy::model::names::{NameGuess, is_final_version_tag};
 use crate::policy::model::tag::{
     ReleaseOrder, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule, derive_version_tags,
 };

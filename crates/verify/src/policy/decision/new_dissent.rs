@@ -10,7 +10,7 @@ use super::release_votes::ReleaseVotes;
 use super::vote::{Vote, VoteGroup};
 use crate::attestation::Statement;
 use crate::policy::model::Policy;
-use crate::policy::model::names::exact::{list_commit_words, list_versions_in_candidate_tag};
+use crate::policy::model::names::{list_commit_words, list_versions_in_candidate_tag};
 use crate::policy::model::version::GitTagTemplate;
 use crate::policy::question::ImageEvidence;
 

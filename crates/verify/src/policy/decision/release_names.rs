@@ -4,7 +4,7 @@ use quorate_types::oci::Tag;
 
 use super::release::Release;
 use crate::policy::model::ImageRule;
-use crate::policy::model::names::exact::{is_commit_hash, list_versions_in_tag};
+use crate::policy::model::names::{is_commit_hash, list_versions_at, list_versions_in_tag};
 use crate::policy::model::version::ReleaseVersion;
 
 /// The fewest hex digits in a tag that are compared with the commits of the votes.
@@ -74,9 +74,7 @@ impl<'a> ReleaseName<'a> {
     /// The version in a name such as `git-v1.4.3` or `git-v1.4.3-alpine`.
     fn of_version_in_name(name: &str, releases: &'a [Release]) -> Option<Self> {
         let (start, longest) = ReleaseVersion::find_in_name(name)?;
-        let shorter =
-            name.get(start..).and_then(|rest| rest.parse().ok()).map(|rest| list_versions_in_tag(&rest));
-        let mut readings = [longest].into_iter().chain(shorter.into_iter().flatten());
+        let mut readings = [longest].into_iter().chain(list_versions_at(name, start));
         readings.find_map(|version| Self::of_stated_version(&version, releases))
     }
 

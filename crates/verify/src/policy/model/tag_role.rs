@@ -6,8 +6,7 @@ use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{NixSystem, Repository, Tag};
 
 use super::ImageRule;
-use super::names::exact::{is_final_version_tag, is_version_tag};
-use super::names::guess::NameGuess;
+use super::names::{NameGuess, is_final_version_tag, is_version_tag};
 use super::tag::{TagKind, TagRule};
 use super::version::{ReleaseVersion, TagTemplate};
 

@@ -8,7 +8,7 @@ use quorate_types::oci::Tag;
 
 use super::tag_names::{TagName, TagNames, VersionOffer, VersionSpelling, find_release_rule};
 use crate::policy::model::ImageRule;
-use crate::policy::model::names::guess::NameGuess;
+use crate::policy::model::names::NameGuess;
 use crate::policy::model::tag::{TagKind, TagPattern, TagRule};
 use crate::policy::model::tag_role::{TagRole, find_tag_role};
 use crate::policy::model::version::ReleaseVersion;

@@ -14,8 +14,7 @@ use super::tag_names::{
 };
 use crate::attestation::CommitHash;
 use crate::policy::decision::verdict::{Approval, Verdict};
-use crate::policy::model::names::exact::list_commit_words;
-use crate::policy::model::names::guess::{NameGuess, reads_as_commit, reads_as_version};
+use crate::policy::model::names::{NameGuess, list_commit_words, reads_as_commit, reads_as_version};
 use crate::policy::model::tag::{Glob, TagKind, TagPattern, TagRule};
 use crate::policy::model::version::ReleaseVersion;
 

@@ -9,7 +9,7 @@ use quorate_types::oci::{Digest, Tag};
 use super::forge_tags::TaggedVersions;
 use super::release_tags::{ImageVersions, ReleaseTag, ReleaseTags, TagChange, TagForm};
 use crate::attestation::CommitHash;
-use crate::policy::model::names::exact::list_versions_in_candidate_tag;
+use crate::policy::model::names::list_versions_in_candidate_tag;
 use crate::policy::model::version::ReleaseVersion;
 
 /// The job with this prefix also has the images whose tags contain no commit.

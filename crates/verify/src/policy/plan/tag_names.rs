@@ -9,8 +9,10 @@ use quorate_types::oci::Tag;
 use super::forge_tags::{ForgeTags, TaggedVersions};
 use crate::attestation::CommitHash;
 use crate::policy::model::ImageRule;
-use crate::policy::model::names::exact::{is_commit_hash, is_final_version_tag, list_commit_words};
-use crate::policy::model::names::guess::{NameGuess, is_named_by_hash, reads_as_commit, reads_as_version};
+use crate::policy::model::names::{
+    NameGuess, is_commit_hash, is_final_version_tag, is_named_by_hash, list_commit_words, reads_as_commit,
+    reads_as_version,
+};
 use crate::policy::model::tag::{TagKind, TagRule};
 use crate::policy::model::tag_role::{TagRole, find_tag_role, restore_capitals};
 use crate::policy::model::version::ReleaseVersion;

@@ -10,11 +10,10 @@ use quorate_types::oci::Tag;
 
 use super::samples::{SampleImage, sample_policy};
 use super::vectors::sample_commit;
-use crate::policy::model::names::exact::{
-    fits_version_tag, is_final_version_tag, is_version_tag, list_versions_in_candidate_tag,
-    list_versions_in_tag,
+use crate::policy::model::names::{
+    NameGuess, fits_version_tag, is_final_version_tag, is_version_tag, list_versions_in_candidate_tag,
+    list_versions_in_tag, suggest_rule_name,
 };
-use crate::policy::model::names::guess::{NameGuess, suggest_rule_name};
 use crate::policy::model::tag_role::{find_tag_role, has_whole_version, is_tag_named_after};
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::plan::release_tags::VersionTagName;

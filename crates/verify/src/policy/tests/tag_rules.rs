@@ -4,7 +4,7 @@ use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
 use super::samples::{SampleImage, sample_policy};
-use crate::policy::model::names::guess::NameGuess;
+use crate::policy::model::names::NameGuess;
 use crate::policy::model::tag_role::{has_whole_version, is_tag_named_after};
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::{ImageRule, ReleaseExpectations, TagKind};

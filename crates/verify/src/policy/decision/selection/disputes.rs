@@ -9,7 +9,7 @@ use super::ReleaseSelector;
 use crate::policy::decision::ownership::VersionTagTarget;
 use crate::policy::decision::release::Release;
 use crate::policy::decision::vote::VoteGroup;
-use crate::policy::model::names::exact::fits_version_tag;
+use crate::policy::model::names::fits_version_tag;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::question::VerdictPurpose;
 
