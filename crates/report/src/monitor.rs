@@ -61,6 +61,9 @@ pub struct LogScanReport {
     pub checkpoint: String,
     /// Whether the log could be read.
     pub progress: LogScanOutcome,
+    /// Whether the index was searched instead of reading the entries. For a new log, `progress` does not show that.
+    #[doc(hidden)]
+    pub is_searched: bool,
 }
 
 /// Whether a log could be read.
@@ -91,7 +94,15 @@ impl LogScanReport {
     /// A log that could not be read.
     pub fn from_read_error(name: &str, error: &Error) -> Self {
         let progress = LogScanOutcome::Unread(Box::new(error.clone()));
-        Self { log: name.to_owned(), origin: None, from: 0, to: 0, checkpoint: String::new(), progress }
+        Self {
+            log: name.to_owned(),
+            origin: None,
+            from: 0,
+            to: 0,
+            checkpoint: String::new(),
+            progress,
+            is_searched: false,
+        }
     }
 
     fn outcome_code(&self) -> &'static str {
@@ -247,6 +258,9 @@ fn describe_log_scan(log: &LogScanReport, style: TextStyle) -> String {
         LogScanOutcome::Read if from == to => format!("= {name}  no new entries after {to}"),
         LogScanOutcome::Read => format!("= {name}  entries {from} to {to}"),
         LogScanOutcome::Searched => format!("= {name}  entries {from} to {to}, searched by key and name"),
+        LogScanOutcome::Begun if log.is_searched => {
+            format!("= {name}  new log, searched from entry {from} of {to}")
+        }
         LogScanOutcome::Begun => format!("= {name}  new log, checked from entry {from} of {to}"),
         LogScanOutcome::Unread(error) => {
             let why = [vec![error.to_string()], error.causes()].concat().join(": ");

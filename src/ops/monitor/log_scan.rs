@@ -144,6 +144,7 @@ impl TransparencyLogScan<'_> {
                 to: 0,
                 checkpoint: last_checkpoint.clone(),
                 progress: LogScanOutcome::Broken(LogInconsistency::Shrunk, tree.checkpoint.clone()),
+                is_searched: false,
             }));
 
             let is_broken = logs.iter().any(|log| matches!(log.progress, LogScanOutcome::Broken(..)));
@@ -203,18 +204,18 @@ impl TransparencyLogScan<'_> {
         let from = start.size();
         let known_head = known_tree.and_then(TreeProgress::checkpoint_size_and_root);
 
-        let index_offset = shard.before;
         let to_report = |to, progress| LogScanReport {
             log: self.log.name().to_owned(),
             origin: Some(head.origin.clone()),
-            from: index_offset + from,
-            to: index_offset + to,
+            from: shard.before + from,
+            to: shard.before + to,
             checkpoint: shard.checkpoint.clone(),
             progress,
+            is_searched: false,
         };
         let report_broken = |size: u64, inconsistency, other_checkpoint: &str| {
             let outcome = LogScanOutcome::Broken(inconsistency, other_checkpoint.to_owned());
-            LogScanReport { from: index_offset + size, ..to_report(head.size, outcome) }
+            LogScanReport { from: shard.before + size, ..to_report(head.size, outcome) }
         };
 
         if let (Some(known), Some((size, _))) = (known_tree, known_head)
@@ -247,9 +248,9 @@ impl TransparencyLogScan<'_> {
             {
                 return report_split_view(state);
             }
-            self.search_index(reader, shard, &head, index_offset + from, state).await?;
+            self.search_index(reader, shard, &head, shard.before + from, state).await?;
             let outcome = if starts_watching { LogScanOutcome::Begun } else { LogScanOutcome::Searched };
-            return Ok(to_report(head.size, outcome));
+            return Ok(LogScanReport { is_searched: true, ..to_report(head.size, outcome) });
         }
 
         let mut tree = start;
@@ -277,7 +278,7 @@ impl TransparencyLogScan<'_> {
                 return report_split_view(state);
             }
 
-            self.add_open_signatures(state, index_offset, found);
+            self.add_open_signatures(state, shard.before, found);
             // Keep the earlier checkpoint until this size is reached: the current tree must contain it.
             let checkpoint = match known_tree.zip(known_head) {
                 Some((known, (size, _))) if to < size => &known.checkpoint,

@@ -77,6 +77,18 @@ fn a_new_shard_is_searched_from_its_start() {
 }
 
 #[test]
+fn a_first_run_tells_whether_it_has_read_or_searched_the_entries() {
+    let MonitoredProject { env, log } = MonitoredProject::start();
+    let url = format!("{}={}", log.name(), log.url());
+    for (count, verb) in [(3, "checked"), (TOO_MANY_TO_READ, "searched")] {
+        log.add_foreign_entries(count);
+        let run =
+            env.quorate(&["monitor", "--state", verb, "--log-url", &url, "--first", "--from", "0"]).exits(0);
+        assert!(run.stdout.contains(&format!("new log, {verb} from entry 0 of ")), "{}", run.stdout);
+    }
+}
+
+#[test]
 fn a_vote_that_is_both_searched_and_read_is_one_finding() {
     let project = MonitoredProject::start();
     project.log.add_foreign_entries(TOO_MANY_TO_READ);
