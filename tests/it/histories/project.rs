@@ -167,7 +167,7 @@ fn list_tag_rules(rules: TagRules) -> Vec<(&'static str, &'static str, Option<&'
         [("{version}", "immutable", None), ("{major}.{minor}", "newest", None), ("{major}", "newest", None)];
     let others: &[_] = match rules {
         TagRules::Environments => &[("latest", "newest", None), ("staging", "forward", None)],
-        TagRules::OnlyGitTags => &[("latest", "newest", Some("refs/tags/v*"))],
+        TagRules::OnlyGitTags => &[("latest", "newest", Some("refs/tags/v*")), ("stable-*", "forward", None)],
         TagRules::WithEdge => &[("latest", "newest", None), ("edge", "forward", Some("refs/heads/main"))],
         _ => return Vec::new(),
     };

@@ -5,6 +5,7 @@ use quorate_bed::StoreKind;
 use super::faults::{Failure, Fault, Requests, Trigger};
 use super::find_program;
 use super::fixtures::Fixtures;
+use super::generator::publisher::list_steps_with_chosen_names;
 use super::git::{Commit, GitRef};
 use super::model::TagRules;
 use super::player::play_history;
@@ -566,6 +567,18 @@ fn publish_succeeds_if_the_registry_deletes_the_index_that_latest_leaves() {
     ];
     let setup = Setup { tag_rules: TagRules::InitOnlyBranch, registry: StoreKind::Gitea, ..simple_setup() };
     assert_keeps_all_promises(&History { setup, steps: steps.concat() });
+}
+
+#[test]
+fn publish_moves_both_tags_of_a_pattern() {
+    let setup = Setup { tag_rules: TagRules::OnlyGitTags, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps: list_steps_with_chosen_names(setup.tag_rules) });
+}
+
+#[test]
+fn publish_undoes_no_rollback_for_a_second_name() {
+    let setup = Setup { tag_rules: TagRules::Default, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps: list_steps_with_chosen_names(setup.tag_rules) });
 }
 
 #[test]

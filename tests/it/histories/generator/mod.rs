@@ -4,7 +4,7 @@ mod choices;
 mod events;
 mod mistakes;
 mod moves;
-mod publisher;
+pub mod publisher;
 mod scheduled_job;
 
 use std::collections::{BTreeMap, BTreeSet};

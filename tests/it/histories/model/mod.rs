@@ -13,7 +13,7 @@ pub use holder::Holder;
 pub use image::{ApprovedCommit, Completeness, Image};
 use quorate_bed::{Store, StoredRepository};
 pub use stored::{BUNDLE, LogEntry, StoreReader, StoredVote, VOTE_PREDICATE, Vote, VoteNames};
-pub use tags::{Fit, Position, TagKind, TagRules};
+pub use tags::{Fit, PATTERN_TAGS, Position, TagKind, TagRules};
 
 use super::addresses::Addresses;
 use super::git::{Commit, GitRef, Version};

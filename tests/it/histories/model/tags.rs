@@ -4,13 +4,16 @@ use super::Image;
 use super::image::ApprovedCommit;
 use crate::histories::git::{Commit, GitRef, Version};
 
+/// Two moving tags under the rule `stable-*`. No promotion derives them.
+pub const PATTERN_TAGS: [&str; 2] = ["stable-eu", "stable-us"];
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum TagRules {
     /// No `[[image.tag]]`: `latest` is the newest release, and versions and lines are immutable.
     Default,
-    /// Versions are immutable. Lines and `latest` are the newest release with a git tag.
+    /// Versions are immutable. Lines and `latest` are the newest release with a git tag. The [`PATTERN_TAGS`] follow all builds.
     OnlyGitTags,
-    /// The image rule that `init` writes. It has these tag rules too, and its jobs only build git tags.
+    /// The image rule that `init` writes. It has these tag rules without the pattern, and its jobs only build git tags.
     Init,
     /// The same in a project whose git tags begin with `web-`. The rule has `git_tags`.
     InitWithPrefix,
@@ -18,9 +21,9 @@ pub enum TagRules {
     InitWithBranch,
     /// The same in a project without git tags. Its only tag is `latest`.
     InitOnlyBranch,
-    /// The image rule that `policy new` writes. It has the tag rules of `OnlyGitTags`.
+    /// The image rule that `policy new` writes. It has the tag rules of `Init`.
     PolicyNew,
-    /// As `OnlyGitTags`, but `latest` also accepts branches, and `edge` follows `main`.
+    /// As `PolicyNew`, but `latest` also accepts branches, and `edge` follows `main`.
     WithEdge,
     /// As `WithEdge`, but instead of `edge`, the tag `staging` follows all builds, and needs only one vote.
     Environments,
@@ -78,6 +81,7 @@ impl TagRules {
         match tag {
             "latest" => TagKind::Newest,
             "edge" | "staging" => TagKind::Forward,
+            _ if PATTERN_TAGS.contains(&tag) => TagKind::Forward,
             _ if tag.starts_with("git-") || tag.starts_with("sha256-") => TagKind::Unruled,
             _ if self == Self::Default || Version::parse(tag).is_some() => TagKind::Immutable,
             _ => TagKind::Newest,
@@ -100,6 +104,7 @@ impl TagRules {
     pub fn accepts_ref(self, tag: &str, git_ref: GitRef) -> bool {
         match (tag, git_ref) {
             ("staging", _) => true,
+            _ if PATTERN_TAGS.contains(&tag) => true,
             _ if self.follows_branch(tag) => git_ref == GitRef::Main,
             (_, GitRef::Main) => {
                 tag == "latest"

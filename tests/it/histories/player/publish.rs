@@ -3,7 +3,9 @@
 use super::{Player, split_arguments};
 use crate::histories::faults::Fault;
 use crate::histories::process::Outcome;
-use crate::histories::promises::publish::{check_exit, check_marks, check_nothing_is_lost, check_write};
+use crate::histories::promises::publish::{
+    check_exit, check_marks, check_nothing_is_lost, check_pattern_tags, check_rollbacks, check_write,
+};
 use crate::histories::steps::{RepositoryRole, Step};
 
 impl Player<'_> {
@@ -39,9 +41,12 @@ impl Player<'_> {
             self.record_violation(check_write(&model, write, &outcome.tag_writes[..index], &self.git_tags));
         }
 
+        let after = self.read_model();
+        self.record_violation(check_rollbacks(&before, &after));
+        self.record_violation(check_pattern_tags(&before, &after, &outcome));
+
         if covers_all && outcome.is_success() {
             self.playback.publications += usize::from(!outcome.tag_writes.is_empty());
-            let after = self.read_model();
             self.record_violation(check_nothing_is_lost(&after, &outcome));
 
             let advice_count = self.advice.len();

@@ -92,6 +92,10 @@ pub enum Promise {
     PublishFollowsGit,
     /// `publish` moves no tag beyond the version that it has in the build repository (invariant 49).
     PublishKeepsCeilings,
+    /// `publish` moves neither `latest` nor a line to a release that was public before, under any name (invariant 49).
+    PublishKeepsRollbacks,
+    /// If two tags of one pattern agree in each repository, `publish` moves both or neither.
+    PublishMovesTagsTogether,
     /// After exit code 0 of `publish --all`, `status` marks nothing in the public repository, except for the tags that the
     /// build repository holds back (invariant 49).
     PublishHidesNothing,

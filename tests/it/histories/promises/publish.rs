@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::scheduled_job::GitTags;
 use super::{CheckResult, check_exit_code};
 use crate::histories::git::{GitRef, Version};
-use crate::histories::model::{ApprovedCommit, Fit, Image, Model};
+use crate::histories::model::{ApprovedCommit, Fit, Image, Model, PATTERN_TAGS, TagKind};
 use crate::histories::process::{Outcome, TagWrite};
 use crate::histories::steps::RepositoryRole;
 
@@ -53,6 +53,38 @@ pub fn check_write(model: &Model, write: &TagWrite, earlier: &[TagWrite], git_ta
         git_tags.get(&version) == Some(&approved.commit) && approved.list_versions().any(|own| own == version)
     });
     require!(is_at_git_tag, PublishFollowsGit, "`{tag}` was written for {image}, without its git tag");
+    Ok(())
+}
+
+pub fn check_rollbacks(before: &Model, after: &Model) -> CheckResult {
+    for (tag, digest) in after.list_release_tags(RepositoryRole::Mirror) {
+        let has_moved =
+            before.repository(RepositoryRole::Mirror).tags.get(tag).is_some_and(|old| old != digest);
+        let Some(image) = before.find_image(RepositoryRole::Mirror, digest) else { continue };
+
+        // A further version of the image, or a build of a branch, is a new release.
+        let is_public = |git_ref: GitRef| list_tagged_versions(&image).any(|own| git_ref == GitRef::Tag(own));
+        let was_published = image.votes.iter().all(|vote| is_public(vote.git_ref));
+        require!(
+            !(has_moved && was_published && before.classify(tag) == TagKind::Newest),
+            PublishKeepsRollbacks,
+            "`{tag}` was moved to {image}, which was public before"
+        );
+    }
+    Ok(())
+}
+
+pub fn check_pattern_tags(before: &Model, after: &Model, outcome: &Outcome) -> CheckResult {
+    let agree = |model: &Model, place| {
+        let [one, other] = PATTERN_TAGS.map(|tag| model.repository(place).tags.get(tag));
+        one == other
+    };
+    let have_agreed = RepositoryRole::ALL.into_iter().all(|place| agree(before, place));
+    require!(
+        outcome.fault.is_some() || !have_agreed || agree(after, RepositoryRole::Mirror),
+        PublishMovesTagsTogether,
+        "only one of {PATTERN_TAGS:?} was moved"
+    );
     Ok(())
 }
 
@@ -105,8 +137,12 @@ fn list_ceilings(model: &Model, tag: &str) -> Vec<Version> {
     };
 
     let by_votes = list_voted_versions(&image, tag).max().filter(|_| image.is_intact());
+    by_votes.into_iter().chain(list_tagged_versions(&image)).collect()
+}
+
+fn list_tagged_versions(image: &Image) -> impl Iterator<Item = Version> {
     let names = image.tags.iter().map(|name| name.trim_start_matches('v').trim_end_matches("-alpine"));
-    by_votes.into_iter().chain(names.filter_map(Version::parse)).collect()
+    names.filter_map(Version::parse)
 }
 
 /// The approved versions of an image that a tag accepts.
