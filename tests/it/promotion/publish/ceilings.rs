@@ -19,7 +19,53 @@ fn a_tag_that_ci_holds_back_only_follows_by_a_printed_command() {
     let [second, third] = ["2.0.0", "3.0.0"]
         .map(|name| project.release_as(&format!("refs/tags/v{name}"), &format!("{name},latest")));
 
-    project.run(&[]).exits(0).notes("`stable` is held at 1.0.0");
+    project.run(&[]).exits(0).shows(snapbox::str![[r#"
+--- stdout
+✓ promoted  server1.example/acme/public
+  version 3.0.0, commit 7545234d1876, sequence 3
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+copied 2 images and 4 attestations from server2.example/acme/app
+✓ 3.0.0   new
+✓ latest  new
+
+✓ promoted  server1.example/acme/public
+  version 2.0.0, commit 0c86819032cf, sequence 2
+  sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+copied 2 images and 4 attestations from server2.example/acme/app
+✓ 2.0.0  new
+
+✓ promoted  server1.example/acme/public
+  version 1.0.0, commit f980681964df, sequence 1
+  sha256:cccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccc
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+copied 2 images and 4 attestations from server2.example/acme/app
+✓ 1.0.0   new
+✓ stable  new
+
+versions: 3 in git, 3 in server2.example/acme/app
+server1.example/acme/public: 5 tags compared, 3 releases judged
+--- stderr
+offered `3.0.0`: wrote `3.0.0` and `latest`
+offered `2.0.0`: wrote `2.0.0`
+offered `1.0.0`: wrote `1.0.0` and `stable`
+note: `stable` is held at 1.0.0, its release in the build repository
+--- exit code 0
+
+"#]]);
     project.assert_public(&[("stable", Some(&first)), ("latest", Some(&third))]);
     let report = project.publish_nothing(0, &["--all"]);
     assert_eq!(report["check"]["heldTags"], json!([{ "tag": "stable", "version": "1.0.0" }]));
@@ -83,6 +129,16 @@ fn a_public_tag_that_is_ahead_stays_and_is_named() {
 
     project.force_build_tag(&older, "latest");
     assert_eq!(project.publish_nothing(0, &[])["check"]["differingTags"], json!(["latest"]));
+    project.run(&[]).shows(snapbox::str![[r#"
+--- stdout
+versions: 2 in git, 2 in server1.example/acme/app
+server2.example/acme/public: 5 tags compared, 2 releases judged
+--- stderr
+note: `latest` is held at 1.0.0, its release in the build repository
+note: `latest` is missing, or on another image than in the build repository
+--- exit code 0
+
+"#]]);
     project.assert_public(&[("latest", Some(&newest))]);
 }
 

@@ -20,6 +20,31 @@ fn an_unvoted_public_tag_fails_each_run() {
     let report = project.publish_nothing(1, &[]);
     assert_eq!(list_marks(&report), ["1.6.0 unapproved"]);
     assert_eq!(report["check"]["differingVersions"][0], "1.6.0");
+    project.run(&[]).shows(snapbox::str![[r#"
+--- stdout
+✗ `1.6.0` points to an unapproved image: 2 votes are missing on each platform:
+  github, garnix or basement
+
+if `1.6.0` cannot be approved, remove only this tag. The registry must permit
+  deletions. Other tools may delete the image with all its tags:
+regctl tag delete server1.example/acme/public:1.6.0
+
+`1.6.0` has no quorum. If that is a release, its builders can add the missing
+  votes in `server2.example/acme/app`, and a run then copies them. This command
+  shows the votes there:
+quorate inspect server2.example/acme/app:1.6.0
+
+versions: 2 in git, 2 in server2.example/acme/app
+server1.example/acme/public: 4 tags compared, 2 releases judged
+--- stderr
+note: `1.6.0` is not the same image in both repositories, and a version tag never moves
+note: `1.6` and `latest` are missing, or on another image than in the build repository
+error: `1.6.0` is wrong in `server1.example/acme/public`
+
+hint: the report has the cause and the remedy for each tag
+--- exit code 1
+
+"#]]);
 
     find_remedy(&report, "tag delete");
     project.delete_public_tag("1.6.0");
@@ -29,7 +54,16 @@ fn an_unvoted_public_tag_fails_each_run() {
 #[test]
 fn the_public_tags_are_checked_without_a_build_repository() {
     let project = Project::start(VERSION_RULES);
-    project.run(&[]).exits(0).notes("has no release yet");
+    project.run(&[]).exits(0).shows(snapbox::str![[r#"
+--- stdout
+versions: 0 in git, 0 in server1.example/acme/app
+server2.example/acme/public: 0 tags compared, 0 releases judged
+--- stderr
+warning: `--source` has no branch and no git tag, so no version is published: check the address
+note: `server1.example/acme/app` has no release yet. If you expect one, check its name
+--- exit code 0
+
+"#]]);
     let [good, _] = ["1.0.0", "1.0.1"].map(|version| project.release(version));
     project.publish(0, &[]);
     project.extend_public_policy(

@@ -45,6 +45,36 @@ fn old_lines_keep_no_backport_out() {
     let backport = project.release("1.9.1");
 
     assert_eq!(project.publish(0, &[])["versions"]["deferred"], 2);
+    project.run(&[]).shows(snapbox::str![[r#"
+--- stdout
+versions: 23 in git, 23 in server1.example/acme/app
+server2.example/acme/public: 5 tags compared, 2 releases judged
+--- stderr
+offered `2.20.0`: not published
+offered `2.19.0`: not published
+offered `2.18.0`: not published
+offered `2.17.0`: not published
+offered `2.16.0`: not published
+offered `2.15.0`: not published
+offered `2.14.0`: not published
+offered `2.13.0`: not published
+offered `2.12.0`: not published
+offered `2.11.0`: not published
+offered `2.10.0`: not published
+offered `2.9.0`: not published
+offered `2.8.0`: not published
+offered `2.7.0`: not published
+offered `2.6.0`: not published
+offered `2.5.0`: not published
+offered `2.4.0`: not published
+offered `2.3.0`: not published
+offered `2.2.0`: not published
+offered `2.1.0`: not published
+note: `2.20.0`, `2.19.0`, `2.18.0`, `2.17.0`, `2.16.0` and 15 more are skipped: the policy refuses the version, which is older than the first approved release
+note: this run has not offered 1 lower version; `--all` offers every version
+--- exit code 0
+
+"#]]);
     project.assert_public(&[("1.9.1", Some(&backport)), ("1.9", Some(&backport))]);
 
     // The fix protects its own line.
@@ -126,7 +156,47 @@ fn the_log_has_each_offer_and_asks_for_no_vote() {
     project.release("1.0.0");
     project.vote(&project.force_version("1.1.0"), "github");
 
-    let output = project.run(&[]).exits(1).notes("offered `1.1.0`: not published");
-    let output = output.notes("offered `1.0.0`: wrote `1.0`, `1.0.0` and `latest`");
+    let output = project.run(&[]).exits(1).shows(snapbox::str![[r#"
+--- stdout
+✗ not promoted: votes are missing  server1.example/acme/public
+  version 1.1.0, commit 1cb7117a307d, sequence 2
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
+linux/arm64  1 (2 needed)  ✓ counted  · missing  · missing
+✗ `1.1.0` is not published: 1 vote is missing on each platform: garnix or
+  basement
+  only the project's builders can add votes, and a run after their vote
+  publishes the release. If they store their votes in another repository, name
+  it with `--votes-from REPOSITORY`
+
+to give `1.1.0` up, withdraw it. This command prints the lines for the policy:
+quorate policy withdraw server2.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+✓ promoted  server1.example/acme/public
+  version 1.0.0, commit f980681964df, sequence 1
+  sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+copied 2 images and 4 attestations from server2.example/acme/app
+✓ 1.0     new
+✓ 1.0.0   new
+✓ latest  new
+
+versions: 2 in git, 2 in server2.example/acme/app
+server1.example/acme/public: 3 tags compared, 1 release judged
+--- stderr
+offered `1.1.0`: not published
+offered `1.0.0`: wrote `1.0`, `1.0.0` and `latest`
+error: `1.1.0` is not published
+
+hint: the report has the cause and the remedy for each tag
+--- exit code 1
+
+"#]]);
     assert!(!format!("{}{}", output.stdout, output.stderr).contains("quorate attest"), "{}", output.stdout);
 }

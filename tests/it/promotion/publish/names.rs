@@ -106,13 +106,13 @@ fn a_git_tag_without_a_version_and_a_commit_are_names_too() {
 }
 
 #[test]
-fn a_moving_tag_of_a_pattern_follows_the_build_repository() {
+fn each_moving_tag_of_a_pattern_follows_the_build_repository() {
     let project = Project::start(PATTERNS);
     for version in ["1.0.0", "1.1.0"] {
-        let release =
-            project.release_as(&format!("refs/tags/v{version}"), &format!("{version},latest,stable-eu"));
+        let release = project
+            .release_as(&format!("refs/tags/v{version}"), &format!("{version},latest,stable-eu,stable-us"));
         project.publish(0, &[]);
-        project.assert_public(&[("stable-eu", Some(&release))]);
+        project.assert_public(&[("stable-eu", Some(&release)), ("stable-us", Some(&release))]);
     }
 
     let late = project.release_as("refs/tags/v1.2.0", "1.2.0,latest");
@@ -123,6 +123,137 @@ fn a_moving_tag_of_a_pattern_follows_the_build_repository() {
     project.follow(find_remedy(&report, "promote"));
     project.publish_nothing(0, &[]);
     project.assert_public(&[("stable-eu", Some(&late))]);
+}
+
+#[test]
+fn a_second_name_undoes_no_rollback() {
+    let project = Project::start(PATTERNS);
+    let [good, broken] = ["v1.4.2", "v1.5.0"]
+        .map(|name| project.release_as(&format!("refs/tags/{name}"), &format!("{name},latest")));
+    project.publish(0, &[]);
+    project.roll_back("v1.4.2", "latest");
+    project.force_build_tag(&broken, "v1.5.0-lts");
+
+    project.run(&[]).exits(1).shows(snapbox::str![[r#"
+--- stdout
+✓ promoted  server1.example/acme/public
+  version 1.5.0, commit 5f9eb5c22348, sequence 2
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+copied 0 images and 0 attestations from server2.example/acme/app
+✓ v1.5.0-lts  new
+
+✗ 1.5.0 is released, but lacks `latest`
+
+if the project has moved `latest` after 1.5.0 was published, follow it:
+quorate promote server1.example/acme/public@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
+  --expect-commit 5f9eb5c22348713f982523fe516b3cd05c8f6ba6 --tag latest
+
+if you have rolled back `latest`, withdraw 1.5.0. This command prints the lines
+  for the policy:
+quorate policy withdraw server1.example/acme/public@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+versions: 2 in git, 2 in server2.example/acme/app
+server1.example/acme/public: 4 tags compared, 2 releases judged
+--- stderr
+offered `latest`: skipped (may-undo-rollback)
+offered `v1.5.0-lts`: wrote `v1.5.0-lts`
+note: `latest` is skipped: that version was published before, so moving the tag could undo a rollback
+error: `latest` is wrong in `server1.example/acme/public`
+
+hint: the report has the cause and the remedy for each tag
+--- exit code 1
+
+"#]]);
+    project.assert_public(&[("v1.5.0-lts", Some(&broken)), ("latest", Some(&good))]);
+}
+
+#[test]
+fn a_second_name_chooses_no_successor_of_a_withdrawn_release() {
+    let project = Project::start(PATTERNS);
+    let [oldest, _, broken] = ["v1.0.0", "v1.4.2", "v1.5.0"]
+        .map(|name| project.release_as(&format!("refs/tags/{name}"), &format!("{name},latest")));
+    project.publish(0, &[]);
+    let withdrawal = project.operate(&["policy", "withdraw", &project.public_image("v1.5.0")]).exits(0);
+    project.extend_public_policy(&withdrawal.stdout);
+    for tag in ["lts-1.0.0", "latest"] {
+        project.force_build_tag(&oldest, tag);
+    }
+
+    // An unreadable tag may show that 1.0.0 was published.
+    project.registry.add_fault(Fault::status(403).path("/manifests/v1.0.0"));
+    assert_eq!(list_offers(&project.publish_nothing(3, &[])), ["lts-1.0.0 undecided"]);
+    project.registry.clear_faults();
+
+    assert_eq!(
+        list_offers(&project.publish(1, &[])),
+        ["latest skipped may-undo-rollback", "lts-1.0.0 published"]
+    );
+    project.assert_public(&[("lts-1.0.0", Some(&oldest)), ("latest", Some(&broken))]);
+}
+
+#[test]
+fn the_tag_of_a_commit_needs_the_votes_for_that_commit() {
+    let project = Project::start(
+        &VERSION_RULES.replace("tag = [", "tag = [{ name = 'sha-*', rule = 'immutable', refs = ['main'] },"),
+    );
+    let [old, fix] = [MAIN; 2].map(|git_ref| project.build(git_ref));
+    let [own, of_fix] = [&old, &fix].map(|build| format!("sha-{:.12}", build.commit));
+    project.approve_as(&old, &format!("{own},{of_fix}"));
+
+    project.run(&[]).exits(0).shows(snapbox::str![[r#"
+--- stdout
+✓ promoted  server1.example/acme/public
+  commit 707e8cd890a0, sequence 1
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+copied 2 images and 4 attestations from server2.example/acme/app
+✓ sha-707e8cd890a0  new
+
+versions: 0 in git, 0 in server2.example/acme/app
+server1.example/acme/public: 1 tag compared, 1 release judged
+--- stderr
+offered `sha-707e8cd890a0`: wrote `sha-707e8cd890a0`
+offered `sha-1c1ebbf5e788`: skipped (name-unconfirmed)
+note: `sha-1c1ebbf5e788` is skipped: no quorum confirms the name as the git tag, the version or the commit of the image
+--- exit code 0
+
+"#]]);
+    project.assert_public(&[(&own, Some(&old)), (&of_fix, None)]);
+
+    project.force_build_tag(&fix, &of_fix);
+    project.approve_as(&fix, &of_fix);
+    assert_eq!(list_offers(&project.publish(0, &[])), [format!("{of_fix} published")]);
+}
+
+#[test]
+fn a_name_that_the_policy_or_the_build_repository_does_not_explain_gets_a_note() {
+    let project = Project::start(VERSION_RULES);
+    let release = project.release_as("refs/tags/v1.0.0", "latest");
+    project.force_build_tag(&release, "v1.0.0");
+    project.force_build_tag(&project.build("refs/tags/web-v3.0.0"), "3.0.0");
+
+    project.run(&[]).exits(0).shows(snapbox::str![[r#"
+--- stdout
+versions: 1 in git, 1 in server1.example/acme/app
+server2.example/acme/public: 0 tags compared, 0 releases judged
+--- stderr
+offered `latest`: skipped (version-tag-missing)
+note: `3.0.0` is skipped: git has the version, but `refs` or `git_tags` in the policy excludes its git tag
+note: `latest` is skipped: the build repository lacks the version tag of that release
+note: `v1.0.0` is skipped: the policy has no tag rule for such a name
+--- exit code 0
+
+"#]]);
+    assert!(project.registry.writes().is_empty());
 }
 
 #[test]

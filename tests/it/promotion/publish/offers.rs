@@ -71,6 +71,17 @@ fn only_the_git_tag_of_the_votes_counts() {
     assert_eq!(list_offers(&project.publish(1, &[])), ["1.1.0 refused commit-unexpected", "1.0.0 published"]);
     project.git(&["tag", "--delete", "v1.1.0"]);
     assert_eq!(list_offers(&project.publish_nothing(0, &[])), ["1.1.0 skipped git-tag-missing"]);
+    project.run(&[]).shows(snapbox::str![[r#"
+--- stdout
+versions: 2 in git, 2 in server1.example/acme/app
+server2.example/acme/public: 3 tags compared, 1 release judged
+--- stderr
+offered `1.1.0`: skipped (git-tag-missing)
+note: `1.1.0` is skipped: the git tag that the votes must state is missing, or has moved
+note: `1.1` and `latest` are missing, or on another image than in the build repository
+--- exit code 0
+
+"#]]);
     project.assert_public(&[("1.1.0", None), ("latest", Some(&first))]);
 
     project.git(&["tag", "--annotate", "--message", "Corrected", "v1.1.0"]);
@@ -121,6 +132,18 @@ fn each_refusal_has_a_remedy_and_stops_no_other_release() {
         list_offers(&project.publish_nothing(0, &[])),
         ["1.3.0 skipped withdrawn", "1.1.0 skipped withdrawn"]
     );
+    project.run(&[]).shows(snapbox::str![[r#"
+--- stdout
+versions: 4 in git, 4 in server1.example/acme/app
+server2.example/acme/public: 5 tags compared, 2 releases judged
+--- stderr
+offered `1.3.0`: skipped (withdrawn)
+offered `1.1.0`: skipped (withdrawn)
+note: `1.3.0` and `1.1.0` are skipped: the release is withdrawn
+note: `1.1` is missing, or on another image than in the build repository
+--- exit code 0
+
+"#]]);
 }
 
 #[test]
@@ -208,6 +231,16 @@ fn a_tag_of_a_branch_moves_alone_and_only_forwards() {
 
     project.force_build_tag(&older, "latest");
     assert_eq!(list_offers(&project.publish_nothing(0, &[])), ["latest skipped not-newer"]);
+    project.run(&[]).shows(snapbox::str![[r#"
+--- stdout
+versions: 0 in git, 0 in server1.example/acme/app
+server2.example/acme/public: 1 tag compared, 1 release judged
+--- stderr
+offered `latest`: skipped (not-newer)
+note: `latest` is skipped: the public repository has a newer release for it
+--- exit code 0
+
+"#]]);
     project.force_build_tag(&project.build(MAIN), "latest");
     assert_eq!(list_offers(&project.publish_nothing(1, &[])), ["latest refused"]);
     project.assert_public(&[("latest", Some(&newer))]);

@@ -69,7 +69,8 @@ impl Project {
 
     /// Commits, creates `git_ref` if it is a git tag, and assembles the candidate.
     pub(super) fn build(&self, git_ref: &str) -> Build {
-        self.git(&["commit", "--quiet", "--allow-empty", "--message", git_ref]);
+        // With a fixed date, each run of a test has the same commits.
+        self.git(&["commit", "--quiet", "--allow-empty", "--date=1763700000 +0100", "--message", git_ref]);
         if let Some(name) = git_ref.strip_prefix("refs/tags/") {
             self.git(&["tag", "--force", name]);
         }
