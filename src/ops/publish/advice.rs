@@ -11,7 +11,7 @@ use quorate_report::vote_command::VoteCommandSettings;
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
-use quorate_verify::policy::withdrawn_images::{ReleaseImages, SafeWithdrawal};
+use quorate_verify::policy::decision::withdrawn_images::{ReleaseImages, SafeWithdrawal};
 use quorate_verify::policy::{Verdict, VerdictOutcome, VoteStatus};
 
 use super::PublishRun;

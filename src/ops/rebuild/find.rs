@@ -17,11 +17,11 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::ownership::list_version_tags_of_ref;
+use quorate_verify::policy::decision::withdrawn_images::find_platform_withdrawal;
 use quorate_verify::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
 };
 use quorate_verify::policy::rejected_votes::find_rejected_votes;
-use quorate_verify::policy::withdrawn_images::find_platform_withdrawal;
 use quorate_verify::policy::{AgreementLevel, Glob};
 
 use super::{RebuildProject, RebuildRun, RebuildTask, TagTimeLimit};

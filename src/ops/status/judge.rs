@@ -13,9 +13,9 @@ use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository, Tag};
 use quorate_verify::policy::alarms::{CheckedTag, find_voted_spelling};
 use quorate_verify::policy::decision::ended_disputes::{EndedDispute, list_ended_disputes};
 use quorate_verify::policy::decision::promotion::CommitHints;
+use quorate_verify::policy::decision::withdrawn_images::is_withdrawn_by_digest;
 use quorate_verify::policy::model::tag_role::find_whole_version;
 use quorate_verify::policy::model::version::ReleaseVersion;
-use quorate_verify::policy::withdrawn_images::is_withdrawn_by_digest;
 use quorate_verify::policy::{ImageEvidence, Policy, ReleaseExpectations, TagKind, Verdict, VoteStatus};
 
 use super::tags::{ListedTag, TaggedImage};

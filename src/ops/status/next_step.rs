@@ -6,7 +6,7 @@ use quorate_report::style::join_with_conjunction;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::TagKind;
-use quorate_verify::policy::withdrawn_images::{ReleaseImages, SafeWithdrawal};
+use quorate_verify::policy::decision::withdrawn_images::{ReleaseImages, SafeWithdrawal};
 
 use super::StatusRun;
 use super::alarms::is_version_tag;

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
+use quorate_verify::policy::decision::withdrawn_images::ReleaseImages;
 use quorate_verify::policy::plan::CurrentTag;
 use quorate_verify::policy::plan::adoption::{AdoptAdvice, ReleaseSign};
 use quorate_verify::policy::plan::former_release::suggest_repair;
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
-use quorate_verify::policy::withdrawn_images::ReleaseImages;
 use quorate_verify::policy::{Verdict, VoteStatus};
 
 use super::{PromoteReport, TagAction, TagReport};

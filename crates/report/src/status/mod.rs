@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Repository};
 use quorate_verify::policy::alarms::RemedyRank;
-use quorate_verify::policy::withdrawn_images::SafeWithdrawal;
+use quorate_verify::policy::decision::withdrawn_images::SafeWithdrawal;
 use serde_json::Value;
 
 pub use self::row::{

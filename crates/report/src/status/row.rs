@@ -9,10 +9,10 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::alarms::{CheckedTag, Excuse};
 use quorate_verify::policy::decision::ended_disputes::EndedDispute;
+use quorate_verify::policy::decision::withdrawn_images::ReleaseImages;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::release_tags::ReleaseTags;
 use quorate_verify::policy::plan::scheduled_job::JobStep;
-use quorate_verify::policy::withdrawn_images::ReleaseImages;
 use quorate_verify::policy::{PlatformRow, Refusal, TagKind, Verdict, VerdictOutcome};
 
 use super::Remedy;

@@ -40,7 +40,6 @@ pub mod requested_quorum;
 #[cfg(test)]
 pub(crate) mod tests;
 pub mod weak;
-pub mod withdrawn_images;
 
 pub use decision::approval::{OtherVersion, TagSearchScope};
 pub use decision::candidate::Candidate;

@@ -10,6 +10,7 @@ use super::refusal_cause::RefusalCause;
 use super::voted_releases::{Agreement, VotedRelease, list_voted_releases};
 use crate::policy::decision::candidate::Candidate;
 use crate::policy::decision::verdict::{Approval, Verdict, VerdictOutcome};
+use crate::policy::decision::withdrawn_images::is_withdrawn_by_digest;
 use crate::policy::model::names::NameGuess;
 use crate::policy::model::tag::TagKind;
 use crate::policy::model::tag_role::{
@@ -18,7 +19,6 @@ use crate::policy::model::tag_role::{
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
 use crate::policy::question::ImageEvidence;
-use crate::policy::withdrawn_images::is_withdrawn_by_digest;
 
 /// A release tag that `verify` has judged.
 #[derive(Debug, Clone)]

@@ -4,9 +4,9 @@ use quorate_types::reason::Reason;
 
 use super::checked_tag::{CheckedTag, RefusedImage};
 use super::refusal_cause::RefusalCause;
+use crate::policy::decision::withdrawn_images::SafeWithdrawal;
 use crate::policy::model::tag::TagKind;
 use crate::policy::model::version::ReleaseVersion;
-use crate::policy::withdrawn_images::SafeWithdrawal;
 
 /// A refused release tag without an excuse, with the facts that its own check does not show.
 #[allow(clippy::struct_excessive_bools, reason = "each is an independent fact")]

@@ -10,11 +10,11 @@ use quorate_types::oci::Tag;
 use crate::policy::decision::candidate::Candidate;
 use crate::policy::decision::release_votes::ReleaseVotes;
 use crate::policy::decision::vote::{ProvenanceVote, Vote};
+use crate::policy::decision::withdrawn_images::is_withdrawn_by_digest;
 use crate::policy::model::tag_role::restore_capitals;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
 use crate::policy::question::ImageEvidence;
-use crate::policy::withdrawn_images::is_withdrawn_by_digest;
 
 /// A release with at least one valid vote, of any age, for each image of its index.
 #[derive(Debug, Clone)]

@@ -21,6 +21,7 @@ mod stated_facts;
 pub(crate) mod tally;
 pub mod verdict;
 pub mod vote;
+pub mod withdrawn_images;
 
 use std::collections::BTreeMap;
 
@@ -44,13 +45,13 @@ use self::stated_facts::{
 use self::tally::{GroupOutcome, JudgedGroup};
 use self::verdict::{PlatformRow, Verdict, VerdictOutcome};
 use self::vote::VoteGroup;
+use self::withdrawn_images::ReleaseImages;
 use super::model::builder::IndependenceDomains;
 use super::model::tag::RequiredQuorum;
 use super::model::tag::derive_version_tags;
 use super::model::version::ReleaseVersion;
 use super::model::{ImageDigests, ImageRule, Policy, ReleaseIdentity};
 use super::question::{CommitHints, ImageEvidence, ReleaseExpectations};
-use super::withdrawn_images::ReleaseImages;
 use crate::attestation::CommitHash;
 
 /// Judges `candidate` under `policy`.

@@ -10,10 +10,10 @@ use super::refusal::Refusal;
 use super::repairs::PolicyRepair;
 pub use super::tally::VoteStatus;
 use super::vote::VoteGroup;
+use super::withdrawn_images::ReleaseImages;
 use crate::attestation::{BuildContent, CommitHash};
 use crate::policy::model::builder::IndependenceDomains;
 use crate::policy::model::version::ReleaseVersion;
-use crate::policy::withdrawn_images::ReleaseImages;
 
 /// The result of a decision, with the reason for each builder and platform.
 #[derive(Debug, Clone)]

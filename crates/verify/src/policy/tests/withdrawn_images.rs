@@ -5,7 +5,7 @@ use quorate_types::oci::Digest;
 use super::samples::{SampleImage, sample_policy};
 use super::vectors::sample_commit;
 use crate::policy::Policy;
-use crate::policy::withdrawn_images::{
+use crate::policy::decision::withdrawn_images::{
     ReleaseImages, SafeWithdrawal, find_platform_withdrawal, is_withdrawn_by_digest,
 };
 

@@ -10,8 +10,8 @@ use crate::policy::alarms::AlarmRemedy::{
     StopOffers, UseTrustedRoot, Vote, VoteForWithdrawn,
 };
 use crate::policy::alarms::{Alarm, AlarmRemedy, Successor};
+use crate::policy::decision::withdrawn_images::SafeWithdrawal;
 use crate::policy::tests::samples::{SampleImage, sample_policy};
-use crate::policy::withdrawn_images::SafeWithdrawal;
 
 /// The remedies for the only tag of an image. `change` sets the facts that differ from a repository without other images.
 fn choose_remedies(

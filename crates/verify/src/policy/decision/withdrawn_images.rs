@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 use quorate_types::oci::{Digest, NixSystem};
 
-use super::decision::candidate::Candidate;
-use super::model::{Policy, Withdrawal};
+use super::candidate::Candidate;
+use crate::policy::model::{Policy, Withdrawal};
 
 /// The withdrawal that lists the configuration of the candidate's image for a system.
 pub fn find_platform_withdrawal<'a>(
