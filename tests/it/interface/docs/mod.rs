@@ -55,10 +55,14 @@ fn complete_policy(whole: &str, fragment: &str) -> String {
         return fragment.to_owned();
     }
 
-    let is_replaced =
-        |table: &str| fragment.split("\n\n").any(|new| new.lines().take(2).eq(table.lines().take(2)));
-    let kept = whole.trim_end().split("\n\n").filter(|table| !is_replaced(table));
-    kept.chain([fragment]).collect::<Vec<_>>().join("\n\n")
+    let mut tables: Vec<&str> = whole.trim_end().split("\n\n").collect();
+    for new in fragment.split("\n\n") {
+        match tables.iter_mut().find(|old| old.lines().take(2).eq(new.lines().take(2))) {
+            Some(old) => *old = new,
+            None => tables.push(new),
+        }
+    }
+    tables.join("\n\n")
 }
 
 /// The text below a heading of the second level.
