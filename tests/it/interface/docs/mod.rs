@@ -28,6 +28,7 @@ const OTHER_PAGES: &[&str] = &[
     "ARCHITECTURE.md",
     "CHANGELOG.md",
     "CONTRIBUTING.md",
+    "RELEASING.md",
     "INVARIANTS.md",
     "SECURITY.md",
     BENCHMARKS,
