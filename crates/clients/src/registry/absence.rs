@@ -14,7 +14,9 @@ use super::Registry;
 use super::error::RegistryError;
 use super::error_document::means_unknown_object;
 use super::host::{Access, RegistryHost};
-use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest, RequestAuthorization};
+use super::request::{
+    ACCEPTED_MANIFEST_TYPES, FollowRedirects, HttpCaches, RegistryRequest, RequestAuthorization,
+};
 use super::response::{AbsenceProof, AttemptError, Presence, RegistryResponse};
 
 /// Most registries send this header with every response.
@@ -126,7 +128,7 @@ impl Registry {
         };
         let check = RegistryRequest {
             redirects: FollowRedirects::SameList,
-            bypass_caches: true,
+            caches: HttpCaches::Bypass,
             is_named_by_registry: is_redirected,
             ..RegistryRequest::new(Method::GET, url, authorization)
         };

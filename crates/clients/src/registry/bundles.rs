@@ -13,6 +13,7 @@ use super::Registry;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
 use super::referrers::Referrers;
+use super::request::HttpCaches;
 use super::vote_tags::{DeniedTag, MAX_BUNDLE_MANIFEST_BYTES, SlotTags, TaggedManifest};
 use crate::parallel::join_until_error;
 
@@ -312,13 +313,15 @@ impl Registry {
             PossibleBundle::Fetched(fetched) => (fetched.digest, true, Some(fetched)),
             PossibleBundle::Listed(entry) => {
                 let reference = repository.at_digest(entry.digest);
-                let fetched =
-                    match self.fetch_manifest_up_to(&reference, MAX_BUNDLE_MANIFEST_BYTES, false).await {
-                        Err(RegistryError::TooLarge { .. }) => {
-                            return Ok(ReferrerContent::Skipped(skipped_as_too_large(entry.digest)));
-                        }
-                        other => other?,
-                    };
+                let fetched = match self
+                    .fetch_manifest_up_to(&reference, MAX_BUNDLE_MANIFEST_BYTES, HttpCaches::Allow)
+                    .await
+                {
+                    Err(RegistryError::TooLarge { .. }) => {
+                        return Ok(ReferrerContent::Skipped(skipped_as_too_large(entry.digest)));
+                    }
+                    other => other?,
+                };
                 if entry.annotations.get(PREDICATE_TYPE_ANNOTATION).is_some_and(|kind| kind == DISSENT_V1) {
                     "a dissent".clone_into(&mut description);
                 }

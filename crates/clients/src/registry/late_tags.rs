@@ -13,6 +13,7 @@ use quorate_types::oci::{Digest, Reference};
 use super::Registry;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
+use super::request::HttpCaches;
 use super::write_record::WriteRecord;
 use crate::http::retry;
 
@@ -29,7 +30,7 @@ impl Registry {
         tag: &Reference,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
         let repository = &tag.repository;
-        let found = self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await?;
+        let found = self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, HttpCaches::Bypass).await?;
         if !self.host_for(repository)?.has_announced_push(repository.path()) {
             return Ok(found);
         }
@@ -42,7 +43,12 @@ impl Registry {
 
         match record.read() {
             Some(digest) => {
-                self.fetch_manifest_uncounted(&repository.at_digest(digest), MAX_MANIFEST_BYTES, true).await
+                self.fetch_manifest_uncounted(
+                    &repository.at_digest(digest),
+                    MAX_MANIFEST_BYTES,
+                    HttpCaches::Bypass,
+                )
+                .await
             }
             None => Ok(None),
         }
@@ -57,7 +63,7 @@ impl Registry {
         written: Digest,
     ) -> Result<Option<Digest>, RegistryError> {
         let read_tag = async || {
-            match self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, true).await {
+            match self.fetch_manifest_uncounted(tag, MAX_MANIFEST_BYTES, HttpCaches::Bypass).await {
                 // The list may show a new tag first.
                 Err(RegistryError::UnreadableTag { .. }) => Ok(None),
                 found => Ok(found?.map(|found| found.digest)),

@@ -19,7 +19,7 @@ use super::error::{LEADS_TO_ANOTHER_HOST, RegistryError, RequestLine};
 use super::error_document::means_unknown_object;
 use super::host::{Access, RegistryHost};
 use super::payload::RequestPayload;
-use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest, format_origin};
+use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, HttpCaches, RegistryRequest, format_origin};
 use super::response::{AbsenceProof, Presence, RegistryResponse};
 use super::transport::unexpected_status_error;
 
@@ -101,7 +101,7 @@ impl Registry {
         &self,
         reference: &Reference,
     ) -> Result<Option<RawManifest>, RegistryError> {
-        self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, true)
+        self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, HttpCaches::Bypass)
             .await?
             .map(FetchedManifest::into_manifest)
             .transpose()
@@ -114,7 +114,9 @@ impl Registry {
         reference: &Reference,
         held: &HeldManifests,
     ) -> Result<Option<Arc<RawManifest>>, RegistryError> {
-        let Some(fetched) = self.fetch_manifest_uncounted(reference, MAX_MANIFEST_BYTES, true).await? else {
+        let Some(fetched) =
+            self.fetch_manifest_uncounted(reference, MAX_MANIFEST_BYTES, HttpCaches::Bypass).await?
+        else {
             return Ok(None);
         };
         let raw = fetched.into_manifest()?;
@@ -132,7 +134,7 @@ impl Registry {
 
     /// The current digest of a reference. The manifest is fetched to verify it, and then dropped.
     pub async fn fetch_current_digest(&self, reference: &Reference) -> Result<Option<Digest>, RegistryError> {
-        let found = self.fetch_manifest_uncounted(reference, MAX_MANIFEST_BYTES, true).await?;
+        let found = self.fetch_manifest_uncounted(reference, MAX_MANIFEST_BYTES, HttpCaches::Bypass).await?;
         found.map(|fetched| Ok(fetched.into_manifest()?.digest)).transpose()
     }
 
@@ -140,9 +142,9 @@ impl Registry {
         &self,
         reference: &Reference,
         limit: u64,
-        bypass_caches: bool,
+        caches: HttpCaches,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
-        let found = self.fetch_manifest_uncounted(reference, limit, bypass_caches).await?;
+        let found = self.fetch_manifest_uncounted(reference, limit, caches).await?;
         if let Some(fetched) = &found {
             self.count_held_bytes(&fetched.bytes)?;
         }
@@ -166,7 +168,7 @@ impl Registry {
         &self,
         reference: &Reference,
         limit: u64,
-        bypass_caches: bool,
+        caches: HttpCaches,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
         let repository = &*self.locate_reads(&reference.repository);
         let host = self.host_for(repository)?;
@@ -178,7 +180,7 @@ impl Registry {
             accept: Some(ACCEPTED_MANIFEST_TYPES),
             max_response_bytes: limit,
             redirects: FollowRedirects::Anywhere,
-            bypass_caches,
+            caches,
             ..request
         };
 
@@ -338,7 +340,8 @@ impl Registry {
             }
 
             let current_digest =
-                match self.fetch_manifest_uncounted(&reference, MAX_MANIFEST_BYTES, true).await {
+                match self.fetch_manifest_uncounted(&reference, MAX_MANIFEST_BYTES, HttpCaches::Bypass).await
+                {
                     Ok(found) => found.map(|fetched| fetched.digest),
                     Err(read_error) => return Err(read_error.or_earlier_failure(Some(error))),
                 };

@@ -10,6 +10,7 @@ use super::Registry;
 use super::error::{ErrorResponse, RegistryError};
 use super::host::RegistryHost;
 use super::manifest::FetchedManifest;
+use super::request::HttpCaches;
 use super::write_record::WriteRecord;
 use crate::http::retry::{self, Backoff, RetryPolicy};
 
@@ -70,7 +71,7 @@ impl Registry {
         &self,
         reference: &Reference,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
-        let mut found = self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, false).await?;
+        let mut found = self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, HttpCaches::Allow).await?;
         if !self.is_patient {
             return Ok(found);
         }
@@ -89,7 +90,8 @@ impl Registry {
             let reason = format!("the registry has confirmed `{reference}`, but does not return it yet");
             self.announce_wait(&reason, validity.min(self.time_left()));
             tokio::time::sleep(delay).await;
-            found = Box::pin(self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, true)).await?;
+            found = Box::pin(self.fetch_manifest_up_to(reference, MAX_MANIFEST_BYTES, HttpCaches::Bypass))
+                .await?;
         }
         Ok(found)
     }

@@ -13,7 +13,7 @@ use super::Registry;
 use super::error::RegistryError;
 use super::host::{Access, HeadReliability};
 use super::manifest::{FetchedManifest, RawManifest, parse_digest_header};
-use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, RegistryRequest};
+use super::request::{ACCEPTED_MANIFEST_TYPES, FollowRedirects, HttpCaches, RegistryRequest};
 use super::response::{AbsenceProof, Presence, RegistryResponse};
 use super::tag_writer::is_attachment_tag;
 
@@ -75,7 +75,7 @@ impl Registry {
             answer => answer,
         };
 
-        let download = self.download_after_head(reference, answer, MAX_MANIFEST_BYTES, true);
+        let download = self.download_after_head(reference, answer, MAX_MANIFEST_BYTES, HttpCaches::Bypass);
         let Some(fetched) = download.await? else { return Ok(None) };
         let RawManifest { digest, media_type, .. } = fetched.into_manifest()?;
         Ok(Some(ManifestHead { digest, media_type }))
@@ -112,13 +112,13 @@ impl Registry {
         reference: &Reference,
         answer: HeadAnswer,
         limit: u64,
-        bypass_caches: bool,
+        caches: HttpCaches,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
         if matches!(answer, HeadAnswer::Absent) {
             return Ok(None);
         }
 
-        let found = self.download_manifest(reference, limit, bypass_caches).await?;
+        let found = self.download_manifest(reference, limit, caches).await?;
         if found.is_some() && matches!(answer, HeadAnswer::UnconfirmedAbsence) {
             let host = self.host_for(&self.locate_reads(&reference.repository))?;
             host.record_head_reliability(HeadReliability::HasMissedManifest);
@@ -137,7 +137,7 @@ impl Registry {
         let request = RegistryRequest {
             accept: Some(ACCEPTED_MANIFEST_TYPES),
             redirects: FollowRedirects::Anywhere,
-            bypass_caches: true,
+            caches: HttpCaches::Bypass,
             ..host.new_request(Method::HEAD, repository.path(), &endpoint, Access::Pull)?
         };
         let request_line = request.request_line(&host);
@@ -179,7 +179,7 @@ impl Registry {
         }
 
         // Only the response to a GET request contains the reason.
-        match self.download_manifest(reference, MAX_MANIFEST_BYTES, true).await {
+        match self.download_manifest(reference, MAX_MANIFEST_BYTES, HttpCaches::Bypass).await {
             Ok(found) => Ok(found.is_some()),
             Err(RegistryError::TooLarge { .. }) => Ok(true),
             Err(error) => Err(error),

@@ -12,7 +12,7 @@ use super::Registry;
 use super::error::RegistryError;
 use super::host::{Access, RegistryHost};
 use super::pages::Pagination;
-use super::request::{FollowRedirects, RegistryRequest};
+use super::request::{FollowRedirects, HttpCaches, RegistryRequest};
 use super::response::{Presence, RegistryResponse};
 
 /// The response of the referrers API.
@@ -110,7 +110,7 @@ fn new_referrers_request(
         accept: Some(media_type::INDEX),
         max_response_bytes: MAX_MANIFEST_BYTES,
         redirects: FollowRedirects::SameList,
-        bypass_caches: true,
+        caches: HttpCaches::Bypass,
         is_optional_api: true,
         ..host.new_request(Method::GET, path, &format!("referrers/{digest}"), Access::Pull)?
     })

@@ -18,6 +18,7 @@ use super::Registry;
 use super::error::RegistryError;
 use super::manifest::{FetchedManifest, RawManifest};
 use super::referrers::parse_index_entries;
+use super::request::HttpCaches;
 use super::write_record::WriteRecord;
 use crate::http::retry::RetryPolicy;
 
@@ -43,8 +44,9 @@ impl Registry {
         let Some(tag) = referrers_tag_for(subject) else {
             return Ok(Vec::new());
         };
-        let Some(found) =
-            self.fetch_manifest_up_to(&repository.at_tag(tag), MAX_MANIFEST_BYTES, true).await?
+        let Some(found) = self
+            .fetch_manifest_up_to(&repository.at_tag(tag), MAX_MANIFEST_BYTES, HttpCaches::Bypass)
+            .await?
         else {
             return Ok(Vec::new());
         };

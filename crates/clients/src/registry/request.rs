@@ -33,6 +33,13 @@ pub(super) enum FollowRedirects {
     Anywhere,
 }
 
+/// Whether a cache on the way may answer instead of the registry.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum HttpCaches {
+    Allow,
+    Bypass,
+}
+
 /// The authentication of a request.
 #[derive(Clone)]
 pub(super) enum RequestAuthorization {
@@ -55,7 +62,6 @@ pub(super) enum BodyReceiver {
 
 /// A request.
 #[derive(Clone)]
-#[allow(clippy::struct_excessive_bools, reason = "the settings are independent")]
 pub(super) struct RegistryRequest {
     pub(super) method: Method,
     pub(super) url: Url,
@@ -71,8 +77,7 @@ pub(super) struct RegistryRequest {
     /// Whether the request can be repeated without harm.
     pub(super) may_retry: bool,
     pub(super) authorization: RequestAuthorization,
-    /// Whether caches on the way must ask the registry again.
-    pub(super) bypass_caches: bool,
+    pub(super) caches: HttpCaches,
     /// Whether the registry named the host of this URL.
     pub(super) is_named_by_registry: bool,
     /// Whether a registry may lack this endpoint. Its 404 then has no error document.
@@ -92,7 +97,7 @@ impl RegistryRequest {
             redirects: FollowRedirects::Nowhere,
             may_retry: method == Method::GET || method == Method::HEAD,
             authorization,
-            bypass_caches: false,
+            caches: HttpCaches::Allow,
             is_named_by_registry: false,
             is_optional_api: false,
             range: None,

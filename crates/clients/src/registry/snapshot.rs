@@ -22,6 +22,7 @@ use super::parsed_votes::ParsedVotes;
 use super::presence::ReferenceOrigin;
 use super::pull_limit::SparePulls;
 use super::referrers::estimate_entry_memory;
+use super::request::HttpCaches;
 use super::{ManifestHead, Referrers, Registry, RegistryError};
 
 /// The answers that a run has got.
@@ -199,7 +200,7 @@ impl RegistrySnapshot {
         let found = self.ask_once(repository, self.manifests.slot(by_digest.clone()), request).await?;
         let Some(content_type) = found else { return Ok(None) };
         let Some(bytes) = self.content.find(digest) else {
-            return Box::pin(registry.download_manifest(by_digest, limit, false)).await;
+            return Box::pin(registry.download_manifest(by_digest, limit, HttpCaches::Allow)).await;
         };
 
         let request_line = registry.describe_manifest_request(reference)?;
@@ -251,7 +252,7 @@ impl RegistrySnapshot {
             }
         }
 
-        let found = registry.download_manifest(reference, MAX_MANIFEST_BYTES, false).await?;
+        let found = registry.download_manifest(reference, MAX_MANIFEST_BYTES, HttpCaches::Allow).await?;
         let content_type = found.map(|fetched| fetched.content_type);
         if let Some(Some(media_type)) = &content_type {
             self.heads

@@ -12,6 +12,7 @@ use super::content_store::ContentStore;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
 use super::presence::{HeadAnswer, ReferenceOrigin};
+use super::request::HttpCaches;
 use super::snapshot::RegistrySnapshot;
 use super::tag_writer::is_attachment_tag;
 
@@ -100,7 +101,7 @@ impl Registry {
         &self,
         reference: &Reference,
         limit: u64,
-        bypass_caches: bool,
+        caches: HttpCaches,
     ) -> Result<Option<FetchedManifest>, RegistryError> {
         let mut answer = HeadAnswer::Inconclusive;
         if let Some(StoredContent { store, confirmation }) = &self.stored {
@@ -129,7 +130,7 @@ impl Registry {
                 }));
             }
         }
-        Box::pin(self.download_after_head(reference, answer, limit, bypass_caches)).await
+        Box::pin(self.download_after_head(reference, answer, limit, caches)).await
     }
 
     /// Sends a HEAD request, if its answer can save the download.

@@ -12,7 +12,7 @@ use super::Registry;
 use super::error::RegistryError;
 use super::host::{Access, CheckedTagList, RegistryHost};
 use super::pages::Pagination;
-use super::request::{FollowRedirects, RegistryRequest};
+use super::request::{FollowRedirects, HttpCaches, RegistryRequest};
 use super::response::Presence;
 
 /// The number of tags to request in one page.
@@ -172,7 +172,7 @@ fn new_list_request(host: &RegistryHost, path: &str, count: usize) -> Result<Reg
         accept: Some("application/json"),
         max_response_bytes: MAX_MANIFEST_BYTES,
         redirects: FollowRedirects::SameList,
-        bypass_caches: true,
+        caches: HttpCaches::Bypass,
         ..host.new_request(Method::GET, path, &format!("tags/list?n={count}"), Access::Pull)?
     })
 }

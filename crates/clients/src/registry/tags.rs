@@ -7,6 +7,7 @@ use tokio::sync::OnceCell;
 use super::Registry;
 use super::deletion::RemovalFailure;
 use super::error::{ErrorResponse, RegistryError};
+use super::request::HttpCaches;
 use super::untag_probe::SafeTagRemoval;
 
 /// The result of removing a tag.
@@ -64,11 +65,12 @@ impl Registry {
     ) -> Result<UntagResult, RemovalFailure> {
         let repository = proof.repository();
         let reference = repository.at_tag(tag.clone());
-        let manifest = match self.fetch_manifest_up_to(&reference, MAX_MANIFEST_BYTES, true).await? {
-            None => return Ok(UntagResult::Absent),
-            Some(moved) if moved.digest != digest => return Ok(UntagResult::Elsewhere(moved.digest)),
-            Some(tagged) => tagged.into_manifest()?,
-        };
+        let manifest =
+            match self.fetch_manifest_up_to(&reference, MAX_MANIFEST_BYTES, HttpCaches::Bypass).await? {
+                None => return Ok(UntagResult::Absent),
+                Some(moved) if moved.digest != digest => return Ok(UntagResult::Elsewhere(moved.digest)),
+                Some(tagged) => tagged.into_manifest()?,
+            };
 
         // The manifest of the probe was also pushed by digest.
         self.retain_manifest(repository, &manifest.media_type, &manifest.bytes).await?;

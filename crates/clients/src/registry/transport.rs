@@ -20,8 +20,8 @@ use super::error_document::describe_error_document;
 use super::host::{Access, RegistryHost};
 use super::payload::RequestPayload;
 use super::request::{
-    BodyReceiver, BodySink, FollowRedirects, MAX_ERROR_BODY_BYTES, RegistryRequest, RequestAuthorization,
-    format_origin,
+    BodyReceiver, BodySink, FollowRedirects, HttpCaches, MAX_ERROR_BODY_BYTES, RegistryRequest,
+    RequestAuthorization, format_origin,
 };
 use super::response::{AttemptError, Presence, RegistryResponse};
 use crate::http::address::NetworkScope;
@@ -315,7 +315,7 @@ impl Registry {
         if let Some(accept) = request.accept {
             builder = builder.header(ACCEPT, accept);
         }
-        if request.bypass_caches {
+        if request.caches == HttpCaches::Bypass {
             builder = builder.header(CACHE_CONTROL, "no-cache");
         }
         if let Some(authorization) = authorization {
