@@ -249,6 +249,8 @@ fn only_trusted_certificates_are_accepted() {
         ("registry.example", Some("ca.pem"), Some(&absolute("absent.pem")), None),
         ("another.example", None, Some(&ca), Some("registry-unreachable")),
         ("registry.example", None, None, Some("registry-unreachable")),
+        ("registry.example", None, Some(&String::new()), Some("registry-unreachable")),
+        ("registry.example", Some("ca.pem"), Some(&String::new()), None),
         ("registry.example", None, Some(&other), Some("registry-unreachable")),
         ("registry.example", Some("other.pem"), None, Some("registry-unreachable")),
         ("another.example", Some("ca.pem"), None, Some("registry-unreachable")),

@@ -10,10 +10,12 @@ use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
+use rustls_native_certs::load_certs_from_paths;
 
-/// The authorities in `SSL_CERT_FILE` and `SSL_CERT_DIR`, if one of these is set. They replace the system's authorities.
+/// The authorities in `SSL_CERT_FILE` and `SSL_CERT_DIR`, if one of these has a value. They replace the system's authorities.
 pub(crate) fn read_authorities_from_variables() -> Option<Vec<CertificateDer<'static>>> {
-    let is_set = ["SSL_CERT_FILE", "SSL_CERT_DIR"].iter().any(|name| std::env::var_os(name).is_some());
+    let is_set =
+        ["SSL_CERT_FILE", "SSL_CERT_DIR"].iter().filter_map(std::env::var_os).any(|path| !path.is_empty());
     is_set.then(|| rustls_native_certs::load_native_certs().certs)
 }
 
@@ -33,8 +35,18 @@ pub(crate) fn verifier_for_authorities(
 pub(super) fn system_verifier(provider: &Arc<CryptoProvider>) -> Option<Arc<dyn ServerCertVerifier>> {
     match rustls_platform_verifier::Verifier::new(provider.clone()) {
         Ok(verifier) => Some(Arc::new(verifier)),
-        Err(_) => {
+        Err(_) => verifier_for_authorities(read_system_authorities(), provider).or_else(|| {
             verifier_for_authorities(webpki_root_certs::TLS_SERVER_ROOT_CERTS.iter().cloned(), provider)
-        }
+        }),
     }
+}
+
+/// The authorities in the usual places. The verifier of Linux skips them if `SSL_CERT_FILE` exists, even without a value.
+fn read_system_authorities() -> Vec<CertificateDer<'static>> {
+    let places = openssl_probe::probe();
+    let mut authorities = load_certs_from_paths(places.cert_file.as_deref(), None).certs;
+    for folder in &places.cert_dir {
+        authorities.extend(load_certs_from_paths(None, Some(folder)).certs);
+    }
+    authorities
 }
