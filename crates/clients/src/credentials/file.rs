@@ -75,7 +75,12 @@ pub(super) async fn find_login_in_config(
         for (key, entry) in auths.iter().filter(|(key, _)| normalize_auth_key(key) == name) {
             match parse_auth_entry(entry) {
                 Ok(Some(login)) => return Ok(Some((key.clone(), login))),
-                Ok(None) => store_key = store_key.or(Some(key.clone())),
+                Ok(None) => {
+                    store_key = store_key.or(Some(key.clone()));
+                    problems.extend(
+                        find_missing_field(entry).map(|field| format!("the entry `{key}` lacks `{field}`")),
+                    );
+                }
                 Err(()) => problems.push(format!("the entry `{key}` cannot be read")),
             }
         }
@@ -92,7 +97,26 @@ pub(super) async fn find_login_in_config(
         }
     }
 
+    if let Some(key) = find_key_outside_auths(bytes, repository) {
+        problems
+            .push(format!("the entry `{key}` has the old form of `.dockercfg`, and must be inside `auths`"));
+    }
     if problems.is_empty() { Ok(None) } else { Err(problems.join("; ")) }
+}
+
+/// The other half of an entry that has only a user or only a password.
+fn find_missing_field(entry: &Value) -> Option<&'static str> {
+    let has = |field| entry.get(field).and_then(Value::as_str).is_some_and(|text| !text.trim().is_empty());
+    match (has("username"), has("password")) {
+        (true, false) => Some("password"),
+        (false, true) => Some("username"),
+        _ => None,
+    }
+}
+
+fn find_key_outside_auths(bytes: &[u8], repository: &Repository) -> Option<String> {
+    let top_level: BTreeMap<String, Value> = serde_json::from_slice(bytes).ok()?;
+    top_level.into_keys().find(|key| normalize_auth_key(key) == repository.host())
 }
 
 /// The entries of `auths`. Empty if the bytes are not a configuration.

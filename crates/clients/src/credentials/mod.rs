@@ -174,9 +174,11 @@ mod tests {
         "r.example/team":{"auth":"dGVhbTpwMQ=="},
         "r.example/team/app":{"auth":"YXBwOnAy"},
         "id.example":{"identitytoken":"p3"},
+        "no-user.example":{"password":"p1"},
+        "no-password.example":{"username":"u"},
         "broken.example":{"auth":"!!!"},
         "https://index.docker.io/v1/":{"auth":"aHViOnA0"}
-      },"credHelpers":{"helped.example":"quorate-no-such-helper"}}"#;
+      },"https://old.example":{"auth":"aHViOnA0"},"credHelpers":{"helped.example":"quorate-no-such-helper"}}"#;
 
     async fn find_user(repository: &str) -> String {
         let dir = tempfile::tempdir().unwrap();
@@ -216,6 +218,12 @@ mod tests {
             ("given.example/app", "given"),
             ("unknown.example/app", "-"),
             ("broken.example/app", "the entry `broken.example` cannot be read"),
+            ("no-user.example/app", "the entry `no-user.example` lacks `username`"),
+            ("no-password.example/app", "the entry `no-password.example` lacks `password`"),
+            (
+                "old.example/app",
+                "the entry `https://old.example` has the old form of `.dockercfg`, and must be inside `auths`",
+            ),
             ("helped.example/app", "`docker-credential-quorate-no-such-helper` could not be started"),
         ] {
             assert_eq!(find_user(repository).await, expected, "{repository}");

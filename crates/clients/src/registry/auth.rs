@@ -15,7 +15,7 @@ use serde::Deserialize;
 use url::Url;
 
 use super::challenge::AuthChallenge;
-use super::error::{RegistryError, RequestLine};
+use super::error::{RegistryError, RequestLine, SENT_WITH_LOGIN};
 use super::host::{Access, Authentication, BearerToken, RegistryHost};
 use super::payload::RequestPayload;
 use super::request::{RegistryRequest, RequestAuthorization};
@@ -294,7 +294,7 @@ fn parse_token_response(body: &[u8], request_line: RequestLine) -> Result<(Secre
 fn describe_login(found: &FoundLogin) -> String {
     let sent = match found.login {
         Login::Anonymous => "sent without credentials".to_owned(),
-        _ => format!("sent with {}", found.key),
+        _ => format!("{SENT_WITH_LOGIN}{}", found.key),
     };
     match (&found.problem, &found.login) {
         (Some(problem), _) => format!("{sent}: {problem}"),

@@ -25,6 +25,8 @@ pub(super) const UPLOAD_HOST_IS_UNREACHABLE: &str =
 /// (<https://github.com/traefik/traefik/issues/11377>).
 const SLOW_UPLOAD_HINT: &str = "if only large layers fail, raise the time limit of the proxy in front of the registry \
     (Traefik: `respondingTimeouts.readTimeout`); otherwise try again later";
+/// The start of `lookup` in [`RegistryError::Denied`], if the request had a login that no token service has rejected.
+pub(super) const SENT_WITH_LOGIN: &str = "sent with ";
 const STATED_CAUSE_HINT: &str =
     "remove the cause that the registry states, or contact the operator of the registry";
 
@@ -430,6 +432,8 @@ impl RegistryError {
     }
 
     fn hint_for_registry(&self) -> String {
+        let had_login =
+            matches!(self, Self::Denied { lookup: Some(login), .. } if login.starts_with(SENT_WITH_LOGIN));
         match self {
             Self::Unreachable { asked, tls: None, .. }
             | Self::Refused { asked, reply: ErrorResponse { status: 499, .. } }
@@ -464,8 +468,12 @@ impl RegistryError {
             Self::Denied { asked, .. } if asked.host.contains(".dkr.ecr.") => {
                 format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", asked.host)
             }
-            Self::Denied { asked, .. } if asked.url.contains("/referrers/sha256:") => {
+            Self::Denied { asked, .. } if had_login && asked.url.contains("/referrers/sha256:") => {
                 format!("the login must be allowed to list referrers: if it can pull the image, ask the operator of the registry; otherwise: docker login {}", asked.host)
+            }
+            // Harbor and Quay also deny access to a repository that does not exist.
+            Self::Denied { asked, .. } if had_login => {
+                format!("check that the repository exists, and that this login may use it; for another login: docker login {}", asked.host)
             }
             Self::Denied { asked, .. } => format!("docker login {}", asked.host),
             Self::Unreachable { asked, tls: Some(TlsProblem::NotSupported), .. } if is_loopback_host(&asked.host) => {
