@@ -16,7 +16,7 @@ use url::Url;
 
 use super::challenge::AuthChallenge;
 use super::error::{RegistryError, RequestLine, SENT_WITH_LOGIN};
-use super::host::{Access, Authentication, BearerToken, RegistryHost};
+use super::host::{Access, Authentication, BearerToken, ReadActions, RegistryHost};
 use super::payload::RequestPayload;
 use super::request::{RegistryRequest, RequestAuthorization};
 use super::transport::unexpected_status_error;
@@ -137,8 +137,11 @@ impl Registry {
         let mut tokens = host.tokens.lock().await;
         let now = Instant::now();
         tokens.retain(|token| token.renew_at > now);
+        let mut read_actions = lock(&host.read_actions).clone();
         if let Some(token) = tokens.iter().find(|token| {
-            token.login_key == found.key && token.grants.get(path).is_some_and(|held| *held >= access)
+            token.login_key == found.key
+                && token.grants.get(path).is_some_and(|held| *held >= access)
+                && token.read_actions.get(path) == read_actions.get(path)
         }) {
             return Ok(token.value.clone());
         }
@@ -154,24 +157,33 @@ impl Registry {
                 *entry = (*entry).max(access);
             }
         }
-        let has_extra_grants =
-            grants.len() > required_grants.len() || grants.get(path) > required_grants.get(path);
+        let mut scopes: Vec<_> =
+            grants.iter().map(|(path, access)| access.token_scope(path, &read_actions)).collect();
+        let mut fetched = self.fetch_token(host, &realm, service, &found, &scopes).await;
 
-        let first_attempt = self.fetch_token(host, &realm, service, &found, &grants).await;
-        let (value, lifetime) = match first_attempt {
-            // Some services reject the whole request if one scope is not allowed.
-            Err(RegistryError::Denied { .. }) if has_extra_grants => {
-                grants = required_grants;
-                self.fetch_token(host, &realm, service, &found, &grants).await?
+        // Some services reject the whole request if one scope or action is not allowed.
+        for actions in [&read_actions, &ReadActions::new()] {
+            let narrower = vec![access.token_scope(path, actions)];
+            if matches!(fetched, Err(RegistryError::Denied { .. })) && narrower != scopes {
+                scopes = narrower;
+                grants.clone_from(&required_grants);
+                fetched = self.fetch_token(host, &realm, service, &found, &scopes).await;
             }
-            other => other?,
-        };
+        }
+        let (value, lifetime) = fetched?;
+        read_actions.retain(|path, _| grants.contains_key(path));
 
         host.remember_secret(&value);
         // Renew the token a little before it expires.
         let margin = (lifetime / 10).min(Duration::from_secs(10));
         let renew_at = now + lifetime.saturating_sub(margin);
-        tokens.push(BearerToken { value: value.clone(), login_key: found.key.clone(), grants, renew_at });
+        tokens.push(BearerToken {
+            value: value.clone(),
+            login_key: found.key.clone(),
+            grants,
+            read_actions,
+            renew_at,
+        });
         Ok(value)
     }
 
@@ -213,9 +225,8 @@ impl Registry {
         realm: &Url,
         service: Option<&str>,
         found: &FoundLogin,
-        grants: &BTreeMap<String, Access>,
+        scopes: &[String],
     ) -> Result<(Secret, Duration), RegistryError> {
-        let scopes: Vec<String> = grants.iter().map(|(path, access)| access.token_scope(path)).collect();
         let mut url = realm.clone();
         url.set_fragment(None);
 
@@ -237,7 +248,7 @@ impl Registry {
                 if let Some(service) = service {
                     query.append_pair("service", service);
                 }
-                for scope in &scopes {
+                for scope in scopes {
                     query.append_pair("scope", scope);
                 }
             }

@@ -1,6 +1,14 @@
 //! `WWW-Authenticate` (RFC 9110 §11.6.1; the distribution token specification).
 
+use std::collections::BTreeSet;
+
 use reqwest::header::{HeaderMap, WWW_AUTHENTICATE};
+
+/// The longest name of an action that is taken from a challenge.
+const MAX_ACTION_BYTES: usize = 64;
+
+/// The name of a scheme, and the names and values of its parameters.
+type RawChallenge = (String, Vec<(String, String)>);
 
 /// The authentication scheme that a registry requires.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -19,11 +27,8 @@ pub(super) enum AuthChallenge {
 impl AuthChallenge {
     /// The challenge to use if the registry sends several: Bearer before Basic.
     pub(super) fn from_headers(headers: &HeaderMap) -> Option<Self> {
-        let challenges: Vec<Self> = headers
-            .get_all(WWW_AUTHENTICATE)
-            .iter()
-            .filter_map(|value| value.to_str().ok())
-            .flat_map(parse_challenges)
+        let challenges: Vec<Self> = list_challenges(headers)
+            .filter_map(|(scheme, parameters)| to_challenge(&scheme, &parameters))
             .collect();
 
         challenges
@@ -34,9 +39,41 @@ impl AuthChallenge {
     }
 }
 
-/// The supported challenges in a header value.
-fn parse_challenges(value: &str) -> Vec<AuthChallenge> {
-    let mut schemes: Vec<(String, Vec<(String, String)>)> = Vec::new();
+/// The actions ending in `_read` that the challenges name for the repository at `path`. A registry cannot make the client
+/// request any other right.
+///
+/// Azure's registry only lists tags with `metadata_read` (<https://github.com/renovatebot/renovate/issues/14708>).
+pub(super) fn find_read_actions(headers: &HeaderMap, path: &str) -> BTreeSet<String> {
+    let prefix = format!("repository:{path}:");
+    let parameters = list_challenges(headers).flat_map(|(_, parameters)| parameters);
+
+    let mut found = BTreeSet::new();
+    for (_, scopes) in parameters.filter(|(name, _)| name == "scope") {
+        let actions = scopes
+            .split(' ')
+            .filter_map(|scope| scope.strip_prefix(&prefix))
+            .flat_map(|list| list.split(','));
+        found.extend(actions.filter(|action| is_read_action(action)).map(str::to_owned));
+    }
+    found
+}
+
+fn is_read_action(action: &str) -> bool {
+    let is_word = action.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+    is_word && action.ends_with("_read") && action.len() <= MAX_ACTION_BYTES
+}
+
+fn list_challenges(headers: &HeaderMap) -> impl Iterator<Item = RawChallenge> {
+    headers
+        .get_all(WWW_AUTHENTICATE)
+        .iter()
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(parse_challenges)
+}
+
+/// The challenges in a header value.
+fn parse_challenges(value: &str) -> Vec<RawChallenge> {
+    let mut schemes: Vec<RawChallenge> = Vec::new();
     let mut rest = value;
     loop {
         rest = rest.trim_start_matches([' ', '\t', ',']);
@@ -59,7 +96,7 @@ fn parse_challenges(value: &str) -> Vec<AuthChallenge> {
         }
     }
 
-    schemes.iter().filter_map(|(scheme, parameters)| to_challenge(scheme, parameters)).collect()
+    schemes
 }
 
 /// The challenge of a scheme; `None` if the scheme is not supported, or a required parameter is missing.
@@ -125,6 +162,34 @@ mod tests {
             choose_challenge(&["bearer Realm = https://b.example/t , service=r"]),
             bearer_challenge("https://b.example/t", Some("r"))
         );
+    }
+
+    fn join_read_actions(scope: &str) -> String {
+        let challenge = format!(r#"Bearer realm="r",scope="{scope}""#).parse().unwrap();
+        let headers = HeaderMap::from_iter([(WWW_AUTHENTICATE, challenge)]);
+        Vec::from_iter(find_read_actions(&headers, "app")).join(",")
+    }
+
+    #[test]
+    fn only_read_actions_of_the_repository_are_taken() {
+        for (scope, expected) in [
+            ("repository:app:metadata_read", "metadata_read"),
+            ("repository:other:a_read repository:app:pull,c_read,b_read", "b_read,c_read"),
+            ("repository:app:push,delete,*,metadata_write", ""),
+            ("repository:app/other:a_read repository:app:other:a_read registry:app:a_read", ""),
+            (&format!("repository:app:{}_read", "a".repeat(MAX_ACTION_BYTES)), ""),
+        ] {
+            assert_eq!(join_read_actions(scope), expected, "{scope}");
+        }
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn no_challenge_adds_another_scope_or_right(scope in "(repository:app:|_read|push|,|[ -~\t]){0,12}") {
+            let actions = join_read_actions(&scope);
+            assert!(!actions.contains([' ', '\t', ':', '*']));
+            assert!(actions.split_terminator(',').all(|action| action.ends_with("_read")));
+        }
     }
 
     #[test]

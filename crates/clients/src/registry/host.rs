@@ -10,11 +10,17 @@ use quorate_types::oci::{Digest, Repository, Tag};
 use reqwest::header::HeaderMap;
 use url::Url;
 
-use super::challenge::AuthChallenge;
+use super::challenge::{AuthChallenge, find_read_actions};
 use super::concurrency::RequestQueue;
 use super::error::RegistryError;
 use crate::credentials::{LoginCache, Secret};
 use crate::http::{ConnectionRoute, HttpClient};
+
+/// The most [`ReadActions`] of one repository.
+const MAX_READ_ACTIONS: usize = 8;
+
+/// The actions that a registry requires for reads in addition to `pull`, by the path of the repository.
+pub(super) type ReadActions = BTreeMap<String, BTreeSet<String>>;
 
 /// Guards the manifests that this run has seen under the first tags of a slot.
 type SlotLock = Arc<tokio::sync::Mutex<Vec<Digest>>>;
@@ -32,12 +38,14 @@ pub enum Access {
 
 impl Access {
     /// The scope for a token request (distribution token specification).
-    pub(super) fn token_scope(self, path: &str) -> String {
-        match self {
-            Self::Pull => format!("repository:{path}:pull"),
-            Self::Push => format!("repository:{path}:pull,push"),
-            Self::Delete => format!("repository:{path}:pull,push,delete"),
-        }
+    pub(super) fn token_scope(self, path: &str, read_actions: &ReadActions) -> String {
+        let mut actions = match self {
+            Self::Pull => vec!["pull"],
+            Self::Push => vec!["pull", "push"],
+            Self::Delete => vec!["pull", "push", "delete"],
+        };
+        actions.extend(read_actions.get(path).into_iter().flatten().map(String::as_str));
+        format!("repository:{path}:{}", actions.join(","))
     }
 }
 
@@ -67,6 +75,8 @@ pub(super) struct BearerToken {
     /// The key of the login for which the token was issued.
     pub(super) login_key: String,
     pub(super) grants: BTreeMap<String, Access>,
+    /// The read actions that were known when the token was requested.
+    pub(super) read_actions: ReadActions,
     pub(super) renew_at: Instant,
 }
 
@@ -91,6 +101,7 @@ pub(super) struct RegistryHost {
     /// Locked during a token request, so that concurrent requests share one token.
     pub(super) tokens: tokio::sync::Mutex<Vec<BearerToken>>,
     needed_access: Mutex<BTreeMap<String, Access>>,
+    pub(super) read_actions: Mutex<ReadActions>,
     pub(super) logins: tokio::sync::Mutex<LoginCache>,
     /// The repositories that list no referrers: for one subject, or with `None` for any.
     paths_without_referrers: Mutex<BTreeSet<(String, Option<Digest>)>>,
@@ -137,6 +148,7 @@ impl RegistryHost {
             reads: RequestQueue::for_reads(),
             tokens: tokio::sync::Mutex::default(),
             needed_access: Mutex::default(),
+            read_actions: Mutex::default(),
             logins: tokio::sync::Mutex::default(),
             paths_without_referrers: Mutex::default(),
             checked_tags: tokio::sync::Mutex::default(),
@@ -162,6 +174,7 @@ impl RegistryHost {
             reads: RequestQueue::for_reads(),
             tokens: tokio::sync::Mutex::default(),
             needed_access: Mutex::new(self.needed_access()),
+            read_actions: Mutex::new(lock(&self.read_actions).clone()),
             logins: tokio::sync::Mutex::default(),
             paths_without_referrers: Mutex::default(),
             checked_tags: tokio::sync::Mutex::default(),
@@ -185,10 +198,18 @@ impl RegistryHost {
         *lock(&self.authentication) = Some(authentication);
     }
 
-    /// Stores the challenge in the headers of a 401 response; returns `false` if there is none.
-    pub(super) fn remember_challenge(&self, headers: &HeaderMap) -> bool {
+    /// Stores the challenge in the headers of a 401 response for the repository at `path`; returns `false` if there is none.
+    pub(super) fn remember_challenge(&self, headers: &HeaderMap, path: &str) -> bool {
         let Some(challenge) = AuthChallenge::from_headers(headers) else { return false };
         self.set_authentication(Authentication::Required(challenge));
+
+        let mut read_actions = lock(&self.read_actions);
+        for action in find_read_actions(headers, path) {
+            let known = read_actions.entry(path.to_owned()).or_default();
+            if known.len() < MAX_READ_ACTIONS {
+                known.insert(action);
+            }
+        }
         true
     }
 

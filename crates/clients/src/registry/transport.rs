@@ -196,7 +196,7 @@ impl Registry {
             *lock(&host.last_answer) = Some(clock::monotonic_now());
 
             if response.status == StatusCode::UNAUTHORIZED && !response.is_from_other_host {
-                let has_challenge = host.remember_challenge(&response.headers);
+                let has_challenge = host.remember_challenge(&response.headers, path);
                 drop(first_request_guard);
                 if has_challenge && authorization.header.is_none() && !was_challenged {
                     was_challenged = true;
