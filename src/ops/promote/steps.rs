@@ -65,6 +65,19 @@ impl TagWritePlan {
         Self { writes, is_refused: plan.is_refused, listed_tags, failed_search, checked_releases }
     }
 
+    /// A warning if a list from after the writes lacks a written tag. It may then also lack the version of another job.
+    fn describe_outdated_list(&self, listed: &BTreeSet<Tag>) -> Option<String> {
+        // Gitea lists tags in lower case.
+        let is_listed =
+            |tag: &Tag| listed.iter().any(|name| name.as_str().eq_ignore_ascii_case(tag.as_str()));
+        let unlisted = self.writes.iter().find(|write| write.was_tried() && !is_listed(write.tag()))?;
+        Some(format!(
+            "the registry does not list `{}` yet, so `status` and `publish` may miss it for some minutes. If a newer \
+             release was promoted at the same time, run this command again after that time",
+            unlisted.tag()
+        ))
+    }
+
     /// The tags in the form of the journal.
     fn journal_entries(&self) -> Vec<Value> {
         self.writes.iter().map(|write| write.to_progress_report().to_json()).collect()
@@ -175,7 +188,7 @@ impl PromotionRun<'_> {
     ) -> Result<ConfirmedPromotion, PromotionEarlyEnd> {
         let confirmed = async {
             self.confirm_writes(&mut state.plan, result, journal).await?;
-            Box::pin(self.yield_to_newer_releases(&mut state.plan, journal)).await
+            Box::pin(self.yield_to_newer_releases(&mut state, journal)).await
         };
         let confirmed = confirmed.await;
         state.continue_after(confirmed).map(ConfirmedPromotion)
@@ -296,7 +309,7 @@ impl PromotionRun<'_> {
     /// same time. That job has created a version tag first, which the list now shows.
     async fn yield_to_newer_releases(
         &self,
-        plan: &mut TagWritePlan,
+        PromotionState { release, plan }: &mut PromotionState,
         journal: &mut Journal,
     ) -> Result<(), Error> {
         let Some(listed) = &plan.listed_tags else { return Ok(()) };
@@ -308,7 +321,10 @@ impl PromotionRun<'_> {
         }
 
         let new_tags = match self.list_tags().await {
-            RepositoryTagList::Read(listed_now) => RepositoryTagList::Read(&listed_now - listed),
+            RepositoryTagList::Read(listed_now) => {
+                release.report.remarks.extend(plan.describe_outdated_list(&listed_now));
+                RepositoryTagList::Read(&listed_now - listed)
+            }
             RepositoryTagList::Unsupported => return Ok(()),
             RepositoryTagList::Failed(error) => {
                 let why = "the tags were written, but it is not known whether a newer release was promoted meanwhile";

@@ -61,6 +61,7 @@ mod silence;
 mod snapshot;
 mod stored_content;
 mod tag_list;
+mod tag_page_size;
 pub mod tag_writer;
 mod tagged_artifacts;
 mod tags;

@@ -14,13 +14,12 @@ use super::host::{Access, CheckedTagList, RegistryHost};
 use super::pages::Pagination;
 use super::request::{FollowRedirects, HttpCaches, RegistryRequest};
 use super::response::Presence;
+use super::tag_page_size::{USUAL_PAGE_SIZE, choose_page_size};
 
-/// The number of tags to request in one page.
-const TAGS_PER_PAGE: usize = 1000;
 /// Some registries return fewer tags than requested. Their own page sizes are multiples of this number.
 /// For Quay, see <https://github.com/deitch/docker_registry2/issues/56>.
 const PAGE_SIZE_UNIT: usize = 50;
-/// The most pages of a tag list.
+/// The most pages of a tag list, unless the requested page size needs more for [`MAX_LISTED_TAGS`].
 const MAX_TAG_PAGES: usize = 1000;
 /// The time limit for a request that can only lead to a note.
 const NOTE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -53,9 +52,13 @@ impl Registry {
         let host = self.host_for(repository)?;
         let path = repository.path();
         let list_name = format!("tags of {repository}");
-        let first_request = new_list_request(&host, path, TAGS_PER_PAGE)?;
+        let begin_list = |page_size: usize| {
+            let pages = Pagination::new(new_list_request(&host, path, page_size)?, list_name.clone());
+            Ok::<_, RegistryError>(pages.with_max_pages(MAX_TAG_PAGES.max(MAX_LISTED_TAGS / page_size + 1)))
+        };
 
-        let mut pages = Pagination::new(first_request, list_name.clone()).with_max_pages(MAX_TAG_PAGES);
+        let mut page_size = choose_page_size(&host, repository);
+        let mut pages = begin_list(page_size)?;
         let mut listed = BTreeSet::new();
         let mut is_page_guessed = false;
         while let Some(request) = pages.next_request()? {
@@ -78,6 +81,15 @@ impl Registry {
                 response => response?,
             };
 
+            // This request may have got the first challenge of the run, and with it a cached page.
+            if pages.is_first_page() && page_size == USUAL_PAGE_SIZE {
+                page_size = choose_page_size(&host, repository);
+                if page_size != USUAL_PAGE_SIZE {
+                    pages = begin_list(page_size)?;
+                    continue;
+                }
+            }
+
             let page: RawTagPage = serde_json::from_slice(&response.body)
                 .map_err(|error| malformed(format!("not a list of tags: {error}")))?;
             let names = page.tags.unwrap_or_default();
@@ -91,7 +103,7 @@ impl Registry {
             }
 
             let has_new_tags = listed.len() > count_before;
-            let may_be_full = names.len().is_multiple_of(PAGE_SIZE_UNIT);
+            let may_be_full = names.len() == page_size || names.len().is_multiple_of(PAGE_SIZE_UNIT);
             let has_link = pages.follow_next_link(&response, &request_line);
             is_page_guessed = matches!(has_link, Ok(false));
             match has_link {
@@ -101,7 +113,7 @@ impl Registry {
                 // (<https://jfrog.atlassian.net/browse/RTFACT-18971>).
                 Ok(false) if has_new_tags && may_be_full => pages.continue_after(last_name),
                 Err(_) if has_new_tags => pages.continue_after(last_name),
-                Ok(false) if names.len() == TAGS_PER_PAGE => {
+                Ok(false) if names.len() == page_size => {
                     return Err(malformed(
                         "a full page has no link, and `last` does not lead further".to_owned(),
                     ));

@@ -1,16 +1,19 @@
 //! Records of manifests that this machine has written. They tell a late manifest from one that does not exist.
+//! Similar records name the pages that this machine has put into the cache of a registry.
 
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_system::files;
-use quorate_types::oci::{Digest, Reference};
+use quorate_types::oci::{Digest, Reference, Repository};
 
 /// The tag of a vote that is still absent after this time counts as deleted.
 const LATE_TAG_LIFETIME: Duration = Duration::from_secs(600);
 /// An image that is still absent after this time counts as deleted.
 pub(super) const NEW_IMAGE_LIFETIME: Duration = Duration::from_secs(60);
+/// Quay caches a page of tags for two minutes by default, but its operator can raise that time.
+const CACHED_PAGE_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// The file with the digest that this machine wrote to a reference.
 pub(super) struct WriteRecord {
@@ -35,19 +38,24 @@ impl WriteRecord {
         Self::in_folder("new-images", &format!("{host}/{path}"), NEW_IMAGE_LIFETIME)
     }
 
+    /// For a list of tags with this page size. Only the age of the record matters.
+    pub(super) fn for_page_size(repository: &Repository, size: usize) -> Self {
+        Self::in_folder("page-sizes", &format!("{repository} {size}"), CACHED_PAGE_LIFETIME)
+    }
+
     fn in_folder(folder: &str, reference: &impl Display, lifetime: Duration) -> Self {
         let name = Digest::of(reference.to_string().as_bytes()).to_hex();
         Self { file: files::state_folder(folder).map(|folder| folder.join(name)), lifetime }
     }
 
     /// Returns whether the record could be stored.
-    pub(super) fn try_store(&self, manifest: Digest) -> bool {
+    pub(super) fn try_store(&self, content: impl Display) -> bool {
         let Some(file) = &self.file else { return false };
         let Some(folder) = file.parent() else { return false };
 
         self.remove_expired_records(folder);
         std::fs::create_dir_all(folder)
-            .and_then(|()| files::write_file(file, manifest.to_string().as_bytes()))
+            .and_then(|()| files::write_file(file, content.to_string().as_bytes()))
             .is_ok()
     }
 
