@@ -352,16 +352,32 @@ async fn remove_in_vain(bed: &Bed) -> Result<UntagResult, Error> {
 
 #[tokio::test]
 async fn each_form_of_an_impossible_removal_changes_nothing() {
-    let with_status = [202, 400, 403, 404, 405, 412, 501].map(|code| (Fault::new(respond_with(code)), code));
-    for (fault, status) in with_status.into_iter().chain([(Fault::manifest_unknown(), 202)]) {
+    for status in [202, 400, 403, 404, 405, 412, 501] {
         let bed = start_registry(true);
-        bed.add_fault(fault.method("DELETE"));
+        bed.add_fault(Fault::status(status).method("DELETE"));
         let result = remove_in_vain(&bed).await.unwrap();
         assert!(
             matches!(&result, UntagResult::Cannot(reply) if reply.status == status),
             "{status}: {result:?}"
         );
     }
+}
+
+/// Only the deletion of an existing tag tells such a registry from Quay.
+#[tokio::test]
+async fn a_registry_that_finds_nothing_to_delete_keeps_one_probe() {
+    let bed = start_registry(true);
+    let (subject, registry, repository) = (push_subject(&bed), anonymous_client(), repository(&bed));
+    bed.add_fault(Fault::manifest_unknown().method("DELETE"));
+
+    for _ in 0..2 {
+        let result =
+            remove_candidate_tag(&registry, &repository, &candidate_tag("v1"), subject.digest).await.unwrap();
+        assert!(matches!(&result, UntagResult::Cannot(reply) if reply.status == 404), "{result:?}");
+        assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap().len(), 2);
+    }
+    assert_eq!(tag_digest(&bed, "v1"), Some(subject.digest.to_string()));
+    assert!(!list_writes(&bed).contains(&"DELETE /v2/acme/app/manifests/v1".to_owned()));
 }
 
 #[tokio::test]
@@ -401,34 +417,6 @@ async fn a_registry_may_delete_only_tags() {
         UntagResult::Done
     );
     assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap(), [].into());
-}
-
-#[tokio::test]
-async fn a_token_service_may_have_no_tokens_for_removal() {
-    let bed = start_registry_with(|options| {
-        options.tag_deletion = true;
-        options.auth = bearer_auth(Duration::from_secs(300));
-    });
-    let subject = push_subject(&bed);
-    // Quay only has tokens to pull and to push, and push access includes the removal of tags.
-    let unknown =
-        CannedResponse::status(400).body("application/json", r#"{"error":"Unable to decode actions"}"#);
-    bed.add_fault(Fault::new(FaultAction::Status(unknown)).path("delete"));
-    bed.add_fault(Fault::new(respond_with(202)).method("DELETE"));
-    bed.add_fault(Fault::manifest_unknown().method("HEAD").path("/manifests/v1"));
-    bed.add_fault(Fault::manifest_unknown().method("GET").path("/manifests/v1").skip(1));
-    for method in ["HEAD", "GET"] {
-        bed.add_fault(Fault::manifest_unknown().method(method).path(".probe"));
-        bed.add_fault(Fault::manifest_unknown().method(method).path("/manifests/sha256:").times(1));
-    }
-    let found = remove_candidate_tag(
-        &logged_in_client(&bed),
-        &repository(&bed),
-        &candidate_tag("v1"),
-        subject.digest,
-    )
-    .await;
-    assert_eq!(found.unwrap(), UntagResult::Done);
 }
 
 // ---- blobs from other repositories

@@ -50,15 +50,18 @@ impl From<RegistryError> for RemovalFailure {
 
 impl Registry {
     pub(super) async fn delete_and_confirm(&self, reference: &Reference) -> Result<(), RemovalFailure> {
-        self.send_deletion(reference).await?;
+        let status = self.send_deletion(reference).await?;
         if self.has_manifest(reference).await? {
-            return Err(RemovalFailure::after_success("it ignores deletions"));
+            return Err(RemovalFailure::Impossible(ErrorResponse {
+                status,
+                text: "it ignores deletions".to_owned(),
+            }));
         }
         Ok(())
     }
 
-    /// Succeeds if the registry confirms the deletion, or states that it has no such manifest.
-    pub(super) async fn send_deletion(&self, reference: &Reference) -> Result<(), RegistryError> {
+    /// Returns the status if the registry confirms the deletion, or states that it has no such manifest.
+    pub(super) async fn send_deletion(&self, reference: &Reference) -> Result<u16, RegistryError> {
         let host = self.host_for(&reference.repository)?;
         let path = reference.repository.path();
 
@@ -70,7 +73,7 @@ impl Registry {
 
             let is_absent = response.status == 404 && response.error_codes().iter().any(means_unknown_object);
             if response.status.is_success() || is_absent {
-                return Ok(());
+                return Ok(response.status.as_u16());
             }
             Err(self.error_for_response(&host, path, request_line, &response).await)
         };

@@ -33,8 +33,8 @@ pub(super) fn means_unknown_object(code: &OciErrorCode) -> bool {
 
     match code {
         BlobUnknown | BlobUploadUnknown | ManifestBlobUnknown | ManifestUnknown | NameUnknown => true,
-        // The specification does not forbid further codes.
-        Other(code) => code.ends_with("_UNKNOWN"),
+        // The specification does not forbid further codes. Quay calls a deleted tag expired.
+        Other(code) => code.ends_with("_UNKNOWN") || code == "TAG_EXPIRED",
         _ => false,
     }
 }

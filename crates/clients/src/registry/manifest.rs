@@ -414,12 +414,14 @@ impl Registry {
     }
 }
 
-/// The digest in the `Docker-Content-Digest` header, if there is one.
+/// The digest in the `Docker-Content-Digest` header, if there is one. Harbor's proxy cache sends an empty header.
 pub(super) fn parse_digest_header(
     response: &RegistryResponse,
     request_line: &RequestLine,
 ) -> Result<Option<Digest>, RegistryError> {
-    let Some(value) = response.headers.get("docker-content-digest") else { return Ok(None) };
+    let Some(value) = response.headers.get("docker-content-digest").filter(|value| !value.is_empty()) else {
+        return Ok(None);
+    };
 
     match value.to_str().ok().and_then(|text| text.parse().ok()) {
         Some(digest) => Ok(Some(digest)),

@@ -128,10 +128,12 @@ fn means_no_referrers_api(response: &RegistryResponse) -> bool {
 
 /// Whether the registry has only reported that the subject or its repository is absent. It may list other subjects.
 fn is_about_subject(response: &RegistryResponse) -> bool {
-    response
-        .error_codes()
-        .iter()
-        .any(|code| matches!(code, OciErrorCode::NameUnknown | OciErrorCode::ManifestUnknown))
+    // Quay returns 400 for an absent subject.
+    response.status == 400
+        || response
+            .error_codes()
+            .iter()
+            .any(|code| matches!(code, OciErrorCode::NameUnknown | OciErrorCode::ManifestUnknown))
 }
 
 /// The entries of an index.

@@ -5,7 +5,7 @@
 
 use futures_util::future::join_all;
 use quorate_types::oci::annotation;
-use quorate_types::oci::{Digest, Repository, Tag, media_type};
+use quorate_types::oci::{Digest, Reference, Repository, Tag, media_type};
 use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 
@@ -24,7 +24,7 @@ impl SafeTagRemoval {
 }
 
 impl Registry {
-    /// Tags an empty artifact, and removes this tag. The tag is only written if the registry can delete it again.
+    /// Tags an empty artifact, and removes this tag. If the registry cannot delete it again, at most one such tag stays.
     pub(super) async fn probe_tag_removal(
         &self,
         repository: &Repository,
@@ -40,8 +40,13 @@ impl Registry {
         self.push_blob(repository, b"{}".to_vec()).await?;
         self.push_manifest(repository, media_type::MANIFEST, &manifest).await?;
         match self.delete_and_confirm(&by_digest).await {
-            // A registry can be set to delete only tags.
-            Err(RemovalFailure::Impossible(ErrorResponse { status: 405, .. })) | Ok(()) => {}
+            Ok(()) => {}
+            // A registry can be set to delete only tags. Quay always does so, and returns 404 for a manifest without one.
+            Err(RemovalFailure::Impossible(ErrorResponse { status: 404 | 405, .. })) => {
+                if let Some(earlier) = self.list_probes(repository).await.first() {
+                    self.delete_and_confirm(earlier).await?;
+                }
+            }
             Err(failure) => return Err(failure),
         }
 
@@ -64,9 +69,14 @@ impl Registry {
 
     /// A killed job can leave its tag. A probe that still runs only checks that its tag is gone, so it is not disturbed.
     async fn remove_earlier_probes(&self, repository: &Repository) {
-        let Ok(Some(tags)) = self.list_tags(repository).await else { return };
-        let probes = tags.into_iter().filter(is_probe_tag).map(|tag| repository.at_tag(tag));
-        join_all(probes.map(async |probe| self.send_deletion(&probe).await)).await;
+        let probes = self.list_probes(repository).await;
+        join_all(probes.iter().map(|probe| self.send_deletion(probe))).await;
+    }
+
+    /// The tags of other probes, as far as the registry lists them.
+    async fn list_probes(&self, repository: &Repository) -> Vec<Reference> {
+        let Ok(Some(tags)) = self.list_tags(repository).await else { return Vec::new() };
+        tags.into_iter().filter(is_probe_tag).map(|tag| repository.at_tag(tag)).collect()
     }
 }
 
