@@ -67,6 +67,15 @@ pub(super) async fn sign_and_attach_record(
         let has_record = |found: &CollectedBundles| find_equal_record(found).is_some();
         let collected = registry.read_votes(search, UnlistedVotes::ReadUnless(&has_record)).await?;
         if let Some(record) = find_equal_record(&collected) {
+            // Without the referrers API, other tools only find the record in a tag that any signer can overwrite.
+            if !collected.by_api
+                && !dry_run
+                && let Some(note) =
+                    Box::pin(registry.relist_tagged_bundle(repository, subject.digest, &slot, record.bundle))
+                        .await
+            {
+                warn(&note);
+            }
             return Ok(PromotionRecordOutcome::Already { bundle: record.bundle, time: record.time });
         }
         if dry_run {

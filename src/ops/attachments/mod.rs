@@ -5,12 +5,13 @@
 
 mod search;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join, try_join_all};
 use futures_util::stream::{self, StreamExt as _};
 use quorate_clients::registry::tag_writer::AttachmentTag;
-use quorate_clients::registry::{Referrers, Registry};
+use quorate_clients::registry::{Referrers, Registry, RegistryError, remove_inline_data};
 use quorate_image::ImageStore;
 use quorate_image::attachment::{Attachment, AttachmentError, ReferrerBudget, to_referrer_descriptor};
 use quorate_judge::context::JudgingContext;
@@ -153,6 +154,25 @@ struct ExistingReferrers {
     are_in_tag: bool,
 }
 
+impl ExistingReferrers {
+    /// The form in which the target has an attachment.
+    fn find_copy_of<'a>(&self, attachment: &'a Attachment) -> Option<Cow<'a, Attachment>> {
+        let mut forms =
+            [Cow::Borrowed(attachment)].into_iter().chain(to_record_without_data(attachment).map(Cow::Owned));
+        forms.find(|form| self.entries.iter().any(|entry| entry.digest == form.manifest().digest()))
+    }
+}
+
+/// The record of a promotion, for a registry that refuses `data`. Other attachments keep their digests, which may be signed.
+fn to_record_without_data(attachment: &Attachment) -> Option<Attachment> {
+    if !attachment.is_read_as_bundle(&[SUMMARY_V1]) {
+        return None;
+    }
+
+    let manifest = remove_inline_data(attachment.manifest())?;
+    Attachment::parse_referrer(attachment.subject(), manifest.bytes().to_vec()).ok()
+}
+
 impl AttachmentDestination<'_> {
     async fn write_all(&self, attachments: &[SourcedAttachment]) -> Vec<AttachmentResult> {
         let mut referrers: BTreeMap<Digest, Vec<&SourcedAttachment>> = BTreeMap::new();
@@ -213,15 +233,16 @@ impl AttachmentDestination<'_> {
         subject: Digest,
         referrers: &[&SourcedAttachment],
     ) -> Vec<AttachmentResult> {
-        let actions = match self.list_referrers(subject).await {
+        match self.list_referrers(subject).await {
             Ok(existing) => self.add_referrers(subject, referrers, &existing).await,
-            Err(obstacle) => vec![AttachmentAction::Skipped(obstacle); referrers.len()],
-        };
-        referrers
-            .iter()
-            .zip(actions)
-            .map(|((_, attachment), action)| AttachmentResult::new(attachment, action))
-            .collect()
+            Err(obstacle) => {
+                let skipped = AttachmentAction::Skipped(obstacle);
+                referrers
+                    .iter()
+                    .map(|(_, attachment)| AttachmentResult::new(attachment, skipped.clone()))
+                    .collect()
+            }
+        }
     }
 
     async fn list_referrers(&self, subject: Digest) -> Result<ExistingReferrers, AttachmentError> {
@@ -240,26 +261,32 @@ impl AttachmentDestination<'_> {
         subject: Digest,
         referrers: &[&SourcedAttachment],
         existing: &ExistingReferrers,
-    ) -> Vec<AttachmentAction> {
+    ) -> Vec<AttachmentResult> {
         let mut room = ReferrerBudget::new(&existing.entries, self.images.len(), is_quorate_artifact);
         let writes = referrers.iter().map(|(from, attachment)| {
-            let is_present =
-                existing.entries.iter().any(|entry| entry.digest == attachment.manifest().digest());
-            let reservation = if is_present { None } else { Some(self.reserve_room(attachment, &mut room)) };
+            let present = existing.find_copy_of(attachment);
+            let reservation =
+                if present.is_some() { Ok(()) } else { self.reserve_room(attachment, &mut room) };
             async move {
-                let Some(reservation) = reservation else { return Ok(AttachmentAction::Present) };
-                reservation?;
-                self.write_blobs_and_manifest(from, attachment).await.map_err(to_obstacle)?;
-                Ok(AttachmentAction::Copied)
+                if let Some(present) = present {
+                    return (present, AttachmentAction::Present);
+                }
+                let write = async {
+                    reservation?;
+                    self.write_referrer(from, attachment).await.map_err(to_obstacle)
+                };
+                match write.await {
+                    Ok(copy) => (copy, AttachmentAction::Copied),
+                    Err(obstacle) => (Cow::Borrowed(attachment), AttachmentAction::Skipped(obstacle)),
+                }
             }
         });
-        let written = run_concurrent_writes(writes.collect()).await.into_iter();
-        let mut actions: Vec<_> =
-            written.map(|action| action.unwrap_or_else(AttachmentAction::Skipped)).collect();
+        let (copies, mut actions): (Vec<_>, Vec<_>) =
+            run_concurrent_writes(writes.collect()).await.into_iter().unzip();
 
-        let (new_manifests, new_actions): (Vec<&Manifest>, Vec<_>) = referrers
+        let (new_manifests, new_actions): (Vec<&Manifest>, Vec<_>) = copies
             .iter()
-            .map(|(_, attachment)| attachment.manifest())
+            .map(|copy| copy.manifest())
             .zip(&mut actions)
             .filter(|(_, action)| **action == AttachmentAction::Copied)
             .unzip();
@@ -268,7 +295,23 @@ impl AttachmentDestination<'_> {
                 *action = AttachmentAction::Skipped(obstacle.clone());
             }
         }
-        actions
+        copies.iter().zip(actions).map(|(copy, action)| AttachmentResult::new(copy, action)).collect()
+    }
+
+    /// Writes a referrer, and returns the form that the target has accepted.
+    async fn write_referrer<'a>(
+        &self,
+        source: &ImageStore,
+        attachment: &'a Attachment,
+    ) -> Result<Cow<'a, Attachment>, Error> {
+        match self.write_blobs_and_manifest(source, attachment).await {
+            Err(refusal) if refusal.find_cause().is_some_and(RegistryError::may_refuse_inline_data) => {
+                let record = to_record_without_data(attachment).ok_or(refusal)?;
+                self.write_blobs_and_manifest(source, &record).await?;
+                Ok(Cow::Owned(record))
+            }
+            written => written.map(|()| Cow::Borrowed(attachment)),
+        }
     }
 
     /// Checks that a new referrer cannot get in the way of votes or of the record.

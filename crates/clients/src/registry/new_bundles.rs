@@ -11,8 +11,9 @@ use super::Registry;
 use super::bundles::MAX_BUNDLE_BYTES;
 use super::error::RegistryError;
 use super::host::Access;
+use super::inline_data::write_with_or_without_data;
 use super::referrers::Referrers;
-use super::vote_tags::{SlotTags, VoteTag};
+use super::vote_tags::{DeniedTag, SlotTags, TaggedManifest, VoteTag};
 use crate::http::retry::RetryPolicy;
 
 /// The result of attaching a bundle.
@@ -40,7 +41,7 @@ impl Registry {
     /// has the referrers API.
     ///
     /// With the API, the manifest is pushed by digest. It also gets a derived tag if the registry does not
-    /// list it soon. Quay caches the list for a minute (<https://github.com/quay/quay/issues/6510>).
+    /// list it soon. With Redis as its cache, Quay can list it late (<https://github.com/quay/quay/issues/6510>).
     ///
     /// Without the API, the manifest gets the first free derived tag of the slot, and is added to the
     /// referrers tag if possible.
@@ -62,11 +63,11 @@ impl Registry {
 
         let slot_tags = SlotTags { registry: self, repository, subject: subject.digest, slot };
         if has_referrers_api {
-            self.push_manifest(repository, media_type::MANIFEST, manifest.bytes()).await?;
+            let manifest = self.push_without_tag(repository, &manifest).await?;
             return self.tag_unless_listed(slot_tags, &manifest).await;
         }
 
-        let written = self.push_with_vote_tag(slot_tags, &manifest).await?;
+        let (manifest, written) = self.push_with_vote_tag(slot_tags, &manifest).await?;
         let note = self.list_for_other_tools(repository, subject.digest, &[&manifest]).await;
         Ok(describe_tagged_bundle(&manifest, written, note))
     }
@@ -110,14 +111,17 @@ impl Registry {
         // olareg 0.2.2 rewrites its list without a lock, so a push can remove an entry that was already listed. The
         // checks therefore begin after the last push.
         let mut pushes = Vec::new();
+        for (_, manifest) in bundles {
+            pushes.push(self.push_without_tag(repository, manifest));
+        }
+        let pushed = try_join_all(pushes).await?;
+
         let mut checks = Vec::new();
-        for (slot, manifest) in bundles {
-            pushes.push(self.push_manifest(repository, media_type::MANIFEST, manifest.bytes()));
+        for ((slot, _), manifest) in bundles.iter().zip(&pushed) {
             checks.push(
                 self.tag_unless_listed(SlotTags { registry: self, repository, subject, slot }, manifest),
             );
         }
-        try_join_all(pushes).await?;
         try_join_all(checks).await
     }
 
@@ -136,26 +140,63 @@ impl Registry {
         let results = join_all(writes).await;
 
         // A repeated run skips the bundles that have their tags. So these are listed even if another write has failed.
-        let tagged = bundles.iter().zip(&results).filter(|(_, written)| written.is_ok());
-        let tagged: Vec<&Manifest> = tagged.map(|((_, manifest), _)| manifest).collect();
+        let tagged: Vec<&Manifest> = results.iter().flatten().map(|(manifest, _)| manifest).collect();
         let note = self.list_for_other_tools(repository, subject, &tagged).await;
 
-        bundles
-            .iter()
-            .zip(results)
-            .map(|((_, manifest), written)| Ok(describe_tagged_bundle(manifest, written?, note.clone())))
-            .collect()
+        let describe = |(manifest, written)| describe_tagged_bundle(&manifest, written, note.clone());
+        results.into_iter().map(|result| result.map(describe)).collect()
     }
 
-    /// Pushes a manifest by digest, and to the first free tag of its slot.
+    /// Pushes a manifest by digest. Returns the form that the registry has accepted.
+    async fn push_without_tag(
+        &self,
+        repository: &Repository,
+        manifest: &Manifest,
+    ) -> Result<Manifest, RegistryError> {
+        let push = |manifest: Manifest| async move {
+            self.push_manifest(repository, media_type::MANIFEST, manifest.bytes()).await
+        };
+        let (accepted, _) = write_with_or_without_data(manifest, push).await?;
+        Ok(accepted)
+    }
+
+    /// Pushes a manifest by digest, and to the first free tag of its slot. Returns the form that the registry has accepted.
     async fn push_with_vote_tag(
         &self,
         slot_tags: SlotTags<'_>,
         manifest: &Manifest,
-    ) -> Result<VoteTag, RegistryError> {
-        let push_by_digest = self.push_manifest(slot_tags.repository, media_type::MANIFEST, manifest.bytes());
-        let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(manifest)).await?;
-        Ok(written)
+    ) -> Result<(Manifest, VoteTag), RegistryError> {
+        let push = |manifest: Manifest| async move {
+            let push_by_digest =
+                self.push_manifest(slot_tags.repository, media_type::MANIFEST, manifest.bytes());
+            let (_, written) = try_join(push_by_digest, slot_tags.write_to_free_tag(&manifest)).await?;
+            Ok(written)
+        };
+        write_with_or_without_data(manifest, push).await
+    }
+
+    /// Adds a bundle under a tag of `slot` to the referrers tag, if another client has dropped its entry. Returns a note if
+    /// that fails.
+    pub async fn relist_tagged_bundle(
+        &self,
+        repository: &Repository,
+        subject: Digest,
+        slot: &Slot,
+        bundle: Digest,
+    ) -> Option<String> {
+        let slot_tags = SlotTags { registry: self, repository, subject, slot };
+        let tagged = match slot_tags.fetch_manifests(2, DeniedTag::IsError).await {
+            Ok(tagged) => tagged,
+            Err(error) => return Some(describe_unlisted_bundle(&error.to_string())),
+        };
+
+        let stored = tagged.into_iter().find_map(|tagged| {
+            let TaggedManifest::Found(fetched) = tagged else { return None };
+            let manifest = Manifest::parse(fetched.bytes).ok()?;
+            let has_bundle = matches!(&*manifest.layers, [layer] if layer.digest == bundle);
+            (has_bundle && manifest.subject.as_ref()?.digest == subject).then_some(manifest)
+        })?;
+        self.list_for_other_tools(repository, subject, &[&stored]).await
     }
 
     /// Adds manifests to the referrers tag. Returns a note if that fails.
@@ -170,9 +211,7 @@ impl Registry {
         }
 
         let why = self.add_to_referrers_tag(repository, subject, manifests).await.err()?;
-        Some(format!(
-            "the shared referrers tag was not updated, so other tools may not find this attestation: {why}"
-        ))
+        Some(describe_unlisted_bundle(&why))
     }
 
     /// Gives a pushed manifest a tag of its slot, unless the referrers API lists it.
@@ -217,6 +256,10 @@ impl Registry {
             tokio::time::sleep(delay).await;
         }
     }
+}
+
+fn describe_unlisted_bundle(why: &str) -> String {
+    format!("the shared referrers tag was not updated, so other tools may not find this attestation: {why}")
 }
 
 fn describe_tagged_bundle(
