@@ -67,7 +67,7 @@ pub(super) struct PublishArgs {
     /// Allow tags to move away from this image, which the policy does not approve. May be repeated
     #[arg(long, value_name = "OLD_DIGEST", env = "QUORATE_ADOPT")]
     adopt: Vec<SeparatedList<Digest>>,
-    /// Wait this long for the end of an outage during a promotion
+    /// Wait this long for the end of an outage or a scan during a promotion
     ///
     /// A run does not wait for missing votes.
     #[arg(long, value_name = "DURATION", default_value = "5m", value_parser = parse_duration, env = "QUORATE_PUBLISH_WAIT")]

@@ -119,7 +119,7 @@ impl AttachmentResult {
 }
 
 /// Reports the attachments that an earlier attempt of the same run copied as copied, instead of as present.
-pub(crate) fn include_earlier_copies(results: &mut [AttachmentResult], earlier: &[AttachmentResult]) {
+pub fn include_earlier_copies(results: &mut [AttachmentResult], earlier: &[AttachmentResult]) {
     for result in results.iter_mut().filter(|result| result.action == AttachmentAction::Present) {
         if earlier
             .iter()

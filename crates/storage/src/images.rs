@@ -244,7 +244,9 @@ async fn copy_blob(
         {
             return Ok(());
         }
-        (_, ImageStore::Repository(to)) if registry.has_blob(to, blob.digest).await? => return Ok(()),
+        (_, ImageStore::Repository(to)) if registry.can_skip_blob_upload(to, blob.digest).await? => {
+            return Ok(());
+        }
         (_, ImageStore::Layout(path)) if ImageLayout::create(path)?.has_blob(blob) => return Ok(()),
         _ => {}
     }

@@ -91,7 +91,7 @@ async fn send_blob(
         }
     }
 
-    if registry.has_blob(to, blob.descriptor.digest).await? {
+    if registry.can_skip_blob_upload(to, blob.descriptor.digest).await? {
         return Ok(());
     }
 

@@ -151,7 +151,7 @@ impl Error {
     /// Whether a command that waits should try again after this error.
     #[doc(hidden)]
     pub fn is_awaitable(&self) -> bool {
-        self.is_awaitable || self.is_outage()
+        self.is_awaitable || self.is_outage() || self.find_cause().is_some_and(Self::is_awaitable)
     }
 
     /// Whether this error, or one of its causes, is an [outage](Self::outage).

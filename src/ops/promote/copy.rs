@@ -4,10 +4,11 @@
 
 use std::collections::BTreeSet;
 
-use futures_util::future::{try_join, try_join_all, try_join3};
-use quorate_clients::registry::{RawManifest, Registry, RegistryError};
+use futures_util::future::{join_all, try_join, try_join_all, try_join3};
+use quorate_clients::registry::{RawManifest, Registry};
 use quorate_judge::context::JudgingContext;
 use quorate_judge::image_parts::{GatheredImage, VerifiedBundle};
+use quorate_report::attachments::{AttachmentResult, include_earlier_copies};
 use quorate_report::promote::CopySummary;
 use quorate_storage::images;
 use quorate_types::error::Error;
@@ -18,25 +19,45 @@ use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository};
 
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
 
-/// The index and those of its manifests that the destination has.
+/// The digests of an image, and of its manifests if it is an index.
+pub(super) fn list_manifests(image: &RawManifest) -> Vec<Digest> {
+    // The verdict refuses an index that is malformed or too long.
+    let children = ImageIndex::parse(image.bytes.clone()).map(|index| index.manifests).unwrap_or_default();
+    children.into_iter().take(MAX_INDEX_MANIFESTS).map(|child| child.digest).chain([image.digest]).collect()
+}
+
+/// The index and those of its manifests that the destination is known to have.
 pub(super) async fn find_present_manifests(
     registry: &Registry,
     destination: &Repository,
     image: &RawManifest,
-) -> Result<BTreeSet<Digest>, RegistryError> {
-    // The verdict refuses an index that is malformed or too long.
-    let children = ImageIndex::parse(image.bytes.clone()).map(|index| index.manifests).unwrap_or_default();
+) -> BTreeSet<Digest> {
+    let checks = list_manifests(image).into_iter().map(|digest| async move {
+        registry.can_skip_manifest_upload(&destination.at_digest(digest)).await.then_some(digest)
+    });
+    join_all(checks).await.into_iter().flatten().collect()
+}
 
-    let mut checks = Vec::new();
-    for digest in
-        children.into_iter().take(MAX_INDEX_MANIFESTS).map(|child| child.digest).chain([image.digest])
-    {
-        checks.push(async move {
-            let exists = registry.is_known_to_have_manifest(&destination.at_digest(digest)).await?;
-            Ok::<_, RegistryError>(exists.then_some(digest))
-        });
+/// What the attempts of one promotion have copied. An attempt can end without a report after its copy.
+#[derive(Default)]
+pub(super) struct CopyTotals {
+    images: usize,
+    attestations: usize,
+    attachments: Vec<AttachmentResult>,
+}
+
+impl CopyTotals {
+    /// Adds the earlier copies to the results of an attempt, and keeps the sum.
+    pub(super) fn accumulate(&mut self, copied: &mut CopySummary, attachments: &mut [AttachmentResult]) {
+        copied.images += self.images;
+        copied.attestations += self.attestations;
+        include_earlier_copies(attachments, &self.attachments);
+        *self = Self {
+            images: copied.images,
+            attestations: copied.attestations,
+            attachments: attachments.to_vec(),
+        };
     }
-    Ok(try_join_all(checks).await?.into_iter().flatten().collect())
 }
 
 /// Copies the images of a release, and then its index and all verified votes, including dissents. The manifests that are

@@ -17,6 +17,7 @@ use quorate_report::verdict::VerdictNoteCode;
 use quorate_report::vote_command::VoteCommandSettings;
 use quorate_system::clock;
 use quorate_system::files::journal::Journal;
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag, TagOrDigest};
 use quorate_verify::attestation::CommitHash;
@@ -114,7 +115,7 @@ impl PromotionRun<'_> {
         Box::pin(self.check_plan_before_copy(approval, &judgement.judged.gathered)).await?;
 
         journal.append_step("copying", json!({ "from": self.request.image.repository.to_string() }))?;
-        Box::pin(self.copy_with_attachments(&mut judgement, &presence.await?)).await?;
+        Box::pin(self.copy_with_attachments(&mut judgement, &presence.await)).await?;
 
         let (at_destination, named_tags) =
             join(self.judge_at_destination(image), self.read_named_tags_early(image)).await;
@@ -138,13 +139,14 @@ impl PromotionRun<'_> {
             }
             Ok(Some(find_release_attachments(&context.registry, source, release).await))
         };
-        let (copied, found) =
+        let (mut copied, found) =
             try_join(copy::copy_release(&context, source, destination, release, present), search).await?;
 
-        judgement.copied = Some(copied);
         if let Some(found) = found {
             judgement.attachments = copy_attachments(&context, source, destination, release, found).await;
         }
+        lock(&self.copy_totals).accumulate(&mut copied, &mut judgement.attachments);
+        judgement.copied = Some(copied);
         Ok(())
     }
 
@@ -229,6 +231,7 @@ impl PromotionRun<'_> {
         for image in images {
             match registry.has_manifest(&self.request.destination().at_digest(*image)).await {
                 Ok(true) => return Ok(true),
+                Err(error) if error.is_blocked_read() => return Ok(true),
                 // Many registries deny access to a repository that does not exist yet.
                 Ok(false) | Err(RegistryError::Denied { .. }) => {}
                 Err(error) => return Err(error.into()),

@@ -35,6 +35,8 @@ mod unmoved_tags;
 mod untag;
 mod wait;
 
+use std::sync::Mutex;
+
 pub(crate) use advice::PromotionAdvisor;
 pub(crate) use later_policy::LaterPolicy;
 pub(crate) use preview::{PromoteArguments, preview_promotion};
@@ -67,6 +69,7 @@ struct PromotionRun<'a> {
     commit_hints: CommitHints,
     /// The tags of the request, and how each may move. Empty if the policy derives them from the votes.
     named_tags: Vec<(Tag, TagKind)>,
+    copy_totals: Mutex<copy::CopyTotals>,
     progress: ProgressCallback<'a>,
 }
 
@@ -130,6 +133,7 @@ pub(crate) async fn promote_below_ceilings(
     let image = promotion.wait_for_image(&mut wait).await?;
     let mut journal = promotion.open_journal(&image)?;
     let mut report = promotion.promote_until_done(&image, &mut wait, &mut journal).await?;
+    Box::pin(promotion.wait_until_served(&image, &report, &mut wait)).await;
 
     if report.verdict.approval().is_none() {
         report.unmoved_tags = Box::pin(promotion.read_unmoved_tags()).await;
@@ -160,6 +164,7 @@ impl<'a> PromotionRun<'a> {
             )?,
             context: context.with_purpose(VotePurpose::LastingResult),
             commit_hints: request.commit_hints(),
+            copy_totals: Mutex::default(),
             progress,
         })
     }

@@ -3,14 +3,17 @@
 use std::time::Duration;
 
 use backon::{BackoffBuilder as _, ConstantBuilder};
+use futures_util::future::try_join_all;
 use jiff::SignedDuration;
-use quorate_clients::registry::find_retry_after;
+use quorate_clients::registry::{RawManifest, RegistryError, find_retry_after};
 use quorate_report::promote::PromoteReport;
 use quorate_report::verdict::describe_missing_votes;
 use quorate_system::interrupt::Interrupt;
 use quorate_types::error::Error;
 use tokio::time::Instant;
 
+use super::PromotionRun;
+use super::copy::list_manifests;
 use super::request::{ProgressCallback, PromoteRequest};
 
 /// The pause between attempts is this fraction of `--wait`, within [`MIN_PAUSE`] and [`MAX_PAUSE`].
@@ -24,6 +27,8 @@ pub(super) struct PromotionWait<'a> {
     start: Instant,
     /// The reason for waiting that was printed last.
     last_reason: String,
+    /// Whether the registry has blocked an image in any attempt.
+    has_met_block: bool,
     interrupt: &'a Interrupt,
     progress: ProgressCallback<'a>,
 }
@@ -32,7 +37,14 @@ impl<'a> PromotionWait<'a> {
     pub(super) fn new(request: &PromoteRequest<'a>, progress: ProgressCallback<'a>) -> Self {
         let limit = request.wait.unwrap_or_default();
         let interrupt = request.interrupt;
-        Self { limit, start: Instant::now(), last_reason: String::new(), interrupt, progress }
+        Self {
+            limit,
+            start: Instant::now(),
+            last_reason: String::new(),
+            has_met_block: false,
+            interrupt,
+            progress,
+        }
     }
 
     /// Pauses if more votes can approve the release, or if its failure can pass. Returns whether another attempt follows.
@@ -48,6 +60,13 @@ impl<'a> PromotionWait<'a> {
 
     /// Pauses if the error can pass by itself. Returns whether another attempt follows.
     pub(super) async fn pause_after_error(&mut self, error: &Error) -> bool {
+        if let Some(cause @ RegistryError::Refused { reply, .. }) = error.find_cause()
+            && cause.is_blocked_read()
+        {
+            self.has_met_block = true;
+            // Only the registry's message tells a scan from a block that needs a person.
+            return self.pause(format!("the registry blocks an image: {reply}"), Duration::ZERO).await;
+        }
         error.is_awaitable()
             && self.pause(error.to_string(), find_retry_after(error).unwrap_or_default()).await
     }
@@ -70,5 +89,34 @@ impl<'a> PromotionWait<'a> {
             ConstantBuilder::new().with_delay(base_pause).with_jitter().build().next().unwrap_or(base_pause);
         let sleep = tokio::time::sleep(pause.max(min_pause).min(time_left));
         self.interrupt.run_with_grace_period(Duration::ZERO, sleep).await.is_some()
+    }
+}
+
+impl PromotionRun<'_> {
+    /// A registry that has blocked an image for a scan does so again after the write of a tag. This waits for that scan, so
+    /// that the next command can read the release. The promotion is complete in any case.
+    pub(super) async fn wait_until_served(
+        &self,
+        image: &RawManifest,
+        report: &PromoteReport,
+        wait: &mut PromotionWait<'_>,
+    ) {
+        if !wait.has_met_block || report.dry_run || !report.outcome().is_success() {
+            return;
+        }
+
+        while let Err(error) = self.check_manifests_are_served(image).await {
+            if !error.is_blocked_read() || !wait.pause_after_error(&error.into()).await {
+                return;
+            }
+        }
+    }
+
+    async fn check_manifests_are_served(&self, image: &RawManifest) -> Result<(), RegistryError> {
+        let registry = &self.step_context().registry;
+        let checks = list_manifests(image).into_iter().map(|digest| async move {
+            registry.has_manifest(&self.request.destination().at_digest(digest)).await
+        });
+        try_join_all(checks).await.map(drop)
     }
 }

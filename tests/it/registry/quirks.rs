@@ -67,7 +67,7 @@ fn votes_of_several_builders_are_found_under_immutable_tags() {
     env.quorate(&["verify", &env.reference("1.0.0"), "--quorum", "2"]).exits(0);
 }
 
-/// A pull-through cache passes on images, and not what refers to them.
+/// A cache without the referrers API hides the votes of a registry that has this API, because these votes have no tags.
 #[test]
 fn votes_behind_a_cache_are_read_where_the_rule_names_them() {
     let env = TestEnv::start();
@@ -354,7 +354,7 @@ async fn error_messages_of_registries_are_shown() {
         bed.clear_faults();
     }
     for (code, hint) in
-        [(412, "before it is signed or scanned"), (413, "client_max_body_size"), (415, "docker2s2")]
+        [(412, "the registry blocks this image"), (413, "client_max_body_size"), (415, "docker2s2")]
     {
         bed.add_fault(Fault::new(says(code, "null")));
         let error = anonymous_client().fetch_manifest(&tag_reference(&bed, "v1")).await.unwrap_err();

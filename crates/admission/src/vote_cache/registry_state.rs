@@ -212,9 +212,10 @@ impl RegistryState {
 
 /// Whether kept votes may replace a read that ended with `error`: the registry is down, or it refuses the request.
 ///
-/// Bad content is no such failure, because anyone with push access can cause it to hide a dissent.
+/// Bad or blocked content is no such failure, because anyone with push access can cause it to hide a dissent.
 pub(crate) fn is_access_failure(error: &Error) -> bool {
-    error.is_outage() || error.find_cause().is_some_and(|cause: &RegistryError| !cause.is_bad_content())
+    error.is_outage()
+        || error.find_cause().is_some_and(|cause: &RegistryError| !cause.is_bad_or_blocked_content())
 }
 
 fn makes_requests_wait(error: &Error) -> bool {

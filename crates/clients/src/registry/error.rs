@@ -27,6 +27,11 @@ const SLOW_UPLOAD_HINT: &str = "if only large layers fail, raise the time limit 
     (Traefik: `respondingTimeouts.readTimeout`); otherwise try again later";
 /// The start of `lookup` in [`RegistryError::Denied`], if the request had a login that no token service has rejected.
 pub(super) const SENT_WITH_LOGIN: &str = "sent with ";
+/// Harbor has one status for three rules.
+const BLOCKED_IMAGE_HINT: &str = "the registry blocks this image. Before you run the command again:\n\
+    - if a scan is running, wait for its end; `promote --wait` does that\n\
+    - if a signature is missing, run `promote --record` in a project without that rule, and copy the release from there\n\
+    - if it has a vulnerability, allow that in the registry, or withdraw the release and delete its image";
 const STATED_CAUSE_HINT: &str =
     "remove the cause that the registry states, or contact the operator of the registry";
 
@@ -317,6 +322,21 @@ impl RegistryError {
         )
     }
 
+    /// Whether the registry refuses to serve content until it is scanned, signed or allowed.
+    ///
+    /// That can pass by itself, but it is no outage: anyone with push access can cause it, to hide a dissent.
+    #[doc(hidden)]
+    pub fn is_blocked_read(&self) -> bool {
+        let Self::Refused { asked, reply } = self else { return false };
+        reply.status == 412 && matches!(&*asked.method, "GET" | "HEAD")
+    }
+
+    /// Whether anyone with push access can cause this error, so that stored votes must not replace the read.
+    #[doc(hidden)]
+    pub fn is_bad_or_blocked_content(&self) -> bool {
+        self.is_bad_content() || self.is_blocked_read()
+    }
+
     /// The same error for another caller.
     pub(super) fn duplicate(&self) -> Self {
         match self {
@@ -445,9 +465,7 @@ impl RegistryError {
             Self::Denied { reply, .. } | Self::Refused { reply, .. } if reply.is_immutable_tag() => {
                 "the registry does not allow tags to be overwritten: use a new tag; for tags that move, such as `latest`, add an exception to the registry's rule".to_owned()
             }
-            Self::Refused { reply: ErrorResponse { status: 412, .. }, .. } => {
-                "Harbor serves no image of this project before it is signed or scanned: keep candidates in a project without that rule, and release from there with `promote --to`".to_owned()
-            }
+            Self::Refused { reply: ErrorResponse { status: 412, .. }, .. } => BLOCKED_IMAGE_HINT.to_owned(),
             Self::Refused { reply: ErrorResponse { status: 413, .. }, .. } => {
                 "the registry, or a proxy in front of it, refuses requests of this size: raise its limit (nginx: `client_max_body_size`)".to_owned()
             }

@@ -254,7 +254,11 @@ impl Registry {
                         _ => Err(refusal),
                     };
                 }
-                response => return response.map(|_| digest),
+                Err(error) => return Err(error),
+                Ok(_) => {
+                    self.record_upload(repository, digest);
+                    return Ok(digest);
+                }
             }
         }
     }

@@ -153,8 +153,7 @@ fn combine_failures(
 
 /// Callers judge an error by its cause, so an outage of one registry must not hide a denial, or bad or blocked content.
 fn rank_severity(failure: &Error) -> impl Ord + use<> {
-    let is_about_content = |cause: &RegistryError| cause.is_bad_content() || cause.is_blocked_read();
-    (failure.find_cause().is_some_and(is_about_content), !failure.is_outage())
+    (failure.find_cause().is_some_and(RegistryError::is_bad_or_blocked_content), !failure.is_outage())
 }
 
 /// Whether a read has failed although the mirror or its origin works, because that registry lacks the object.

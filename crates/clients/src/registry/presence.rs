@@ -46,6 +46,8 @@ pub(super) enum HeadAnswer {
     Absent,
     /// A 404 that a GET request must confirm.
     UnconfirmedAbsence,
+    /// The registry refuses to serve the manifest, as during a scan.
+    Blocked,
     Inconclusive,
 }
 
@@ -102,6 +104,7 @@ impl Registry {
                 ReferenceOrigin::Guessed if is_reliable => HeadAnswer::Absent,
                 _ => HeadAnswer::UnconfirmedAbsence,
             },
+            (None, _) if response.status == StatusCode::PRECONDITION_FAILED => HeadAnswer::Blocked,
             (None, _) => HeadAnswer::Inconclusive,
         })
     }
@@ -169,6 +172,29 @@ impl Registry {
         self.is_found_by_head_or_get(reference, &response).await
     }
 
+    /// Whether the repository is known to have a manifest. After a failed check, that only holds if this client has uploaded
+    /// it: a registry may block a new image during its scan, and each upload restarts that scan.
+    pub async fn can_skip_manifest_upload(&self, reference: &Reference) -> bool {
+        self.is_known_to_have_manifest(reference).await.unwrap_or_else(|_| self.has_uploaded(reference))
+    }
+
+    /// Whether the repository is known to have a blob. After a failed check, the upload reports any lasting problem.
+    ///
+    /// # Errors
+    /// If no upload may follow, because the registry requires a longer pause, or the run has no time left.
+    pub async fn can_skip_blob_upload(
+        &self,
+        repository: &Repository,
+        digest: Digest,
+    ) -> Result<bool, RegistryError> {
+        match self.has_blob(repository, digest).await {
+            Err(
+                error @ (RegistryError::Throttled { .. } | RegistryError::Timeout { whole_run: true, .. }),
+            ) => Err(error),
+            found => Ok(found.unwrap_or(false)),
+        }
+    }
+
     async fn is_found_by_head_or_get(
         &self,
         reference: &Reference,
@@ -206,8 +232,8 @@ impl Registry {
         let mut request_line = head.request_line(&host);
 
         let mut response = self.send(&host, head).await?;
-        // Only the response to a GET request shows whether a 403 is a rate limit.
-        if response.status == StatusCode::FORBIDDEN {
+        // Only the response to a GET request has the reason of a refusal, such as a rate limit or a missing project.
+        if response.status.is_client_error() && response.status != StatusCode::NOT_FOUND {
             request_line = get.request_line(&host);
             response = match self.send(&host, get).await {
                 // The blob itself is not read.

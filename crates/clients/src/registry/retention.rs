@@ -4,7 +4,7 @@
 //! images. A copy that was pushed by digest stays. See `createPackageAndVersion` in
 //! <https://github.com/go-gitea/gitea/blob/0feec2dc60c3/routers/api/packages/container/manifest.go>.
 
-use quorate_types::oci::Repository;
+use quorate_types::oci::{Digest, Repository};
 
 use super::Registry;
 use super::challenge::AuthChallenge;
@@ -23,6 +23,10 @@ impl Registry {
         media_type: &str,
         bytes: &[u8],
     ) -> Result<(), RegistryError> {
+        let by_digest = repository.at_digest(Digest::of(bytes));
+        if self.has_uploaded(&by_digest) && Box::pin(self.can_skip_manifest_upload(&by_digest)).await {
+            return Ok(());
+        }
         self.push_manifest(repository, media_type, bytes).await.map(drop)
     }
 

@@ -11,7 +11,13 @@ impl From<RegistryError> for Error {
     fn from(error: RegistryError) -> Self {
         let hint = error.hint();
         let message = format!("the registry request failed ({})", error.reason());
-        let outcome = if error.is_outage() { Self::outage(message) } else { Self::undecided(message) };
+        let outcome = if error.is_outage() {
+            Self::outage(message)
+        } else if error.is_blocked_read() {
+            Self::undecided(message).into_awaitable()
+        } else {
+            Self::undecided(message)
+        };
         outcome.caused_by(error).hint(hint)
     }
 }

@@ -41,7 +41,7 @@ enum Confirmation {
     Snapshot(Arc<RegistrySnapshot>),
 }
 
-/// What the repositories have returned, by the hash of its address.
+/// What the repositories have returned or accepted, by the hash of its address.
 #[derive(Clone)]
 struct SeenContent(Arc<Mutex<RecentlyUsed<Digest, Sighting>>>);
 
@@ -180,6 +180,27 @@ impl Registry {
         store.insert_manifest(*digest, bytes).await;
     }
 
+    /// Remembers a push by digest, if this client has a [download cache](Self::with_download_cache).
+    pub(super) fn record_upload(&self, repository: &Repository, digest: Digest) {
+        if let Some(seen) = self.seen_content() {
+            seen.record(
+                &format_upload_address(&repository.at_digest(digest)),
+                Sighting { digest, content_type: None },
+            );
+        }
+    }
+
+    pub(super) fn has_uploaded(&self, manifest: &Reference) -> bool {
+        self.seen_content().is_some_and(|seen| seen.find(&format_upload_address(manifest)).is_some())
+    }
+
+    fn seen_content(&self) -> Option<&SeenContent> {
+        match &self.stored.as_ref()?.confirmation {
+            Confirmation::OncePerRepository(seen) => Some(seen),
+            Confirmation::EachUse | Confirmation::Snapshot(_) => None,
+        }
+    }
+
     /// A blob that `repository` has returned before.
     pub(super) fn find_stored_blob(&self, repository: &Repository, digest: Digest) -> Option<Vec<u8>> {
         let StoredContent { store, confirmation: Confirmation::OncePerRepository(seen) } =
@@ -214,10 +235,12 @@ fn find_confirmed_manifest(
     reference: &Reference,
     answer: &HeadAnswer,
 ) -> Option<Sighting> {
-    let &HeadAnswer::Found(digest, _) = answer else { return None };
-    if matches!(reference.target, TagOrDigest::Digest(requested) if requested != digest) {
-        return None;
-    }
+    let digest = match (answer, &reference.target) {
+        (HeadAnswer::Found(digest, _), TagOrDigest::Digest(requested)) if requested != digest => return None,
+        // A blocked image is not deleted, and its votes stay readable. So a service still finds a new dissent.
+        (HeadAnswer::Found(digest, _), _) | (HeadAnswer::Blocked, TagOrDigest::Digest(digest)) => *digest,
+        _ => return None,
+    };
 
     let content_type = media_type::detect_media_type(&store.find(digest)?).ok()?;
     Some(Sighting { digest, content_type: Some(content_type) })
@@ -226,4 +249,9 @@ fn find_confirmed_manifest(
 /// No reference has a space, so a blob is never taken for a manifest.
 fn format_blob_address(repository: &Repository, digest: Digest) -> String {
     format!("{repository} {digest}")
+}
+
+/// An upload has its own address, because it does not prove that the registry returns the manifest.
+fn format_upload_address(manifest: &Reference) -> String {
+    format!("PUT {manifest}")
 }

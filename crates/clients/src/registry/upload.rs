@@ -33,7 +33,7 @@ impl Registry {
     /// Uploads a blob if the repository does not have it, and returns its digest.
     pub async fn push_blob(&self, repository: &Repository, bytes: Vec<u8>) -> Result<Digest, RegistryError> {
         let digest = Digest::of(&bytes);
-        if self.has_blob(repository, digest).await? {
+        if self.can_skip_blob_upload(repository, digest).await? {
             return Ok(digest);
         }
         self.upload_blob(repository, bytes).await

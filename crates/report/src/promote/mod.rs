@@ -25,7 +25,7 @@ pub use self::notes::RELEASE_LINE_RULES_HINT;
 pub use self::render::{render_promote_html, render_promote_markdown, render_promote_text};
 pub use self::unapproved_image::UnapprovedImage;
 use crate::anchor::LoggedReleaseReport;
-use crate::attachments::{self, AttachmentResult};
+use crate::attachments::AttachmentResult;
 use crate::attest::AttachedBundleReport;
 use crate::json::to_json_value;
 use crate::render::{RenderReport, StepOutputs};
@@ -335,12 +335,6 @@ impl PromoteReport {
         if let Some(record @ PromotionRecordOutcome::Attached { .. }) = earlier.record {
             self.record = Some(record);
         }
-        if let (Some(copied), Some(earlier_copy)) = (&mut self.copied, earlier.copied) {
-            copied.images += earlier_copy.images;
-            copied.attestations += earlier_copy.attestations;
-        }
-
-        attachments::include_earlier_copies(&mut self.attachments, &earlier.attachments);
         self
     }
 
