@@ -2,7 +2,7 @@
 //!
 //! | server | replaces |
 //! |---|---|
-//! | [`Registry`] | an OCI 1.1 registry, with or without the referrers API and credentials |
+//! | [`Registry`] | an OCI 1.1 registry, with or without the referrers API and credentials; Harbor; Quay |
 //! | [`RekorV2`] | a Rekor v2 transparency log |
 //! | [`RekorV1`] | a Rekor v1 transparency log |
 //! | [`Tsa`] | an RFC 3161 timestamp authority |
@@ -56,7 +56,7 @@ pub use issuer::Issuer;
 pub use log::RekorV2;
 pub use log::merkle::{Hash, Tree, leaf_hash};
 pub use manual_server::{Exchange, ManualServer};
-pub use registry::{Auth, Registry, RegistryOptions};
+pub use registry::{Auth, HarborProject, Registry, RegistryOptions, RegistryProduct};
 pub use rekor_v1::RekorV1;
 pub use service::{Serve, Service};
 use sha2::{Digest, Sha256};

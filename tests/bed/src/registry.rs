@@ -3,7 +3,9 @@
 mod access;
 mod copies;
 mod extras;
+mod harbor;
 mod proxy;
+mod quay;
 mod quirks;
 
 use std::net::SocketAddr;
@@ -16,7 +18,10 @@ use bytes::Bytes;
 use extras::OptionalFeatures;
 use ferro_blob_store::InMemoryBlobStore;
 use ferro_oci_server::{AppState, InMemoryRegistryMeta, router};
+use harbor::Harbor;
+pub use harbor::HarborProject;
 use http::Response;
+use quay::Quay;
 
 use crate::authority::TlsAuthority;
 use crate::fault::Fault;
@@ -27,6 +32,28 @@ use crate::traffic::RecordedRequest;
 pub struct Registry {
     server: Server,
     access: Arc<AccessControl>,
+    harbor: Arc<Harbor>,
+}
+
+/// The server whose responses a [`Registry`] imitates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RegistryProduct {
+    /// Only the other options change the responses.
+    Generic,
+    /// Harbor 2.15.2. It has no project before [`Registry::set_harbor_project`].
+    Harbor,
+    /// Quay 3.18.0. Its cached pages of tags never expire.
+    Quay,
+}
+
+impl RegistryProduct {
+    fn token_path(self) -> &'static str {
+        match self {
+            Self::Generic => "/token",
+            Self::Harbor => "/service/token",
+            Self::Quay => "/v2/auth",
+        }
+    }
 }
 
 /// The behaviour of a [`Registry`]. By default, it follows the specification and needs no credentials.
@@ -59,6 +86,12 @@ pub struct RegistryOptions {
     pub immutable_tags: bool,
     /// The limit for a blob upload in one request, announced as Cloudflare's registry does.
     pub upload_limit: Option<usize>,
+    /// The status with which a manifest is refused if a descriptor has `data`.
+    pub inline_data_refusal: Option<u16>,
+    /// The action that a token needs for a list of tags. Azure's registry can require `metadata_read`.
+    pub tag_list_action: &'static str,
+    /// The server that is imitated.
+    pub product: RegistryProduct,
 }
 
 impl Default for RegistryOptions {
@@ -76,6 +109,9 @@ impl Default for RegistryOptions {
             drops_untagged_manifests: false,
             immutable_tags: false,
             upload_limit: None,
+            inline_data_refusal: None,
+            tag_list_action: "pull",
+            product: RegistryProduct::Generic,
         }
     }
 }
@@ -94,32 +130,49 @@ impl Registry {
         let state = AppState::new(Arc::new(InMemoryBlobStore::new()), Arc::new(InMemoryRegistryMeta::new()));
         let router = router(state);
         let latency = options.latency;
-        let access = Arc::new(AccessControl::new(options.auth.clone()));
-        let handler_access = access.clone();
+        let access = Arc::new(AccessControl::new(&options));
+        let harbor = Arc::new(Harbor::default());
+        let shared = (access.clone(), harbor.clone());
         let server = Server::start(latency, move |address| {
-            let extras = OptionalFeatures::default();
-            let context = Arc::new((router, options, handler_access, extras, address.to_string()));
+            let (access, harbor) = shared;
+            let backend = Backend {
+                router,
+                options,
+                access,
+                extras: OptionalFeatures::default(),
+                host: address.to_string(),
+            };
+            let context = Arc::new((backend, harbor, Quay::default()));
             move |request: http::Request<Bytes>| {
                 let context = context.clone();
                 async move {
-                    let (router, options, access, extras, host) = &*context;
-                    serve(router, options, access, extras, host, request).await
+                    let (backend, harbor, quay) = &*context;
+                    match backend.options.product {
+                        RegistryProduct::Generic => backend.serve(request).await,
+                        RegistryProduct::Harbor => harbor.serve(backend, request).await,
+                        RegistryProduct::Quay => quay.serve(backend, request).await,
+                    }
                 }
             }
         });
-        Registry { server, access }
+        Registry { server, access, harbor }
+    }
+
+    /// Creates a project of [Harbor](RegistryProduct::Harbor), or changes its settings.
+    pub fn set_harbor_project(&self, name: &str, project: HarborProject) {
+        self.harbor.set_project(name, project);
     }
 
     /// Starts a proxy for another registry at `host`, over plain HTTP. It records requests and has faults
     /// like other registries here.
     pub fn proxy_to(host: &str) -> Registry {
-        let access = Arc::new(AccessControl::new(Auth::None));
+        let access = Arc::new(AccessControl::new(&RegistryOptions::default()));
         let upstream = Arc::new(host.to_owned());
         let server = Server::start(Duration::ZERO, move |address| {
             let own_host = Arc::new(address.to_string());
             move |request: http::Request<Bytes>| proxy::forward(upstream.clone(), own_host.clone(), request)
         });
-        Registry { server, access }
+        Registry { server, access, harbor: Arc::default() }
     }
 
     /// Sets the minimum time for each response.
@@ -201,27 +254,65 @@ impl Registry {
     }
 }
 
-async fn serve(
-    router: &axum::Router,
-    options: &RegistryOptions,
-    access: &AccessControl,
-    extras: &OptionalFeatures,
-    host: &str,
-    request: http::Request<Bytes>,
-) -> Response<Bytes> {
-    if request.uri().path() == "/token" {
-        return access.serve_token(&request);
+/// The generic registry, on which the imitations of products build.
+struct Backend {
+    router: axum::Router,
+    options: RegistryOptions,
+    access: Arc<AccessControl>,
+    extras: OptionalFeatures,
+    host: String,
+}
+
+impl Backend {
+    async fn serve(&self, request: http::Request<Bytes>) -> Response<Bytes> {
+        if self.is_token_request(&request) {
+            return self.access.serve_token(&request);
+        }
+        match self.access.challenge_if_needed(&request, &self.host) {
+            Some(refusal) => refusal,
+            None => self.serve_authorized(request).await,
+        }
     }
-    if let Some(refusal) = access.challenge_if_needed(&request, host) {
-        return refusal;
+
+    fn is_token_request(&self, request: &http::Request<Bytes>) -> bool {
+        request.uri().path() == self.options.product.token_path()
     }
-    if let Some(response) = quirks::intercept_request(&request, options) {
-        return response;
+
+    async fn serve_authorized(&self, request: http::Request<Bytes>) -> Response<Bytes> {
+        let Self { router, options, extras, .. } = self;
+        if let Some(response) = quirks::intercept_request(&request, options) {
+            return response;
+        }
+        let head = request.clone().map(|_| ());
+        let response = extras.serve(router, options, request).await;
+        if options.drops_untagged_manifests {
+            extras.copies.update(router, &head, &response).await;
+        }
+        quirks::adjust_response(&head, response, options)
     }
-    let head = request.clone().map(|_| ());
-    let response = extras.serve(router, options, request).await;
-    if options.drops_untagged_manifests {
-        extras.copies.update(router, &head, &response).await;
+
+    /// The digest of a stored manifest.
+    async fn resolve(&self, repository: &str, reference: &str) -> Option<String> {
+        let request =
+            extras::without_body(http::Method::GET, &format!("/v2/{repository}/manifests/{reference}"));
+        let response = self.extras.serve(&self.router, &self.options, request).await;
+        response.status().is_success().then(|| crate::image::digest(response.body()))
     }
-    quirks::adjust_response(&head, response, options)
+
+    /// Whether a reference is an existing tag that cannot change.
+    async fn is_immutable(&self, repository: &str, reference: &str) -> bool {
+        self.options.immutable_tags
+            && is_tag(reference)
+            && self.resolve(repository, reference).await.is_some()
+    }
+}
+
+fn is_tag(reference: &str) -> bool {
+    !reference.starts_with("sha256:")
+}
+
+/// The values of a parameter in the query.
+fn query_values(request: &http::Request<Bytes>, wanted: &str) -> Vec<String> {
+    let parameters = form_urlencoded::parse(request.uri().query().unwrap_or_default().as_bytes());
+    parameters.filter(|(name, _)| name == wanted).map(|(_, value)| value.into_owned()).collect()
 }

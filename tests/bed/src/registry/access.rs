@@ -9,6 +9,7 @@ use http::header::{AUTHORIZATION, HOST, WWW_AUTHENTICATE};
 use http::{HeaderValue, Method, Request, Response, StatusCode};
 use serde_json::json;
 
+use super::RegistryOptions;
 use crate::server::{OverTls, typed_response};
 use crate::{base64, basic_auth};
 
@@ -49,18 +50,32 @@ struct Token {
 
 pub(super) struct AccessControl {
     auth: Auth,
+    token_path: &'static str,
+    tag_list_action: &'static str,
     tokens: Mutex<HashMap<String, Token>>,
     /// The identity token, which replaces the user's password in POST requests for tokens.
     identity: String,
 }
 
 impl AccessControl {
-    pub(super) fn new(auth: Auth) -> AccessControl {
-        AccessControl { auth, tokens: Mutex::default(), identity: random_token() }
+    pub(super) fn new(options: &RegistryOptions) -> AccessControl {
+        AccessControl {
+            auth: options.auth.clone(),
+            token_path: options.product.token_path(),
+            tag_list_action: options.tag_list_action,
+            tokens: Mutex::default(),
+            identity: random_token(),
+        }
     }
 
     pub(super) fn identity_token(&self) -> &str {
         &self.identity
+    }
+
+    /// Whether a request has the user's password instead of a token.
+    pub(super) fn has_password(&self, request: &Request<Bytes>) -> bool {
+        let Auth::Bearer { user, password, .. } = &self.auth else { return false };
+        request.headers().get(AUTHORIZATION).is_some_and(|sent| *sent == basic_auth(user, password))
     }
 
     /// Returns a challenge, unless the request has sufficient credentials.
@@ -79,7 +94,7 @@ impl AccessControl {
                 Some(challenge_response("Basic realm=\"quorate-bed\""))
             }
             Auth::Bearer { .. } => {
-                let needed = needed_scopes(request);
+                let needed = needed_scopes(request, self.tag_list_action);
                 let refusal = match sent.and_then(|sent| sent.strip_prefix("Bearer ")) {
                     None => "",
                     Some(token) => match self.find_valid_token(token) {
@@ -94,7 +109,7 @@ impl AccessControl {
                 } else {
                     format!(",scope=\"{}\"", needed.join(" "))
                 };
-                let realm = realm_url(request, host);
+                let realm = realm_origin(request, host) + self.token_path;
                 Some(challenge_response(&format!(
                     "Bearer realm=\"{realm}\",service=\"{host}\"{scope}{refusal}"
                 )))
@@ -196,7 +211,7 @@ fn random_token() -> String {
 }
 
 /// The scopes in a query or form. One parameter can have several.
-fn parse_scopes(parameters: &[u8]) -> HashSet<Grant> {
+pub(super) fn parse_scopes(parameters: &[u8]) -> HashSet<Grant> {
     let scopes: Vec<String> = form_urlencoded::parse(parameters)
         .filter(|(name, _)| name == "scope")
         .flat_map(|(_, value)| value.split(' ').map(str::to_owned).collect::<Vec<_>>())
@@ -208,23 +223,24 @@ fn is_basic(sent: &str, user: &str, password: &str) -> bool {
     sent == basic_auth(user, password)
 }
 
-/// The URL of the token endpoint: on the host of the request if it came over TLS.
-fn realm_url(request: &Request<Bytes>, host: &str) -> String {
+/// The origin of the token endpoint: the host of the request if it came over TLS.
+fn realm_origin(request: &Request<Bytes>, host: &str) -> String {
     if request.extensions().get::<OverTls>().is_none() {
-        return format!("http://{host}/token");
+        return format!("http://{host}");
     }
     // HTTP/2 has the host in the target, HTTP/1.1 in a header.
     let named = request.headers().get(HOST).and_then(|value| value.to_str().ok());
     let host = request.uri().authority().map(|authority| authority.as_str()).or(named).unwrap_or(host);
-    format!("https://{host}/token")
+    format!("https://{host}")
 }
 
 /// The scopes that a request needs, in the form of a challenge.
-fn needed_scopes(request: &Request<Bytes>) -> Vec<String> {
+fn needed_scopes(request: &Request<Bytes>, tag_list_action: &str) -> Vec<String> {
     let Some(repository) = find_repository(request.uri().path()) else {
         return Vec::new();
     };
     let actions = match *request.method() {
+        Method::GET if request.uri().path().ends_with("/tags/list") => tag_list_action,
         Method::GET | Method::HEAD => "pull",
         Method::DELETE => "delete",
         _ => "pull,push",
@@ -240,7 +256,7 @@ fn needed_scopes(request: &Request<Bytes>) -> Vec<String> {
     scopes
 }
 
-fn find_repository(path: &str) -> Option<&str> {
+pub(super) fn find_repository(path: &str) -> Option<&str> {
     let rest = path.strip_prefix("/v2/")?;
     let end =
         ["/manifests/", "/blobs/", "/tags/list", "/referrers/"].iter().find_map(|part| rest.rfind(part))?;
@@ -261,14 +277,14 @@ fn to_grants(scopes: &[String]) -> HashSet<Grant> {
     grants
 }
 
-fn challenge_response(value: &str) -> Response<Bytes> {
+pub(super) fn challenge_response(value: &str) -> Response<Bytes> {
     let mut response = error_response(StatusCode::UNAUTHORIZED, "UNAUTHORIZED", "authentication required");
     let value = HeaderValue::from_str(value).expect("a challenge is a header value");
     response.headers_mut().insert(WWW_AUTHENTICATE, value);
     response
 }
 
-fn error_response(status: StatusCode, code: &str, message: &str) -> Response<Bytes> {
+pub(super) fn error_response(status: StatusCode, code: &str, message: &str) -> Response<Bytes> {
     let body = json!({"errors": [{"code": code, "message": message, "detail": null}]});
     typed_response(status, "application/json", body.to_string())
 }

@@ -10,8 +10,8 @@ use http::header::{CONTENT_LENGTH, LOCATION};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Uri};
 use serde_json::{Value, json};
 
-use super::RegistryOptions;
 use super::copies::ManifestCopies;
+use super::{RegistryOptions, query_values};
 use crate::server::{call_service, typed_response};
 
 /// The state that these features need.
@@ -30,11 +30,7 @@ impl OptionalFeatures {
         request: Request<Bytes>,
     ) -> Response<Bytes> {
         let path = request.uri().path().to_owned();
-        let parameters = |wanted: &str| {
-            let query = request.uri().query().unwrap_or_default();
-            let all = form_urlencoded::parse(query.as_bytes());
-            all.filter(|(name, _)| name == wanted).map(|(_, value)| value.into_owned()).collect::<Vec<_>>()
-        };
+        let parameters = |wanted| query_values(&request, wanted);
         if *request.method() == Method::POST
             && let Some((repository, digest)) = parameters("from").first().zip(parameters("mount").first())
             && options.mount
@@ -147,11 +143,11 @@ pub(super) fn without_body(method: Method, path: &str) -> Request<Bytes> {
     request
 }
 
-fn header_value(text: &str) -> HeaderValue {
+pub(super) fn header_value(text: &str) -> HeaderValue {
     HeaderValue::from_str(text).expect("a path, digest or tag is a header value")
 }
 
-fn manifest_unknown() -> Response<Bytes> {
+pub(super) fn manifest_unknown() -> Response<Bytes> {
     let body = json!({"errors": [{"code": "MANIFEST_UNKNOWN", "message": "manifest unknown"}]});
     typed_response(StatusCode::NOT_FOUND, "application/json", body.to_string())
 }

@@ -6,10 +6,11 @@ use http::{HeaderValue, Method, Request, Response, StatusCode};
 use serde_json::{Value, json};
 
 use super::RegistryOptions;
+use super::access::error_response;
 use crate::fault::API_VERSION;
 use crate::server::typed_response;
 
-const OCI_INDEX: &str = "application/vnd.oci.image.index.v1+json";
+pub(super) const OCI_INDEX: &str = "application/vnd.oci.image.index.v1+json";
 const OCI_MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
 
 /// Returns the response to a request that must not reach the registry.
@@ -19,6 +20,13 @@ pub(super) fn intercept_request(
 ) -> Option<Response<Bytes>> {
     if is_upload(request) && options.upload_limit.is_some_and(|most| request.body().len() > most) {
         return Some(typed_response(StatusCode::PAYLOAD_TOO_LARGE, "text/plain", ""));
+    }
+    if let Some(status) = options.inline_data_refusal
+        && request.uri().path().contains("/manifests/")
+        && String::from_utf8_lossy(request.body()).contains("\"data\":")
+    {
+        let status = StatusCode::from_u16(status).expect("the option is a status");
+        return Some(error_response(status, "UNSUPPORTED", "Invalid parameter at 'ImageManifest'"));
     }
     (!options.referrers && is_referrers(request)).then(|| {
         // Plain text instead of a JSON error, because distribution 2.8.2 has no such route.
