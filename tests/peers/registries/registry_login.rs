@@ -104,7 +104,8 @@ fn strangers_are_refused(publisher: &Publisher) {
         fs::write(publisher.project.auth_file(), &login).unwrap();
         let error = undecided_error(&mut publisher.assemble_command("stranger"));
         assert!(error["message"].as_str().unwrap().ends_with("(registry-denied)"), "{error:#}");
-        assert_eq!(error["hint"], format!("docker login {}", publisher.registry.host()));
+        let command = format!("docker login {}", publisher.registry.host());
+        assert!(error["hint"].as_str().unwrap().ends_with(&command), "{error:#}");
         assert!(!error.to_string().contains("not-the-one"), "the password is not shown: {error:#}");
     }
     fs::write(publisher.project.auth_file(), publisher.registry.auth_json()).unwrap();

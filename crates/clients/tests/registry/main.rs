@@ -496,8 +496,10 @@ async fn a_403_is_a_rate_limit_only_if_its_message_is_that_of_github() {
                 _ => registry.push_blob(&repository, b"blob".to_vec()).await.map(drop),
             }
         };
-        let denied = send(forbidden_fault("permission_denied: no limit is exceeded")).await.unwrap_err();
-        assert_eq!((denied.reason(), denied.is_outage()), ("registry-denied", false), "{path} {request}");
+        let denied = send(forbidden_fault("permission_denied: no limit is exceeded")).await;
+        // The check for a blob only saves its upload.
+        let expected = if path == "/blobs/sha256" { Ok(()) } else { Err(("registry-denied", false)) };
+        assert_eq!(denied.map_err(|error| (error.reason(), error.is_outage())), expected, "{path} {request}");
         let lasting = send(forbidden_fault(&limit)).await.unwrap_err();
         assert_eq!((lasting.reason(), lasting.is_outage()), ("registry-throttled", true), "{path} {request}");
         assert!(!lasting.hint().contains("login"), "{}", lasting.hint());
