@@ -12,7 +12,7 @@ use super::former_names::RENAMED;
 use crate::released::command_line::{all_commands, help, run};
 
 /// Former names that are in use for something else: `promote --record`, and options of other tools.
-const OTHER_MEANINGS: [&str; 2] = ["--record", "useradd --system"];
+const OTHER_MEANINGS: [&str; 3] = ["--record", "cosign attest --no-upload --bundle", "useradd --system"];
 
 const FIRST_PAGES: [&str; 5] =
     ["README.md", "docs/README.md", "docs/install.md", "docs/first-release.md", "docs/guides/init.md"];
