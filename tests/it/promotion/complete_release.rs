@@ -1,7 +1,7 @@
 //! A complete release with the real program and embedded servers.
 
 use quorate_bed::{Fault, FaultAction, RegistryOptions, client};
-use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, TestEnv, describe_cell};
+use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, Release, SOURCE, TestEnv, describe_cell};
 use snapbox::str;
 
 use super::former_release::edit_policy;
@@ -90,9 +90,9 @@ fn the_refusal_of_a_later_release_fits_one_screen() {
     let env = TestEnv::start();
     promote_by_hand(&env, &approved_release(&env, "refs/tags/v1.4.3", "0"), &[]).exits(0);
     let release = env.assemble_candidate("git-1", "hello");
-    let git_tag = ["--ref", "refs/tags/v1.5.0"];
+    let build = ["--ref", "refs/tags/v1.5.0", "--source-uri", SOURCE];
 
-    env.attest_platforms(&release, "github", &git_tag).exits(0);
+    env.attest_platforms(&release, "github", &build).exits(0);
     promote_without_effect(&env, &release, &[]).shows(str![[r#"
 --- stdout
 ✗ not promoted: votes are missing  server1.example/acme/app
@@ -118,7 +118,7 @@ hint: have these builders attest this image, then try again
 
 "#]]);
 
-    env.attest_platforms(&release, "garnix", &git_tag).exits(0);
+    env.attest_platforms(&release, "garnix", &build).exits(0);
     edit_policy(&env, "operator = \"Garnix\"", "operator = \"Garnix\"\nrevoked = \"compromised\"");
     promote_without_effect(&env, &release, &[]).shows(str![[r#"
 --- stdout

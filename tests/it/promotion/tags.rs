@@ -7,6 +7,7 @@ use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use serde_json::Value;
 use snapbox::str;
 
+use super::former_release::edit_policy;
 use super::steps::{preview_and_promote, promote, promote_by_hand, promote_without_effect};
 
 /// The tag rules of a project with several release lines.
@@ -148,9 +149,14 @@ fn without_tag_rules_the_tag_of_a_line_is_immutable() {
     let run = promote(&env, &first, &["--tag", "latest,1.4.2,1.4"]).exits(0);
     assert!(run.stderr.contains("`1.4` will always name this release"), "{}", run.stderr);
     let next = approved_release(&env, "refs/tags/v1.4.3", "20");
-    promote_without_effect(&env, &next, &["--tag", "latest,1.4.3,1.4"]).shows(str![""]);
+    let refused = promote_without_effect(&env, &next, &["--tag", "latest,1.4.3,1.4"]).shows(str![""]);
     assert_eq!(env.tag_digest("1.4.3"), None);
     assert_eq!(tag_results(&promote(&env, &next, &[]).exits(0).json()), ["1.4.3 created", "latest moved"]);
+
+    let (_, rules) = refused.stderr.split_once("of the policy:\n").unwrap();
+    edit_policy(&env, "[[builder]]", &format!("{rules}\n[[builder]]"));
+    promote(&env, &next, &[]).exits(0);
+    assert_eq!(env.tag_digest("1.4"), Some(next.digest));
 }
 
 #[test]

@@ -14,11 +14,13 @@ use crate::attachments;
 
 /// The tag rules for a policy in which `1.4` and `1` follow the newest release.
 pub const RELEASE_LINE_RULES_HINT: &str = "without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, \
-     add all tag rules of the image to the policy:\n\
-     [[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n\
-     [[image.tag]]\nname = \"{major}.{minor}\"\nrule = \"newest\"\n\
-     [[image.tag]]\nname = \"{major}\"\nrule = \"newest\"\n\
-     [[image.tag]]\nname = \"latest\"\nrule = \"newest\"";
+     add these lines to the `[[image]]` table of the policy:\n\
+     tag = [\n  \
+       { name = \"{version}\", rule = \"immutable\" },\n  \
+       { name = \"{major}.{minor}\", rule = \"newest\" },\n  \
+       { name = \"{major}\", rule = \"newest\" },\n  \
+       { name = \"latest\", rule = \"newest\" },\n\
+     ]";
 
 impl PromoteReport {
     /// Advice on the tags, attachments and release logs of an approved release. Empty without an approval.
