@@ -13,7 +13,6 @@ struct Habit {
 
 /// The name for the place before a command.
 const PROGRAM: &str = "quorate";
-const DIGEST_TIP: &str = "to print the digest of a tag, use: quorate resolve IMAGE";
 
 const fn after(command: &'static str, words: &'static [&'static str], tip: &'static str) -> Habit {
     Habit { after: Some(command), words, tip }
@@ -49,7 +48,7 @@ const HABITS: &[Habit] = &[
         "to withdraw a release, use: quorate policy withdraw IMAGE",
     ),
     after(PROGRAM, &["ls", "list"], "to list the releases, use: quorate status REPOSITORY"),
-    after(PROGRAM, &["digest"], DIGEST_TIP),
+    after(PROGRAM, &["digest"], "to print the digest of a tag, use: quorate resolve IMAGE"),
     after(PROGRAM, &["diff"], "to see how two images differ, use: quorate compare IMAGE OTHER"),
     after(PROGRAM, &["generate-key-pair", "keygen"], "to create a key, use: quorate key generate FILE"),
     after(PROGRAM, &["login"], "the logins of `docker login` and `podman login` apply"),
@@ -112,10 +111,6 @@ pub(super) fn improve_tips(mut error: clap::Error) -> clap::Error {
 
 fn find_tip(error: &clap::Error) -> Option<&'static str> {
     let read = |kind| error.get(kind).map(ContextValue::to_string);
-    if error.kind() == ErrorKind::ValueValidation && read(ContextKind::InvalidArg)?.starts_with("--adopt ") {
-        return Some(DIGEST_TIP);
-    }
-
     // `Usage: quorate promote <IMAGE>`, or `Usage: quorate [OPTIONS] <COMMAND>`.
     let usage = read(ContextKind::Usage)?;
     let command = usage.split_whitespace().nth(2).filter(|word| word.starts_with(char::is_alphabetic));
@@ -155,15 +150,6 @@ mod tests {
                 let tips: Vec<&str> = text.lines().filter_map(|line| line.strip_prefix("  tip: ")).collect();
                 assert_eq!(tips.join("\n"), habit.tip, "{line:?}");
             }
-        }
-    }
-
-    #[test]
-    fn a_tag_to_adopt_leads_to_its_digest() {
-        for (option, has_tip) in [("--adopt", true), ("--wait", false)] {
-            let line = [PROGRAM, "promote", "r.example/app:1", option, "latest"];
-            let error = Cli::with_help(false).try_get_matches_from(line).unwrap_err();
-            assert_eq!(improve_tips(error).to_string().contains(DIGEST_TIP), has_tip, "{option}");
         }
     }
 
