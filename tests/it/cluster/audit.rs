@@ -70,7 +70,36 @@ fn each_covered_image_is_judged_once() {
     assert!(log.iter().all(|request| !request.path.contains("/other/")));
     assert_eq!(log.iter().filter(|request| request.path.ends_with("/manifests/git-1")).count(), 1);
 
-    audit_stdin(&env, &pod_list(&pods), &[]).exits(1).shows(snapbox::str![""]);
+    audit_stdin(&env, &pod_list(&pods), &[]).exits(1).shows(snapbox::str![[r#"
+--- stdout
+checked the manifests from standard input
+✗ 3 images: 1 approved, 1 no rule, 1 refused
+
+shop
+  Deployment web (2 Pods)
+    ✓ approved  server1.example/acme/app:git-1
+  Pod old
+    ✗ refused   server1.example/acme/app:git-2
+  Pod x
+    ✗ no rule   server1.example/other/app:1
+
+server1.example/acme/app:git-2
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+  2 votes are missing on each platform: github, garnix or basement
+
+server1.example/other/app:1
+  neither the policy nor an exemption of the cluster matches it
+--- stderr
+error: 2 of 3 images would not run
+
+hint: with the same input, this command prints an exemption for each repository without a rule:
+quorate audit - --exempt
+these commands show the votes of a refused image, and the next step:
+quorate verify server1.example/acme/app:git-2
+quorate status server1.example/acme/app
+--- exit code 1
+
+"#]]);
     audit_stdin(&env, &pod_list(&pods[..2]), &[]).exits(0);
 }
 
@@ -243,7 +272,30 @@ fn exempt_images_pass() {
     let env = TestEnv::start();
     let short = env.assemble_candidate("git-1", "1");
     let pods = pod_list(&[pod("web", "nginx:1.27", ""), pod("db", "quay.io/acme/db", "")]);
-    audit_stdin(&env, &pods, &[]).exits(1).shows(snapbox::str![""]);
+    audit_stdin(&env, &pods, &[]).exits(1).shows(snapbox::str![[r#"
+--- stdout
+checked the manifests from standard input
+✗ 2 images: 2 no rule
+
+shop
+  Pod db
+    ✗ no rule   quay.io/acme/db:latest
+  Pod web
+    ✗ no rule   docker.io/library/nginx:1.27
+
+docker.io/library/nginx:1.27
+  neither the policy nor an exemption of the cluster matches it
+
+quay.io/acme/db:latest
+  neither the policy nor an exemption of the cluster matches it
+--- stderr
+error: 2 of 2 images would not run
+
+hint: with the same input, this command prints an exemption for each repository without a rule:
+quorate audit - --exempt
+--- exit code 1
+
+"#]]);
     let draft = audit_stdin(&env, &pods, &["--exempt"]).exits(0).stdout;
     assert!(draft.contains("repository = \"docker.io/library/nginx\"\nreason = \"runs in shop\""), "{draft}");
     env.write("cluster.toml", &draft);
@@ -305,7 +357,17 @@ fn manifests_are_pinned_to_judged_digests() {
     assert_eq!(audit_stdin(&env, &manifest(&good.reference), &["--pin"]).exits(0).stdout, pinned);
     // If one image is refused, nothing is printed, so `kubectl apply` gets no objects.
     let both = format!("{}---\n{}", manifest(&good.reference), manifest(&short.reference));
-    let run = audit_stdin(&env, &both, &["--pin"]).exits(1).shows(snapbox::str![""]);
+    let run = audit_stdin(&env, &both, &["--pin"]).exits(1).shows(snapbox::str![[r#"
+--- stderr
+note: refused: server1.example/acme/app:git-2: 2 votes are missing on each platform: github, garnix or basement
+error: 1 of 2 images would not run
+
+hint: these commands show the votes of a refused image, and the next step:
+quorate verify server1.example/acme/app:git-2
+quorate status server1.example/acme/app
+--- exit code 1
+
+"#]]);
     assert_eq!(run.stdout, "");
 }
 
@@ -375,7 +437,24 @@ fn incomplete_objects_are_never_approved() {
     }
     // The image stands there as it is written.
     let address = "https://ghcr.io/acme/app:1";
-    audit_stdin(&env, &pod_list(&[pod("web", address, "")]), &[]).exits(2).shows(snapbox::str![""]);
+    audit_stdin(&env, &pod_list(&[pod("web", address, "")]), &[]).exits(2).shows(snapbox::str![[r#"
+--- stdout
+checked the manifests from standard input
+✗ 1 image: 1 undecided
+
+shop
+  Pod web
+    ? undecided https://ghcr.io/acme/app:1
+
+https://ghcr.io/acme/app:1
+  the name of an image has no `https://`: delete it
+--- stderr
+error: 1 of 1 images would not run
+
+hint: the output has the error of each image; the other results are valid
+--- exit code 2
+
+"#]]);
     env.quorate(&["audit", "base"]).exits(2).fails_with("kustomize build base | quorate audit -");
     env.quorate(&["audit", "chart"]).exits(2).fails_with("helm template chart | quorate audit -");
     let run = audit_stdin(&env, "kind: Service\nmetadata: {name: web}", &[]).exits(0);
@@ -466,7 +545,14 @@ fn a_login_that_fails_names_the_cause_and_no_secret() {
     };
     let plugin =
         |command: &str| format!("{{ exec: {{ apiVersion: client.authentication.k8s.io/v1, {command} }} }}");
-    env.quorate(&["audit"]).exits(2).shows(snapbox::str![""]);
+    env.quorate(&["audit"]).exits(2).shows(snapbox::str![[r#"
+--- stderr
+error: there is no login for Kubernetes: no kubeconfig, and no service account of a Pod
+
+hint: to check manifests, name their files, or `-` for a pipe. To check a cluster: set KUBECONFIG to the path of a kubeconfig
+--- exit code 2
+
+"#]]);
     audit("{}", &["--kubeconfig", "absent"]).exits(2).fails_with("`absent`");
     audit("{}", &["--context", "other"]).exits(2).fails_with("no context `other`");
     audit("{}", &["--namespace", "shop*"]).exits(2).fails_with("is not the name of a namespace");
@@ -497,12 +583,23 @@ fn write_kubeconfig(env: &TestEnv) {
 fn the_first_line_names_the_input() {
     let env = TestEnv::start();
     write_kubeconfig(&env);
-    let web = pod("web", &env.approved_release("git-1", "1").reference, "");
+    let mut web = pod("web", &env.approved_release("git-1", "1").reference, "");
+    web["metadata"]["uid"] = "6f2a".into();
     let list = json!({ "kind": "PodList", "metadata": { "resourceVersion": "1" }, "items": [web] });
     let response = CannedResponse::status(200).body("application/json", list.to_string());
     env.bed.registry.add_fault(Fault::new(FaultAction::Status(response)).path("/api/v1/pods"));
 
-    env.quorate(&["audit", "--kubeconfig=config"]).exits(0).shows(snapbox::str![""]);
+    env.quorate(&["audit", "--kubeconfig=config"]).exits(0).shows(snapbox::str![[r#"
+--- stdout
+checked the running Pods of context `live`
+✓ 1 image: 1 approved
+
+shop
+  Pod web
+    ✓ approved  server1.example/acme/app:git-1
+--- exit code 0
+
+"#]]);
     for option in ["--output=json", "--exempt"] {
         let run = env.quorate(&["audit", "--kubeconfig=config", option]).exits(0);
         assert_eq!(run.stderr, "note: checked the running Pods of context `live`\n");
@@ -572,7 +669,26 @@ fn a_new_tag_before_an_old_digest_is_refused_until_it_is_pinned_again() {
     };
 
     env.write("web.yaml", manifest(&format!("@{}", old.digest)));
-    env.quorate(&["audit", "web.yaml", "--pin"]).exits(1).shows(snapbox::str![""]);
+    env.quorate(&["audit", "web.yaml", "--pin"]).exits(1).shows(snapbox::str![[r#"
+--- stdout
+checked the manifests from `web.yaml`
+✗ 1 image: 1 refused
+
+no namespace
+  Pod web
+    ✗ refused   server1.example/acme/app:1.5.0@sha256:aaaaaaaaaaaa…
+
+server1.example/acme/app:1.5.0@sha256:aaaaaaaaaaaa…
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+  tag-version: `1.5.0` needs a release of the version in its name, and the votes
+  state 1.4.1 (version 1.4.1)
+--- stderr
+error: 1 of 1 images would not run
+
+hint: the pinned digest is not release `1.5.0`. If you have changed the tag of a pinned image, delete its digest, and pin it again with `--pin`
+--- exit code 1
+
+"#]]);
     let document = env.quorate(&["audit", "web.yaml", "-o", "json"]).exits(1).json();
     assert_eq!(document["images"][0]["image"], format!("{}@{}", env.repository(), old.digest));
 

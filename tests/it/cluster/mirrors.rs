@@ -80,7 +80,29 @@ fn a_mirror_with_a_quorum_needs_no_origin_that_is_down() {
 
     origin.clear_faults();
     mirrored.mirror.bed.registry.add_fault(Fault::status(503));
-    mirrored.audit(&[]).exits(3).shows(snapbox::str![""]);
+    mirrored.audit(&[]).exits(3).shows(snapbox::str![[r#"
+--- stdout
+checked the manifests from `pod.yaml`
+✗ 1 image: 1 undecided
+
+no namespace
+  Pod web
+    ? undecided server1.example/acme/app:latest
+
+server1.example/acme/app:latest
+  cannot read `server1.example/acme/app` or its mirror
+  `server2.example/cache/acme/app`: server1.example does not have the requested
+  content, and server2.example fails: the registry request failed
+  (registry-server-error): GET
+  http://server2.example/v2/cache/acme/app/manifests/latest: the registry
+  failed: 503, 4 attempt(s)
+--- stderr
+error: 1 of 1 images would not run
+
+hint: the output has the error of each image; the other results are valid. For `server1.example/acme/app:latest`: try again later
+--- exit code 3
+
+"#]]);
 }
 
 #[test]
@@ -96,7 +118,27 @@ fn later_votes_and_dissents_at_the_origin_count() {
 
     env.bed.registry.clear_faults();
     mirrored.dissent_at_origin();
-    mirrored.audit(&[]).exits(1).shows(snapbox::str![""]);
+    mirrored.audit(&[]).exits(1).shows(snapbox::str![[r#"
+--- stdout
+checked the manifests from `pod.yaml`
+✗ 1 image: 1 refused
+
+no namespace
+  Pod web
+    ✗ refused   server1.example/acme/app:latest
+
+server1.example/acme/app:latest
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+  a builder dissents: basement
+--- stderr
+error: 1 of 1 images would not run
+
+hint: these commands show the votes of a refused image, and the next step:
+quorate verify server1.example/acme/app:latest
+quorate status server1.example/acme/app
+--- exit code 1
+
+"#]]);
 }
 
 #[test]
@@ -149,10 +191,49 @@ fn a_failed_mirror_is_only_asked_again_if_the_origin_lacks_the_image() {
 fn an_image_is_only_absent_if_the_mirror_and_the_origin_lack_it() {
     let mirrored = MirroredRelease::copy_with_votes(&["github", "garnix"]);
     mirrored.mirror.bed.registry.add_fault(Fault::manifest_unknown());
-    mirrored.audit(&[]).exits(2).shows(snapbox::str![""]);
+    mirrored.audit(&[]).exits(2).shows(snapbox::str![[r#"
+--- stdout
+checked the manifests from `pod.yaml`
+✗ 1 image: 1 undecided
+
+no namespace
+  Pod web
+    ? undecided server1.example/acme/app:latest
+
+server1.example/acme/app:latest
+  there is no image `server1.example/acme/app:latest`
+--- stderr
+error: 1 of 1 images would not run
+
+hint: the output has the error of each image; the other results are valid. For `server1.example/acme/app:latest`: check the reference; nothing was changed
+--- exit code 2
+
+"#]]);
 
     mirrored.env.bed.registry.add_fault(Fault::status(503));
-    mirrored.audit(&[]).exits(3).shows(snapbox::str![""]);
+    mirrored.audit(&[]).exits(3).shows(snapbox::str![[r#"
+--- stdout
+checked the manifests from `pod.yaml`
+✗ 1 image: 1 undecided
+
+no namespace
+  Pod web
+    ? undecided server1.example/acme/app:latest
+
+server1.example/acme/app:latest
+  cannot read `server1.example/acme/app` or its mirror
+  `server2.example/cache/acme/app`: server2.example does not have the requested
+  content, and server1.example fails: the registry request failed
+  (registry-server-error): GET
+  http://server1.example/v2/acme/app/manifests/latest: the registry failed: 503,
+  4 attempt(s)
+--- stderr
+error: 1 of 1 images would not run
+
+hint: the output has the error of each image; the other results are valid. For `server1.example/acme/app:latest`: try again later
+--- exit code 3
+
+"#]]);
 }
 
 #[test]

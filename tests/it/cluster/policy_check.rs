@@ -26,7 +26,15 @@ fn a_local_trusted_root_is_loaded_as_in_verify() {
             env.quorate(&["webhook", "manifests", &image, option]).exits(code);
         }
     }
-    env.quorate(&["policy", "check", "pinned.toml"]).shows(snapbox::str![""]);
+    env.quorate(&["policy", "check", "pinned.toml"]).shows(snapbox::str![[r#"
+--- stderr
+error: the trusted root of the policy cannot be used
+  caused by: not a Sigstore trusted root: not strict JSON: trailing characters at line 2 column 1
+
+hint: the file must contain one trusted root, as JSON. `gh attestation trusted-root` prints one on each line: keep only the line of your instance
+--- exit code 2
+
+"#]]);
 }
 
 #[test]
