@@ -247,6 +247,7 @@ impl Reader {
     }
 
     /// Runs the first line. Below it is its output, in which `…` matches any text, and its exit code if that is not 0.
+    #[expect(clippy::print_stdout, reason = "authors copy new outputs from the log of the test")]
     pub(super) fn run_step(&mut self, step: &str) {
         let (command, shown) = step.split_once('\n').unwrap_or((step, ""));
         let (shown, code) = shown.split_once("# exit code ").unwrap_or((shown, "0"));
@@ -256,7 +257,6 @@ impl Reader {
         let placeholders = self.placeholders.iter();
         let for_page =
             placeholders.fold(self.last_output.clone(), |output, (text, value)| output.replace(value, text));
-        // The author of a page copies new outputs from the log of its test.
         print!("$ {command}\n{for_page}");
 
         assert_eq!(output.code.to_string(), code, "the exit code of `{command}`");
