@@ -97,6 +97,7 @@ fn the_refusal_of_a_later_release_fits_one_screen() {
 --- stdout
 ✗ not promoted: votes are missing  server1.example/acme/app
   version 1.5.0, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  source git+https://github.com/acme/app
   sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 platform     votes         github     garnix     basement
@@ -124,6 +125,7 @@ hint: have these builders attest this image, then try again
 --- stdout
 ✗ not promoted: votes are missing  server1.example/acme/app
   version 1.5.0, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  source git+https://github.com/acme/app
   sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 platform     votes         github     garnix      basement
@@ -158,6 +160,7 @@ hint: have these builders attest this image, then try again
 --- stdout
 ✗ not promoted: a builder dissents  server1.example/acme/app
   version 1.5.0, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  source git+https://github.com/acme/app
   sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 platform     votes         github     garnix     basement
@@ -183,6 +186,7 @@ quorate verify server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 --- stdout
 ✗ not promoted: a builder dissents  server1.example/acme/app
   version 1.5.0, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  source git+https://github.com/acme/app
   sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 platform     votes         github     garnix     basement
@@ -299,7 +303,26 @@ fn latest_is_the_newest_and_versions_stay() {
     assert_eq!((&refused["verdict"], &refused["outcome"]), (&"met".into(), &"refused".into()));
     assert_eq!(refused["tags"][1]["action"], "skipped");
     assert!(env.bed.registry.writes().is_empty(), "one refused tag stops all");
-    promote_without_effect(&env, &second, &["--tag", "1.0.0,latest"]).shows(str![""]);
+    promote_without_effect(&env, &second, &["--tag", "1.0.0,latest"]).shows(str![[r#"
+--- stdout
+✗ not promoted: `1.0.0` cannot move  server1.example/acme/app
+  commit 00aa2d9e8b7a, sequence 20
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✗ 1.0.0   cannot move: `1.0.0` names sha256:bbbbbbbbbbbb… (tag-immutable)
+· latest  stays on sha256:bbbbbbbbbbbb…, because `1.0.0` cannot move
+--- stderr
+note: using the policy `quorate.toml`
+error: no tag moved, because `1.0.0` cannot move (tag-immutable)
+
+hint: release under a new version
+--- exit code 1
+
+"#]]);
 
     let moved = promote(&second, &["--tag", "latest,2.0.0"]).exits(0).json();
     assert_eq!(moved["tags"][0]["before"], first.digest.as_str());
@@ -433,7 +456,27 @@ fn tags_are_restored_if_a_promotion_fails() {
     let unfinished = env.quorate(&promote).exits(3).fails_with("registry-denied").json();
     assert_eq!(unfinished["tags"][0]["action"], "restored");
     assert_eq!(unfinished["tags"][1]["action"], "skipped");
-    promote_by_hand(&env, &second, &["--tag", "stable,edge"]).shows(str![""]);
+    promote_by_hand(&env, &second, &["--tag", "stable,edge"]).shows(str![[r#"
+--- stdout
+✗ not finished  server1.example/acme/app
+  commit 5f1c2d9e8b7a, sequence 2
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✗ stable  moved back to sha256:bbbbbbbbbbbb…
+· edge    stays on sha256:bbbbbbbbbbbb…
+--- stderr
+note: using the policy `quorate.toml`
+error: the registry request failed (registry-denied)
+  caused by: PUT http://server1.example/v2/acme/app/manifests/edge: the registry denied access: 403; sent without credentials, because none are configured
+
+hint: docker login server1.example
+--- exit code 3
+
+"#]]);
     for tag in ["stable", "edge"] {
         assert_eq!(env.tag_digest(tag).as_deref(), Some(first.digest.as_str()), "{tag}");
     }

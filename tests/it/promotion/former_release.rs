@@ -31,7 +31,22 @@ fn a_tag_leaves_an_older_release_but_not_a_newer_one() {
     promote(&env, &fix, &["--tag", "1.4.3"]).exits(0);
     assert_eq!(env.tag_digest("latest"), Some(former.digest));
 
-    env.quorate(&["promote", &next.reference]).shows(str![""]);
+    env.quorate(&["promote", &next.reference]).shows(str![[r#"
+--- stdout
+✓ promoted  server1.example/acme/app
+  version 1.5.1, commit 624b60c58c9d, sequence 30
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1.5.1   new
+✓ latest  1.5.0 → 1.5.1
+--- stderr
+note: the earlier release 1.5.0 is no longer approved (1 vote is missing on linux/amd64: garnix or basement); to keep it valid, have the missing builders attest it
+--- exit code 0
+
+"#]]);
     assert_eq!(env.tag_digest("latest"), Some(next.digest));
 }
 

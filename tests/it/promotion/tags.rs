@@ -149,7 +149,33 @@ fn without_tag_rules_the_tag_of_a_line_is_immutable() {
     let run = promote(&env, &first, &["--tag", "latest,1.4.2,1.4"]).exits(0);
     assert!(run.stderr.contains("`1.4` will always name this release"), "{}", run.stderr);
     let next = approved_release(&env, "refs/tags/v1.4.3", "20");
-    let refused = promote_without_effect(&env, &next, &["--tag", "latest,1.4.3,1.4"]).shows(str![""]);
+    let refused = promote_without_effect(&env, &next, &["--tag", "latest,1.4.3,1.4"]).shows(str![[r#"
+--- stdout
+✗ not promoted: `1.4` cannot move  server1.example/acme/app
+  version 1.4.3, commit f5ca38f748a1, sequence 20
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+· latest  stays on 1.4.2, because `1.4` cannot move
+· 1.4.3   not written, because `1.4` cannot move
+✗ 1.4     cannot move: `1.4` names sha256:bbbbbbbbbbbb… (tag-immutable)
+--- stderr
+note: using the policy `quorate.toml`
+error: no tag moved, because `1.4` cannot move (tag-immutable)
+
+hint: without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, add these lines to the `[[image]]` table of the policy:
+tag = [
+  { name = "{version}", rule = "immutable" },
+  { name = "{major}.{minor}", rule = "newest" },
+  { name = "{major}", rule = "newest" },
+  { name = "latest", rule = "newest" },
+]
+--- exit code 1
+
+"#]]);
     assert_eq!(env.tag_digest("1.4.3"), None);
     assert_eq!(tag_results(&promote(&env, &next, &[]).exits(0).json()), ["1.4.3 created", "latest moved"]);
 
@@ -187,7 +213,27 @@ fn the_tags_of_a_withdrawn_release_move_to_a_valid_one() {
     // The tags move to the older release without an option. The job of the withdrawn release changes nothing.
     let report = promote(&env, &good, &[]).exits(0).json();
     assert_eq!(tag_results(&report), ["1 moved", "1.0 unchanged", "1.0.0 unchanged", "latest moved"]);
-    promote_by_hand(&env, &bad, &[]).shows(str![""]);
+    promote_by_hand(&env, &bad, &[]).shows(str![[r#"
+--- stdout
+✗ not promoted: the image is refused  server1.example/acme/app
+  version 1.1.0, commit f5ca38f748a1, sequence 20
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+✗ withdrawn: linux/arm64, configuration sha256:bbbbbbbbbbbb…: holds a secret
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+`latest` stays on 1.0.0
+--- stderr
+note: using the policy `quorate.toml`
+error: the image is refused (withdrawn)
+
+hint: use another release; if `latest` names this one, `quorate status` prints the command that moves it. To see the releases:
+quorate status server1.example/acme/app
+--- exit code 1
+
+"#]]);
     assert_eq!(env.tag_digest("latest").unwrap(), good.digest);
 }
 
@@ -654,8 +700,44 @@ For more information, try '--help'.
     let plan = promote(&env, &first, &["--adopt", &both, "--dry-run"]).exits(0).json();
     assert_eq!(tag_results(&plan), ["1 moved", "1.5 created", "1.5.0 created", "latest moved"]);
     let [dry, real] = preview_and_promote(&env, &first, &["--adopt", &both]);
-    dry.shows(str![""]);
-    real.shows(str![""]);
+    dry.shows(str![[r#"
+--- stdout
+✓ can be promoted (dry run)  server1.example/acme/app
+  version 1.5.0, commit 4a44dc153642, sequence 10
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1       sha256:bbbbbbbbbbbb… → 1.5.0 (`--adopt`)
+✓ 1.5     new
+✓ 1.5.0   new
+✓ latest  sha256:cccccccccccc… → 1.5.0 (`--adopt`)
+--- stderr
+note: using the policy `quorate.toml`
+--- exit code 0
+
+"#]]);
+    real.shows(str![[r#"
+--- stdout
+✓ promoted  server1.example/acme/app
+  version 1.5.0, commit 4a44dc153642, sequence 10
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1       sha256:bbbbbbbbbbbb… → 1.5.0 (`--adopt`)
+✓ 1.5     new
+✓ 1.5.0   new
+✓ latest  sha256:cccccccccccc… → 1.5.0 (`--adopt`)
+--- stderr
+note: using the policy `quorate.toml`
+--- exit code 0
+
+"#]]);
     for tag in ["1", "latest"] {
         assert_eq!(env.tag_digest(tag).as_ref(), Some(&first.digest), "{tag}");
     }

@@ -245,15 +245,92 @@ hint: to move the tag to this release, add `--allow-rollback`
     assert_eq!([&latest["after"], &latest["afterRealRun"]], [&good.digest, &broken.digest]);
 
     let [dry, real] = preview_and_promote(&env, &fix, &[]);
-    dry.shows(str![""]);
-    let real = real.shows(str![""]);
+    dry.shows(str![[r#"
+--- stdout
+✓ can be promoted (dry run)  server1.example/acme/app
+  version 1.4.4, commit 624b60c58c9d, sequence 30
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1       1.4.3 → 1.5.0 (newer than this release)
+✓ 1.4     1.4.3 → 1.4.4
+✓ 1.4.4   new
+✓ latest  1.4.3 → 1.5.0 (newer than this release)
+--- stderr
+note: using the policy `quorate.toml`
+warning: `1`, `latest` would move to 1.5.0, the newest approved release. A rollback only lasts with a withdrawal: if 1.5.0 is broken, withdraw it, and promote again. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy:
+quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+--- exit code 0
+
+"#]]);
+    let real = real.shows(str![[r#"
+--- stdout
+✓ promoted  server1.example/acme/app
+  version 1.4.4, commit 624b60c58c9d, sequence 30
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1       1.4.3 → 1.5.0 (newer than this release)
+✓ 1.4     1.4.3 → 1.4.4
+✓ 1.4.4   new
+✓ latest  1.4.3 → 1.5.0 (newer than this release)
+--- stderr
+note: using the policy `quorate.toml`
+warning: `1`, `latest` moved to 1.5.0, the newest approved release. A rollback only lasts with a withdrawal: if 1.5.0 is broken, withdraw it, and promote again. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy:
+quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+--- exit code 0
+
+"#]]);
     assert_eq!(env.tag_digest("latest"), Some(broken.digest));
 
     assert_eq!(real.stderr.lines().last(), rollback.stderr.lines().last());
     let withdrawal = follow_hint(&env, &rollback).exits(0).stdout;
     edit_policy(&env, "[[builder]]", &format!("{withdrawal}\n[[builder]]"));
     let [dry, real] = preview_and_promote(&env, &fix, &[]);
-    dry.shows(str![""]);
-    real.shows(str![""]);
+    dry.shows(str![[r#"
+--- stdout
+✓ can be promoted (dry run)  server1.example/acme/app
+  version 1.4.4, commit 624b60c58c9d, sequence 30
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1       sha256:bbbbbbbbbbbb… → 1.4.4
+= 1.4     already names this release
+= 1.4.4   already names this release
+✓ latest  sha256:bbbbbbbbbbbb… → 1.4.4
+--- stderr
+note: using the policy `quorate.toml`
+--- exit code 0
+
+"#]]);
+    real.shows(str![[r#"
+--- stdout
+✓ promoted  server1.example/acme/app
+  version 1.4.4, commit 624b60c58c9d, sequence 30
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+✓ 1       sha256:bbbbbbbbbbbb… → 1.4.4
+= 1.4     already names this release
+= 1.4.4   already names this release
+✓ latest  sha256:bbbbbbbbbbbb… → 1.4.4
+--- stderr
+note: using the policy `quorate.toml`
+note: these tags still name the withdrawn release, and `verify` refuses them: `1.5`, `1.5.0`
+--- exit code 0
+
+"#]]);
     assert_eq!(env.tag_digest("latest"), Some(fix.digest));
 }
