@@ -322,7 +322,7 @@ impl PromotionRun<'_> {
 
         let new_tags = match self.list_tags().await {
             RepositoryTagList::Read(listed_now) => {
-                release.report.remarks.extend(plan.describe_outdated_list(&listed_now));
+                release.report.risks.extend(plan.describe_outdated_list(&listed_now));
                 RepositoryTagList::Read(&listed_now - listed)
             }
             RepositoryTagList::Unsupported => return Ok(()),

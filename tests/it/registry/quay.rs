@@ -88,7 +88,7 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ 1.0.0   new
 ✓ latest  new
 --- stderr
-note: the registry does not list `1.0.0` yet, so `status` and `publish` may miss it for some minutes. If a newer release was promoted at the same time, run this command again after that time
+warning: the registry does not list `1.0.0` yet, so `status` and `publish` may miss it for some minutes. If a newer release was promoted at the same time, run this command again after that time
 --- exit code 0
 
 "#]]);

@@ -75,6 +75,9 @@ pub struct PromoteReport {
     pub tags_on_withdrawn_release: Vec<Tag>,
     /// Notes of the steps, such as a limit of the verdict.
     pub remarks: Vec<String>,
+    /// Risks that the steps have found, which `--quiet` must not hide.
+    #[doc(hidden)]
+    pub risks: Vec<String>,
     /// If the release is not approved: tags such as `latest`, with the verdicts on the images that they still name.
     pub unmoved_tags: Vec<(Tag, Verdict)>,
 }
@@ -306,6 +309,7 @@ impl PromoteReport {
             page_url: None,
             tags_on_withdrawn_release: Vec::new(),
             remarks: Vec::new(),
+            risks: Vec::new(),
             unmoved_tags: Vec::new(),
         }
     }

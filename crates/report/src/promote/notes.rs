@@ -30,7 +30,7 @@ impl PromoteReport {
         notes
     }
 
-    /// A warning for each release that gets a tag, although the request does not name it.
+    /// A warning for each risk, and for each release that gets a tag although the request does not name it.
     #[doc(hidden)]
     pub fn list_warnings(&self) -> Vec<String> {
         let mut tags_by_release: BTreeMap<(String, Digest), Vec<String>> = BTreeMap::new();
@@ -44,7 +44,7 @@ impl PromoteReport {
         }
 
         let verb = if self.dry_run { "would move" } else { "moved" };
-        let mut warnings = Vec::new();
+        let mut warnings = self.risks.clone();
         for ((release, image), tags) in tags_by_release {
             warnings.push(format!(
                 "{} {verb} to {release}, the newest approved release. A rollback only lasts with a withdrawal: if \

@@ -207,7 +207,10 @@ impl PublishReport {
         for offer in &self.offers {
             match &offer.result {
                 OfferResult::Skipped(cause) => skipped.entry(*cause).or_default().push(&offer.tag),
-                OfferResult::Published(promotion) => notes.extend(promotion.list_release_notes()),
+                OfferResult::Published(promotion) => {
+                    notes.extend(promotion.list_release_notes());
+                    notes.extend(promotion.risks.iter().cloned());
+                }
                 OfferResult::Refused(_) | OfferResult::Undecided(..) => {}
             }
         }
