@@ -2,6 +2,7 @@
 //!
 //! Tests that change the state of their process are separate programs in `tests/`.
 
+#![allow(clippy::needless_raw_string_hashes, reason = "snapbox writes its inline snapshots with hashes")]
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a test ends where it fails")]
 
 mod architecture;

@@ -107,6 +107,7 @@ fn a_candidate_of_a_version_fails_if_its_votes_name_a_branch() {
 }
 
 #[test]
+#[expect(clippy::too_many_lines, reason = "most lines are snapshots")]
 fn a_rollback_prints_the_withdrawal_that_makes_it_last() {
     let env = tags::start_env(LINE_RULES);
     let good = approved_release(&env, "refs/tags/v1.4.3", "10");
