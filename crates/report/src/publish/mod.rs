@@ -260,7 +260,7 @@ impl PublicCheck {
             ));
         }
         for (tag, version) in &self.held_tags {
-            notes.push(format!("`{tag}` is held at {version}, its release in the build repository"));
+            notes.push(format!("the build repository holds `{tag}` back at {version}"));
         }
         if !self.differing_tags.is_empty() {
             let tags = name_tags_with_verb(&Vec::from_iter(&self.differing_tags));

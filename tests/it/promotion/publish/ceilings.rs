@@ -62,7 +62,7 @@ server1.example/acme/public: 5 tags compared, 3 releases judged
 offered `3.0.0`: wrote `3.0.0` and `latest`
 offered `2.0.0`: wrote `2.0.0`
 offered `1.0.0`: wrote `1.0.0` and `stable`
-note: `stable` is held at 1.0.0, its release in the build repository
+note: the build repository holds `stable` back at 1.0.0
 --- exit code 0
 
 "#]]);
@@ -134,7 +134,7 @@ fn a_public_tag_that_is_ahead_stays_and_is_named() {
 versions: 2 in git, 2 in server1.example/acme/app
 server2.example/acme/public: 5 tags compared, 2 releases judged
 --- stderr
-note: `latest` is held at 1.0.0, its release in the build repository
+note: the build repository holds `latest` back at 1.0.0
 note: `latest` is missing, or on another image than in the build repository
 --- exit code 0
 
