@@ -448,7 +448,14 @@ fn malformed_files_are_refused_before_any_request() {
     // The digest of an image in another repository, or of no image.
     fs::remove_file(env.path("hidden/.DS_Store")).unwrap();
     assert_refused(&env, &["assemble", &target, "--digests", "hidden"], 2, "there is no image")
-        .shows(snapbox::str![""]);
+        .shows(snapbox::str![[r#"
+--- stderr
+error: there is no image `server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa`, which `hidden/0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef` names
+
+hint: check that the build pushes to this repository (`push: true`). With buildah or podman, take the digest from `push --digestfile`: the local digest differs. If the file belongs to another image, keep the files of each image separate: with actions/download-artifact, `pattern: digests-app-*` selects the files of one image
+--- exit code 2
+
+"#]]);
 }
 
 #[test]
@@ -463,10 +470,42 @@ fn the_platforms_must_match_the_policy_or_the_option() {
     env.write("optional.toml", policy.replace(rule, &format!("{rule}optional = [\"linux/riscv64\"]\n")));
     let two = ["assemble", &target, &amd64, &arm64];
     let three = ["assemble", &target, &amd64, &arm64, &riscv64];
-    assert_not_assembled(&env, &["assemble", &target, &amd64], "platform-missing").shows(snapbox::str![""]);
-    assert_refused(&env, &["assemble", &env.reference("git-2")], 2, "there is no image")
-        .shows(snapbox::str![""]);
-    assert_not_assembled(&env, &three, "platform-extra").shows(snapbox::str![""]);
+    assert_not_assembled(&env, &["assemble", &target, &amd64], "platform-missing").shows(snapbox::str![[
+        r#"
+--- stdout
+✗ refused: platform-missing: there is no image for linux/arm64, which the policy
+  requires
+--- stderr
+error: the images do not fit together (platform-missing)
+  caused by: there is no image for linux/arm64, which the policy requires
+
+hint: add the image, or list the expected platforms with `--platform`
+--- exit code 1
+
+"#
+    ]]);
+    assert_refused(&env, &["assemble", &env.reference("git-2")], 2, "there is no image").shows(
+        snapbox::str![[r#"
+--- stderr
+error: there is no image `server1.example/acme/app:git-2-amd64`
+
+hint: push the image first; images with other names can be given after TARGET
+--- exit code 2
+
+"#]],
+    );
+    assert_not_assembled(&env, &three, "platform-extra").shows(snapbox::str![[r#"
+--- stdout
+✗ refused: platform-extra: `server1.example/acme/app:git-1-riscv64` is an image
+  for linux/riscv64, which the policy does not allow
+--- stderr
+error: the images do not fit together (platform-extra)
+  caused by: `server1.example/acme/app:git-1-riscv64` is an image for linux/riscv64, which the policy does not allow
+
+hint: leave the image out, or list the expected platforms with `--platform`
+--- exit code 1
+
+"#]]);
     for (arguments, reason) in [
         ([&two[..], &["--platform", "linux/amd64"]].concat(), "platform-extra"),
         ([&two[..], &["--platform", "linux/amd64,linux/arm64,linux/riscv64"]].concat(), "platform-missing"),
@@ -534,7 +573,19 @@ fn the_images_must_be_of_one_commit() {
         &["assemble", &target, &good, &silent, "--commit", OTHER_COMMIT],
         "revision-mismatch",
     )
-    .shows(snapbox::str![""]);
+    .shows(snapbox::str![[r#"
+--- stdout
+✗ refused: revision-mismatch: `server1.example/acme/app:good-amd64` was built
+  from 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392, not from
+  00aa2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
+--- stderr
+error: the images do not fit together (revision-mismatch)
+  caused by: `server1.example/acme/app:good-amd64` was built from 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392, not from 00aa2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
+
+hint: assemble the images of one commit. If an image inherits the label `org.opencontainers.image.revision` from its base image, set this label in its own build
+--- exit code 1
+
+"#]]);
     assert_refused(
         &env,
         &["assemble", &target, &good, &env.reference("other-arm64")],
@@ -761,8 +812,22 @@ fn the_index_gets_every_candidate_tag() {
     let refuse = |tag| {
         assert_refused(&env, &["assemble", &target, &source, "--tag", tag], 2, "does not write the tag")
     };
-    refuse("latest").shows(snapbox::str![""]);
-    refuse("1.0.0").shows(snapbox::str![""]);
+    refuse("latest").shows(snapbox::str![[r#"
+--- stderr
+error: this command does not write the tag `latest`: the policy governs it
+
+hint: write a candidate tag such as `git-<commit>`, then `quorate promote` the index
+--- exit code 2
+
+"#]]);
+    refuse("1.0.0").shows(snapbox::str![[r#"
+--- stderr
+error: this command does not write the tag `1.0.0`: the policy governs it
+
+hint: write a candidate tag such as `git-<commit>`, then `quorate promote` the index
+--- exit code 2
+
+"#]]);
     refuse(&evidence);
 }
 

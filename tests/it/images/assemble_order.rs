@@ -55,7 +55,15 @@ fn a_target_that_may_be_the_index_gets_both_corrections() {
     let env = start_with_images();
     assemble(&env, "APP:git-a --tag APP:extra APP:git-a-amd64 APP:git-a-arm64")
         .exits(2)
-        .shows(snapbox::str![""]);
+        .shows(snapbox::str![[r#"
+--- stderr
+error: `server1.example/acme/app:extra` is not a tag: `--tag` takes no repository
+
+hint: if `server1.example/acme/app:git-a` is the new index, leave the repository out in `--tag`. Otherwise, name the index first, and then its images:
+quorate assemble server1.example/acme/app:extra server1.example/acme/app:git-a server1.example/acme/app:git-a-amd64 server1.example/acme/app:git-a-arm64
+--- exit code 2
+
+"#]]);
     assemble(&env, "APP:git-a --tag extra APP:git-a-amd64 APP:git-a-arm64").exits(0);
 }
 
@@ -139,7 +147,18 @@ fn an_attempt_to_append_names_the_platforms_that_are_lost() {
 
     let append = "APP:git-a APP:git-a APP:git-a-amd64";
     assemble(&env, append).exits(0);
-    assemble(&env, append).exits(1).shows(snapbox::str![""]);
+    assemble(&env, append).exits(1).shows(snapbox::str![[r#"
+--- stdout
+✗ refused: duplicate-digest: `server1.example/acme/app:git-a-amd64` and
+  `server1.example/acme/app:git-a` are one image, sha256:aaaaaaaaaaaa…
+--- stderr
+error: the images do not fit together (duplicate-digest)
+  caused by: `server1.example/acme/app:git-a-amd64` and `server1.example/acme/app:git-a` are one image, sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+hint: TARGET has this platform already. Instead of TARGET, name the image of each platform as a source
+--- exit code 1
+
+"#]]);
 }
 
 #[test]

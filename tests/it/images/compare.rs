@@ -183,5 +183,21 @@ fn each_command_gives_the_fix_for_the_tool_that_has_built_the_image() {
         assert_eq!(&refused.exits(1).json()["comparison"]["causes"], causes);
     }
 
-    env.quorate(&["compare", &pushed, "second.tar"]).shows(snapbox::str![""]);
+    env.quorate(&["compare", &pushed, "second.tar"]).shows(snapbox::str![[r#"
+--- stdout
+≠ linux/amd64  split-files: A file has different content, or exists on one side
+  only.
+  ≠ generated-keys  1 file in layer 1 of 1
+      The build generated a key. All containers would share it. Once it is
+      removed, each container must create its own key when it starts. This is a
+      hint: only the paths were checked.
+      - etc/ssh/ssh_host_rsa_key
+      append to this step: && rm -rf /etc/ssh/ssh_host_*
+--- stderr
+error: the images differ
+
+hint: remove the causes, and compare again; `quorate explain CODE` describes a cause
+--- exit code 1
+
+"#]]);
 }

@@ -131,8 +131,20 @@ fn invalid_zstd_layers_are_refused() {
         let reference = push_changed(&env, &zstd, &layer, |_| {});
         assert_refused(&env, &reference, &image, reason);
     }
-    env.attest_as(&env.reference("changed"), "github", AMD64.1, &image.config_digest, &[])
-        .shows(snapbox::str![""]);
+    env.attest_as(&env.reference("changed"), "github", AMD64.1, &image.config_digest, &[]).shows(
+        snapbox::str![[r#"
+--- stdout
+✗ layer-malformed on linux/amd64: pushed sha256:aaaaaaaaaaaa…
+  the layer sha256:bbbbbbbbbbbb… of diff_id sha256:cccccccccccc… is not valid
+    zstd: it does not begin with a zstd frame
+--- stderr
+error: the pushed image cannot be checked (layer-malformed) on linux/amd64
+
+hint: push the image again, uncompressed or with gzip, or with zstd at a lower level
+--- exit code 1
+
+"#]],
+    );
 
     // Docker has no media type for zstd.
     let docker = "application/vnd.docker.image.rootfs.diff.tar.zstd";

@@ -201,13 +201,29 @@ fn an_unsupported_file_of_nix2container_gets_its_own_hint() {
     let mut old: Value = serde_json::from_str(&json).unwrap();
     old["layers"][0].as_object_mut().unwrap().remove("History");
     env.write("old.json", old.to_string());
-    run_predicate(&env, AMD64.1, &["--result", "old.json"]).shows(snapbox::str![""]);
+    run_predicate(&env, AMD64.1, &["--result", "old.json"]).shows(snapbox::str![[r#"
+--- stderr
+error: the image in `old.json` cannot be used
+  caused by: a layer has no `History`, which nix2container writes since November 2024
+
+hint: update nix2container to a later revision than its tag v1.0.0, and build the image again
+--- exit code 2
+
+"#]]);
 
     let mut of_openshift: Value = serde_json::from_str(&json).unwrap();
     let rule = json!({ "regex": ".*", "mode": "", "uid": 1_000_680_000, "gid": 0, "uname": "", "gname": "" });
     of_openshift["layers"][0]["paths"][0]["options"] = json!({ "perms": [rule] });
     env.write("openshift.json", of_openshift.to_string());
-    env.quorate(&["push", "openshift.json", &reference]).shows(snapbox::str![""]);
+    env.quorate(&["push", "openshift.json", &reference]).shows(snapbox::str![[r#"
+--- stderr
+error: the image in `openshift.json` cannot be used
+  caused by: invalid options for `/nix/store/9myj8xyjqspbvgni5khi94my7d88ajda-app`: a mode, user or group is too large: the limit is 2097151
+
+hint: `quorate` cannot write this layer. Push the image with nix2container's `copyTo`; `quorate attest` still accepts this file
+--- exit code 2
+
+"#]]);
     attest(&env, &reference, AMD64.1, &["--result", "openshift.json"]).exits(0);
 }
 
@@ -852,7 +868,14 @@ fn an_unreadable_timestamp_leads_to_the_documentation() {
     env.bed.registry.clear_requests();
     let stranger = Tsa::start();
     let run = env.attest(&release, "github", AMD64.1, &["--tsa-url", &stranger.url()]).exits(3);
-    run.shows(snapbox::str![""]);
+    run.shows(snapbox::str![[r#"
+--- stderr
+error: the new signature does not verify (timestamp-invalid): invalid RFC 3161 timestamp: TSA timestamp verification failed: Failed to verify timestamp signature: CMS signer does not match any trusted TSA certificate
+
+hint: the trusted root must name the timestamp authority, with a certificate that has not expired. The authority must sign with ECDSA P-256 or P-384
+--- exit code 3
+
+"#]]);
     assert_eq!(env.bed.log.size(), 0, "a vote that verifiers refuse is not logged");
     assert!(env.bed.registry.writes().is_empty());
     env.attest(&release, "github", AMD64.1, &[]).exits(0);
@@ -1074,15 +1097,40 @@ fn options_can_be_inferred() {
     let both = ["attest", &release.reference, "--key", "github.key", "--result", "result-amd64"];
     let both = [&both[..], &["--result", "result-arm64"], &here].concat();
     let run = env.quorate_with(&both, &[("CI", "")]).exits(0);
-    run.fits_screen().shows(snapbox::str![""]);
+    run.fits_screen().shows(snapbox::str![[r#"
+--- stdout
+✓ attested server1.example/acme/app
+  linux/amd64  sha256:aaaaaaaaaaaa…
+  linux/arm64  sha256:bbbbbbbbbbbb…
+  builder github, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  signed 0000-00-00T00:00:00Z, log entries 1, 2
+--- stderr
+note: using builder github, platform linux/amd64 and linux/arm64
+--- exit code 0
+
+"#]]);
     // A CI job with the wrong key must not vote as another builder.
     let run = env.quorate_with(&both, &[("CI", "true")]).exits(2);
-    run.shows(snapbox::str![""]);
+    run.shows(snapbox::str![[r#"
+--- stderr
+error: `--builder` must be given
+
+hint: `--builder` is the name in the policy, and a CI job must always give it
+--- exit code 2
+
+"#]]);
 
     env.quorate(&["key", "generate", "new.key"]).exits(0);
     let unknown =
         [&["attest", &release.reference, "--key", "new.key", "--result", "result-amd64"][..], &here];
-    env.quorate(&unknown.concat()).exits(2).shows(snapbox::str![""]);
+    env.quorate(&unknown.concat()).exits(2).shows(snapbox::str![[r#"
+--- stderr
+error: the policy has no builder with this key (signer-unknown)
+
+hint: use the key that the policy lists for your builder, or a newer policy with `--policy`. For a new builder, `quorate policy add-builder` prints the lines for the policy. To vote before they are there, add `--builder NAME`
+--- exit code 2
+
+"#]]);
 
     let row = |report: &Value| [0, 1].map(|at| report["platforms"][at]["have"].as_u64());
     let found = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
@@ -1117,9 +1165,32 @@ fn attest_warns_about_a_vote_that_cannot_count() {
     let taken = vote("github", "github.key", &["--source-uri", "git+https://github.com/acme/app"]);
     assert!(!taken.contains("will not count"), "{taken}");
 
-    env.attest_platforms(&release, "garnix", &[]).exits(0).fits_screen().shows(snapbox::str![""]);
+    env.attest_platforms(&release, "garnix", &[]).exits(0).fits_screen().shows(snapbox::str![[r#"
+--- stdout
+✓ attested server1.example/acme/app
+  linux/amd64  sha256:aaaaaaaaaaaa…
+  linux/arm64  sha256:bbbbbbbbbbbb…
+  builder garnix, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  signed 0000-00-00T00:00:00Z, log entries 5, 6
+--- stderr
+warning: the policy will not count this vote on linux/amd64, linux/arm64 (source-missing): the vote has no `sourceUri`
+--- exit code 0
+
+"#]]);
     env.write("quorate.toml", env.policy_text(2) + "revoked = \"compromised\"\n");
-    env.attest_platforms(&release, "basement", &[]).exits(0).fits_screen().shows(snapbox::str![""]);
+    env.attest_platforms(&release, "basement", &[]).exits(0).fits_screen().shows(snapbox::str![[r#"
+--- stdout
+✓ attested server1.example/acme/app
+  linux/amd64  sha256:aaaaaaaaaaaa…
+  linux/arm64  sha256:bbbbbbbbbbbb…
+  builder basement, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  signed 0000-00-00T00:00:00Z, log entries 7, 8
+--- stderr
+warning: the policy will not count this vote (key-compromised): The policy marks the builder's key or certificate identity as compromised.
+Attest again with a new key or identity, once the policy lists it
+--- exit code 0
+
+"#]]);
 }
 
 #[test]
@@ -1137,10 +1208,29 @@ fn a_vote_from_a_later_commit_ends_with_the_checkout_that_is_right() {
     let line =
         format!("quorate attest {} --key github.key --result image.tar --ref v1.4.0 2>&1", release.reference);
     let vote = || ProgramOutput::from_command(&mut env.example_command(&line)).exits(0);
-    vote().fits_screen().shows(snapbox::str![""]);
+    vote().fits_screen().shows(snapbox::str![[r#"
+--- stdout
+note: using policy quorate.toml, builder github, platform linux/amd64, commit 901740c65cac, ref refs/tags/v1.4.0, sequence 1763700000
+✓ attested server1.example/acme/app
+  linux/amd64  sha256:aaaaaaaaaaaa…
+  builder github, commit 901740c65cac of 0000-00-00 00:00 UTC
+  signed 0000-00-00T00:00:00Z, log entry 0
+warning: in the checkout, refs/tags/v1.4.0 names the commit 4558b4b0faa7, but the vote is for 901740c65cac. Run `git checkout v1.4.0`, and build and attest again
+--- exit code 0
+
+"#]]);
 
     git("checkout -q v1.4.0");
-    vote().shows(snapbox::str![""]);
+    vote().shows(snapbox::str![[r#"
+--- stdout
+note: using policy quorate.toml, builder github, platform linux/amd64, commit 4558b4b0faa7, ref refs/tags/v1.4.0, sequence 1763700000
+✓ attested server1.example/acme/app
+  linux/amd64  sha256:aaaaaaaaaaaa…
+  builder github, commit 4558b4b0faa7 of 0000-00-00 00:00 UTC
+  signed 0000-00-00T00:00:00Z, log entry 1
+--- exit code 0
+
+"#]]);
 }
 
 #[test]
@@ -1154,7 +1244,17 @@ fn the_commit_in_the_tag_of_a_platform_is_compared_with_the_vote() {
 
     assert_eq!(vote(COMMIT, "amd64").stderr, "");
     vote(OTHER_COMMIT, "x86_64-linux").notes("names the commit");
-    vote(OTHER_COMMIT, "amd64").shows(snapbox::str![""]);
+    vote(OTHER_COMMIT, "amd64").shows(snapbox::str![[r#"
+--- stdout
+= already attested server1.example/acme/app
+  linux/amd64  sha256:aaaaaaaaaaaa…
+  builder github, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  signed 0000-00-00T00:00:00Z, log entry 0
+--- stderr
+warning: the tag `git-00aa2d9-amd64` names the commit 00aa2d9, but the vote is for 5f1c2d9e8b7a. Run `git checkout 00aa2d9`, and build and attest again
+--- exit code 0
+
+"#]]);
 }
 
 #[test]

@@ -65,7 +65,22 @@ fn the_refusal_shows_the_platform_and_the_file_and_its_command_signs_the_dissent
     assert_eq!((&report["reason"], &report["platform"]), (&"config-differs".into(), &"linux/arm64".into()));
     assert_eq!(report["comparison"]["causes"][0]["entries"][0]["path"], "message", "{report:#}");
 
-    let refused = attest(&env, &release, &[]).exits(1).fits_screen().shows(snapbox::str![""]);
+    let refused = attest(&env, &release, &[]).exits(1).fits_screen().shows(snapbox::str![[r#"
+--- stdout
+✗ config-differs on linux/arm64: pushed sha256:aaaaaaaaaaaa…, built arm64.tar
+  ≠ unexplained  layer 1 of 1: message
+      in the step quorate-bed
+      pushed 5 bytes, sha256:bbbbbbbbbbbb…
+      built  14 bytes, sha256:cccccccccccc…
+--- stderr
+note: using platform linux/amd64 and linux/arm64
+error: the build differs from the pushed image (config-differs) on linux/arm64
+
+hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
+quorate attest server1.example/acme/app:git-1 --result amd64.tar --result arm64.tar --builder basement --key basement.key --commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --sequence 1763700000 --record-dissent
+--- exit code 1
+
+"#]]);
 
     run_printed_command(&env, &refused).exits(0);
     assert_eq!(describe_cell(&assert_blocked(&env, &release), "linux/amd64", "basement"), "missing");
@@ -89,12 +104,60 @@ fn each_platform_that_differs_is_shown_and_gets_a_dissent() {
         ["linux/amd64", "linux/arm64"]
     );
 
-    attest(&env, &release, &[]).exits(1).fits_screen().shows(snapbox::str![""]);
+    attest(&env, &release, &[]).exits(1).fits_screen().shows(snapbox::str![[r#"
+--- stdout
+✗ config-differs on linux/amd64: pushed sha256:aaaaaaaaaaaa…, built amd64.tar
+  ≠ unexplained  layer 1 of 1: message
+      in the step quorate-bed
+      pushed 5 bytes, sha256:bbbbbbbbbbbb…
+      built  14 bytes, sha256:cccccccccccc…
+✗ config-differs on linux/arm64: pushed sha256:dddddddddddd…, built arm64.tar
+  ≠ unexplained  layer 1 of 1: message
+      in the step quorate-bed
+      pushed 5 bytes, sha256:bbbbbbbbbbbb…
+      built  14 bytes, sha256:eeeeeeeeeeee…
+--- stderr
+note: using platform linux/amd64 and linux/arm64
+error: the build differs from the pushed image (config-differs) on linux/amd64, linux/arm64
+
+hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
+quorate attest server1.example/acme/app:git-1 --result amd64.tar --result arm64.tar --builder basement --key basement.key --commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --sequence 1763700000 --record-dissent
+--- exit code 1
+
+"#]]);
 
     env.write("amd64.tar", build_image("amd64", "something else").docker_archive());
-    attest(&env, &release, &[]).exits(1).shows(snapbox::str![""]);
+    attest(&env, &release, &[]).exits(1).shows(snapbox::str![[r#"
+--- stdout
+✗ config-differs on linux/amd64: pushed sha256:aaaaaaaaaaaa…, built amd64.tar
+  ≠ unexplained  layer 1 of 1: message
+      in the step quorate-bed
+      pushed 5 bytes, sha256:bbbbbbbbbbbb…
+      built  14 bytes, sha256:cccccccccccc…
+✗ config-differs on linux/arm64: pushed sha256:dddddddddddd…, built arm64.tar
+  the same as on linux/amd64
+--- stderr
+note: using platform linux/amd64 and linux/arm64
+error: the build differs from the pushed image (config-differs) on linux/amd64, linux/arm64
 
-    dissent(&env, &release, &[]).exits(0).fits_screen().shows(snapbox::str![""]);
+hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
+quorate attest server1.example/acme/app:git-1 --result amd64.tar --result arm64.tar --builder basement --key basement.key --commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --sequence 1763700000 --record-dissent
+--- exit code 1
+
+"#]]);
+
+    dissent(&env, &release, &[]).exits(0).fits_screen().shows(snapbox::str![[r#"
+--- stdout
+✓ dissent recorded for server1.example/acme/app
+  linux/amd64  sha256:aaaaaaaaaaaa…
+  linux/arm64  sha256:bbbbbbbbbbbb…
+  builder basement, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  signed 0000-00-00T00:00:00Z, log entries 4, 5
+--- stderr
+note: using platform linux/amd64 and linux/arm64
+--- exit code 0
+
+"#]]);
     assert_eq!(
         describe_cell(&assert_blocked(&env, &release), "linux/amd64", "basement"),
         "dissent signed-dissent"
@@ -117,7 +180,24 @@ fn a_dissent_needs_no_target_and_no_listed_source() {
 
     // A vote for one target would conflict with this dissent.
     let conflict = env.attest_platforms(&release, "basement", &["--target", "app"]).exits(1);
-    conflict.fits_screen().shows(snapbox::str![""]);
+    conflict.fits_screen().shows(snapbox::str![[r#"
+--- stdout
+✗ equivocation on linux/arm64: pushed sha256:aaaaaaaaaaaa…
+  this signer has signed another result of this build (bundle
+    sha256:bbbbbbbbbbbb…)
+  then: narHash sha256-LvjS1g7vCIoWeA7ppuv1DxQwHlGi4bXIB+BBenBkFYI=,
+    configuration sha256:cccccccccccc…
+  now:  narHash sha256-pQpattmS9VmO3ZIQUFn66az8GSmB4IvYhTTCFn6SUmo=,
+    configuration sha256:dddddddddddd…
+--- stderr
+warning: other votes for this commit name the source `git+https://github.com/acme/app`, not none, so they do not count together with this vote. Give all builders the same `--source-uri`
+warning: the policy will not count this vote on linux/amd64, linux/arm64 (source-missing): the vote has no `sourceUri`
+error: the build differs from an earlier vote of this builder (equivocation) on linux/arm64
+
+hint: make the build reproducible on this builder; signing both results would block the release. If the earlier result was a mistake, waive it in the policy, and attest with this policy
+--- exit code 1
+
+"#]]);
 }
 
 #[test]
@@ -145,9 +225,28 @@ fn a_dissent_with_another_commit_or_an_unknown_key_is_not_signed() {
     env.quorate(&["key", "generate", "new.key"]).exits(0);
     env.bed.registry.clear_requests();
 
-    dissent(&env, &release, &["--key", "new.key"]).exits(2).shows(snapbox::str![""]);
+    dissent(&env, &release, &["--key", "new.key"]).exits(2).shows(snapbox::str![[r#"
+--- stderr
+note: using platform linux/amd64 and linux/arm64
+error: nothing was signed: this dissent would block nothing
+  caused by: the policy would ignore it (signer-unknown): the policy has no builder with this key
+
+hint: sign as a builder that the policy lists. If this policy is out of date, name the current one with `--policy`
+--- exit code 2
+
+"#]]);
     let stopped =
-        dissent(&env, &release, &["--commit", OTHER_COMMIT]).exits(2).fits_screen().shows(snapbox::str![""]);
+        dissent(&env, &release, &["--commit", OTHER_COMMIT]).exits(2).fits_screen().shows(snapbox::str![[r#"
+--- stderr
+note: using platform linux/amd64 and linux/arm64
+error: nothing was signed: this dissent would block nothing
+  caused by: it states the commit 00aa2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392, but the votes for the image state 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
+
+hint: check out 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392, build it, and attest that build. If the image is also meant to be the build of your commit, whose votes are still missing, name it by its digest:
+quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa --result amd64.tar --result arm64.tar --builder basement --key basement.key --sequence 1763700000 --record-dissent --commit 00aa2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
+--- exit code 2
+
+"#]]);
     assert!(env.bed.registry.writes().is_empty());
 
     // The other commit may have the same image.
@@ -160,7 +259,18 @@ fn a_dissent_with_another_commit_or_an_unknown_key_is_not_signed() {
 #[test]
 fn the_image_of_another_release_gets_its_cause_instead_of_a_comparison() {
     let (env, release) = start_with_quorum();
-    attest(&env, &release, &["--commit", OTHER_COMMIT]).exits(1).fits_screen().shows(snapbox::str![""]);
+    attest(&env, &release, &["--commit", OTHER_COMMIT]).exits(1).fits_screen().shows(snapbox::str![[r#"
+--- stdout
+✗ config-differs on linux/arm64: pushed sha256:aaaaaaaaaaaa…
+  its votes state another commit, 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
+--- stderr
+note: using platform linux/amd64 and linux/arm64
+error: the build differs from the pushed image (config-differs) on linux/arm64
+
+hint: `server1.example/acme/app:git-1` is the image of another commit. Name the candidate of the commit that you have built, or check out 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 and build it
+--- exit code 1
+
+"#]]);
 
     // One builder must not be able to talk another one out of a dissent.
     let (env, release) = start_with_votes(RegistryOptions::default(), &["github"]);
