@@ -243,7 +243,11 @@ pub struct AssembleReport {
 
 impl RenderReport for AssembleReport {
     fn render_text(&self, _: TextStyle) -> String {
-        render_assemble_text(&self.result)
+        match &self.result {
+            // The error has the detail, because scripts capture stdout.
+            AssembleOutcome::Refused(refused) => format!("✗ refused: {}", refused.fault.code()),
+            AssembleOutcome::Assembled(_) => render_assemble_text(&self.result),
+        }
     }
 
     fn raw_output(&self) -> Option<Vec<u8>> {

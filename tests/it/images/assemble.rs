@@ -473,8 +473,7 @@ fn the_platforms_must_match_the_policy_or_the_option() {
     assert_not_assembled(&env, &["assemble", &target, &amd64], "platform-missing").shows(snapbox::str![[
         r#"
 --- stdout
-✗ refused: platform-missing: there is no image for linux/arm64, which the policy
-  requires
+✗ refused: platform-missing
 --- stderr
 error: the images do not fit together (platform-missing)
   caused by: there is no image for linux/arm64, which the policy requires
@@ -496,8 +495,7 @@ hint: push the image first; images with other names can be given after TARGET
     );
     assert_not_assembled(&env, &three, "platform-extra").shows(snapbox::str![[r#"
 --- stdout
-✗ refused: platform-extra: `server1.example/acme/app:git-1-riscv64` is an image
-  for linux/riscv64, which the policy does not allow
+✗ refused: platform-extra
 --- stderr
 error: the images do not fit together (platform-extra)
   caused by: `server1.example/acme/app:git-1-riscv64` is an image for linux/riscv64, which the policy does not allow
@@ -575,9 +573,7 @@ fn the_images_must_be_of_one_commit() {
     )
     .shows(snapbox::str![[r#"
 --- stdout
-✗ refused: revision-mismatch: `server1.example/acme/app:good-amd64` was built
-  from 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392, not from
-  00aa2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392
+✗ refused: revision-mismatch
 --- stderr
 error: the images do not fit together (revision-mismatch)
   caused by: `server1.example/acme/app:good-amd64` was built from 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392, not from 00aa2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392

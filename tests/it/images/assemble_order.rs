@@ -149,8 +149,7 @@ fn an_attempt_to_append_names_the_platforms_that_are_lost() {
     assemble(&env, append).exits(0);
     assemble(&env, append).exits(1).shows(snapbox::str![[r#"
 --- stdout
-✗ refused: duplicate-digest: `server1.example/acme/app:git-a-amd64` and
-  `server1.example/acme/app:git-a` are one image, sha256:aaaaaaaaaaaa…
+✗ refused: duplicate-digest
 --- stderr
 error: the images do not fit together (duplicate-digest)
   caused by: `server1.example/acme/app:git-a-amd64` and `server1.example/acme/app:git-a` are one image, sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
