@@ -145,7 +145,7 @@ pub(crate) async fn verify_image(
     let verified = verify_once(registry, policy, trusts, request, logs).await?;
     let is_outdated = verified.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagOutdated);
     if is_outdated
-        && registry.fetch_current_digest(&request.image.reference).await? != Some(verified.verdict.digest)
+        && resolve_current_digest(registry, &request.image.reference).await? != Some(verified.verdict.digest)
     {
         return verify_once(registry, policy, trusts, request, logs).await;
     }
