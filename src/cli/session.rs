@@ -1,7 +1,7 @@
 //! The options of every command, and the session that a command runs in.
 
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
@@ -14,6 +14,7 @@ use quorate_report::style::TextStyle;
 use quorate_report::style::quote_for_shell;
 use quorate_report::vote_command::VoteCommandSettings;
 use quorate_system::interrupt::Interrupt;
+use quorate_system::sync::lock;
 use quorate_system::{ci, files};
 use quorate_terminal::{ColorChoice, Printer, is_interactive};
 use quorate_types::error::Error;
@@ -106,7 +107,7 @@ impl CommandSession {
     }
 
     pub(super) fn warn(&self, text: &str) {
-        match self.lock_held_warnings().as_mut() {
+        match lock(&self.held_warnings).as_mut() {
             Some(held) => held.push(text.to_owned()),
             None => self.printer.print_warning(text),
         }
@@ -114,7 +115,7 @@ impl CommandSession {
 
     /// Warns about a step that cannot be undone. A person at a terminal also sees the warning in time to interrupt.
     pub(super) fn warn_in_advance(&self, text: &str) {
-        if self.lock_held_warnings().is_some() && is_interactive() {
+        if lock(&self.held_warnings).is_some() && is_interactive() {
             self.printer.print_warning(text);
         }
         self.warn(text);
@@ -122,11 +123,7 @@ impl CommandSession {
 
     /// Later warnings are printed at once.
     pub(super) fn take_held_warnings(&self) -> Vec<String> {
-        self.lock_held_warnings().take().unwrap_or_default()
-    }
-
-    fn lock_held_warnings(&self) -> MutexGuard<'_, Option<Vec<String>>> {
-        self.held_warnings.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.held_warnings).take().unwrap_or_default()
     }
 
     /// A command for a hint, with the user's options for the connection and the policy.

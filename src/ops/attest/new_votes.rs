@@ -14,6 +14,7 @@ use quorate_verify::attestation::{
     AcceptedSigner, BuildPredicate, NamedTrusts, Signer, Statement, StatementClaim,
 };
 use quorate_verify::policy::Policy;
+use quorate_verify::policy::alarms::is_revocation;
 use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
 
 use super::address::join_existing_votes;
@@ -178,8 +179,7 @@ fn warn_about_uncounted_votes(policy: &Policy, signer: &Signer, votes: &[Prepare
     }
 
     if let Some((reason, detail)) = predict_signer_rejection(policy, signer, clock::now()) {
-        let is_revoked = matches!(reason, Reason::KeyCompromised | Reason::KeyRevoked);
-        let next = if is_revoked {
+        let next = if is_revocation(reason) {
             "\nAttest again with a new key or identity, once the policy lists it"
         } else {
             ""

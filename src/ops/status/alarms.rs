@@ -6,7 +6,6 @@ use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::TagAction;
 use quorate_report::status::{Promotion, ReleaseRow, Remedy, RepositoryStatus, RowTag};
 use quorate_types::oci::{Repository, Tag};
-use quorate_verify::policy::TagKind;
 use quorate_verify::policy::alarms::{Alarm, AlarmRemedy, Successor};
 use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
 
@@ -60,7 +59,7 @@ impl StatusRun<'_> {
         }
 
         let remedies = by_remedy.into_iter().filter_map(|((remedy, move_command), alarms)| {
-            let &(row, tag) = alarms.iter().find(|(_, tag)| is_version_tag(tag)).or(alarms.first())?;
+            let &(row, tag) = alarms.iter().find(|(_, tag)| tag.is_version_tag()).or(alarms.first())?;
             let text = RemedyText { run: self, status, approved, build, alarms: &alarms, row, tag };
             Some(Remedy { rank: remedy.rank(), ..text.describe(remedy, move_command)? })
         });
@@ -242,7 +241,7 @@ impl RemedyText<'_, '_> {
         let promote = PrintedCommand::new("promote", self.build?.at_digest(self.row.digest?))
             .with_option("--to", public)
             .with_option("--tag", &self.tag.name);
-        let command = if is_version_tag(self.tag) {
+        let command = if self.tag.is_version_tag() {
             advisor.complete(promote)
         } else {
             advisor.advise_dry_run(promote)
@@ -257,10 +256,6 @@ impl RemedyText<'_, '_> {
                 .with_options("--to", self.build.map(|_| repository));
         self.run.advisor(repository).advise_dry_run(promote).to_string()
     }
-}
-
-pub(super) fn is_version_tag(tag: &RowTag) -> bool {
-    tag.kind == Some(TagKind::Immutable)
 }
 
 fn list_alarms(status: &RepositoryStatus) -> impl Iterator<Item = AlarmedTag<'_>> {

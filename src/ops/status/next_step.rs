@@ -9,7 +9,6 @@ use quorate_verify::policy::TagKind;
 use quorate_verify::policy::decision::withdrawn_images::{ReleaseImages, SafeWithdrawal};
 
 use super::StatusRun;
-use super::alarms::is_version_tag;
 
 impl StatusRun<'_> {
     /// The most urgent command for these repositories. A preview has none, and the plan of the scheduled job replaces it.
@@ -79,7 +78,7 @@ fn explain_refused_tag(status: &RepositoryStatus) -> Option<PrintedCommand> {
 fn find_tag_to_explain(row: &ReleaseRow) -> Option<&Tag> {
     let unexcused = row.release_tags().filter(|tag| tag.excuse.is_none());
     let refused = unexcused.filter(|tag| tag.refusal.as_ref().is_some_and(|refusal| !refusal.lacks_votes));
-    refused.min_by_key(|tag| !is_version_tag(tag)).map(|tag| &tag.name)
+    refused.min_by_key(|tag| !tag.is_version_tag()).map(|tag| &tag.name)
 }
 
 pub(super) fn to_verify_command(status: &RepositoryStatus, row: &ReleaseRow, tag: &Tag) -> PrintedCommand {

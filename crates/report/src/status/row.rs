@@ -224,6 +224,10 @@ impl ReleaseState {
 }
 
 impl RowTag {
+    pub fn is_version_tag(&self) -> bool {
+        self.kind == Some(TagKind::Immutable)
+    }
+
     pub fn new(name: Tag, kind: Option<TagKind>, refusal: Option<RefusalSummary>) -> Self {
         Self {
             name,

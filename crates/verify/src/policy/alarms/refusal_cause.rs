@@ -2,7 +2,6 @@
 
 use quorate_types::reason::Reason;
 
-use super::remedy::is_revocation;
 use crate::policy::decision::verdict::{Verdict, VerdictOutcome, VoteStatus};
 use crate::policy::question::ImageEvidence;
 
@@ -67,4 +66,9 @@ fn depends_on_trusted_root(reason: Reason) -> bool {
             | Reason::LogTime
             | Reason::TimestampInvalid
     )
+}
+
+/// Whether a vote with this rejection was signed by a key that the policy revokes.
+pub fn is_revocation(reason: Reason) -> bool {
+    matches!(reason, Reason::KeyRevoked | Reason::KeyCompromised)
 }

@@ -3,7 +3,7 @@
 use quorate_types::reason::Reason;
 
 use super::checked_tag::{CheckedTag, RefusedImage};
-use super::refusal_cause::RefusalCause;
+use super::refusal_cause::{RefusalCause, is_revocation};
 use crate::policy::decision::withdrawn_images::SafeWithdrawal;
 use crate::policy::model::tag::TagKind;
 use crate::policy::model::version::ReleaseVersion;
@@ -102,11 +102,6 @@ impl AlarmRemedy {
             Self::ReplaceVote => RemedyRank::Urgent,
         }
     }
-}
-
-/// Whether a vote with this rejection was signed by a key that the policy revokes.
-pub fn is_revocation(reason: Reason) -> bool {
-    matches!(reason, Reason::KeyRevoked | Reason::KeyCompromised)
 }
 
 impl Alarm<'_> {

@@ -47,9 +47,9 @@ impl Row {
         let git_tags = format!("{} {}", sample_commit('a'), self.git_ref).parse().unwrap();
         match TagNames::new(&[&self.policy.image_rules()[0]], &git_tags).read(&self.tag) {
             Some(TagName::Version(offer)) => format!("{} {:?}", offer.version, offer.spelling),
-            Some(TagName::Unknown(version)) => format!("Unknown {}", join(version)),
+            Some(TagName::Unknown(version)) => format!("Unknown {}", format_cell(version)),
             Some(TagName::GitTag(_)) => "GitTag".to_owned(),
-            other => join(other.map(|name| format!("{name:?}"))),
+            other => format_cell(other.map(|name| format!("{name:?}"))),
         }
     }
 
@@ -62,7 +62,7 @@ impl Row {
         let listed = BTreeSet::from([self.tag.clone()]);
 
         let is_read = |scope| !approval.possibly_newer_tags(&latest, &listed, scope).is_empty();
-        join_true([
+        format_true_facts([
             ("always", is_read(TagSearchScope::HigherVersions)),
             ("withdrawn", is_read(TagSearchScope::AllTags)),
             ("unapproved", !approval.list_higher_version_tags(&latest, &[], &listed).is_empty()),
@@ -70,14 +70,14 @@ impl Row {
     }
 }
 
-fn join(values: impl IntoIterator<Item = impl ToString>) -> String {
+fn format_cell(values: impl IntoIterator<Item = impl ToString>) -> String {
     let mut texts: Vec<_> = values.into_iter().map(|value| value.to_string()).collect();
     texts.dedup();
     if texts.is_empty() { "-".to_owned() } else { texts.join(" ") }
 }
 
-fn join_true<const N: usize>(facts: [(&str, bool); N]) -> String {
-    join(facts.into_iter().filter(|(_, is_true)| *is_true).map(|(name, _)| name))
+fn format_true_facts<const N: usize>(facts: [(&str, bool); N]) -> String {
+    format_cell(facts.into_iter().filter(|(_, is_true)| *is_true).map(|(name, _)| name))
 }
 
 #[track_caller]
@@ -100,16 +100,16 @@ fn the_exact_readers_keep_their_answers() {
     assert_table(include_str!("names/exact.txt"), |Row { tag, policy, version, .. }| {
         let image = &policy.image_rules()[0];
         vec![
-            join(image.find_tag_rule(tag).and_then(|rule| rule.parse_version_in_tag(tag))),
-            join(VersionTagName::parse(&[image], tag).map(|name| name.version)),
-            join(ReleaseVersion::find_in_name(tag.as_str()).map(|(_, version)| version)),
-            join_true([
+            format_cell(image.find_tag_rule(tag).and_then(|rule| rule.parse_version_in_tag(tag))),
+            format_cell(VersionTagName::parse(&[image], tag).map(|name| name.version)),
+            format_cell(ReleaseVersion::find_in_name(tag.as_str()).map(|(_, version)| version)),
+            format_true_facts([
                 ("version", is_version_tag(tag)),
                 ("final", is_final_version_tag(tag)),
                 ("fits", fits_version_tag(tag, version.as_slice())),
             ]),
-            join(list_versions_in_tag(tag)),
-            join(list_versions_in_candidate_tag(tag)),
+            format_cell(list_versions_in_tag(tag)),
+            format_cell(list_versions_in_candidate_tag(tag)),
         ]
     });
 }
@@ -121,9 +121,9 @@ fn plans_alarms_and_reports_guess_the_version() {
         let rules = [&policy.image_rules()[0]];
         let kind = find_tag_role(tag, &rules).kind_in_checks();
         vec![
-            join(NameGuess::new(tag, &rules).version),
-            join(kind.and(NameGuess::new(tag, &rules).into_promised_version())),
-            join_true([
+            format_cell(NameGuess::new(tag, &rules).version),
+            format_cell(kind.and(NameGuess::new(tag, &rules).into_promised_version())),
+            format_true_facts([
                 ("named", version.iter().any(|version| is_tag_named_after(tag, version, &rules))),
                 ("whole", version.iter().any(|version| has_whole_version(tag, version, &rules))),
             ]),
