@@ -20,20 +20,22 @@ pub(super) const USUAL_PAGE_SIZE: usize = 1000;
 /// Quay reduces larger sizes to 100 before it looks into its cache. Other clients use 50 and 100.
 const VARIED_PAGE_SIZES: Range<usize> = 51..100;
 
-/// The page size for a new list of `repository`. It only varies after the registry has sent Quay's challenge.
+/// The page size for a new list of `repository`.
 pub(super) fn choose_page_size(host: &RegistryHost, repository: &Repository) -> usize {
-    match host.authentication() {
-        Some(Authentication::Required(AuthChallenge::Bearer { realm, .. }))
-            if is_realm_of_quay(&host.api_url, &realm) =>
-        {
-            take_least_recent_size(repository)
-        }
-        _ => USUAL_PAGE_SIZE,
+    if is_quay(&host.api_url, host.authentication()) {
+        take_least_recent_size(repository)
+    } else {
+        USUAL_PAGE_SIZE
     }
 }
 
-fn is_realm_of_quay(api: &Url, realm: &str) -> bool {
-    parse_realm(api, realm).is_some_and(|realm| realm.host() == api.host() && realm.path() == "/v2/auth")
+fn is_quay(api: &Url, authentication: Option<Authentication>) -> bool {
+    match authentication {
+        Some(Authentication::Required(AuthChallenge::Bearer { realm, .. })) => parse_realm(api, &realm)
+            .is_some_and(|realm| realm.host() == api.host() && realm.path() == "/v2/auth"),
+        // A public repository sends no challenge, and a request for one would cost every registry a round trip.
+        _ => api.host_str() == Some("quay.io"),
+    }
 }
 
 /// The size that this machine has not used for the longest time.
@@ -70,7 +72,17 @@ mod tests {
             ("https://quay.example/v2/token", false),
             ("https://quay.example/api/v2/auth", false),
         ] {
-            assert_eq!(is_realm_of_quay(&api, realm), expected, "{realm}");
+            let challenge = AuthChallenge::Bearer { realm: realm.to_owned(), service: None };
+            assert_eq!(is_quay(&api, Some(Authentication::Required(challenge))), expected, "{realm}");
+        }
+    }
+
+    #[test]
+    fn only_quay_io_is_known_without_a_challenge() {
+        for (api, expected) in [("https://quay.io/", true), ("https://quay.example/", false)] {
+            for authentication in [None, Some(Authentication::NotRequired)] {
+                assert_eq!(is_quay(&api.parse().unwrap(), authentication), expected, "{api}");
+            }
         }
     }
 
