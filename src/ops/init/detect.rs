@@ -91,7 +91,7 @@ impl DetectedProject {
         home: ForgeRepository,
         sigstore: PrivateSigstore,
     ) -> Self {
-        let default_branch = git::find_origin_default_branch().await.and_then(|name| name.parse().ok());
+        let default_branch = git::find_origin_default_branch().await.ok().and_then(|name| name?.parse().ok());
         let old_jobs = search::find_old_jobs(&checkout.top, &home, &checkout.tags, default_branch.as_ref());
         let flake_images = search::find_image_packages(&checkout.top);
         let linked_sources =

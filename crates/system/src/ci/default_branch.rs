@@ -90,10 +90,9 @@ async fn find_outdated_policy(
 /// The copies of the default branch that have its latest policy. That branch is `origin/HEAD`, or else `main` or `master`.
 async fn list_default_branches(policy_name: &str) -> Result<Vec<Branch>, String> {
     // Only `git clone` is sure to create `origin/HEAD`. A CI job often has only the branches of the remote.
-    let remote_head = git::find_git_line(&["symbolic-ref", "--quiet", "refs/remotes/origin/HEAD"]).await?;
-    let cloned = remote_head.as_deref().and_then(|target| target.strip_prefix("refs/remotes/origin/"));
+    let cloned = git::find_origin_default_branch().await?;
 
-    for name in [cloned.unwrap_or("HEAD"), "main", "master"] {
+    for name in [cloned.as_deref().unwrap_or("HEAD"), "main", "master"] {
         match (find_remote_branch(name).await, find_branch("refs/heads", name.to_owned()).await) {
             (Some(remote), Some(local)) => return select_later_branches(remote, local, policy_name).await,
             (Some(only), None) | (None, Some(only)) => return Ok(vec![only]),

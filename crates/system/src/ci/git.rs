@@ -180,9 +180,12 @@ pub async fn find_origin_url() -> Result<Option<String>, String> {
 }
 
 /// The default branch of `origin`, if `git clone` has recorded it.
-pub async fn find_origin_default_branch() -> Option<String> {
-    let target = find_git_line(&["symbolic-ref", "--quiet", "refs/remotes/origin/HEAD"]).await.ok()??;
-    target.strip_prefix("refs/remotes/origin/").map(str::to_owned)
+///
+/// # Errors
+/// The reason as text, when `git` fails.
+pub async fn find_origin_default_branch() -> Result<Option<String>, String> {
+    let target = find_git_line(&["symbolic-ref", "--quiet", "refs/remotes/origin/HEAD"]).await?;
+    Ok(target.and_then(|target| target.strip_prefix("refs/remotes/origin/").map(str::to_owned)))
 }
 
 /// The URL of the remote `origin` and the commit of the checkout in `folder`, if the remote has this commit.
