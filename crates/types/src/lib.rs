@@ -6,9 +6,9 @@
 // No I/O and no clock: see `crates/clippy.toml`.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods, clippy::disallowed_types))]
 
+pub mod auth_challenge;
 pub mod error;
 pub mod fields;
-
 pub mod git_address;
 pub mod glob;
 pub mod limits;

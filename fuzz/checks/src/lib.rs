@@ -28,6 +28,7 @@ use quorate_image::handover;
 use quorate_image::handover::{AssemblyPlan, DockerMetadata, PushedImageId};
 use quorate_image::nix::archive::ArchiveReader;
 use quorate_init::{ExistingCiJobs, ForgeRepository, GitTagFormat, find_flake_images};
+use quorate_types::auth_challenge::{AuthChallenge, find_read_actions};
 use quorate_types::git_address::GitAddress;
 use quorate_types::nix::Installables;
 use quorate_types::oci::layer::ElfMachineScanner;
@@ -275,4 +276,14 @@ pub fn git_address(bytes: &[u8]) -> bool {
     };
     assert_eq!(address.to_url_with_login().parse::<GitAddress>().unwrap().host(), address.host());
     true
+}
+
+/// The `WWW-Authenticate` headers of a registry, one on each line. They add no scope to a token, and only rights to read.
+pub fn auth_challenge(bytes: &[u8]) -> bool {
+    let Ok(text) = std::str::from_utf8(bytes) else { return false };
+    let headers: Vec<_> = text.lines().collect();
+    for action in find_read_actions(&headers, "acme/app") {
+        assert!(action.ends_with("_read") && !action.contains([' ', '\t', ',', ':', '*']), "{action}");
+    }
+    AuthChallenge::from_headers(&headers).is_some()
 }

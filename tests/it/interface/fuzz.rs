@@ -12,7 +12,8 @@ use quorate_support::source_tree::{list_folder, list_names};
 
 type Target = fn(&[u8]) -> bool;
 
-const TARGETS: [(&str, Target); 22] = [
+const TARGETS: [(&str, Target); 23] = [
+    ("auth_challenge", targets::auth_challenge),
     ("branch_pattern", targets::branch_pattern),
     ("bundle", targets::bundle),
     ("certificate", targets::certificate),

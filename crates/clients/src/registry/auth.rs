@@ -9,12 +9,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::FutureExt as _;
 use quorate_system::sync::lock;
+use quorate_types::auth_challenge::AuthChallenge;
 use reqwest::header::HeaderValue;
 use reqwest::{Method, StatusCode};
 use serde::Deserialize;
 use url::Url;
 
-use super::challenge::AuthChallenge;
 use super::error::{RegistryError, RequestLine, SENT_WITH_LOGIN};
 use super::host::{Access, Authentication, BearerToken, ReadActions, RegistryHost};
 use super::payload::RequestPayload;

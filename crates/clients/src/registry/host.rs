@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use quorate_system::sync::lock;
+use quorate_types::auth_challenge::{AuthChallenge, find_read_actions};
 use quorate_types::oci::{Digest, Repository, Tag};
-use reqwest::header::HeaderMap;
+use reqwest::header::{HeaderMap, WWW_AUTHENTICATE};
 use url::Url;
 
-use super::challenge::{AuthChallenge, find_read_actions};
 use super::concurrency::RequestQueue;
 use super::error::RegistryError;
 use crate::credentials::{LoginCache, Secret};
@@ -200,11 +200,13 @@ impl RegistryHost {
 
     /// Stores the challenge in the headers of a 401 response for the repository at `path`; returns `false` if there is none.
     pub(super) fn remember_challenge(&self, headers: &HeaderMap, path: &str) -> bool {
-        let Some(challenge) = AuthChallenge::from_headers(headers) else { return false };
+        let values: Vec<_> =
+            headers.get_all(WWW_AUTHENTICATE).iter().filter_map(|value| value.to_str().ok()).collect();
+        let Some(challenge) = AuthChallenge::from_headers(&values) else { return false };
         self.set_authentication(Authentication::Required(challenge));
 
         let mut read_actions = lock(&self.read_actions);
-        for action in find_read_actions(headers, path) {
+        for action in find_read_actions(&values, path) {
             let known = read_actions.entry(path.to_owned()).or_default();
             if known.len() < MAX_READ_ACTIONS {
                 known.insert(action);

@@ -26,7 +26,6 @@ mod attachments;
 mod auth;
 mod blob;
 mod bundles;
-mod challenge;
 mod concurrency;
 mod content_store;
 mod deletion;

@@ -4,10 +4,10 @@
 //! images. A copy that was pushed by digest stays. See `createPackageAndVersion` in
 //! <https://github.com/go-gitea/gitea/blob/0feec2dc60c3/routers/api/packages/container/manifest.go>.
 
+use quorate_types::auth_challenge::AuthChallenge;
 use quorate_types::oci::{Digest, Repository};
 
 use super::Registry;
-use super::challenge::AuthChallenge;
 use super::error::RegistryError;
 use super::host::Authentication;
 

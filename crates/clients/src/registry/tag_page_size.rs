@@ -7,11 +7,11 @@ use std::ops::Range;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use quorate_types::auth_challenge::AuthChallenge;
 use quorate_types::oci::Repository;
 use ring::rand::{SystemRandom, generate};
 use url::Url;
 
-use super::challenge::AuthChallenge;
 use super::host::{Authentication, RegistryHost};
 use super::realm::parse_realm;
 use super::write_record::WriteRecord;

@@ -1,8 +1,6 @@
-//! `WWW-Authenticate` (RFC 9110 §11.6.1; the distribution token specification).
+//! The values of the header `WWW-Authenticate` (RFC 9110 §11.6.1; the distribution token specification).
 
 use std::collections::BTreeSet;
-
-use reqwest::header::{HeaderMap, WWW_AUTHENTICATE};
 
 /// The longest name of an action that is taken from a challenge.
 const MAX_ACTION_BYTES: usize = 64;
@@ -12,7 +10,7 @@ type RawChallenge = (String, Vec<(String, String)>);
 
 /// The authentication scheme that a registry requires.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum AuthChallenge {
+pub enum AuthChallenge {
     /// User and password in every request.
     Basic,
     /// A bearer token from the token service at `realm`.
@@ -26,7 +24,7 @@ pub(super) enum AuthChallenge {
 
 impl AuthChallenge {
     /// The challenge to use if the registry sends several: Bearer before Basic.
-    pub(super) fn from_headers(headers: &HeaderMap) -> Option<Self> {
+    pub fn from_headers(headers: &[&str]) -> Option<Self> {
         let challenges: Vec<Self> = list_challenges(headers)
             .filter_map(|(scheme, parameters)| to_challenge(&scheme, &parameters))
             .collect();
@@ -43,7 +41,7 @@ impl AuthChallenge {
 /// request any other right.
 ///
 /// Azure's registry only lists tags with `metadata_read` (<https://github.com/renovatebot/renovate/issues/14708>).
-pub(super) fn find_read_actions(headers: &HeaderMap, path: &str) -> BTreeSet<String> {
+pub fn find_read_actions(headers: &[&str], path: &str) -> BTreeSet<String> {
     let prefix = format!("repository:{path}:");
     let parameters = list_challenges(headers).flat_map(|(_, parameters)| parameters);
 
@@ -63,12 +61,8 @@ fn is_read_action(action: &str) -> bool {
     is_word && action.ends_with("_read") && action.len() <= MAX_ACTION_BYTES
 }
 
-fn list_challenges(headers: &HeaderMap) -> impl Iterator<Item = RawChallenge> {
-    headers
-        .get_all(WWW_AUTHENTICATE)
-        .iter()
-        .filter_map(|value| value.to_str().ok())
-        .flat_map(parse_challenges)
+fn list_challenges(headers: &[&str]) -> impl Iterator<Item = RawChallenge> {
+    headers.iter().copied().flat_map(parse_challenges)
 }
 
 /// The challenges in a header value.
@@ -136,14 +130,6 @@ fn split_parameter_value(text: &str) -> (String, &str) {
 mod tests {
     use super::*;
 
-    fn choose_challenge(values: &[&str]) -> Option<AuthChallenge> {
-        let mut headers = HeaderMap::new();
-        for value in values {
-            headers.append(WWW_AUTHENTICATE, value.parse().unwrap());
-        }
-        AuthChallenge::from_headers(&headers)
-    }
-
     #[allow(clippy::unnecessary_wraps, reason = "it is compared with an Option")]
     fn bearer_challenge(realm: &str, service: Option<&str>) -> Option<AuthChallenge> {
         Some(AuthChallenge::Bearer { realm: realm.to_owned(), service: service.map(str::to_owned) })
@@ -154,20 +140,19 @@ mod tests {
         let line =
             r#"Bearer realm="https://a.example/token",service="s, \"t\"",scope="repository:x:pull,push""#;
         let expected = bearer_challenge("https://a.example/token", Some("s, \"t\""));
-        assert_eq!(choose_challenge(&[line]), expected);
-        assert_eq!(choose_challenge(&[r#"Basic realm="x""#, line]), expected);
-        assert_eq!(choose_challenge(&[&format!(r#"Basic realm="x", {line}"#)]), expected);
-        assert_eq!(choose_challenge(&[&format!(r#"{line}, Basic realm="x""#)]), expected);
+        assert_eq!(AuthChallenge::from_headers(&[line]), expected);
+        assert_eq!(AuthChallenge::from_headers(&[r#"Basic realm="x""#, line]), expected);
+        assert_eq!(AuthChallenge::from_headers(&[&format!(r#"Basic realm="x", {line}"#)]), expected);
+        assert_eq!(AuthChallenge::from_headers(&[&format!(r#"{line}, Basic realm="x""#)]), expected);
         assert_eq!(
-            choose_challenge(&["bearer Realm = https://b.example/t , service=r"]),
+            AuthChallenge::from_headers(&["bearer Realm = https://b.example/t , service=r"]),
             bearer_challenge("https://b.example/t", Some("r"))
         );
     }
 
     fn join_read_actions(scope: &str) -> String {
-        let challenge = format!(r#"Bearer realm="r",scope="{scope}""#).parse().unwrap();
-        let headers = HeaderMap::from_iter([(WWW_AUTHENTICATE, challenge)]);
-        Vec::from_iter(find_read_actions(&headers, "app")).join(",")
+        let challenge = format!(r#"Bearer realm="r",scope="{scope}""#);
+        Vec::from_iter(find_read_actions(&[&challenge], "app")).join(",")
     }
 
     #[test]
@@ -194,10 +179,13 @@ mod tests {
 
     #[test]
     fn unknown_schemes_are_ignored() {
-        assert_eq!(choose_challenge(&[r#"Basic realm="x""#]), Some(AuthChallenge::Basic));
+        assert_eq!(AuthChallenge::from_headers(&[r#"Basic realm="x""#]), Some(AuthChallenge::Basic));
         for bad in ["", "Bearer", "Bearer service=x", "Negotiate abc==", "\"", "=", ",,,"] {
-            assert_eq!(choose_challenge(&[bad]), None, "{bad:?}");
+            assert_eq!(AuthChallenge::from_headers(&[bad]), None, "{bad:?}");
         }
-        assert_eq!(choose_challenge(&[r#"Bearer realm="unclosed"#]), bearer_challenge("unclosed", None));
+        assert_eq!(
+            AuthChallenge::from_headers(&[r#"Bearer realm="unclosed"#]),
+            bearer_challenge("unclosed", None)
+        );
     }
 }
