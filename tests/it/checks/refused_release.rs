@@ -320,6 +320,36 @@ note: using the policy `quorate.toml`
 --- exit code 0
 
 "#]]).fits_screen();
+    run(&env, "promote APP:1.4.2")
+        .shows(snapbox::str![[r#"
+--- stdout
+✗ not promoted: votes are missing  server1.example/acme/app
+  version 1.4.2, commit 5f1c2d9e8b7a, sequence 10
+  source git+https://github.com/acme/app
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix      basement
+linux/amd64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
+linux/arm64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
+
+garnix: key-compromised: The policy marks the builder's key or certificate
+  identity as compromised.
+
+To add a vote, build after `git checkout v1.4.2`, and run with your file names:
+quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
+  --builder garnix --key NEW.key --ref refs/tags/v1.4.2 --result result-amd64 \
+  --result result-arm64
+
+`latest` stays on 1.4.2, which is not approved
+--- stderr
+note: using the policy `quorate.toml`
+error: 1 vote is missing on each platform: basement; rejected: garnix (key-compromised)
+
+hint: attest again with the new key, or have another builder attest
+--- exit code 1
+
+"#]])
+        .fits_screen();
 
     // The vote stays last beside the command for a candidate.
     let candidate = env.assemble_candidate("git-v1.5.0", "next");

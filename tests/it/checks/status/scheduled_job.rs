@@ -156,6 +156,32 @@ fn a_tag_behind_a_release_fails_the_job_with_the_choices_of_status() {
 }
 
 #[test]
+fn a_job_that_writes_no_version_tag_leaves_the_release_to_a_person() {
+    let env = start_with_quorum_of_two();
+    release(&env, "1.0.0", "10");
+    approve(&env, "1.1.0", "20");
+
+    let only_latest = [("QUORATE_PROMOTE_TAG", "latest")];
+    assert_eq!(plan_job(&env, &only_latest), ["1.1.0 skip no-version-tag"]);
+    env.quorate_with(&["status", "--scheduled-job", "git-"], &only_latest).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state             tags
+1.1.0    f5ca38f  -    2 (2 needed)  ready to promote  git-20
+  lacks `1.1.0` and `latest`
+  the scheduled job warns: 1.1.0 is skipped: the job writes no version tag, so
+    moving `latest` could undo a rollback
+1.0.0    4a44dc1  -    2 (2 needed)  released          latest, 1.0.0
+
+to release it, run:
+quorate promote server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
+  --expect-commit f5ca38f748a1d6eaf726b8a42fb575c3c71f1864 --tag latest
+--- exit code 0
+
+"#]]);
+}
+
+#[test]
 fn an_interrupted_first_release_is_completed() {
     let env = start_with_line_tags();
     promote(&env, &approve(&env, "1.0.0", "10"), &["--tag", "1.0.0"]).exits(0);
@@ -406,6 +432,32 @@ fn a_disputed_version_on_the_index_of_an_approved_release_is_not_withdrawn() {
 
     assert_eq!(plan_job(&env, &[]), ["1.5.0 fail dissent"]);
     assert_eq!(find_command_to_give_up(&env), format!("regctl tag delete {}", env.reference("1.5.0")));
+    env.quorate(&["status", "--scheduled-job", "git-"]).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state     tags
+1.5.0    f5ca38f  -    1 (2 needed)  dissent   1.5.0
+  a builder dissents: basement
+  ✗ `1.5.0` names an unapproved image
+  the scheduled job fails: a builder dissents about 1.5.0
+1.4.2    4a44dc1  -    2 (2 needed)  released  latest, 1.4.2
+
+to give up this version, delete its git tag, and remove only its version tag:
+regctl tag delete server1.example/acme/app:1.5.0
+
+resolve the dissent, or delete the git tag of this version. Do not withdraw its
+  image, which is also an approved release. This command shows the dissent:
+quorate verify server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
+  --expect-commit f5ca38f748a1d6eaf726b8a42fb575c3c71f1864
+
+`1.5.0` has a dissent. If the dissent is a mistake, waive it. Otherwise, remove
+  its tags, because an approved release shares its images. This command shows
+  the dissent:
+quorate verify server1.example/acme/app:1.5.0 --explain-dissent \
+  --expect-commit f5ca38f748a1d6eaf726b8a42fb575c3c71f1864
+--- exit code 0
+
+"#]]);
 }
 
 #[test]
