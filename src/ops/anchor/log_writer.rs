@@ -357,7 +357,7 @@ pub(super) fn find_release_index(log: &ReleaseLog, release: &ReleaseRecord) -> O
 }
 
 /// Adds a release, unless the log has another result of the same build.
-fn add_release(
+pub(super) fn add_release(
     log: &mut ReleaseLog,
     release: &ReleaseRecord,
     anchor: &ReleaseLogRule,

@@ -26,7 +26,7 @@ use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::{AgreementLevel, Policy, ReleaseLogRule, Verdict, VerdictPurpose};
 use quorate_verify::tlog::InclusionProof;
 
-use self::log_writer::{LogWriteError, ReleaseLogWriter, WitnessConflict, find_release_index};
+use self::log_writer::{LogWriteError, ReleaseLogWriter, WitnessConflict, add_release, find_release_index};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::anchor::*;
 use quorate_judge::context::{JudgedImage, JudgingContext, VotePurpose};
@@ -201,12 +201,7 @@ impl ReleaseLogKeys {
         subject: &Descriptor,
     ) -> Result<Vec<LoggedReleaseReport>, Error> {
         let repository = &verdict.repository;
-        let release = ReleaseRecord::from_verdict(verdict).ok_or_else(|| {
-            Error::invalid_request(
-                "this release cannot be added to a log: too few votes state the build result",
-            )
-            .hint("let as many builders as the quorum requires attest with `quorate attest`")
-        })?;
+        let release = to_release_record(verdict)?;
 
         let anchors = policy.release_logs_for(repository);
         // A log whose key is missing must have the release already. Otherwise no log is written.
@@ -245,6 +240,31 @@ impl ReleaseLogKeys {
         attach_log_proofs(registry, policy, verdict, subject, &added).await?;
         Ok(added)
     }
+
+    /// For a dry run: adds the releases to a copy of the log, and so fails if the log would refuse one.
+    async fn add_to_copy_of_log(
+        &self,
+        context: &JudgingContext<'_>,
+        anchor: &ReleaseLogRule,
+        verdicts: &[&Verdict],
+    ) -> Result<(), Error> {
+        let mut log = fetch_log_or_empty(&context.registry, anchor).await?;
+        for verdict in verdicts {
+            let release = to_release_record(verdict)?;
+            if find_release_index(&log, &release).is_none() {
+                self.find_key(anchor).ok_or_else(|| self.missing_key_error(anchor))?;
+                add_release(&mut log, &release, anchor, context.policy.agreement(&verdict.repository))?;
+            }
+        }
+        Ok(())
+    }
+}
+
+fn to_release_record(verdict: &Verdict) -> Result<ReleaseRecord, Error> {
+    ReleaseRecord::from_verdict(verdict).ok_or_else(|| {
+        Error::invalid_request("this release cannot be added to a log: too few votes state the build result")
+            .hint("let as many builders as the quorum requires attest with `quorate attest`")
+    })
 }
 
 /// Makes sure that a release is in the logs of the policy before tags move. Adds it if keys are given, and
@@ -271,15 +291,19 @@ pub(super) async fn ensure_release_logged(
         check.counted_contracts = require_counted_by_contracts(context, verdict).await?;
     }
 
+    let verdicts: Vec<_> = other_commits.iter().chain([verdict]).collect();
     let mut anchored = Vec::new();
     match log_keys {
         _ if anchors.is_empty() => {}
         None => anchored = require_log_entries(context, verdict).await?,
-        Some(_) if dry_run => {
+        Some(keys) if dry_run => {
+            for anchor in &anchors {
+                Box::pin(keys.add_to_copy_of_log(context, anchor, &verdicts)).await?;
+            }
             return Ok((Box::pin(plan_log_entries(context, verdict, &anchors)).await, None));
         }
         Some(keys) => {
-            for verdict in other_commits.iter().chain([verdict]) {
+            for verdict in verdicts {
                 anchored.extend(keys.add_to_all_logs(&context.registry, policy, verdict, subject).await?);
             }
         }

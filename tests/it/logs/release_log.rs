@@ -616,8 +616,11 @@ fn a_second_result_of_one_build_is_not_logged() {
     }
     let policy = policy.replace("github", "late").replace("garnix", "later");
     log_env.env.write("quorate.toml", policy);
-    let promoted = log_env.promote(&other, &["--tag", "latest", "--adopt", &first.digest]);
-    promoted.exits(1).fails_with("anchor-contradiction");
+    for mode in [&["--dry-run"][..], &[]] {
+        let promoted =
+            log_env.promote(&other, &[&["--tag", "latest", "--adopt", &first.digest], mode].concat());
+        promoted.exits(1).fails_with("anchor-contradiction");
+    }
     assert_eq!(log_env.env.tag_digest("latest").as_deref(), Some(first.digest.as_str()));
 }
 
@@ -740,7 +743,9 @@ fn nothing_is_written_if_a_key_is_missing() {
     log_env.env.write("releases.tlog", file);
     let both = "max_age = \"7d\"\n\n[[anchor]]\nlog = \"second.tlog\"\nmax_age = \"7d\"\n";
     log_env.write_policy(both);
-    log_env.promote(&release, &[]).exits(2).fails_with("its key is not among the 1 given");
+    for mode in [&["--dry-run"][..], &[]] {
+        log_env.promote(&release, mode).exits(2).fails_with("its key is not among the 1 given");
+    }
     assert_eq!(log_env.witnesses[0].cosigned_size(&log_env.name), 0);
     log_env.promote(&release, &["--release-log-key", "second.key"]).exits(0);
     assert_eq!(log_env.verify("latest")["anchors"].as_array().unwrap().len(), 2);

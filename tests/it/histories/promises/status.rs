@@ -83,8 +83,7 @@ pub fn check_plan(row: &Value, dry_run: &Outcome) -> CheckResult {
         row["tags"]
     );
 
-    // A dry run does not notice that a release log will refuse the release.
-    let would_write = report["outcome"] == "moved" && row["reason"] != "anchor-contradiction";
+    let would_write = report["outcome"] == "moved";
     require!(
         (row["state"] == "ready") == would_write,
         StatusAgrees,
