@@ -324,7 +324,7 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     if reasons.contains(&Reason::VersionMissing) {
         "these builders must check out the git tag, build, and attest again"
     } else if to_fix.any(has_revoked_vote) {
-        "attest again with the new key, or have another builder attest"
+        "attest again with the new key and policy, or have another builder attest"
     } else if reasons.contains(&Reason::OtherGroup) {
         "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy"
     } else if !reasons.is_empty() {

@@ -314,7 +314,7 @@ regctl tag delete server1.example/acme/app:1.4.2
   For `1.4.2`:
 quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
   --builder garnix --key NEW.key --ref refs/tags/v1.4.2 --result result-amd64 \
-  --result result-arm64 --policy quorate.toml
+  --result result-arm64 --policy NEW.toml
 --- stderr
 note: using the policy `quorate.toml`
 --- exit code 0
@@ -338,14 +338,14 @@ garnix: key-compromised: The policy marks the builder's key or certificate
 To add a vote, build after `git checkout v1.4.2`, and run with your file names:
 quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
   --builder garnix --key NEW.key --ref refs/tags/v1.4.2 --result result-amd64 \
-  --result result-arm64
+  --result result-arm64 --policy NEW.toml
 
 `latest` stays on 1.4.2, which is not approved
 --- stderr
 note: using the policy `quorate.toml`
 error: 1 vote is missing on each platform: basement; rejected: garnix (key-compromised)
 
-hint: attest again with the new key, or have another builder attest
+hint: attest again with the new key and policy, or have another builder attest
 --- exit code 1
 
 "#]])

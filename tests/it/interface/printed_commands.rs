@@ -449,10 +449,20 @@ fn the_hints_lead_from_a_stolen_key_to_a_clean_status() {
     let line = line.replace("NEW.pub", "new.key.pub").replace("OLD", pem_key);
     user.env.write("revoked.toml", format!("{before}\nkeys{line}\n{after}"));
 
+    // The checkout of the release has the old policy, which lacks the new key.
     let with_policy = "--policy ../revoked.toml";
     let status = user.run(&format!("quorate status APP {with_policy}")).exits(0);
-    let vote = list_printed_commands(&status).pop().unwrap();
-    user.run(&vote.replace("NEW.key", "../new.key")).exits(0);
+    let promote = user.run(&format!("quorate promote APP:1.4.3 {with_policy}")).exits(1);
+    for report in [status, promote] {
+        let vote = list_printed_commands(&report).pop().unwrap();
+        let voted =
+            user.run(&vote.replace("NEW.key", "../new.key").replace("NEW.toml", "../revoked.toml")).exits(0);
+        assert!(
+            vote.contains("--policy NEW.toml") && !voted.stderr.contains("warning"),
+            "{vote}\n{}",
+            voted.stderr
+        );
+    }
     assert_clean_status(&user, with_policy);
 }
 
