@@ -76,7 +76,7 @@ impl RemedyText<'_, '_> {
 
         let image = status.repository.at_tag(tag.clone());
         let format = |command| run.user_options.format(command);
-        let verify = || to_verify_command(status, row, tag);
+        let verify = || to_verify_command(&image, row);
         let (detail, command) = match remedy {
             AlarmRemedy::UseTrustedRoot(reason) => (
                 format!(

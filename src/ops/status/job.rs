@@ -15,10 +15,12 @@ use quorate_verify::policy::plan::scheduled_job::{
     FailureCause, JobRelease, JobReleaseState, JobStep, ScheduledJob, SkipCause,
 };
 use quorate_verify::policy::requested_quorum::RequestedQuorum;
-use quorate_verify::policy::{TagKind, VerdictOutcome, VerdictPurpose};
+use quorate_verify::policy::{VerdictOutcome, VerdictPurpose};
 
 use super::StatusRun;
-use super::next_step::{ApprovedReleases, describe_tags_behind, format_tag_list};
+use super::next_step::{
+    ApprovedReleases, describe_tags_behind, find_tag_to_explain, format_tag_list, to_verify_command,
+};
 use super::tags::RepositoryTags;
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 
@@ -206,8 +208,9 @@ impl StatusRun<'_> {
                 )
             }
             JobStep::Fail(FailureCause::Dissent) => {
-                let verify = PrintedCommand::new("verify", image).with_option("--expect-commit", commit);
-                let verify = self.user_options.complete(verify);
+                let tagged = find_tag_to_explain(row).map(|tag| image.repository.at_tag(tag.clone()));
+                let verify =
+                    self.user_options.complete(to_verify_command(tagged.as_ref().unwrap_or(image), row));
                 (problem, self.list_dissent_remedies(&image.repository, row, approved, &verify))
             }
             JobStep::Fail(FailureCause::Refused) => {
@@ -234,8 +237,7 @@ impl StatusRun<'_> {
             let lead = format!("to give up this version, withdraw it{}", approved.advise_preview(withdrawal));
             ("resolve the dissent", self.advise_withdrawal(&lead, repository, row, withdrawal))
         } else {
-            let version_tag =
-                row.tags.iter().find(|tag| tag.kind == Some(TagKind::Immutable) && tag.refusal.is_some());
+            let version_tag = row.tags.iter().find(|tag| tag.is_version_tag() && tag.refusal.is_some());
             let removal = version_tag.map(|tag| {
                 Remedy::new(
                     "to give up this version, delete its git tag, and remove only its version tag".to_owned(),

@@ -3,9 +3,8 @@
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::status::{ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
 use quorate_report::style::join_with_conjunction;
-use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
-use quorate_verify::policy::TagKind;
 use quorate_verify::policy::decision::withdrawn_images::{ReleaseImages, SafeWithdrawal};
 
 use super::StatusRun;
@@ -42,7 +41,8 @@ impl StatusRun<'_> {
         newest.find_map(|row| match row.state {
             ReleaseState::Disputed => {
                 let candidate = row.candidate_tag()?;
-                Some(to_verify_command(status, row, find_tag_to_explain(row).unwrap_or(candidate)))
+                let tag = find_tag_to_explain(row).unwrap_or(candidate);
+                Some(to_verify_command(&status.repository.at_tag(tag.clone()), row))
             }
             ReleaseState::Waiting
                 if row.commit.is_some()
@@ -71,18 +71,20 @@ fn to_awaited_promotion(status: &RepositoryStatus, row: &ReleaseRow) -> Option<P
 fn explain_refused_tag(status: &RepositoryStatus) -> Option<PrintedCommand> {
     let mut rows =
         status.rows.iter().filter(|row| !matches!(row.state, ReleaseState::Withdrawn | ReleaseState::Other));
-    rows.find_map(|row| Some(to_verify_command(status, row, find_tag_to_explain(row)?)))
+    rows.find_map(|row| {
+        Some(to_verify_command(&status.repository.at_tag(find_tag_to_explain(row)?.clone()), row))
+    })
 }
 
 /// The remedy of an alarm prefers the version tag too, so the text needs the command only once.
-fn find_tag_to_explain(row: &ReleaseRow) -> Option<&Tag> {
+pub(super) fn find_tag_to_explain(row: &ReleaseRow) -> Option<&Tag> {
     let unexcused = row.release_tags().filter(|tag| tag.excuse.is_none());
     let refused = unexcused.filter(|tag| tag.refusal.as_ref().is_some_and(|refusal| !refusal.lacks_votes));
     refused.min_by_key(|tag| !tag.is_version_tag()).map(|tag| &tag.name)
 }
 
-pub(super) fn to_verify_command(status: &RepositoryStatus, row: &ReleaseRow, tag: &Tag) -> PrintedCommand {
-    let command = PrintedCommand::new("verify", status.repository.at_tag(tag.clone()));
+pub(super) fn to_verify_command(image: &Reference, row: &ReleaseRow) -> PrintedCommand {
+    let command = PrintedCommand::new("verify", image);
     match (row.state, &row.commit) {
         // Another commit of the image may be approved.
         (ReleaseState::Disputed, Some(commit)) => {
@@ -109,7 +111,9 @@ impl StatusRun<'_> {
             }
         }
 
-        remedies.extend(self.list_alarm_remedies(status, approved, build));
+        let for_alarms = self.list_alarm_remedies(status, approved, build);
+        remedies.retain(|remedy| for_alarms.iter().all(|for_alarm| for_alarm.command != remedy.command));
+        remedies.extend(for_alarms);
         remedies
     }
 
@@ -143,8 +147,7 @@ impl StatusRun<'_> {
         row: &ReleaseRow,
         withdrawal: SafeWithdrawal,
     ) -> Option<Remedy> {
-        let version_tag =
-            row.tags.iter().find(|tag| tag.kind == Some(TagKind::Immutable) && tag.refusal.is_none());
+        let version_tag = row.tags.iter().find(|tag| tag.is_version_tag() && tag.refusal.is_none());
         let image = match version_tag {
             Some(tag) => repository.at_tag(tag.name.clone()),
             None => repository.at_digest(row.digest?),

@@ -209,7 +209,7 @@ quorate policy withdraw server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaa
 
 resolve the dissent. This command shows the dissent:
 quorate verify server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --expect-commit f5ca38f748a1d6eaf726b8a42fb575c3c71f1864
+  --explain-dissent --expect-commit f5ca38f748a1d6eaf726b8a42fb575c3c71f1864
 --- exit code 0
 
 "#]]);
@@ -444,11 +444,6 @@ version  commit   age  votes         state     tags
 
 to give up this version, delete its git tag, and remove only its version tag:
 regctl tag delete server1.example/acme/app:1.5.0
-
-resolve the dissent, or delete the git tag of this version. Do not withdraw its
-  image, which is also an approved release. This command shows the dissent:
-quorate verify server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --expect-commit f5ca38f748a1d6eaf726b8a42fb575c3c71f1864
 
 `1.5.0` has a dissent. If the dissent is a mistake, waive it. Otherwise, remove
   its tags, because an approved release shares its images. This command shows
