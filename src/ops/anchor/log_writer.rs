@@ -19,11 +19,11 @@ use quorate_clients::sigstore::witness::{WitnessResponse, request_cosignature};
 use quorate_judge::log_check::{ReleaseLogProblem, fetch_release_log, fetch_release_log_at};
 use quorate_system::clock;
 use quorate_types::error::Error;
-use quorate_types::oci::{Reference, TagOrDigest};
+use quorate_types::oci::{Manifest, Reference, TagOrDigest};
 use quorate_types::reason::Reason;
 use quorate_verify::anchor::ReleaseRecord;
 use quorate_verify::anchor::log::{ReleaseLog, verify_checkpoint_time};
-use quorate_verify::policy::{AgreementLevel, ReleaseLogRule};
+use quorate_verify::policy::{AgreementLevel, Refusal, ReleaseLogRule};
 use quorate_verify::tlog::SignedCheckpoint;
 use quorate_verify::tlog::policy::PolicyWitness;
 
@@ -336,19 +336,28 @@ impl<'a> ReleaseLogWriter<'a> {
     }
 
     async fn store_log(&self, location: &Reference, log: &ReleaseLog) -> Result<(), Error> {
-        let write_error = |error: Error| {
-            Error::undecided(format!("the log `{}` could not be written", self.anchor.key())).caused_by(error)
-        };
-        let (manifest, parts) = log.to_manifest().map_err(|error| {
-            write_error(Error::undecided(error.to_string()))
-                .hint("create a key for a new log with `quorate anchor key`")
-        })?;
+        let (manifest, parts) = to_log_manifest(log, self.anchor)?;
 
         let TagOrDigest::Tag(tag) = &location.target else { return Ok(()) };
         let tag = AttachmentTag::new(tag)?;
         let stored = self.registry.push_attachment(&location.repository, tag, &manifest, parts).await;
-        stored.map_err(|error| write_error(error.into()))
+        stored.map_err(|error| log_write_error(self.anchor, error.into()))
     }
+}
+
+/// The manifest of a log, and the blobs to upload before it. Fails if the log has too many releases.
+pub(super) fn to_log_manifest(
+    log: &ReleaseLog,
+    anchor: &ReleaseLogRule,
+) -> Result<(Manifest, Vec<Vec<u8>>), Error> {
+    log.to_manifest().map_err(|error| {
+        log_write_error(anchor, Error::undecided(error.to_string()))
+            .hint("create a key for a new log with `quorate anchor key`")
+    })
+}
+
+fn log_write_error(anchor: &ReleaseLogRule, cause: Error) -> Error {
+    Error::undecided(format!("the log `{}` could not be written", anchor.key())).caused_by(cause)
 }
 
 /// The index of a release that is in a log already.
@@ -364,15 +373,23 @@ pub(super) fn add_release(
     agreement: AgreementLevel,
 ) -> Result<u64, Error> {
     let index = log.releases().len();
-    if let Some(other) = log.find_contradiction(release, agreement) {
-        return Err(Error::refusal(format!(
-            "the log `{}` has another result of the same build as entry {other} ({})",
-            anchor.key(),
-            Reason::AnchorContradiction
-        ))
-        .hint("find out why one build has two results, before the second image is deployed"));
+    if let Some(Refusal { reason, detail }) = refuse_second_result(log, release, anchor, agreement) {
+        return Err(Error::refusal(format!("{detail} ({reason})"))
+            .hint("find out why one build has two results, before the second image is deployed"));
     }
 
     log.append(release.clone());
     Ok(index as u64)
+}
+
+/// Why a log does not take a release, if it has another result of the same build.
+pub(crate) fn refuse_second_result(
+    log: &ReleaseLog,
+    release: &ReleaseRecord,
+    anchor: &ReleaseLogRule,
+    agreement: AgreementLevel,
+) -> Option<Refusal> {
+    let other = log.find_contradiction(release, agreement)?;
+    let detail = format!("the log `{}` has another result of the same build as entry {other}", anchor.key());
+    Some(Refusal { reason: Reason::AnchorContradiction, detail })
 }

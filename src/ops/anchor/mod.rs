@@ -26,7 +26,10 @@ use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::{AgreementLevel, Policy, ReleaseLogRule, Verdict, VerdictPurpose};
 use quorate_verify::tlog::InclusionProof;
 
-use self::log_writer::{LogWriteError, ReleaseLogWriter, WitnessConflict, add_release, find_release_index};
+pub(crate) use self::log_writer::refuse_second_result;
+use self::log_writer::{
+    LogWriteError, ReleaseLogWriter, WitnessConflict, add_release, find_release_index, to_log_manifest,
+};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::anchor::*;
 use quorate_judge::context::{JudgedImage, JudgingContext, VotePurpose};
@@ -219,11 +222,7 @@ impl ReleaseLogKeys {
             let WrittenReleaseLog { log, index: Some(index), action, notes } = written else { continue };
 
             let proof = log.inclusion_proof(index);
-            let log_entry = proof.as_ref().and_then(|proof| {
-                let log = anchor.key().name().to_owned();
-                let seen = verify_checkpoint_time(proof.signed_checkpoint(), anchor).ok()?;
-                Some(ReleaseLogEntry { log, index, size: proof.signed_checkpoint().tree_size(), seen })
-            });
+            let log_entry = proof.as_ref().and_then(|proof| to_witnessed_entry(proof, anchor));
             let log_entry = log_entry.ok_or_else(|| {
                 Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
                     .hint("run the same command again")
@@ -241,23 +240,47 @@ impl ReleaseLogKeys {
         Ok(added)
     }
 
-    /// For a dry run: adds the releases to a copy of the log, and so fails if the log would refuse one.
-    async fn add_to_copy_of_log(
+    /// For a dry run: the existing or planned entry of a release. It adds the release and `other_commits` to a copy of the
+    /// log, and so fails if the log would refuse one.
+    async fn plan_log_entry(
         &self,
         context: &JudgingContext<'_>,
         anchor: &ReleaseLogRule,
-        verdicts: &[&Verdict],
-    ) -> Result<(), Error> {
+        verdict: &Verdict,
+        other_commits: &[Verdict],
+    ) -> Result<LoggedReleaseReport, Error> {
         let mut log = fetch_log_or_empty(&context.registry, anchor).await?;
-        for verdict in verdicts {
+        let existing = find_release_index(&log, &to_release_record(verdict)?)
+            .and_then(|index| to_witnessed_entry(&log.inclusion_proof(index)?, anchor));
+
+        for verdict in other_commits.iter().chain([verdict]) {
             let release = to_release_record(verdict)?;
             if find_release_index(&log, &release).is_none() {
                 self.find_key(anchor).ok_or_else(|| self.missing_key_error(anchor))?;
                 add_release(&mut log, &release, anchor, context.policy.agreement(&verdict.repository))?;
+                to_log_manifest(&log, anchor)?;
             }
         }
-        Ok(())
+
+        if let Some(entry) = existing {
+            return Ok(report_without_proof(entry, ReleaseLogAction::Already));
+        }
+        // A planned entry has only the name of its log. The other values are placeholders.
+        let log = anchor.key().name().to_owned();
+        let entry = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
+        Ok(report_without_proof(entry, ReleaseLogAction::Planned))
     }
+}
+
+/// The entry of a proof. `None` if too few witnesses have signed its checkpoint.
+fn to_witnessed_entry(proof: &InclusionProof, anchor: &ReleaseLogRule) -> Option<ReleaseLogEntry> {
+    let checkpoint = proof.signed_checkpoint();
+    Some(ReleaseLogEntry {
+        log: anchor.key().name().to_owned(),
+        index: proof.index(),
+        size: checkpoint.tree_size(),
+        seen: verify_checkpoint_time(checkpoint, anchor).ok()?,
+    })
 }
 
 fn to_release_record(verdict: &Verdict) -> Result<ReleaseRecord, Error> {
@@ -291,19 +314,18 @@ pub(super) async fn ensure_release_logged(
         check.counted_contracts = require_counted_by_contracts(context, verdict).await?;
     }
 
-    let verdicts: Vec<_> = other_commits.iter().chain([verdict]).collect();
     let mut anchored = Vec::new();
     match log_keys {
         _ if anchors.is_empty() => {}
         None => anchored = require_log_entries(context, verdict).await?,
         Some(keys) if dry_run => {
             for anchor in &anchors {
-                Box::pin(keys.add_to_copy_of_log(context, anchor, &verdicts)).await?;
+                anchored.push(Box::pin(keys.plan_log_entry(context, anchor, verdict, other_commits)).await?);
             }
-            return Ok((Box::pin(plan_log_entries(context, verdict, &anchors)).await, None));
+            return Ok((anchored, None));
         }
         Some(keys) => {
-            for verdict in verdicts {
+            for verdict in other_commits.iter().chain([verdict]) {
                 anchored.extend(keys.add_to_all_logs(&context.registry, policy, verdict, subject).await?);
             }
         }
@@ -336,30 +358,6 @@ async fn require_counted_by_contracts(
         return Err(if refusal.reason == Reason::AnchorMissing { error.into_awaitable() } else { error });
     }
     Ok(counted.counted_contracts)
-}
-
-/// For a dry run: the existing or planned entry of the release in each log.
-async fn plan_log_entries(
-    context: &JudgingContext<'_>,
-    verdict: &Verdict,
-    anchors: &[&ReleaseLogRule],
-) -> Vec<LoggedReleaseReport> {
-    let source = RegistryLogSource::new(context);
-    let checked = check_release_logs(&source, context.policy, None, verdict.clone()).await;
-    let existing = checked.map(|found| found.entries).unwrap_or_default();
-
-    let mut reports = Vec::new();
-    for anchor in anchors {
-        let log = anchor.key().name().to_owned();
-        if let Some(entry) = existing.iter().find(|entry| entry.log == log) {
-            reports.push(report_without_proof(entry.clone(), ReleaseLogAction::Already));
-        } else {
-            // A planned entry has only the name of its log. The other values are placeholders.
-            let entry = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
-            reports.push(report_without_proof(entry, ReleaseLogAction::Planned));
-        }
-    }
-    reports
 }
 
 /// The entries of a release that every log of the policy must have already.

@@ -11,6 +11,7 @@ use quorate_verify::anchor::release::ReleaseRecord;
 use quorate_verify::policy::{Refusal, TagKind, Verdict};
 
 use super::StatusRun;
+use crate::ops::anchor::refuse_second_result;
 use crate::ops::promote::{PromoteArguments, preview_promotion};
 
 impl StatusRun<'_> {
@@ -78,10 +79,10 @@ impl StatusRun<'_> {
 
             let agreement = context.policy.agreement(&verdict.repository);
             let record = ReleaseRecord::from_verdict(verdict);
-            if let Some(other) = record.and_then(|record| log.find_contradiction(&record, agreement)) {
-                let detail =
-                    format!("the log `{}` has another result of the same build as entry {other}", rule.key());
-                return Ok(Some(Refusal { reason: Reason::AnchorContradiction, detail }));
+            if let Some(refusal) =
+                record.and_then(|record| refuse_second_result(&log, &record, rule, agreement))
+            {
+                return Ok(Some(refusal));
             }
         }
         Ok(None)

@@ -134,6 +134,64 @@ fn a_release_is_in_the_log_before_its_tags_move() {
 }
 
 #[test]
+fn a_dry_run_reads_the_log_once_and_fails_if_it_cannot() {
+    let log_env = ReleaseLogEnv::start();
+    let registry = &log_env.env.bed.registry;
+    let (logged, new) = (log_env.approved_release("1.4.0", "10"), log_env.approved_release("1.5.0", "20"));
+    log_env.promote(&logged, &[]).exits(0);
+    let log = format!("/manifests/{}", log_env.log_tag("log"));
+
+    for (release, action) in [(&logged, "already"), (&new, "planned")] {
+        registry.clear_requests();
+        let report = log_env.promote(release, &["--dry-run", "-o", "json"]).exits(0).json();
+        assert_eq!(report["anchored"][0]["action"], action);
+        assert_eq!(registry.requests().iter().filter(|request| request.path.ends_with(&log)).count(), 1);
+    }
+
+    registry.add_fault(Fault::status(403).path(&log));
+    for mode in [&["--dry-run"][..], &[]] {
+        log_env.promote(&new, mode).exits(3).fails_with("which the policy requires, could not be read");
+    }
+    assert_eq!(log_env.env.tag_digest("latest"), Some(logged.digest));
+}
+
+#[test]
+fn the_origin_supplies_the_log_and_the_proofs_if_its_mirror_does_not() {
+    let log_env = ReleaseLogEnv::start();
+    let (env, mirror) = (&log_env.env, TestEnv::start());
+    let (logged, unlogged) =
+        (log_env.approved_release("1.4.0", "10"), log_env.approved_release("1.5.0", "20"));
+    log_env.promote(&logged, &[]).exits(0);
+
+    let table = format!("registry = '{}'\nlocation = '{}/cache'", env.host(), mirror.host());
+    env.write("cluster.toml", format!("version = 1\n[[mirror]]\n{table}\n"));
+    let audit = |image: &str| {
+        env.write(
+            "pod.yaml",
+            format!("kind: Pod\nmetadata: {{name: web}}\nspec: {{containers: [{{image: '{image}'}}]}}"),
+        );
+        env.quorate(&["audit", "pod.yaml", "--cluster", "cluster.toml", "-o", "json"])
+    };
+
+    // A mirror that fails may have the proof that the origin lacks.
+    for (fault, code_without_entry) in [(Fault::manifest_unknown(), 1), (Fault::status(503), 3)] {
+        env.bed.registry.clear_faults();
+        mirror.bed.registry.clear_faults();
+        mirror.bed.registry.add_fault(fault);
+        audit(&env.reference("latest")).exits(0);
+        let without_entry = audit(&unlogged.reference).exits(code_without_entry);
+        assert_eq!(without_entry.stdout.contains("anchor-missing"), code_without_entry == 1);
+
+        // A digest needs no log if its proof is attached.
+        env.bed
+            .registry
+            .add_fault(Fault::status(403).path(&format!("/manifests/{}", log_env.log_tag("log"))));
+        audit(&format!("{}@{}", env.repository(), logged.digest)).exits(0);
+        audit(&env.reference("latest")).exits(3);
+    }
+}
+
+#[test]
 fn a_mistyped_version_stays_out_of_the_log_and_a_waiver_ends_it() {
     let log_env = ReleaseLogEnv::start();
     let env = &log_env.env;
