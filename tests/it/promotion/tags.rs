@@ -166,7 +166,7 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 note: using the policy `quorate.toml`
 error: no tag moved, because `1.4` cannot move (tag-immutable)
 
-hint: without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, add these lines to the `[[image]]` table of the policy:
+hint: without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, add these rules (`image.tag`) to the `[[image]]` table of the policy:
 tag = [
   { name = "{version}", rule = "immutable" },
   { name = "{major}.{minor}", rule = "newest" },

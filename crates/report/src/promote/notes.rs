@@ -14,7 +14,7 @@ use crate::attachments;
 
 /// The tag rules for a policy in which `1.4` and `1` follow the newest release.
 pub const RELEASE_LINE_RULES_HINT: &str = "without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, \
-     add these lines to the `[[image]]` table of the policy:\n\
+     add these rules (`image.tag`) to the `[[image]]` table of the policy:\n\
      tag = [\n  \
        { name = \"{version}\", rule = \"immutable\" },\n  \
        { name = \"{major}.{minor}\", rule = \"newest\" },\n  \
