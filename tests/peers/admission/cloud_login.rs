@@ -140,6 +140,8 @@ pub(crate) fn use_helper_in_pods(cluster: &Cluster) {
     cluster.env.write("helper.tar", build_image("/bin/cp".as_ref(), &[], "", &files).docker_archive());
     cluster.run_script("quorate push helper.tar open.test/system/helper:1 --digest-file helper.digest");
 
+    let old_replicas =
+        cluster.kubectl("get pods --namespace=quorate --field-selector=status.phase=Running --output=name");
     // The node has the image of `quorate` already.
     cluster.kubectl("delete secret quorate-registry --namespace=quorate");
     cluster.run_script(&format!(
@@ -150,6 +152,10 @@ pub(crate) fn use_helper_in_pods(cluster: &Cluster) {
     let log = cluster.kubectl("logs job/quorate-upgrade-check --namespace=quorate");
     assert!(log.contains("0 of 1 running image ") && !log.contains("not be compared"), "{log}");
 
+    // An old replica has neither the login nor the helper, and answers until it has ended.
+    for replica in old_replicas.lines() {
+        cluster.kubectl(&format!("wait --for=delete {replica} --namespace=quorate --timeout=5m"));
+    }
     cluster.assert_runs("next", &next);
     cluster.kubectl("create job audit --from=cronjob/quorate-audit --namespace=quorate");
     cluster.kubectl("wait --for=condition=Complete job/audit --namespace=quorate --timeout=5m");
