@@ -166,6 +166,27 @@ fn other_changes_and_an_unreadable_policy_only_warn() {
 }
 
 #[test]
+fn a_policy_that_a_partial_clone_lacks_is_not_taken_as_unchanged() {
+    let hotfix = Hotfix::start();
+    hotfix.git("project", "checkout -q -b fix");
+    hotfix.change_policy("quorum = 2", "quorum = 2 # both");
+    hotfix.git("project", "checkout -q main");
+    hotfix.withdraw();
+    hotfix.git("project", "config uploadpack.allowFilter true");
+
+    // This clone has neither the policy of `main`, nor that of the common commit.
+    hotfix.run(".", "git clone --filter=blob:none --branch fix \"file://$PWD/project\" clone").exits(0);
+    hotfix
+        .run("clone", "quorate promote APP:git-30 --dry-run")
+        .exits(0)
+        .notes(WARNING)
+        .notes("cannot be read");
+
+    hotfix.run("clone", "git checkout origin/main; git checkout fix").exits(0);
+    hotfix.assert_stops("clone", "quorate promote APP:git-30", "withdrawn");
+}
+
+#[test]
 fn the_later_policy_approves_nothing() {
     let hotfix = Hotfix::start();
     hotfix.env.candidate_with_one_vote("refs/tags/v1.6.0", "40");

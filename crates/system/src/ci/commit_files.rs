@@ -46,8 +46,13 @@ enum PathEntry {
 }
 
 impl CommitFile {
-    pub(super) fn into_content(self) -> Option<Vec<u8>> {
-        if let Self::Content(bytes) = self { Some(bytes) } else { None }
+    /// Whether both have the same content, or both have none. An unreadable file may differ from any other.
+    pub(super) fn is_known_to_equal(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Content(own), Self::Content(other)) => own == other,
+            (Self::Outside(_) | Self::Missing, Self::Outside(_) | Self::Missing) => true,
+            _ => false,
+        }
     }
 }
 

@@ -36,8 +36,8 @@ pub struct Branch {
     pub commit: CommitHash,
 }
 
-/// The content of the policy, and of the files that it names, in one commit. `None` if the commit lacks a file.
-type PolicyFiles = BTreeMap<PathBuf, Option<Vec<u8>>>;
+/// The policy, and the files that it names, in one commit.
+type PolicyFiles = BTreeMap<PathBuf, CommitFile>;
 
 /// Compares the policy at `path`, and the files that it names, with the default branch. It uses no
 /// network. `None` outside a checkout.
@@ -127,23 +127,36 @@ async fn select_later_branches(
     let (_, base_files) = read_policy_at(checkout.at(&base), policy).await;
     let (_, remote_files) = read_policy_at(checkout.at(&remote.commit), policy).await;
     let (_, local_files) = read_policy_at(checkout.at(&local.commit), policy).await;
-    Ok(if local_files == base_files || local_files == remote_files {
-        vec![remote]
-    } else if remote_files == base_files {
-        vec![local]
-    } else {
-        vec![remote, local]
-    })
+    Ok(
+        if are_known_to_be_equal(&local_files, &base_files)
+            || are_known_to_be_equal(&local_files, &remote_files)
+        {
+            vec![remote]
+        } else if base == remote.commit || are_known_to_be_equal(&remote_files, &base_files) {
+            vec![local]
+        } else {
+            vec![remote, local]
+        },
+    )
+}
+
+fn are_known_to_be_equal(one: &PolicyFiles, other: &PolicyFiles) -> bool {
+    one.keys().eq(other.keys())
+        && one.values().zip(other.values()).all(|(one, other)| one.is_known_to_equal(other))
 }
 
 /// The policy in a commit, or why it cannot be read, and the files that were read for it.
 async fn read_policy_at(commit: CommitFiles<'_>, path: &Path) -> (Result<Policy, String>, PolicyFiles) {
-    let content = match commit.read(path).await {
-        CommitFile::Unreadable(why) => return (Err(why), PolicyFiles::from([(path.to_owned(), None)])),
-        file => file.into_content(),
+    let file = commit.read(path).await;
+    let text = match &file {
+        CommitFile::Content(bytes) => String::from_utf8(bytes.clone()).ok(),
+        CommitFile::Outside(_) | CommitFile::Missing => None,
+        CommitFile::Unreadable(why) => {
+            return (Err(why.clone()), PolicyFiles::from([(path.to_owned(), file)]));
+        }
     };
-    let mut read = PolicyFiles::from([(path.to_owned(), content.clone())]);
-    let Some(text) = content.and_then(|bytes| String::from_utf8(bytes).ok()) else {
+    let mut read = PolicyFiles::from([(path.to_owned(), file)]);
+    let Some(text) = text else {
         return (Err(format!("it has no text file `{}`", path.display())), read);
     };
 
@@ -153,22 +166,23 @@ async fn read_policy_at(commit: CommitFiles<'_>, path: &Path) -> (Result<Policy,
         _ => files::read_file(&path.with_file_name(name)).map_err(|error| error.to_string()),
     })
     .await;
-    read.extend(named.into_iter().map(|(name, file)| (path.with_file_name(name), file.into_content())));
+    read.extend(named.into_iter().map(|(name, file)| (path.with_file_name(name), file)));
     (parsed.map_err(|error| error.to_string()), read)
 }
 
 /// Whether the branch has changed one of these files since `base`, and the current folder has another content.
 async fn lacks_later_change(later_files: &PolicyFiles, base: Option<CommitFiles<'_>>) -> bool {
     for (path, later) in later_files {
-        if files::read_file(path).ok() == *later {
+        let current = files::read_file(path).map_or(CommitFile::Missing, CommitFile::Content);
+        if current.is_known_to_equal(later) {
             continue;
         }
 
         let earlier = match base {
-            Some(base) => base.read(path).await.into_content(),
-            None => None,
+            Some(base) => base.read(path).await,
+            None => CommitFile::Missing,
         };
-        if earlier != *later {
+        if !earlier.is_known_to_equal(later) {
             return true;
         }
     }
