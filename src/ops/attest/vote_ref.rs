@@ -7,15 +7,13 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::promotion::parse_commit_in_candidate_tag;
 use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
-use quorate_verify::policy::model::names::list_versions_in_candidate_tag;
+use quorate_verify::policy::model::names::{list_commit_words, list_versions_in_candidate_tag};
 use quorate_verify::policy::model::version::GitTagTemplate;
 use tokio::sync::OnceCell;
 
 use crate::ops::assemble::platform_tags::list_platforms_in_tag;
 
 const SHOWN_HASH_DIGITS: usize = 12;
-/// The length of a short hash of git.
-const MIN_HASH_DIGITS: usize = 7;
 /// The fewest digits by which git abbreviates a hash on request.
 const MIN_OWN_HASH_DIGITS: usize = 4;
 
@@ -128,10 +126,7 @@ impl<'a> VoteRefFinder<'a> {
 
     /// The commit that the checkout has for the hash or the version in the tag of a candidate.
     async fn find_commit_of_candidate(&self, candidate: &Tag) -> Option<CommitHash> {
-        let words = candidate.as_str().split(['-', '_', '.']);
-        for word in words
-            .filter(|word| word.len() >= MIN_HASH_DIGITS && word.bytes().all(|byte| byte.is_ascii_hexdigit()))
-        {
+        for word in list_commit_words(&candidate.as_str().to_ascii_lowercase()) {
             if let Some(commit) = git::find_commit_by_hash(word).await {
                 return Some(commit);
             }

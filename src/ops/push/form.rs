@@ -17,13 +17,11 @@ use quorate_storage::outgoing_image::OutgoingImage;
 use quorate_storage::sending::EarlyUpload;
 use quorate_types::error::Error;
 use quorate_types::oci::{Manifest, Tag, media_type};
+use quorate_verify::policy::model::names::list_commit_words;
 use tokio::sync::SetOnce;
 
 use super::destination::{ImageToPush, PushDestination, may_hide_an_image};
 use super::request::PushRequest;
-
-/// The shortest abbreviation of a commit in a tag.
-const MIN_COMMIT_DIGITS: usize = 7;
 
 /// Compresses the image, unless a destination has it already. A dry run has no destinations.
 pub(super) async fn choose_compressed_form(
@@ -275,6 +273,5 @@ fn has_same_compression(found: &Manifest, own: &Manifest) -> bool {
 }
 
 fn has_commit_hash(tag: &Tag) -> bool {
-    let mut words = tag.as_str().split(['-', '_', '.']);
-    words.any(|word| word.len() >= MIN_COMMIT_DIGITS && word.bytes().all(|byte| byte.is_ascii_hexdigit()))
+    list_commit_words(&tag.as_str().to_ascii_lowercase()).next().is_some()
 }

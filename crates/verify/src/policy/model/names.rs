@@ -87,7 +87,7 @@ pub(crate) fn is_commit_hash(word: &str) -> bool {
 }
 
 /// The words of a name that could be the first digits of a commit.
-pub(crate) fn list_commit_words(name: &str) -> impl Iterator<Item = &str> {
+pub fn list_commit_words(name: &str) -> impl Iterator<Item = &str> {
     name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| may_be_commit(word))
 }
 
