@@ -14,8 +14,7 @@ use super::log::{ReleaseLog, ReleaseLogEntry, verify_checkpoint_time, verify_rel
 use super::{ReleaseRecord, RepositoryNameHashes};
 use crate::policy::model::tag::ReleaseOrder;
 use crate::policy::model::{ImageDigests, ReleaseIdentity};
-use crate::policy::plan::moves;
-use crate::policy::plan::moves::{CurrentTagTarget, ExpectedTagTarget, MoveAllowances};
+use crate::policy::plan::compared_release::ComparedRelease;
 use crate::policy::{Approval, ImageRule, Policy, Refusal, ReleaseLogRule, TagKind, Verdict, VerdictOutcome};
 use crate::tlog::InclusionProof;
 
@@ -196,7 +195,7 @@ impl<'a> ReleaseLogQuery<'a> {
         let rules = self.image_rules_for_tag(tag);
         // A newer release has a greater order, and `None` is less than any order.
         let current_order = [self.verdict, verdict]
-            .map(|verdict| verdict.approval()?.for_comparison().release_order_for(tag))
+            .map(|verdict| ComparedRelease::new(verdict.approval()?).release_order_for(tag))
             .into_iter()
             .max()
             .flatten();
@@ -333,28 +332,17 @@ fn would_tag_move(
 ) -> TagWouldMove {
     // One builder can sign a dissent or a false vote, and a registry can withhold votes. So only a withdrawal frees the
     // tag, and `find_newer_entries` has left out the withdrawn releases.
-    let Some(newer) = &newer_verdict.approval().map(Approval::for_comparison) else {
+    let Some(newer) = newer_verdict.approval().map(ComparedRelease::new) else {
         return TagWouldMove::Unknown;
     };
 
     if let Some(kind) = newer.permitted_tag_kind(tag) {
-        let can_replace = |approval: &Approval, before: &Verdict| {
-            moves::plan_tag_move(
-                approval,
-                tag,
-                kind,
-                &CurrentTagTarget::from_verdict(before, tag),
-                ExpectedTagTarget::Any,
-                &MoveAllowances::default(),
-            )
-            .is_ok()
-        };
-
         // If the current release may not have the tag at all, any release that may have it replaces it.
         let current_approval =
             current.approval().filter(|current_approval| current_approval.permitted_tag_kind(tag).is_some());
         let is_replaced = current_approval.is_none_or(|approval| {
-            can_replace(newer, current) && !can_replace(&approval.for_comparison(), newer_verdict)
+            newer.can_replace(current, tag, kind)
+                && !ComparedRelease::new(approval).can_replace(newer_verdict, tag, kind)
         });
         if is_replaced {
             return TagWouldMove::Yes;

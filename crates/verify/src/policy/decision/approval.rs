@@ -7,7 +7,7 @@ use std::num::NonZeroU32;
 use jiff::Timestamp;
 use quorate_types::oci::{Digest, Repository, Tag};
 
-use super::release::{RegularQuorum, Release, ReleasePosition};
+use super::release::{Release, ReleasePosition};
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{CommitHash, VerificationSummary, VerifierId};
 use crate::policy::model::names::{NameGuess, is_final_version_tag};
@@ -115,16 +115,6 @@ impl Approval {
         self.release.confirmed.by_rule.clear();
         self.also_named.clear();
         self
-    }
-
-    /// The same approval for comparisons in a release log, in which invariant 51 takes no position away. It must not be
-    /// used to write a tag.
-    pub(crate) fn for_comparison(&self) -> Self {
-        let mut approval = self.clone();
-        for facts in &mut approval.release.confirmed.by_rule {
-            facts.regular_quorum = RegularQuorum::Met;
-        }
-        approval
     }
 
     #[doc(hidden)]

@@ -2,6 +2,7 @@
 
 pub mod adoption;
 pub mod ceilings;
+pub(crate) mod compared_release;
 pub mod forge_tags;
 pub mod former_release;
 pub mod later_policy;
