@@ -56,7 +56,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     };
     // Its 200 releases take several minutes.
     let slow = to_trial(("an_idle_run_for_200_releases", VERSION_RULES, count_idle_requests_of_old_project));
-    SCENARIOS.map(to_trial).into_iter().chain([slow.with_ignored_flag(true)]).collect()
+    SCENARIOS.map(to_trial).into_iter().chain([slow.with_kind("slow").with_ignored_flag(true)]).collect()
 }
 
 #[track_caller]
