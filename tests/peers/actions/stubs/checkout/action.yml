@@ -17,3 +17,5 @@ runs:
         git config remote.origin.url "$ORIGIN"
         git fetch -q "$ORIGIN" "$REF"
         git checkout -q --force --detach FETCH_HEAD
+        # For a later checkout, act copies over git's read-only objects, which only root could do.
+        chmod -R u+w .git
