@@ -132,7 +132,8 @@ pub(crate) fn use_helper_in_pods(cluster: &Cluster) {
             return !fopen(getenv("SSL_CERT_FILE"), "r") || puts("{\"Username\":\"bot\",\"Secret\":\"secret\"}") < 0;
         }"#;
     cluster.env.write("helper.c", source);
-    cluster.run_script("cc -o helper helper.c");
+    // The published image of `quorate` has no C library.
+    cluster.run_script("cc -static -o helper helper.c");
     let files = [
         ("usr/local/bin/docker-credential-test", &*cluster.env.path("helper")),
         ("etc/ssl/certs/ca-certificates.crt", Path::new(&cluster.authority)),
