@@ -239,7 +239,9 @@ impl<'a> EntryRules<'a> {
         if ours.mtime != theirs.mtime {
             add(DifferenceCause::FileTimes, DifferenceCauseCode::Timestamps);
         }
-        if ours.format != theirs.format && !has_other_owner {
+        if ours.has_overlay_mark != theirs.has_overlay_mark {
+            add(DifferenceCause::StorageDriver, DifferenceCauseCode::Headers);
+        } else if ours.format != theirs.format && !has_other_owner {
             add(DifferenceCause::TarHeaders, DifferenceCauseCode::Headers);
         }
 

@@ -25,6 +25,10 @@ const PERMISSION_BITS: u64 = 0o7777;
 /// The pax records that the fields of an entry already have, or that only hold times.
 const KNOWN_PAX_KEYS: [&[u8]; 9] =
     [b"path", b"linkpath", b"size", b"uid", b"gid", b"mtime", b"atime", b"ctime", b"LIBARCHIVE.creationtime"];
+/// What overlayfs notes on a copy of a lower entry, and on its folder. Without root, older versions of buildah write it to the
+/// layer (<https://github.com/containers/storage/pull/1847>). Other attributes of overlayfs can hide or replace files.
+const OVERLAY_MARKS: [&[u8]; 2] =
+    [b"SCHILY.xattr.user.overlay.origin=", b"SCHILY.xattr.user.overlay.impure=y"];
 const EXECUTE_BITS: u64 = 0o111;
 
 // The fields of a ustar header.
@@ -123,6 +127,7 @@ pub(super) struct ListedEntry {
     pub(super) attributes: Fingerprint,
     /// Everything else in the headers: their format, names of owners, the spelling of the path.
     pub(super) format: Fingerprint,
+    pub(super) has_overlay_mark: bool,
     /// The index of the layer, and of the entry in the layer.
     pub(super) position: (u32, u32),
     pub(super) facts: Option<Box<FileFacts>>,
@@ -159,6 +164,7 @@ struct PendingHeaders {
     block: Vec<u8>,
     attributes: Option<Context>,
     format: Option<Context>,
+    has_overlay_mark: bool,
 }
 
 fn add_to_hash(hash: &mut Option<Context>, bytes: &[u8]) {
@@ -255,7 +261,7 @@ impl LayerListing {
     }
 
     fn describe_entry(&self, path: &str, entry: &TarEntry, headers: PendingHeaders) -> ListedEntry {
-        let PendingHeaders { block, mut attributes, mut format } = headers;
+        let PendingHeaders { block, mut attributes, mut format, has_overlay_mark } = headers;
         let field = |range: Range<usize>| block.get(range).unwrap_or_default();
 
         let (kind, target) = match &entry.kind {
@@ -312,6 +318,7 @@ impl LayerListing {
             mtime,
             attributes: finish_hash(attributes),
             format: finish_hash(format),
+            has_overlay_mark,
             position: self.position,
             facts: target.map(|target| Box::new(FileFacts::Link(cut_long_path(target)))),
         }
@@ -346,6 +353,10 @@ impl Visit for LayerListing {
             (HeaderPart::LongName(_), _) if is_text() => {}
             (HeaderPart::PaxRecord(_), key) if KNOWN_PAX_KEYS.contains(&key) && is_text() => {}
             (HeaderPart::PaxRecord(_), b"uname" | b"gname") => add_to_hash(&mut self.headers.format, bytes),
+            (HeaderPart::PaxRecord(record), _) if OVERLAY_MARKS.contains(&record) => {
+                self.headers.has_overlay_mark = true;
+                add_to_hash(&mut self.headers.format, record);
+            }
             _ => add_to_hash(&mut self.headers.attributes, bytes),
         }
     }

@@ -275,7 +275,7 @@ causes! {
         meaning: "Only the day on which a user was added differs in `/etc/shadow`.",
         fix: "remove the day in the step that adds the user";
     StorageDriver = "storage-driver", Bytes,
-        meaning: "One layer repeats unchanged files of a lower layer.",
+        meaning: "One layer repeats unchanged files of a lower layer, or has marks of overlayfs.",
         fix: "use one storage driver on both machines; start BuildKit with `BUILDKIT_DEBUG_FORCE_OVERLAY_DIFF=false`",
         lines: [BUILDAH_STORAGE, (StartBuildkitWith, "BUILDKIT_DEBUG_FORCE_OVERLAY_DIFF=false")];
     UmaskModes = "umask-modes", Bytes,

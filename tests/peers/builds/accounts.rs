@@ -23,15 +23,6 @@ PATH=$PWD/bin:$PWD/tools:/usr/local/bin:/usr/bin:/bin
 eval "$change"
 exec setpriv --reuid "$owner" --regid "$owner" --clear-groups "$@""#;
 
-/// For a test that needs root. The summary of the gate names each ignored test.
-pub(crate) fn ignore_without_root(trial: Trial) -> Trial {
-    if rustix::process::geteuid().is_root() {
-        trial
-    } else {
-        trial.with_kind("not root").with_ignored_flag(true)
-    }
-}
-
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum TestAccount {
     /// The user that runs the tests, without a namespace.
@@ -61,7 +52,12 @@ impl TestAccount {
             Self::UserWithoutIds => "_without_subordinate_ids",
         };
         let trial = peers.trial(&format!("{name}{suffix}"), needs, move |paths| test(self, paths));
-        if self == Self::Current { trial } else { ignore_without_root(trial) }
+        if self == Self::Current || rustix::process::geteuid().is_root() {
+            trial
+        } else {
+            // The summary of the gate names each ignored test that has a kind.
+            trial.with_kind("not root").with_ignored_flag(true)
+        }
     }
 
     pub(crate) fn run(self, project: &UpstreamProject, command: &mut Command) -> ProgramOutput {

@@ -14,8 +14,6 @@ use quorate_support::peers::{Peer, Peers};
 use quorate_support::{ProgramOutput, clean_command};
 use serde_json::Value;
 
-use super::accounts::ignore_without_root;
-
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/causes/build");
 const BUILD_IMAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/crates/init/src/templates/build-image");
 
@@ -67,12 +65,10 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         .collect();
     let trial = |scenario: &'static Scenario| {
         let builds = BuildPair { scenario: scenario.0, folder: PathBuf::new(), programs: programs.clone() };
-        let trial = peers.trial(&format!("causes::{}", scenario.0), [scenario.1], move |_| {
+        peers.trial(&format!("causes::{}", scenario.0), [scenario.1], move |_| {
             let folder = tempfile::tempdir().unwrap();
             check_scenario(&BuildPair { folder: folder.path().to_owned(), ..builds }, scenario);
-        });
-        // Without root, buildah 1.28 also writes the attributes `user.overlay.*` to the layer, so its files are not unchanged.
-        if scenario.0 == "storage_driver" { ignore_without_root(trial) } else { trial }
+        })
     };
     let mut trials: Vec<Trial> = SCENARIOS.iter().map(trial).collect();
     trials.push(peers.trial("causes::every_cause_has_a_scenario", [], |[]| check_all_causes_are_tested()));

@@ -58,3 +58,26 @@ fn a_creation_time_in_a_header_is_no_permission() {
     };
     assert_eq!(summarize_groups(&diagnose_layers(&layer(1), &layer(2))), ["tar-headers the archive"]);
 }
+
+#[test]
+fn only_the_harmless_attributes_of_overlayfs_are_explained() {
+    for (attribute, content, expected) in [
+        ("origin=", "1", "storage-driver a"),
+        ("impure=y", "1", "storage-driver a"),
+        ("origin=", "2", "unexplained a"),
+        ("origin=b", "1", "unexplained a"),
+        ("opaque=y", "1", "unexplained a"),
+        ("redirect=/b", "1", "unexplained a"),
+    ] {
+        let record = format!(" SCHILY.xattr.user.overlay.{attribute}\n");
+        let pax = write_entry("pax", b'x', 0, 0, format!("{}{record}", record.len() + 2).as_bytes());
+        let marked = [pax, file_entry("a", content)].concat();
+        let layers = |upper: &[u8]| [file_entry("a", "1"), [upper, &file_entry("b", "")].concat()];
+
+        // The other image has the file only in its lower layer, or in both.
+        for unmarked in [Vec::new(), file_entry("a", "1")] {
+            let groups = diagnose_layers(&layers(&marked), &layers(&unmarked));
+            assert_eq!(summarize_groups(&groups), [expected], "{attribute}");
+        }
+    }
+}
