@@ -258,8 +258,12 @@ pub(super) fn upload_with_one_token(act: &Path) {
     clone.git(&["tag", &format!("v{VERSION}")]);
     let (_, job) = PUBLISH_WORKFLOW.split_once("  indexes:\n    needs: archives\n").unwrap();
     clone.env.write("publish.yml", format!("on: push\njobs:\n  indexes:\n{job}"));
+    fs::create_dir_all(clone.path("artifacts/release")).unwrap();
+    clone.env.write("artifacts/release/quorate.whl", "");
+    clone.env.write(&format!("artifacts/release/quorate-{VERSION}.tgz"), "");
 
-    let uploads = ["called pipx run twine upload", "called npm stage publish"];
+    let uploads =
+        ["called pipx run twine upload --skip-existing dist/quorate.whl", "called npm stage publish"];
     for (token, expected) in [("PYPI_TOKEN", [true, false]), ("NPM_TOKEN", [false, true])] {
         clone.secrets = vec![(token, "token-for-uploads".to_owned())];
         let log = clone.run(clone.path("publish.yml").to_str().unwrap()).exits(0).log;
