@@ -14,7 +14,9 @@ use super::certificate_fixture::{CertificateFixture, Services, github_signer};
 use super::edits::{ENTRY, with_field};
 use super::recorded_bundles::{Mismatches, TestTrust, load_trust, verify_bundle};
 use super::samples::payload;
+use crate::attestation::witness::WitnessError;
 use crate::attestation::{LogKey, SigstoreTrust, TransparencyRequirement, Witness, WitnessQuorum};
+use crate::policy::tests::samples::sample_witness;
 
 #[test]
 fn a_trust_may_want_witnesses() {
@@ -147,4 +149,13 @@ fn a_log_has_signed_only_its_unchanged_checkpoint() {
 
     assert!(has_signed(&log.checkpoint()));
     assert!(!has_signed(&log.checkpoint().replace("\n0\n", "\n1\n")));
+}
+
+#[test]
+fn a_quorum_has_up_to_32_witnesses() {
+    for (count, expected) in [(32, None), (33, Some(WitnessError::TooMany))] {
+        let names = (0..count).map(|number| format!("witness.test/{number}"));
+        let keys = names.map(|name| sample_witness(&name, &name).parse().unwrap()).collect();
+        assert_eq!(WitnessQuorum::new(NonZeroUsize::MIN, keys).err(), expected);
+    }
 }

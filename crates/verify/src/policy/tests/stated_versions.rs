@@ -1,5 +1,7 @@
 //! Which tags fit a release, by the versions that its votes state.
 
+use std::num::NonZeroU32;
+
 use jiff::SignedDuration;
 use quorate_types::reason::Reason;
 
@@ -180,5 +182,26 @@ fn an_index_with_a_commit_time_is_refused_for_two_releases_and_both_are_named() 
     assert_eq!(refusal.reason, Reason::SeveralReleases);
     for fact in ["1.4.2", "aaaaaaaa", "1.5.0", "bbbbbbbb"] {
         assert!(refusal.detail.contains(fact), "{}", refusal.detail);
+    }
+}
+
+/// The third vote is for a pre-release, so it does not count for `latest` (invariant 51).
+#[test]
+fn a_check_only_raises_the_quorum_of_a_tag_if_it_requires_more_than_the_policy() {
+    let image = SampleImage::new("app", &["a v2.0.0 v2.0.0 v2.0.0-rc.1"]);
+    let environments = "environments = { staging = 2, production = 3 }
+        tag = [{ name = 'latest', rule = 'newest', environment = 'staging' }]";
+
+    for (lines, quorum, refusal) in [
+        (environments, 0, None),
+        (environments, 3, None),
+        ("quorum = 2", 2, None),
+        ("quorum = 2", 3, Some(Reason::TagPrerelease)),
+    ] {
+        let (tag, quorum) = ("latest".parse().ok(), NonZeroU32::new(quorum));
+        let expected = ReleaseExpectations { tag, quorum, ..ReleaseExpectations::default() };
+        let verdict = image.verdict(&sample_policy(lines, ""), &expected);
+        let found = verdict.approval().is_none().then(|| verdict.refusals[0].reason);
+        assert_eq!(found, refusal, "{lines}, {quorum:?}");
     }
 }

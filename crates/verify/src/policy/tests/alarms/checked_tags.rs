@@ -128,3 +128,12 @@ fn the_votes_for_a_misnamed_release_set_the_limit() {
     // Beside a provenance, one builder states the sequence, so the lowest version is the limit.
     assert_eq!(are_old(|image| image.with_provenances_of("garnix")), [false, false]);
 }
+
+#[test]
+fn a_misnamed_release_sets_the_limit_although_a_withdrawn_commit_fits_its_name() {
+    let lines = "quorum = 2\nmin_sequence = 3\ntag = [{ name = '1.*', rule = 'forward' }]";
+    let results = judge_images(lines, &["app: 1.2 = 2 v1.2.0 v1.2.0, 5 v1.5.0 v1.5.0"], &[], |image| image);
+
+    let limit = FirstApprovals::find([&results["1.2"].check]);
+    assert_eq!(["1.4.0", "1.6.0"].map(|text| limit.protects(&version(text))), [false, true]);
+}

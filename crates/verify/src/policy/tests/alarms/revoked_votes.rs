@@ -172,3 +172,22 @@ fn a_withdrawn_release_with_an_extra_platform_lacks_more_than_revoked_votes() {
         assert_eq!(results["1.5.0"].check.only_lacks_revoked_votes(), is_only_gap, "{optional}");
     }
 }
+
+#[test]
+fn in_a_shared_repository_revoked_votes_only_belong_to_the_tags_of_their_target() {
+    let lines = "quorum = 2
+        targets = ['app']
+        [[image]]
+        repository = 'ghcr.io/acme/app'
+        platforms = ['linux/amd64']
+        quorum = 2
+        targets = ['cuda']
+        tag = [{ name = 'latest-cuda', rule = 'newest' }]";
+    let policy = sample_policy(&format!("{lines}\n{REVOKED}"), "");
+    let image = &new_image(&["5 v1.5.0"], &["5 v1.5.0"])
+        .change_statements(|vote| vote.build.target = Some("cuda".to_owned()));
+
+    let results = judge_tags(&policy, &[("latest", image), ("latest-cuda", image)], &[]);
+    assert!(results["latest-cuda"].check.only_lacks_revoked_votes());
+    assert!(!results["latest"].check.only_lacks_revoked_votes());
+}
