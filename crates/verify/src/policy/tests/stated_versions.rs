@@ -199,7 +199,7 @@ fn a_check_only_raises_the_quorum_of_a_tag_if_it_requires_more_than_the_policy()
         ("quorum = 2", 3, Some(Reason::TagPrerelease)),
     ] {
         let (tag, quorum) = ("latest".parse().ok(), NonZeroU32::new(quorum));
-        let expected = ReleaseExpectations { tag, quorum, ..ReleaseExpectations::default() };
+        let expected = ReleaseExpectations { quorum, tag, ..ReleaseExpectations::default() };
         let verdict = image.verdict(&sample_policy(lines, ""), &expected);
         let found = verdict.approval().is_none().then(|| verdict.refusals[0].reason);
         assert_eq!(found, refusal, "{lines}, {quorum:?}");
