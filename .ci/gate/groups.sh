@@ -11,8 +11,9 @@ readonly NEWER_NIX='debian-keys patchelf stable-nix current-nix'
 # `tests/peers` only finds the peers of its group, and fails if it lacks one.
 declare -rA GROUP_TOOLS=(
     [default]="shellcheck mypy pyflakes3 npm golang docker-registry olareg $SIGSTORE_SERVERS cosign python-sigstore
-        unit-tests merkle-vectors faketime mount"
+        unit-tests merkle-vectors"
     [lints]='shellcheck mypy pyflakes3 npm'
+    [clocks]='faketime mount'
     [histories]='docker-registry'
     [peers]="golang npm docker-registry olareg zot distribution gitea skopeo crane regctl oras manifest-tool buildah buildx
         $SIGSTORE_SERVERS cosign kyverno aics-witness aics-tlog log-entries image-spec python-sigstore node node-sigstore
@@ -98,19 +99,23 @@ run_group_default() {
     run_lints
     joined slow
 
-    # The first and the last day on which all tests must pass. Each run mostly uses one core.
-    beside early-clock test_at 2026-01-01
-    beside late-clock test_at 2035-12-31
     finish_installing
     stage find-peers find_peers
     stage release run_peer_tests --test-threads "$PEER_TEST_THREADS"
-    joined early-clock
-    joined late-clock
 }
 
 run_group_lints() {
     install_tools
     run_lints
+}
+
+run_group_clocks() {
+    install_tools
+    stage clocks-build cargo test --lib --test it --no-run
+    # The first and the last day on which all tests must pass. Each run mostly uses one core.
+    beside early-clock test_at 2026-01-01
+    stage late-clock test_at 2035-12-31
+    joined early-clock
 }
 
 run_group_histories() {
@@ -146,10 +151,13 @@ run_group_forge() {
 }
 
 run_group_dockerfiles() {
+    local without_accounts=(--skip _as_root --skip _subordinate_ids)
     prepare_peer_tests
-    stage builds run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip dockerfiles:: --skip runners::
+    stage builds run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip dockerfiles:: --skip runners:: "${without_accounts[@]}"
+    stage root-account with_root _as_root
+    stage other-accounts with_root _subordinate_ids
     repeat_with_newer_nix rebuild_flake:: rebuild_store:: rebuild_machines::
-    stage dockerfiles run_peer_tests dockerfiles::
+    stage dockerfiles run_peer_tests dockerfiles:: "${without_accounts[@]}"
     stage runners with_docker_engine runners::
 }
 

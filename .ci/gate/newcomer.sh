@@ -87,8 +87,9 @@ as_a_newcomer() {
     sha256sum --check --quiet "$scratch/$current_stage.lock"
 }
 
-# Runs a command of the README with settings that a contributor may have: the `GIT_DIR` of a hook, signed commits, and a
-# company's proxy. No test may depend on them, or write to that repository: as_a_contributor COMMAND
+# Runs a command of the README with settings that a contributor may have: the `GIT_DIR` of a hook, signed commits, a
+# company's proxy, and no certificate authorities, as in the sandbox of Nix. No test may depend on them, or write to that
+# repository: as_a_contributor COMMAND
 as_a_contributor() {
     local repository=$scratch/contributor.git before name
     git init --quiet --bare "$repository"
@@ -97,7 +98,8 @@ as_a_contributor() {
     printf '[commit]\ngpgsign = true\n[tag]\ngpgsign = true\n' >"$scratch/home/.config/git/config"
     (
         export GIT_DIR=$repository XDG_CONFIG_HOME=$scratch/home/.config
-        unset no_proxy NO_PROXY
+        export SSL_CERT_FILE=/no-cert-file.crt
+        unset no_proxy NO_PROXY SSL_CERT_DIR
         # Nothing listens on this port.
         for name in http_proxy https_proxy HTTP_PROXY HTTPS_PROXY; do export "$name=http://127.0.0.1:1"; done
         as_a_newcomer "$1"

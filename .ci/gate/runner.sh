@@ -18,10 +18,15 @@ case $1 in
 *) exec "$@" ;;
 esac
 RUNNER
-    chmod +x "$scratch/runner"
+    set_runner "$scratch/runner"
+}
+
+# Makes cargo start each test program through a script: set_runner SCRIPT
+set_runner() {
     local host
+    chmod +x "$1"
     host="$(rustc -vV | sed -n 's/^host: //p' | tr 'a-z-' 'A-Z_')"
-    export "CARGO_TARGET_${host}_RUNNER=$scratch/runner"
+    export "CARGO_TARGET_${host}_RUNNER=$1"
 }
 
 # Runs a function with the processor time that the stages in the foreground leave.

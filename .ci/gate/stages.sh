@@ -162,6 +162,17 @@ skip_peer_tests() {
     skip_stage "$2"
 }
 
+# Tests that switch between accounts. Only the test program runs as root, so that cargo's files keep their owner: with_root FILTER
+with_root() {
+    if ((EUID)); then
+        if ! sudo --non-interactive true; then skip_peer_tests "$1" 'neither root nor sudo'; fi
+        # shellcheck disable=SC2016 # the script expands them
+        printf '#!/bin/sh\nexec sudo --preserve-env --set-home env "PATH=$PATH" "$@"\n' >"$scratch/root-runner"
+        set_runner "$scratch/root-runner"
+    fi
+    run_peer_tests "$1"
+}
+
 # Tests in a complete cluster: with_cluster FILTER
 with_cluster() {
     local obstacle

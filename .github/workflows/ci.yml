@@ -14,7 +14,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        group: [default, histories, peers, forge, dockerfiles, services, cluster, page, packages, contract, static, macos]
+        group: [default, clocks, histories, peers, forge, dockerfiles, services, cluster, page, packages, contract, static, macos]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     env:
@@ -55,6 +55,7 @@ jobs:
             target
           key: gate-${{ matrix.group }}-${{ hashFiles('Cargo.lock', '.ci/**', '.github/workflows/ci.yml', 'tests/peers/**/go.sum', 'tests/peers/*/requirements.txt', '**/package-lock.json') }}
           restore-keys: gate-${{ matrix.group }}-
+      # The groups `dockerfiles` and `services` use the runner's `sudo` for the tests that need root.
       - name: Tests and lints
         run: bash .ci/run "$GROUP"
         env:
