@@ -72,6 +72,15 @@ impl<W: Write> Decompressor<W> {
         }
     }
 
+    /// Starts the stream of a layer, which a container runtime must decode in the same way (invariant 12).
+    #[doc(hidden)]
+    pub fn for_layer(format: CompressionFormat, output: W) -> Self {
+        match format {
+            CompressionFormat::Zstd => Self::Zstd(Box::new(ZstdDecoder::for_layer(output))),
+            CompressionFormat::Uncompressed | CompressionFormat::Gzip => Self::new(format, output),
+        }
+    }
+
     /// Ends the stream, and returns the writer.
     ///
     /// # Errors

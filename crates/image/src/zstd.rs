@@ -45,6 +45,7 @@ pub struct ZstdDecoder<W> {
     /// Whether the header states the size of the content.
     has_content_size: bool,
     has_checksum: bool,
+    may_skip_first_frame: bool,
     /// The remaining bytes of a skippable frame.
     bytes_to_skip: usize,
     input_bytes: u64,
@@ -75,11 +76,18 @@ impl<W: Write> ZstdDecoder<W> {
             needed_bytes: FRAME_START_BYTES,
             has_content_size: false,
             has_checksum: false,
+            may_skip_first_frame: true,
             bytes_to_skip: 0,
             input_bytes: 0,
             output_bytes: 0,
             earlier_frames_bytes: None,
         }
+    }
+
+    /// A decoder that requires an ordinary frame first. podman and buildah only recognise zstd by such a frame. They
+    /// unpack another layer as a plain tar archive, which a skippable frame can be too.
+    pub(super) fn for_layer(output: W) -> Self {
+        Self { may_skip_first_frame: false, ..Self::new(output) }
     }
 
     /// The writer. Fails if a frame is incomplete.
@@ -100,6 +108,11 @@ impl<W: Write> ZstdDecoder<W> {
     fn decode_part(&mut self) -> io::Result<()> {
         match self.next_part {
             ZstdFramePart::Start if is_skippable_frame(&self.buffer) => {
+                if self.earlier_frames_bytes.is_none() && !self.may_skip_first_frame {
+                    return Err(invalid_data_error(
+                        "it begins with a skippable frame, as `pzstd` writes it, so podman could unpack other files",
+                    ));
+                }
                 self.next_part = ZstdFramePart::SkippableStart;
                 self.needed_bytes = SKIPPABLE_START_BYTES;
             }

@@ -101,7 +101,9 @@ impl LayerCache {
 }
 
 fn content_key(blob: &Descriptor, packing: CompressionFormat) -> String {
-    format!("content of {} {} as {}", blob.digest, blob.size, packing.name())
+    // Up to 0.11.0, a zstd layer also got an entry if it began with a skippable frame.
+    let rule = if packing == CompressionFormat::Zstd { " from an ordinary frame" } else { "" };
+    format!("content of {} {} as {}{rule}", blob.digest, blob.size, packing.name())
 }
 
 fn entry_file_name(key: &str) -> String {

@@ -30,6 +30,10 @@ const TABLE_OF_CONTENTS_ANNOTATIONS: [&str; 3] = [
     "io.github.containers.zstd-chunked.",
     "io.containers.zstd-chunked.",
 ];
+/// containerd passes these annotations to its snapshotter. For example, `uidmapping` changes the owner of `/`.
+const SNAPSHOTTER_ANNOTATIONS: &str = "containerd.io/snapshot/";
+/// Only nix-snapshotter reads these annotations, and its images do not work without them.
+const NIX_SNAPSHOTTER_ANNOTATIONS: &str = "containerd.io/snapshot/nix-";
 /// The type that buildx gives to layers of zstd in an image of Docker's types. No specification has it.
 const DOCKER_ZSTD_MEDIA_TYPE: &str = "application/vnd.docker.image.rootfs.diff.tar.zstd";
 
@@ -92,7 +96,7 @@ pub type ProgramsByMachine = BTreeMap<ElfMachine, String>;
 pub enum LayerCheck {
     /// The layers match. The machine types are only found with [`LayerCheckDepth::Read`].
     Matches(ProgramsByMachine),
-    /// The first layer that does not match.
+    /// The most severe mismatch of a layer.
     Differs(LayerMismatch),
 }
 
@@ -105,12 +109,12 @@ impl LayerCheck {
     }
 }
 
-/// Compares all layers of `manifest` with the `diff_ids` of `config`, and returns the first mismatch.
+/// Compares all layers of `manifest` with the `diff_ids` of `config`, and returns the most severe mismatch.
 ///
 /// With [`LayerCheckDepth::Read`], it also returns the machine types of the programs.
 ///
 /// # Errors
-/// When a layer cannot be read.
+/// When a layer cannot be read, and no other layer is refused.
 pub async fn check_layers(
     registry: &Registry,
     store: &ImageStore,
@@ -158,23 +162,49 @@ pub async fn check_layers_with_cache(
     let mut checked = BTreeMap::new();
     while let Some(joined) = tasks.join_next().await {
         let (layer_index, found) = joined.map_err(|_| Error::undecided("interrupted"))?;
-        checked.insert(layer_index, found?);
+        checked.insert((LayerRank::of(&found), layer_index), found);
     }
 
     let mut machines = ProgramsByMachine::new();
-    // In the order of the layers, so the result does not depend on which task ends first.
+    // By rank and then in the order of the layers, so the result does not depend on which task ends first.
     for check in checked.into_values() {
-        match check {
+        match check? {
             LayerCheck::Matches(found) => {
                 for (machine, program) in found {
                     machines.entry(machine).or_insert(program);
                 }
             }
-            LayerCheck::Differs(_) => return Ok(check),
+            differs @ LayerCheck::Differs(_) => return Ok(differs),
         }
     }
 
     Ok(LayerCheck::Matches(machines))
+}
+
+/// The order in which the results of layers are reported. A registry must not hide a forged layer by withholding another.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum LayerRank {
+    OtherContent,
+    RefusedPacking,
+    Unread,
+    Absent,
+    Matching,
+}
+
+impl LayerRank {
+    fn of(check: &Result<LayerCheck, Error>) -> Self {
+        match check {
+            Ok(LayerCheck::Differs(found)) if found.reason == BuildMismatchCode::LayerDiffers.code() => {
+                Self::OtherContent
+            }
+            Ok(LayerCheck::Differs(found)) if found.reason == BuildMismatchCode::LayerAbsent.code() => {
+                Self::Absent
+            }
+            Ok(LayerCheck::Differs(_)) => Self::RefusedPacking,
+            Ok(LayerCheck::Matches(_)) => Self::Matching,
+            Err(_) => Self::Unread,
+        }
+    }
 }
 
 /// Determines how to read a layer with this descriptor and `diff_id`.
@@ -198,6 +228,20 @@ pub(crate) fn check_layer_descriptor(
     if let Some(table) = layer.annotations.keys().find(is_table) {
         let why = format!("has the annotation `{table}`, which lazy pullers would trust");
         return Err(layer_mismatch(layer, diff_id, BuildMismatchCode::LayerTable, why));
+    }
+
+    let is_for_snapshotter = |key: &&String| {
+        key.starts_with(SNAPSHOTTER_ANNOTATIONS) && !key.starts_with(NIX_SNAPSHOTTER_ANNOTATIONS)
+    };
+    if let Some(key) = layer.annotations.keys().find(is_for_snapshotter) {
+        let why = format!(
+            "has the annotation `{key}`, which can change the files that containerd gives a container"
+        );
+        let hint = "push the image again, without this annotation. If your build does not write it, find out who added it";
+        return Err(LayerMismatch {
+            hint,
+            ..layer_mismatch(layer, diff_id, BuildMismatchCode::LayerTable, why)
+        });
     }
 
     // The digest proves that the layer is not compressed. skopeo states gzip for a plain layer that the
@@ -266,14 +310,15 @@ async fn check_layer(
         if compression == CompressionFormat::Zstd { Some(acquire_zstd_permit().await?) } else { None };
     let new_writer = move || {
         let programs = ProgramScanner(Ok((depth == LayerCheckDepth::Read).then(ElfMachineScanner::default)));
-        Ok(Decompressor::new(compression, HashingWriter::new(programs)))
+        Ok(Decompressor::for_layer(compression, HashingWriter::new(programs)))
     };
     let Some(streamed) = images::stream_blob_into(registry, store, layer, new_writer).await? else {
         return differs(BuildMismatchCode::LayerAbsent, "is absent".to_owned());
     };
 
     let length = streamed.hash.length();
-    // A blob that a registry cut off is no fault of the image. Of a blob that is too long, only a part was read.
+    // A blob that a registry cut off is no fault of the image. If a blob is too long, its download has
+    // failed above, and of a layout's file only a part was read.
     if streamed.hash.digest() != layer.digest && length <= layer.size {
         return Err(Error::undecided(format!(
             "`{store}` returned other content for the layer {}",

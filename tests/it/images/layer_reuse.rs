@@ -231,6 +231,32 @@ fn other_bytes_for_a_digest_are_not_recorded_and_move_no_tag() {
     builds.attest("forged", "github", &[]).exits(1).fails_with("(layer-malformed)");
 }
 
+#[test]
+fn an_earlier_entry_of_the_cache_excuses_no_skippable_frame() {
+    let env = TestEnv::start();
+    let plain = quorate_support::build_image("amd64", "hello");
+    let skippable = [0x50, 0x2a, 0x4d, 0x18, 0, 0, 0, 0];
+    let layer = [&skippable[..], &quorate_support::with_zstd_layer(&plain).layer].concat();
+    fs::create_dir_all(env.path(CACHE)).unwrap();
+
+    let attest_with_entry = |media_type, packing: &str| {
+        let pushed = plain.with_layer(layer.clone(), media_type);
+        pushed.push(&env.host(), "acme/app", packing).unwrap();
+
+        // The entry as 0.11.0 wrote it.
+        let key = format!("content of {} {} as {packing}", pushed.layer_digest, layer.len());
+        let checksum = image::digest(format!("{key}\n{}", plain.diff_id).as_bytes());
+        let file = format!("{CACHE}/{}", image::digest(key.as_bytes()).trim_start_matches("sha256:"));
+        env.write(&file, format!("{}\n{checksum}\n", plain.diff_id));
+        fs::set_permissions(env.path(&file), Permissions::from_mode(0o600)).unwrap();
+
+        env.attest_as(&env.reference(packing), "github", AMD64.1, &plain.config_digest, &[])
+    };
+    // The blob is no gzip, so this shows that such an entry replaces the download.
+    attest_with_entry(GZIP, "gzip").exits(0);
+    attest_with_entry(LAYER_ZSTD, "zstd").exits(1).fails_with("(layer-malformed)");
+}
+
 /// Changes a file.
 type Change<'a> = &'a dyn Fn(&PathBuf);
 

@@ -156,7 +156,7 @@ hint: push the image again, uncompressed or with gzip, or with zstd at a lower l
     attest(&env, &reference, &image).exits(0);
 }
 
-/// As `mgzip`, `bgzip`, `pigz` and `pzstd` write them, and Chainguard's base images have them.
+/// As `mgzip`, `bgzip` and `pigz` write them, and Chainguard's base images have them.
 #[test]
 fn a_layer_may_have_several_members_or_frames() {
     let env = TestEnv::start();
@@ -171,7 +171,7 @@ fn a_layer_may_have_several_members_or_frames() {
         (quorate_support::with_zstd_layer(&image), [zstd(one), zstd(other)].concat()),
         (
             quorate_support::with_zstd_layer(&image),
-            [&skippable[..], &zstd(one), &skippable, &zstd(other)].concat(),
+            [&zstd(one)[..], &skippable, &zstd(other), &skippable].concat(),
         ),
     ] {
         let reference = push_changed(&env, &whole, &layer, |_| {});
@@ -183,14 +183,89 @@ fn a_layer_may_have_several_members_or_frames() {
 }
 
 #[test]
+fn only_an_own_archive_may_begin_with_a_skippable_frame() {
+    let env = TestEnv::start();
+    let image = quorate_support::build_image("amd64", "hello");
+    let zstd = quorate_support::with_zstd_layer(&image);
+    let skippable = |number: u8| [0x50 + number, 0x2a, 0x4d, 0x18, 0, 0, 0, 0];
+    for number in [0, 15] {
+        let reference = push_changed(&env, &zstd, &[&skippable(number)[..], &zstd.layer].concat(), |_| {});
+        assert_refused(&env, &reference, &image, "layer-malformed");
+    }
+    env.attest_as(&env.reference("changed"), "github", AMD64.1, &image.config_digest, &[]).shows(
+        snapbox::str![[r#"
+--- stdout
+✗ layer-malformed on linux/amd64: pushed sha256:aaaaaaaaaaaa…
+  the layer sha256:bbbbbbbbbbbb… of diff_id sha256:cccccccccccc… is not valid
+    zstd: it begins with a skippable frame, as `pzstd` writes it, so podman
+    could unpack other files
+--- stderr
+error: the pushed image cannot be checked (layer-malformed) on linux/amd64
+
+hint: push the image again, uncompressed or with gzip, or with zstd at a lower level
+--- exit code 1
+
+"#]],
+    );
+
+    let archive =
+        quorate_support::with_zstd_layer(&image.with_layer(image.docker_archive(), image.layer_media_type));
+    env.write("image.tar.zst", [&skippable(0)[..], &archive.layer].concat());
+    env.quorate(&["push", "image.tar.zst", &env.reference("own"), "--compress", "zstd"]).exits(0);
+    attest(&env, &env.reference("own"), &image).exits(0);
+}
+
+#[test]
+fn annotations_for_a_snapshotter_get_no_vote_except_those_for_nix() {
+    let env = TestEnv::start();
+    let plain = quorate_support::build_image("amd64", "hello");
+    for image in [&plain, &plain.gzip(6)] {
+        let annotate = |more: &str| {
+            push_changed(&env, image, &image.layer, |m| {
+                m["layers"][0]["annotations"] =
+                    serde_json::json!({ "containerd.io/snapshot/nix-layer": "true", more: "0:1000:1" });
+            })
+        };
+        for key in ["containerd.io/snapshot/nix-store-path.0", "buildkit/rewritten-timestamp"] {
+            attest(&env, &annotate(key), image).exits(0);
+        }
+        for key in [
+            "io.github.containers.zstd-chunked.manifest-checksum",
+            "io.containers.zstd-chunked.manifest-checksum",
+            "containerd.io/snapshot/overlaybd/blob-digest",
+            "containerd.io/snapshot/nixos",
+            "containerd.io/snapshot/uidmapping",
+        ] {
+            assert_refused(&env, &annotate(key), image, "layer-table");
+        }
+    }
+    env.attest_as(&env.reference("changed"), "github", AMD64.1, &plain.config_digest, &[]).shows(
+        snapbox::str![[r#"
+--- stdout
+✗ layer-table on linux/amd64: pushed sha256:aaaaaaaaaaaa…
+  the layer sha256:bbbbbbbbbbbb… of diff_id sha256:cccccccccccc… has the
+    annotation `containerd.io/snapshot/uidmapping`, which can change the files
+    that containerd gives a container
+--- stderr
+error: the pushed image cannot be checked (layer-table) on linux/amd64
+
+hint: push the image again, without this annotation. If your build does not write it, find out who added it
+--- exit code 1
+
+"#]],
+    );
+}
+
+#[test]
 fn layer_metadata_for_lazy_pulling_is_refused() {
     let env = TestEnv::start();
     let image = quorate_support::build_image("amd64", "hello");
     let gzip = image.gzip(6);
     let digest = image::digest(b"a table");
+    let url = format!("http://{}/layer", env.host());
     for (change, reason) in [
         (
-            Box::new(|m: &mut Value| m["layers"][0]["urls"] = serde_json::json!(["https://evil.example"]))
+            Box::new(|m: &mut Value| m["layers"][0]["urls"] = serde_json::json!([url]))
                 as Box<dyn Fn(&mut Value)>,
             "layer-urls",
         ),
@@ -233,6 +308,7 @@ fn a_layer_that_cannot_be_read_decides_nothing() {
         FaultAction::Status(quorate_bed::CannedResponse::status(403)),
         FaultAction::HalfBody,
         FaultAction::Replace(b"other bytes".to_vec()),
+        FaultAction::Replace([&gzip.layer[..], b"too long"].concat()),
     ] {
         env.bed.registry.add_fault(Fault::new(action).method("GET").path(&blob));
         let run =
