@@ -15,6 +15,7 @@ use quorate_types::oci::{Descriptor, Digest, Repository, media_type};
 use quorate_types::reason::PushCode;
 use tempfile::TempPath;
 
+use crate::build_files::BuildFiles;
 use crate::compressor::Compressor;
 use crate::store_layer;
 
@@ -65,15 +66,15 @@ pub(crate) struct StoredBlobs {
 #[derive(Clone)]
 pub(crate) enum BlobSource {
     Bytes(Arc<[u8]>),
-    /// A file, and the offset at which the blob begins.
-    FileRange(PathBuf, u64),
+    /// A whole file of a build result.
+    File(PathBuf, BuildFiles),
     /// An archive, and the offset at which the blob begins. If the blob was hashed before, its CRC-32 is
     /// there too.
     Archived(PathBuf, u64, Option<u32>),
     /// A scratch file that was written here.
     ScratchFile(Arc<TempPath>),
-    /// The tar archive of these store paths, which are below a folder.
-    StorePaths(Arc<[StorePath]>, PathBuf),
+    /// The tar archive of these store paths.
+    StorePaths(Arc<[StorePath]>, BuildFiles),
     /// A layer that this machine has compressed before. It is only compressed for a repository that lacks the blob.
     Reused(Compressor, Arc<OutgoingBlob>),
 }
@@ -94,12 +95,13 @@ impl BlobSource {
                     Err(file_changed_error(path))
                 };
             }
-            Self::FileRange(path, offset) | Self::Archived(path, offset, None) => {
+            Self::File(path, files) => copy_whole_file(path, files, &mut hashing),
+            Self::Archived(path, offset, None) => {
                 copy_file_range(path, *offset, descriptor.size, &mut hashing)
             }
             Self::Reused(compressor, layer) => Ok(layer.write_compressed(*compressor, &mut hashing)?),
             Self::ScratchFile(path) => copy_file_range(path, 0, descriptor.size, &mut hashing),
-            Self::StorePaths(paths, root) => store_layer::write_store_layer(paths, root, &mut hashing),
+            Self::StorePaths(paths, files) => store_layer::write_store_layer(paths, files, &mut hashing),
         };
         written.map_err(|error| unreadable_blob_error(descriptor.digest, error))?;
 
@@ -117,20 +119,22 @@ impl BlobSource {
         }
 
         if (digest, length) != (descriptor.digest, descriptor.size) {
-            return Err(self.layer_differs_error(descriptor, digest, length));
+            return Err(self.layer_differs_error(descriptor));
         }
 
         Ok(())
     }
 
-    /// The error for a blob whose actual `digest` or `length` differs from its descriptor.
-    fn layer_differs_error(&self, descriptor: &Descriptor, digest: Digest, length: u64) -> Error {
+    /// The error for a blob whose content differs from its descriptor.
+    ///
+    /// It states neither the actual digest nor the size, because the build may have named a secret (invariant 10).
+    fn layer_differs_error(&self, descriptor: &Descriptor) -> Error {
         let error = Error::refusal(format!(
             "a layer differs from its digest in the image ({})",
             PushCode::LayerDiffers
         ))
         .caused_by(format!(
-            "the layer is {digest} of {length} bytes, and the image names {} of {} bytes",
+            "the image names {} of {} bytes, and the layer has other content",
             descriptor.digest, descriptor.size
         ));
 
@@ -161,6 +165,12 @@ fn damaged_store_hint(paths: &[StorePath]) -> String {
 fn file_changed_error(path: &Path) -> Error {
     Error::undecided(format!("`{}` changed while it was read", path.display()))
         .hint("push it when no process writes to it any more")
+}
+
+/// The size in the image is not used: with it, a build could test its guesses for a secret byte by byte.
+fn copy_whole_file(path: &Path, files: &BuildFiles, output: &mut impl Write) -> io::Result<()> {
+    let (on_disk, size) = files.find_regular_file(path)?;
+    copy_file_range(&on_disk, 0, size, output)
 }
 
 fn copy_file_range(path: &Path, offset: u64, length: u64, output: &mut impl Write) -> io::Result<()> {

@@ -21,8 +21,9 @@ use quorate_types::printed_command::quote_for_shell;
 use quorate_types::reason::ImageFaultCode;
 
 use crate::archive::{self, ImageReadError};
+use crate::build_files::{self, BuildFiles, LEADS_OUTSIDE_HINT, LastLink};
 use crate::layers::{self, LayerCheck, LayerCheckDepth};
-use crate::layout::{ImageLayout, skopeo_dir_hint};
+use crate::layout::{ImageLayout, blob_path, skopeo_dir_hint};
 
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
@@ -223,6 +224,10 @@ impl BuildOutput {
             return Some(advise_on_missing_path(&self.path().to_string_lossy()));
         }
 
+        if error.downcast_ref::<io::Error>().is_some_and(build_files::leads_outside) {
+            return Some(LEADS_OUTSIDE_HINT.to_owned());
+        }
+
         let has_invalid_platform =
             matches!(error.downcast_ref(), Some(ArchiveError::Config(ManifestError::Platform(_))))
                 || matches!(error.downcast_ref(), Some(NixImageError::Config(ManifestError::Platform(_))));
@@ -266,6 +271,8 @@ fn advise_on_missing_path(typed: &str) -> String {
 
 fn detect_path_format(path: &Path) -> io::Result<BuildOutputFormat> {
     let metadata = std::fs::metadata(path)?;
+    build_files::check_stays_in_nix_store(path)?;
+
     if metadata.is_dir() {
         return Ok(if path.join("oci-layout").exists() {
             BuildOutputFormat::Layout
@@ -308,6 +315,14 @@ pub(crate) async fn read_image_in_layout(
         Error::invalid_request(format!("the image `{layout}{}` cannot be used: {error}", selector.entry))
     };
 
+    let own_files = BuildFiles::for_layout(folder);
+    let check_path = |path: &str| {
+        own_files
+            .check(Path::new(path), LastLink::Follow)
+            .map_err(|error| malformed(&error).hint(LEADS_OUTSIDE_HINT))
+    };
+    check_path("blobs/sha256")?;
+
     let listed = layout.matching_entries(&selector.entry)?;
     if listed.is_empty() {
         return Err(malformed(&"the layout does not have it").hint(layout.naming_hint()?));
@@ -331,6 +346,7 @@ pub(crate) async fn read_image_in_layout(
     let bytes = bytes.ok_or_else(|| malformed(&ImageSelectionError::Absent(config_descriptor.digest)))?;
     let config = ImageConfig::parse(&bytes).map_err(|error| malformed(&error))?;
 
+    manifest.layers.iter().try_for_each(|layer| check_path(&blob_path(layer.digest)))?;
     let store = ImageStore::Layout(folder.to_owned());
     match layers::check_layers(registry, &store, &manifest, &config, LayerCheckDepth::Bind).await? {
         LayerCheck::Matches(_) => Ok((manifest, config)),

@@ -350,7 +350,7 @@ fn open_regular_file(path: &Path) -> io::Result<File> {
     File::open(path)
 }
 
-fn blob_path(digest: Digest) -> String {
+pub(crate) fn blob_path(digest: Digest) -> String {
     format!("blobs/sha256/{}", digest.to_hex())
 }
 

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! build_output ─ layout, archive      the image in a build result
+//! build_files                         the files to which a build result may lead
 //! outgoing_image ─ sending            an image to be pushed, and the upload of its blobs
 //! blob_source ─ store_layer           the content of its blobs; layers from Nix store paths
 //! compression ─ compressor, gzip      its layers are compressed, into a `scratch_file` each
@@ -18,6 +19,7 @@
 
 mod archive;
 mod blob_source;
+mod build_files;
 pub mod build_output;
 pub mod compression;
 pub mod compressor;

@@ -17,12 +17,12 @@ use quorate_types::oci::{Descriptor, ImageConfig, Manifest, NixSystem, media_typ
 use tempfile::{NamedTempFile, TempPath};
 use tokio::process::Child;
 
-use crate::archive::ImageReadError;
+use crate::archive::{self, ImageReadError};
 use crate::blob_source::{BlobSource, OutgoingBlob, StoredBlobs};
+use crate::build_files::{BuildFiles, LastLink};
 use crate::build_output::{self, BuildOutput, BuildOutputFormat};
-use crate::layout::ImageLayout;
+use crate::layout::{ImageLayout, blob_path};
 use crate::scratch_file::fill_scratch_file;
-use crate::{archive, store_layer};
 
 /// The only variables that are passed to a program that prints an image, in addition to `PATH`.
 const PASSED_VARIABLES: [&str; 2] = ["HOME", "TMPDIR"];
@@ -159,11 +159,11 @@ impl OutgoingImage {
     ) -> Result<Self, Error> {
         let (manifest, config) = build_output::read_image_in_layout(registry, folder, selector).await?;
 
-        let folder = folder.join("blobs/sha256");
+        let build_files = BuildFiles::for_layout(folder);
         let blobs = manifest.layers.iter().chain([&manifest.config]);
         let blobs = blobs.map(|blob| OutgoingBlob {
             descriptor: blob.clone(),
-            source: BlobSource::FileRange(folder.join(blob.digest.to_hex()), 0),
+            source: BlobSource::File(blob_path(blob.digest).into(), build_files.clone()),
         });
 
         Ok(Self {
@@ -223,22 +223,21 @@ fn from_file(
 /// Reads the image JSON of nix2container.
 fn from_nix2container(path: &Path, root: &Path) -> Result<OutgoingImage, ImageReadError> {
     let parsed = image::parse_nix_image(&files::read_file(path)?)?;
+    let build_files = BuildFiles::for_image_json(path, root);
 
     let mut blobs = Vec::new();
     for layer in parsed.layers {
         let (source, size) = match layer.content {
             NixLayerSource::Paths(paths) => {
                 let size = layer.size.ok_or_else(|| format!("the layer {} has no size", layer.digest))?;
-                (BlobSource::StorePaths(paths.into(), root.to_owned()), size)
+                paths
+                    .iter()
+                    .try_for_each(|named| build_files.check(Path::new(&named.path), LastLink::Keep))?;
+                (BlobSource::StorePaths(paths.into(), build_files.clone()), size)
             }
             NixLayerSource::File(file) => {
-                let file = store_layer::path_under_root(root, Path::new(&file));
-                let metadata =
-                    std::fs::metadata(&file).map_err(|error| format!("{}: {error}", file.display()))?;
-                if !metadata.is_file() {
-                    return Err(format!("{} is not a file", file.display()).into());
-                }
-                (BlobSource::FileRange(file, 0), layer.size.unwrap_or(metadata.len()))
+                let (_, size) = build_files.find_regular_file(Path::new(&file))?;
+                (BlobSource::File(file.into(), build_files.clone()), layer.size.unwrap_or(size))
             }
         };
 

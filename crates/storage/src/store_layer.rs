@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 use quorate_image::nix::header::LayerEntryKind;
 use quorate_image::nix::layer::{LayerEntries, StorePath};
 
+use crate::build_files::{BuildFiles, LastLink};
+
 /// Bytes read at a time.
 const READ_SIZE: usize = 1 << 18;
 /// Limits the stack. No path on Linux can be nested deeper.
@@ -19,21 +21,31 @@ const TAR_BLOCK_BYTES: u64 = 512;
 /// The two empty blocks at the end of a tar archive.
 const TAR_END_BLOCKS: [u8; 1024] = [0; 1024];
 
-/// Writes the tar archive of some store paths. The Nix store is below `root`.
+/// Writes the tar archive of some store paths. Links stay links.
 ///
 /// # Errors
 /// When a file cannot be read, changes while it is read, or cannot be in a layer.
-pub(crate) fn write_store_layer(paths: &[StorePath], root: &Path, output: &mut impl Write) -> io::Result<()> {
+pub(crate) fn write_store_layer(
+    paths: &[StorePath],
+    files: &BuildFiles,
+    output: &mut impl Write,
+) -> io::Result<()> {
     let mut entries = LayerEntries::default();
     for path in paths {
-        collect_tar_entries(&mut entries, path, root, Path::new(&path.path), 0)?;
+        let on_disk = files.resolve(Path::new(&path.path), LastLink::Keep)?;
+        collect_tar_entries(&mut entries, path, &on_disk, Path::new(&path.path), 0)?;
     }
 
     let mut buffer = vec![0; READ_SIZE];
     entries.write_each(&mut |header, content| {
         output.write_all(header)?;
         let Some((source, size)) = content else { return Ok(()) };
-        write_padded_file(&path_under_root(root, &path_from_bytes(source)), size, &mut buffer, output)
+        write_padded_file(
+            &files.resolve(&path_from_bytes(source), LastLink::Follow)?,
+            size,
+            &mut buffer,
+            output,
+        )
     })?;
 
     output.write_all(&TAR_END_BLOCKS)
@@ -66,22 +78,21 @@ fn write_padded_file(source: &Path, size: u64, buffer: &mut [u8], output: &mut i
 fn collect_tar_entries(
     entries: &mut LayerEntries,
     store_path: &StorePath,
-    root: &Path,
+    on_disk: &Path,
     path: &Path,
     depth: usize,
 ) -> io::Result<()> {
-    let on_disk = path_under_root(root, path);
     let with_path =
         |error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", on_disk.display()));
     if depth > MAX_DEPTH {
         return Err(with_path(io::Error::other("nested too deep")));
     }
 
-    let metadata = fs::symlink_metadata(&on_disk).map_err(with_path)?;
+    let metadata = fs::symlink_metadata(on_disk).map_err(with_path)?;
     let file_type = metadata.file_type();
     let is_dir = file_type.is_dir();
     let kind = if file_type.is_symlink() {
-        LayerEntryKind::Symlink(fs::read_link(&on_disk).map_err(with_path)?.as_os_str().as_bytes().to_vec())
+        LayerEntryKind::Symlink(fs::read_link(on_disk).map_err(with_path)?.as_os_str().as_bytes().to_vec())
     } else if is_dir {
         LayerEntryKind::Directory
     } else if file_type.is_file() {
@@ -95,18 +106,13 @@ fn collect_tar_entries(
         .map_err(|error| with_path(io::Error::other(error)))?;
 
     if is_dir {
-        for entry in fs::read_dir(&on_disk).map_err(with_path)? {
-            let child = path.join(entry.map_err(with_path)?.file_name());
-            collect_tar_entries(entries, store_path, root, &child, depth + 1)?;
+        for entry in fs::read_dir(on_disk).map_err(with_path)? {
+            let name = entry.map_err(with_path)?.file_name();
+            collect_tar_entries(entries, store_path, &on_disk.join(&name), &path.join(&name), depth + 1)?;
         }
     }
 
     Ok(())
-}
-
-/// The location of an absolute path if `root` is the root folder.
-pub(crate) fn path_under_root(root: &Path, path: &Path) -> PathBuf {
-    root.join(path.strip_prefix("/").unwrap_or(path))
 }
 
 fn path_from_bytes(bytes: &[u8]) -> PathBuf {
