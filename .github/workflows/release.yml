@@ -216,7 +216,7 @@ jobs:
       - id: commit
         if: inputs.commit-time && inputs.digest == '' && inputs.release == '' && !inputs.late-votes
         run: |
-          time="$(git show --no-patch --format=%ct HEAD)"
+          time="$(git show --no-patch --no-show-signature --format=%ct HEAD)"
           echo "time=$time" >>"$GITHUB_OUTPUT"
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:

@@ -239,7 +239,7 @@ quorate:build:
         reset_modes_and_times() {
             local stamp
             stamp="$(mktemp)"
-            touch -d "@$(git log -1 --format=%ct)" "$stamp"
+            touch -d "@$(git log -1 --no-show-signature --format=%ct)" "$stamp"
             list_tracked_paths . | LC_ALL=C sort -zu | xargs -0 sh -ec '
                 find . "$@" -prune ! -type l -exec chmod u=rwX,go=rX,a-s {} +
                 find . "$@" -prune ! -newer "$0" -exec touch -h -r "$0" {} +' "$stamp" ||
@@ -321,7 +321,7 @@ quorate:build:
                 mkdir "$DOCKER_CONFIG"
                 print_docker_config >"$REGISTRY_AUTH_FILE"
             fi
-            SOURCE_DATE_EPOCH="$(git log -1 --format=%ct)"
+            SOURCE_DATE_EPOCH="$(git log -1 --no-show-signature --format=%ct)"
             SOURCE_REF="${CI_COMMIT_BRANCH:+refs/heads/$CI_COMMIT_BRANCH}"
             if [ -n "${CI_COMMIT_TAG-}" ]; then SOURCE_REF="refs/tags/$CI_COMMIT_TAG"; fi
             export SOURCE_DATE_EPOCH SOURCE_REF="${SOURCE_REF:-${GITHUB_REF-}}"
@@ -569,9 +569,10 @@ quorate:image:
   needs: [{ job: "quorate:build", artifacts: false }]
   cache: []
   # A `before_script` or `after_script` under `default` or at the top level, such as `npm ci`, could read the key.
-  # A script that the project gives this job by name, or with `extends`, still runs.
+  # So could a default service, which shares folders with the job.
+  # A script or service that the project gives this job by name, or with `extends`, still runs.
   inherit: &defaults-without-scripts
-    default: [hooks, id_tokens, interruptible, retry, services, tags, timeout]
+    default: [hooks, id_tokens, interruptible, retry, tags, timeout]
   environment: { name: quorate, action: access }
   parallel:
     matrix:
@@ -710,6 +711,34 @@ quorate:image:
         fi
       fi
     - |
+      # Whether a path, and each path below it, leads to a file or folder inside ROOT: stays_inside ROOT PATH
+      stays_inside() (
+          [[ $(realpath -- "$2" 2>/dev/null) == "$1"/* ]] || return
+          if [ -f "$2" ]; then return 0; fi
+          [[ -d $2 && -r $2 ]] || return
+          shopt -s dotglob nullglob
+          for entry in "$2"/*; do stays_inside "$1" "$entry" || return; done
+      )
+
+      refuse_outside_files() {
+          echo "${GITHUB_ACTIONS:+::error title=quorate::}error: the result of the build is missing, or leads to a file outside its artifact" >&2
+          echo "hint: the build may be trying to read a secret of this job. If a link is intended, let the build copy the file instead" >&2
+          return 1
+      }
+
+      # Unpacks the archive of a build into an empty folder: unpack_build ARCHIVE FOLDER
+      # The code that was built chooses its content. tar writes nothing outside the folder, and `quorate push` checks the store paths.
+      unpack_build() {
+          local root
+          root="$(realpath -- "$2")" || return
+          [ ! -L "$1" ] || refuse_outside_files || return
+          tar --extract --file="$1" --directory="$root" --preserve-permissions --no-same-owner || return
+          # Unless the result is a program, it is the image.
+          [[ -e $root/image || -L $root/image ]] || ln -s result "$root/image" || return
+          { stays_inside "$root" "$root/result" && stays_inside "$root" "$root/image"; } || refuse_outside_files
+      }
+      # Both folders can come from the artifact.
+      if [[ -L $builds || -L ${builds%/*} ]]; then refuse_outside_files || exit; fi
       mkdir -p quorate-images
       failed=0
       for build in "$builds"/*.tar; do
@@ -719,8 +748,7 @@ quorate:image:
           name="${package%-image}" repository="$QUORATE_JOB_REPOSITORY/${package%-image}"
         fi
         built="$(mktemp -d)"
-        tar --extract --file="$build" --directory="$built" --preserve-permissions --no-same-owner &&
-          { [ -e "$built/image" ] || ln -s result "$built/image"; } &&
+        unpack_build "$build" "$built" &&
           quorate push "--tag-commit=$CI_COMMIT_SHA" --suffix=arch "--system=$QUORATE_JOB_SYSTEM" \
             "--policy=$QUORATE_JOB_POLICY" "--store-root=$built" "--descriptor=quorate-images/$name" \
             "--commit-prefix=${QUORATE_COMMIT_PREFIX:-$QUORATE_JOB_PREFIX}" --digest-file=quorate-digest -- "$built/image" "$repository" &&
@@ -781,7 +809,7 @@ quorate:assemble:
       mkdir -p quorate-indexes
       failed=0 seconds='' ref=''
       if [ "$QUORATE_JOB_TAG_WITH_REF" = true ]; then ref="$(printf %.50s "$CI_COMMIT_REF_NAME" | tr -c 'A-Za-z0-9._' -)"; fi
-      if [ "$QUORATE_JOB_COMMIT_TIME" != false ]; then seconds="$(git show --no-patch --format=%ct "$CI_COMMIT_SHA")"; fi
+      if [ "$QUORATE_JOB_COMMIT_TIME" != false ]; then seconds="$(git show --no-patch --no-show-signature --format=%ct "$CI_COMMIT_SHA")"; fi
       for images in quorate-images/*; do
         if [ ! -d "$images" ]; then continue; fi
         name="${images##*/}" repository="$QUORATE_JOB_REPOSITORY"

@@ -87,7 +87,7 @@ list_tracked_paths() {
 reset_modes_and_times() {
     local stamp
     stamp="$(mktemp)"
-    touch -d "@$(git log -1 --format=%ct)" "$stamp"
+    touch -d "@$(git log -1 --no-show-signature --format=%ct)" "$stamp"
     list_tracked_paths . | LC_ALL=C sort -zu | xargs -0 sh -ec '
         find . "$@" -prune ! -type l -exec chmod u=rwX,go=rX,a-s {} +
         find . "$@" -prune ! -newer "$0" -exec touch -h -r "$0" {} +' "$stamp" ||
@@ -169,7 +169,7 @@ run_build_command() {
         mkdir "$DOCKER_CONFIG"
         print_docker_config >"$REGISTRY_AUTH_FILE"
     fi
-    SOURCE_DATE_EPOCH="$(git log -1 --format=%ct)"
+    SOURCE_DATE_EPOCH="$(git log -1 --no-show-signature --format=%ct)"
     SOURCE_REF="${CI_COMMIT_BRANCH:+refs/heads/$CI_COMMIT_BRANCH}"
     if [ -n "${CI_COMMIT_TAG-}" ]; then SOURCE_REF="refs/tags/$CI_COMMIT_TAG"; fi
     export SOURCE_DATE_EPOCH SOURCE_REF="${SOURCE_REF:-${GITHUB_REF-}}"

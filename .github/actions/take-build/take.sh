@@ -8,6 +8,35 @@ refuse() {
     exit 1
 }
 
+# region unpack
+# Whether a path, and each path below it, leads to a file or folder inside ROOT: stays_inside ROOT PATH
+stays_inside() (
+    [[ $(realpath -- "$2" 2>/dev/null) == "$1"/* ]] || return
+    if [ -f "$2" ]; then return 0; fi
+    [[ -d $2 && -r $2 ]] || return
+    shopt -s dotglob nullglob
+    for entry in "$2"/*; do stays_inside "$1" "$entry" || return; done
+)
+
+refuse_outside_files() {
+    echo "${GITHUB_ACTIONS:+::error title=quorate::}error: the result of the build is missing, or leads to a file outside its artifact" >&2
+    echo "hint: the build may be trying to read a secret of this job. If a link is intended, let the build copy the file instead" >&2
+    return 1
+}
+
+# Unpacks the archive of a build into an empty folder: unpack_build ARCHIVE FOLDER
+# The code that was built chooses its content. tar writes nothing outside the folder, and `quorate push` checks the store paths.
+unpack_build() {
+    local root
+    root="$(realpath -- "$2")" || return
+    [ ! -L "$1" ] || refuse_outside_files || return
+    tar --extract --file="$1" --directory="$root" --preserve-permissions --no-same-owner || return
+    # Unless the result is a program, it is the image.
+    [[ -e $root/image || -L $root/image ]] || ln -s result "$root/image" || return
+    { stays_inside "$root" "$root/result" && stays_inside "$root" "$root/image"; } || refuse_outside_files
+}
+# endregion
+
 image="$(compgen -G "$FOLDER/${NAME:-*}.tar" || :)"
 if [ ! -f "$image" ]; then
     refuse 'there is no image to sign: its build failed, or is more than a day old; run all jobs again'
@@ -18,6 +47,4 @@ if [[ " $BUILT " != *" ${sum%% *} "* ]]; then
 fi
 if [ -e "$PLACE" ]; then chmod -R u+w "$PLACE" && rm -rf "$PLACE"; fi
 mkdir -p "$PLACE"
-tar --extract --file="$image" --directory="$PLACE" --preserve-permissions --no-same-owner
-# Unless the result is a program, it is the image.
-if [ ! -e "$PLACE/image" ]; then ln -s result "$PLACE/image"; fi
+unpack_build "$image" "$PLACE"

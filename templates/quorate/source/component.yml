@@ -167,9 +167,10 @@ quorate:image:
   needs: [{ job: "quorate:build", artifacts: false }]
   cache: []
   # A `before_script` or `after_script` under `default` or at the top level, such as `npm ci`, could read the key.
-  # A script that the project gives this job by name, or with `extends`, still runs.
+  # So could a default service, which shares folders with the job.
+  # A script or service that the project gives this job by name, or with `extends`, still runs.
   inherit: &defaults-without-scripts
-    default: [hooks, id_tokens, interruptible, retry, services, tags, timeout]
+    default: [hooks, id_tokens, interruptible, retry, tags, timeout]
   environment: { name: quorate, action: access }
   parallel:
     matrix:

@@ -1,4 +1,7 @@
 # shellcheck shell=bash disable=SC2154 # download-images.sh sets `builds` and `download`
+# include .github/actions/take-build/take.sh unpack
+# Both folders can come from the artifact.
+if [[ -L $builds || -L ${builds%/*} ]]; then refuse_outside_files || exit; fi
 mkdir -p quorate-images
 failed=0
 for build in "$builds"/*.tar; do
@@ -8,8 +11,7 @@ for build in "$builds"/*.tar; do
     name="${package%-image}" repository="$QUORATE_JOB_REPOSITORY/${package%-image}"
   fi
   built="$(mktemp -d)"
-  tar --extract --file="$build" --directory="$built" --preserve-permissions --no-same-owner &&
-    { [ -e "$built/image" ] || ln -s result "$built/image"; } &&
+  unpack_build "$build" "$built" &&
     quorate push "--tag-commit=$CI_COMMIT_SHA" --suffix=arch "--system=$QUORATE_JOB_SYSTEM" \
       "--policy=$QUORATE_JOB_POLICY" "--store-root=$built" "--descriptor=quorate-images/$name" \
       "--commit-prefix=${QUORATE_COMMIT_PREFIX:-$QUORATE_JOB_PREFIX}" --digest-file=quorate-digest -- "$built/image" "$repository" &&

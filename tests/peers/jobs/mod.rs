@@ -9,6 +9,7 @@ pub(crate) mod forge_project;
 pub(crate) mod gitea;
 pub(crate) mod gitlab;
 mod gitlab_api;
+pub(crate) mod handed_over;
 pub(crate) mod hosted_runner;
 pub(crate) mod late_votes;
 pub(crate) mod logged_releases;

@@ -3,6 +3,7 @@
 pub(crate) mod assemblers;
 pub(crate) mod image_sources;
 pub(crate) mod image_spec;
+pub(crate) mod layer_framings;
 pub(crate) mod promote_faults;
 pub(crate) mod promote_to;
 pub(crate) mod publisher;

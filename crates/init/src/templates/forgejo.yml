@@ -91,7 +91,7 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
-      - run: git show --no-patch --format=QUORATE_COMMIT_TIME=%ct HEAD >>"$GITHUB_ENV"
+      - run: git show --no-patch --no-show-signature --format=QUORATE_COMMIT_TIME=%ct HEAD >>"$GITHUB_ENV"
       # A release is never judged by its own policy.
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
