@@ -341,8 +341,8 @@ fn explain_refused_builder(error: Error, policy: &Path, session: &CommandSession
         .caused_by(error.causes().join(": "))
         .hint(
             "each builder needs its own name and key. To give a builder a new key, replace its `key = OLD` by this \
-             line. If OLD was stolen, add `, revoked = \"compromised\"` after it:\n\
-             keys = [{ key = OLD }, { key = \"NEW.pub\" }]",
+             line. NEW is the content of the new `.pub` file. If OLD was stolen, add `, revoked = \"compromised\"` after it:\n\
+             keys = [{ key = OLD }, { key = \"\"\"NEW\"\"\" }]",
         )
 }
 

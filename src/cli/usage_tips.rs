@@ -56,8 +56,9 @@ const HABITS: &[Habit] = &[
     anywhere(
         &["revoke"],
         "to revoke a key, replace `key = OLD` in its `[[builder]]` by:\n\
-         keys = [{ key = OLD, revoked = \"compromised\" }, { key = \"NEW.pub\" }]\n\
+         keys = [{ key = OLD, revoked = \"compromised\" }, { key = \"\"\"NEW\"\"\" }]\n\
          OLD stays as it is, with its quotes: PEM text or a file name\n\
+         NEW is the content of the new `.pub` file\n\
          for the releases that then need a new vote, use: quorate status\n\
          to withdraw a release, use: quorate policy withdraw IMAGE",
     ),

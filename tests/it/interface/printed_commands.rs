@@ -369,7 +369,9 @@ fn the_hints_lead_from_a_stolen_key_to_a_clean_status() {
     let (before, rest) = policy.split_once("\nkey = ").unwrap();
     let (pem_key, after) = rest.split_once("\n\n").unwrap();
     assert!(pem_key.contains("-----BEGIN"), "{policy}");
-    let line = line.replace("NEW.pub", "new.key.pub").replace("OLD", pem_key);
+    let new_key = std::fs::read_to_string(user.env.path("new.key.pub")).unwrap();
+    let (start, end) = line.split_once("NEW").unwrap();
+    let line = format!("{}{new_key}{end}", start.replace("OLD", pem_key));
     user.env.write("revoked.toml", format!("{before}\nkeys{line}\n{after}"));
 
     // The checkout of the release has the old policy, which lacks the new key.
