@@ -175,4 +175,4 @@ A pipeline may only continue after exit code 0.
 
 Each option can be set with an environment variable: QUORATE_TRUSTED_ROOT sets `--trusted-root`. If an option has different \
 meanings, the variable also names the command: QUORATE_PROMOTE_TAG sets `promote --tag`. `--help` always shows \
-such a variable, and the others while they are set.";
+variables with a command in their name, and other variables only while they are set.";
