@@ -6,9 +6,10 @@
 {{- if not .Values.policy -}}
   {{- fail "the policy is missing. Add `--set-file policy=quorate.toml`" -}}
 {{- end -}}
-{{- range (fromToml .Values.policy).builder -}}
-  {{- if and .key (not (contains "-----BEGIN" .key)) (not (hasKey $.Values.files .key)) -}}
-    {{- fail (printf "the policy names the file `%s`. Add `--set-file 'files.%s=%s'`" .key (replace "." "\\." .key) .key) -}}
+{{- $files := include "quorate.files" . | fromJson -}}
+{{- range include "quorate.policyPaths" . | fromJsonArray -}}
+  {{- if not (or (hasKey $files .) (hasKey $files (clean . | trimPrefix "/etc/quorate/"))) -}}
+    {{- fail (printf "the policy names the file `%s`. Add `--set-file 'files.%s=%s'`" . (replace "." "\\." .) .) -}}
   {{- end -}}
 {{- end -}}
 {{- if contains "PRIVATE KEY" (print .Values.authority .Values.caFile (values .Values.files)) -}}
@@ -33,6 +34,20 @@
 {{- if and .Values.tufUrl .Values.trustedRoot -}}
   {{- fail "`tufUrl` and `trustedRoot` both name a trusted root. Remove one" -}}
 {{- end -}}
+{{- end -}}
+
+{{/* The files without which the policy does not load, as a JSON array. A running webhook would keep its old policy. */}}
+{{- define "quorate.policyPaths" -}}
+{{- $policy := fromToml .Values.policy -}}
+{{- $paths := list -}}
+{{- range $policy.builder -}}
+  {{- range append (.keys | default list) . -}}
+    {{- if not (contains "-----BEGIN" (toString .key)) }}{{ $paths = append $paths .key }}{{ end -}}
+  {{- end -}}
+{{- end -}}
+{{- range $policy.anchor }}{{ $paths = append $paths .log }}{{ end -}}
+{{- range $policy.trust }}{{ $paths = concat $paths (list .trusted_root .tuf_root) }}{{ end -}}
+{{- compact $paths | toJson -}}
 {{- end -}}
 
 {{/* Not empty if cert-manager has a Certificate from outside the chart. `helm template` cannot look it up. */}}

@@ -45,6 +45,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("helm::amazons_helper_logs_in_by_the_token_of_a_pod", [Peer::EcrLogin], |[helper]| {
             log_in_to_ecr(helper);
         }),
+        peers.trial("helm::each_file_of_the_policy_is_required", PEERS, |programs| {
+            require_policy_files(&Chart::new(programs));
+        }),
         peers.trial("helm::wrong_values_are_refused", PEERS, |programs| refuse_values(&Chart::new(programs))),
         peers.trial(
             "helm::alerts_begin_in_prometheus",
@@ -313,6 +316,32 @@ fn refuse_values(chart: &Chart<'_>) {
     ] {
         chart.run(&["template", "--api-versions=cert-manager.io/v1"], &values).exits(1).notes(message);
     }
+}
+
+fn require_policy_files(chart: &Chart<'_>) {
+    let render = |values: Value| chart.run(&["template", "--api-versions=cert-manager.io/v1"], &values);
+    let policy = chart.read("quorate.toml");
+    let key = chart.read("basement.key.pub");
+    let revoke = |new_key: &str| {
+        let keys = format!(
+            r#"keys = [{{ key = "garnix.key.pub", revoked = "compromised" }}, {{ key = """{new_key}""" }}]"#
+        );
+        policy.replace(r#"key = "garnix.key.pub""#, &keys)
+    };
+
+    for policy in [
+        revoke("new"),
+        format!("{policy}\n[[anchor]]\nlog = \"new\""),
+        format!("{policy}\n[trust.own]\ntrusted_root = \"new\""),
+        format!("{policy}\n[trust.own]\ntuf_root = \"new\""),
+    ] {
+        render(json!({ "policy": policy })).exits(1).notes("--set-file 'files.new=new'");
+        render(json!({ "policy": policy, "files": { "new": key } })).exits(0);
+    }
+
+    render(json!({ "policy": revoke(&key) })).exits(0);
+    let with_root = format!("{policy}\n[trust.own]\ntrusted_root = \"./trusted_root.json\"");
+    render(json!({ "policy": with_root, "trustedRoot": chart.read("root.json") })).exits(0);
 }
 
 fn render_earlier_values(chart: &Chart<'_>) {
