@@ -94,28 +94,51 @@ fn check_pull_requests() {
     let candidate = env.assemble_candidate("git-1", "1");
     env.attest_all(&candidate, &["github"]);
 
-    let generate = read_printed_block("guides/gitops.md", "webhook manifests");
+    let generate = read_printed_block("guides/gitops.md", "> quorate/quorate.yaml");
+    let settings = format!(
+        r#"IMAGE=other.test/quorate@{}
+        git() {{ command git -c user.name=a -c user.email=a@r.example "$@"; }}
+        kubectl() {{ cat pod.json; }}"#,
+        candidate.digest
+    );
+    // `main` deploys an image that lacks a vote.
+    env.write("pod.json", pod_with_image(&candidate.reference).to_string());
     let commit = format!(
-        "IMAGE=other.test/quorate@{}; mkdir quorate
+        "{settings}
+        mkdir quorate
         {generate}
         git init --initial-branch main
-        git add quorate *.toml *.pub root.json
-        git -c user.name=a -c user.email=a@r.example commit --message cluster
-        git clone . job/checkout",
-        candidate.digest
+        git add quorate *.toml *.pub root.json pod.json
+        git commit --message cluster
+        git clone . job/checkout"
     );
     run_script(&env, &commit).exits(0);
 
-    // The pull request lowers the quorum, and exempts another registry.
-    env.write("job/checkout/quorate.toml", env.policy_text(1));
-    env.write("job/checkout/cluster.toml", CLUSTER.replace("docker.io/library", "other.test"));
     let script = read_printed_block("guides/gitops.md", "quorate audit");
+    let check_after = |steps: &str| {
+        let commit = "git add --all; git commit --quiet --allow-empty --message change";
+        run_script(&env, &format!("{settings}\ncd job/checkout\n{steps}\n{commit}\n{script}"))
+    };
+
+    // A pull request that only changes the rules needs valid files, and their manifests.
+    env.write("job/checkout/quorate.toml", "version =");
+    check_after("").exits(2);
+    for (file, content) in [
+        ("quorate.toml", env.policy_text(1)),
+        ("cluster.toml", CLUSTER.replace("docker.io/library", "other.test")),
+    ] {
+        env.write(&format!("job/checkout/{file}"), content);
+        check_after("").exits(1);
+        check_after(&generate).exits(0);
+    }
+
+    // With any further change, neither its lower quorum nor its exemption applies.
+    check_after("touch quorate/other.yaml").exits(1).notes("did not pass");
     let check = |image: &str| {
         env.write("job/checkout/pod.json", pod_with_image(image).to_string());
-        run_script(&env, &format!("cd job/checkout; kubectl() {{ cat pod.json; }}\n{script}"))
+        check_after("")
     };
-    check("other.test/tool:1").exits(1);
-    check(&candidate.reference).exits(1);
+    check("other.test/tool:1").exits(1).notes("did not pass");
 
     env.attest_all(&candidate, &["garnix"]);
     check(&candidate.reference).exits(0);

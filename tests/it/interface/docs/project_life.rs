@@ -219,28 +219,25 @@ impl Project {
 
     fn revoke_key(&mut self, builder: &'static str, new_key: &'static str) {
         let old_key = self.keys.insert(builder, new_key).unwrap();
-        let old_pem = self.enter(MAINTAINER).read(&format!("{old_key}.key.pub"));
         let names = [
             ("garnix-2", new_key),
             ("garnix\"", &format!("{builder}\"")),
             ("Garnix", if builder == CI { "GitHub" } else { "Garnix" }),
-            ("MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE…", old_pem.split("-----").nth(2).unwrap().trim()),
-            ("OLD", &format!("{old_key}.key")),
-            ("NEW", &format!("{new_key}.key")),
         ];
         let steps = replace_names(&chapter(CHANGE_POLICY, "Revoke a stolen key"), &names);
         let (steps, _) = split_before(&steps, "### Vote again");
         let (generation, steps) = split_before(steps, "**The maintainer**");
-        let (edit_of_pem, steps) = split_before(steps, "If the old key is a file");
+        let (edit, steps) = split_before(steps, "If the builder already has `keys`");
 
         self.follow(generation, builder);
         self.send_public_key(builder);
-        // Only a builder's first key is PEM text in the policy.
+        let edit = self.enter(MAINTAINER).paste_public_keys(edit, old_key, new_key);
         if old_key == builder {
-            self.follow(edit_of_pem, builder);
+            self.follow(&edit, builder);
         } else {
-            let entries = steps.split(['[', ']']).nth(1).unwrap();
-            self.edit_policy(&format!("{{ key = \"{old_key}.key.pub\" }}"), entries);
+            let old_pem = self.reader.read(&format!("{old_key}.key.pub"));
+            let entries = edit.split_once("keys = [").unwrap().1.split(']').next().unwrap();
+            self.edit_policy(&format!("{{ key = \"\"\"\n{old_pem}\"\"\" }}"), entries);
         }
         self.follow_with_preview(steps, builder).exits(1);
 
@@ -315,16 +312,19 @@ impl Project {
 
     #[track_caller]
     fn assert_verdicts(&mut self) {
-        self.enter(MAINTAINER);
+        // Users and Helm get only this file.
+        self.enter(MAINTAINER).prepare("git show origin/main:quorate.toml > ../copy.toml");
         for (version, state) in &self.releases {
             let (code, text) = match state {
                 ReleaseState::Approved => (0, "✓ approved"),
                 ReleaseState::Withdrawn => (1, "withdrawn"),
                 ReleaseState::LacksRevokedVote => (1, "key-compromised"),
             };
-            let verify = format!("quorate verify ghcr.io/acme/app:{version} --policy-ref origin/main");
-            let report = self.reader.run_in_shell(&verify).exits(code).stdout;
-            assert!(report.contains(text), "{version} is not {state:?}:\n{report}");
+            for policy in ["--policy-ref origin/main", "--policy ../copy.toml"] {
+                let verify = format!("quorate verify ghcr.io/acme/app:{version} {policy}");
+                let report = self.reader.run_in_shell(&verify).exits(code).stdout;
+                assert!(report.contains(text), "{version} is not {state:?} with {policy}:\n{report}");
+            }
         }
     }
 }

@@ -221,6 +221,14 @@ impl Reader {
         text.replace(shown, printed)
     }
 
+    /// Gives the old and the new key in a text the contents of these files, which are named without `.key.pub`.
+    pub(super) fn paste_public_keys(&self, text: &str, old: &str, new: &str) -> String {
+        let [old, new] = [old, new].map(|name| {
+            self.read(&format!("{name}.key.pub")).split("-----").nth(2).unwrap().trim().to_owned()
+        });
+        text.replace("OLD_KEY…", &old).replace("NEW_KEY…", &new)
+    }
+
     pub(super) fn read(&self, name: &str) -> String {
         fs::read_to_string(self.folder.join(name)).unwrap()
     }

@@ -91,16 +91,13 @@ fn release_nix_images(page: &str, is_github_job: bool) -> usize {
     reader.write("quorate.toml", &format!("{}\n{other_builders}", blocks(&read(page), "toml")[0]));
 
     let commit = reader.tag_commit("1.4.2");
-    reader.add_placeholder(&COMMIT[..7], &commit[..7]);
     if is_github_job {
         reader.enter_github_job(&commit, "refs/tags/v1.4.2");
     }
     for architecture in ["amd64", "arm64"] {
         let (result, image) = nix2container_image(architecture);
         fs::write(reader.folder.join(format!("result-{architecture}")), result).unwrap();
-        image
-            .push(&reader.bed.registry.host(), "acme/app", &format!("git-{}-{architecture}", &commit[..7]))
-            .unwrap();
+        image.push(&reader.bed.registry.host(), "acme/app", &format!("git-v1.4.2-{architecture}")).unwrap();
     }
 
     let (votes, release) = split_page(page, "**The release job**");
@@ -184,20 +181,21 @@ fn make_each_policy_change(page: &str) -> usize {
     ];
     let make_change = |(heading, steps_before_edit)| {
         let mut reader = Reader::after_releases(&["1.4.2"]);
-        let key = reader.read("garnix.key.pub");
-        reader.add_placeholder(
-            "MFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE…",
-            key.split("-----").nth(2).unwrap().trim(),
-        );
-
         let steps = chapter(page, heading);
         let (introduction, edit) = split_before(&steps, "```toml");
         let mut commands = reader.follow(introduction);
         reader.prepare(steps_before_edit);
-        commands += reader.follow(edit);
+        let edit = if edit.contains("PUBLIC KEY") {
+            reader.paste_public_keys(edit, "garnix", "garnix-2")
+        } else {
+            edit.to_owned()
+        };
+        commands += reader.follow(&edit);
 
         // `main` may have the change by now, but the git tag has the policy from before.
         reader.prepare(&format!("git switch main\n{}", preview.replace("origin/main", "refs/tags/v1.4.2")));
+        // The policy must work without further files.
+        reader.prepare("rm *.pub");
         assert_latest(&reader, "1.4.2");
         commands
     };

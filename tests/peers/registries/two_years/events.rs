@@ -73,8 +73,8 @@ fn rotate_key(project: &mut Project<'_>) {
 fn revoke_stolen_key(project: &mut Project<'_>) {
     project.run("key generate github-2.key").exits(0);
     project.keys[0] = "github-2";
-    let line =
-        find_in_guide(r#"keys = [{ key = "OLD"#).replace("OLD", "github.key").replace("NEW", "github-2.key");
+    let revoked = find_in_guide(r#"{ key = "OLD"#).replace("OLD", "github.key");
+    let line = format!(r#"keys = [{revoked}, {{ key = "github-2.key.pub" }}]"#);
     project.env.edit_policy(r#"key = "github.key.pub""#, &line);
 
     project.verify("latest").exits(1);
