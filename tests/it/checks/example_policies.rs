@@ -1,17 +1,19 @@
-//! The example policies in `policies/`: each approves one release, and refuses one
+//! The policies that users copy. All are as strict as the policy of `init`, and each in `policies/` refuses a release
 //! that just misses a requirement.
 
 use std::fs;
 use std::path::Path;
-use std::process::Stdio;
 
 use quorate_bed::issuer::{github_job, gitlab_job};
 use quorate_bed::{Fulcio, Issuer, RegistryOptions, RekorV2, keyless_root};
+use quorate_support::source_tree::list_folder;
 use quorate_support::{
     AMD64, ARM64, COMMIT, GITHUB_ISSUER, GITLAB_ISSUER, MAIN_REF, NAR_HASH, ProgramOutput, Release, SOURCE,
-    TestEnv, describe_cell,
+    TestEnv, build_image, describe_cell,
 };
 use serde_json::{Value, json};
+
+const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 /// An example policy with the registry and the keys of a test environment.
 struct Example {
@@ -20,6 +22,8 @@ struct Example {
     gitlab: Issuer,
     fulcio: Fulcio,
     second_log: RekorV2,
+    /// The fields of the policy.
+    policy: Value,
 }
 
 /// The signer of a vote.
@@ -38,25 +42,65 @@ use Signer::{GitHub, GitHubOwner, GitLab, Key};
 
 impl Example {
     fn new(example: &str) -> Self {
+        Self::load(&Path::new(ROOT).join("policies").join(example))
+    }
+
+    fn load(file: &Path) -> Self {
         let env = TestEnv::new(RegistryOptions::default());
         let (github, gitlab) = (Issuer::start(GITHUB_ISSUER), Issuer::start(GITLAB_ISSUER));
         let fulcio = Fulcio::start(&[&github, &gitlab]);
         let second_log = RekorV2::start();
         let root = keyless_root(&[&env.bed.log, &second_log], &[], &[&env.bed.tsa], &[&fulcio]);
         env.write("root.json", root.to_string());
-        fs::create_dir(env.path("keys")).unwrap();
-        env.quorate(&["key", "generate", "gitlab.key"]).exits(0);
-        for key in ["github", "gitlab", "garnix", "basement"] {
-            fs::rename(env.path(&format!("{key}.key.pub")), env.path(&format!("keys/{key}.pub"))).unwrap();
-        }
-        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("policies").join(example);
-        let text = fs::read_to_string(file).unwrap();
-        let text = ["ghcr.io", "registry.acme.example"]
+
+        let text = fs::read_to_string(file).unwrap().replace("ACCOUNT_ID", "200200");
+        let text = ["ghcr.io", "registry.acme.example", "git.toph.so", "us-east1-docker.pkg.dev"]
             .iter()
             .fold(text, |text, host| text.replace(&format!("\"{host}/"), &format!("\"{}/", env.host())));
-        env.write_policy(text);
-        env.quorate(&["policy", "check", "quorate.toml"]).exits(0);
-        Self { env, github, gitlab, fulcio, second_log }
+        fs::create_dir(env.path("keys")).unwrap();
+        for path in text.split("key = \"").skip(1).filter_map(|rest| rest.split('"').next()) {
+            let key = format!("{}.key", path.trim_start_matches("keys/").split('.').next().unwrap());
+            if !env.path(&key).exists() {
+                env.quorate(&["key", "generate", &key]).exits(0);
+            }
+            env.write(path, fs::read(env.path(&format!("{key}.pub"))).unwrap());
+        }
+        env.write_policy(&text);
+        Self { env, github, gitlab, fulcio, second_log, policy: toml::from_str(&text).unwrap() }
+    }
+
+    /// Returns the options with which a vote goes into both logs.
+    fn sign_in_both_logs(&self) -> [&'static str; 2] {
+        let service = |url: String, operator: &str, version: u32| {
+            json!({
+                "url": url,
+                "majorApiVersion": version,
+                "validFor": { "start": "2020-01-01T00:00:00Z" },
+                "operator": operator,
+            })
+        };
+        let config = json!({
+            "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
+            "caUrls": [service(self.fulcio.url(), "one", 1)],
+            "oidcUrls": [],
+            "rekorTlogUrls": [
+                service(self.env.bed.log.url(), "one", 2),
+                service(self.second_log.url(), "two", 2),
+            ],
+            "tsaUrls": [service(self.env.bed.tsa.url(), "one", 1)],
+            "rekorTlogConfig": { "selector": "ALL" },
+            "tsaConfig": { "selector": "ANY" },
+        });
+        self.env.write("both.json", config.to_string());
+        ["--signing-config", "both.json"]
+    }
+
+    /// From here on, the witness with this name signs. Its key replaces the one in the example.
+    fn add_witness(&self, name: &str) {
+        let text = self.env.read_policy();
+        let sample = text.lines().find(|line| line.contains(&format!("{name}+"))).unwrap();
+        let key = self.env.bed.log.add_witness(name);
+        self.env.write_policy(text.replace(sample, &format!("\"{key}\",")));
     }
 
     /// A candidate without votes. It has no other tag, because the policy may have rules for every tag.
@@ -71,15 +115,11 @@ impl Example {
     /// Attests both platforms, with further arguments.
     fn vote_with(&self, release: &Release, builder: &str, by: &Signer, more: &[&str]) -> ProgramOutput {
         let mut arguments: Vec<String> =
-            ["attest", &release.reference, "--builder", builder].map(str::to_owned).to_vec();
+            [release.reference.as_str(), "--builder", builder].map(str::to_owned).to_vec();
         for ((_, system), image) in [AMD64, ARM64].iter().zip(&release.images) {
             arguments.extend(["--config-digest".to_owned(), format!("{system}={}", image.config_digest)]);
             arguments.extend(["--nar-hash".to_owned(), format!("{system}={NAR_HASH}")]);
         }
-        let rest =
-            ["--commit", COMMIT, "--sequence", "1", "--source-uri", SOURCE, "--ref", MAIN_REF, "--no-infer"];
-        arguments.extend(rest.map(str::to_owned));
-        let mut command = self.env.command(&[]);
         let token = match by {
             Key(key) => {
                 arguments.extend(["--key".to_owned(), format!("{key}.key")]);
@@ -95,28 +135,101 @@ impl Example {
             }
             GitLab(project) => Some(self.gitlab.token(&gitlab_job(project, "main", COMMIT))),
         };
+        let arguments: Vec<&str> = arguments.iter().map(String::as_str).chain(more.iter().copied()).collect();
+        let rule = &self.policy["image"][0];
+        self.attest(rule, &released_ref(rule), token, &arguments)
+    }
+
+    /// Votes for a build of the rule's source and target. Without a `token`, the arguments must have a key.
+    fn attest(
+        &self,
+        rule: &Value,
+        git_ref: &str,
+        token: Option<String>,
+        arguments: &[&str],
+    ) -> ProgramOutput {
+        let mut command = self.env.command(&["attest", "--commit", COMMIT, "--sequence", "1", "--no-infer"]);
+        command.args([
+            "--source-uri",
+            first_of(rule, "sources"),
+            "--target",
+            first_of(rule, "targets"),
+            "--ref",
+            git_ref,
+        ]);
         if let Some(token) = token {
-            arguments.extend(["--identity-token", "env:JOB_TOKEN"].map(str::to_owned));
+            command.args(["--identity-token", "env:JOB_TOKEN"]);
             command.env("JOB_TOKEN", token).env("QUORATE_FULCIO_URL", self.fulcio.url());
         }
-        if more.contains(&"--signing-config") {
+        if arguments.contains(&"--signing-config") {
             command.env_remove("QUORATE_REKOR_URL").env_remove("QUORATE_TSA_URL");
             command.env_remove("QUORATE_FULCIO_URL");
         }
-        let output = command
-            .args(arguments)
-            .args(more)
-            // A builder does not need the policy.
-            .env_remove("QUORATE_POLICY")
-            .stdin(Stdio::null())
-            .output()
-            .unwrap();
-        let run = ProgramOutput {
-            code: output.status.code().unwrap(),
-            stdout: String::from_utf8(output.stdout).unwrap(),
-            stderr: String::from_utf8(output.stderr).unwrap(),
-        };
-        run.exits(0)
+        // A builder does not need the policy.
+        ProgramOutput::from_command(command.args(arguments).env_remove("QUORATE_POLICY")).exits(0)
+    }
+
+    /// The identity token with which the workflow in `san` builds a git ref of the rule's source.
+    fn issue_token(&self, san: &str, rule: &Value, git_ref: &str) -> String {
+        if let Some(pipeline) = san.strip_prefix("https://gitlab.com/") {
+            return self.gitlab.token(&gitlab_job(pipeline.split("//").next().unwrap(), "main", COMMIT));
+        }
+
+        let project = first_of(rule, "sources").trim_start_matches("git+https://github.com/");
+        let workflow = san.trim_start_matches("https://github.com/");
+        let file = workflow.split(['/', '@']).nth(4).unwrap();
+        let mut job = github_job(project, file, git_ref, COMMIT);
+        if !workflow.starts_with(project) {
+            job["job_workflow_ref"] = workflow.into();
+        }
+        self.github.token(&job)
+    }
+
+    /// Builds a git ref, lets all builders vote for it, and promotes it to the tags of the rule.
+    fn release(&self, rule: &Value, git_ref: &str) -> ProgramOutput {
+        let repository = rule["repository"].as_str().unwrap().replace('*', "app");
+        let origin = rule["names"][0].as_str().unwrap_or(&repository);
+        let candidate = format!("{origin}:git-{COMMIT}");
+        let platforms = rule["platforms"].as_array().unwrap().iter();
+        let architectures: Vec<&str> =
+            platforms.map(|name| name.as_str().unwrap().trim_start_matches("linux/")).collect();
+
+        let mut arguments = vec![candidate.as_str()];
+        for &architecture in &architectures {
+            self.env.write(architecture, build_image(architecture, git_ref).docker_archive());
+            self.run_without_policy(&["push", architecture, &candidate, "--suffix", "arch"]);
+            arguments.extend(["--result", architecture]);
+        }
+        self.run_without_policy(&[
+            "assemble",
+            &candidate,
+            "--from-tags",
+            &candidate,
+            "--arch",
+            &architectures.join(","),
+        ]);
+
+        if self.policy["trust"]["default"]["logs"] == 2 {
+            arguments.extend(self.sign_in_both_logs());
+        }
+        for builder in self.policy["builder"].as_array().unwrap() {
+            let name = builder["name"].as_str().unwrap();
+            let token = builder["san"].as_str().map(|san| self.issue_token(san, rule, git_ref));
+            let key = format!("--key={name}.key");
+            let mut signer = vec!["--builder", name];
+            signer.extend(token.is_none().then_some(key.as_str()));
+            self.attest(rule, git_ref, token, &[&arguments[..], &signer[..]].concat());
+        }
+
+        let mut promote = vec!["promote", &candidate, "-o", "json"];
+        if origin != repository {
+            promote.extend(["--to", &repository]);
+        }
+        self.env.quorate(&promote)
+    }
+
+    fn run_without_policy(&self, arguments: &[&str]) {
+        ProgramOutput::from_command(self.env.command(arguments).env_remove("QUORATE_POLICY")).exits(0);
     }
 
     #[track_caller]
@@ -151,6 +264,76 @@ fn assert_cells(verdict: &Value, builder: &str, expected: &str) {
     for platform in ["linux/amd64", "linux/arm64"] {
         assert_eq!(describe_cell(verdict, platform, builder), expected, "{platform} {builder}");
     }
+}
+
+/// The first entry of a list in an `[[image]]`.
+fn first_of<'a>(rule: &'a Value, field: &str) -> &'a str {
+    rule[field][0].as_str().unwrap_or_else(|| panic!("`{field}` is missing in {rule}"))
+}
+
+/// The branch of an `[[image]]`, or its git tag for 1.0.0.
+fn released_ref(rule: &Value) -> String {
+    first_of(rule, "refs").replace('*', "1.0.0")
+}
+
+#[test]
+fn each_shipped_policy_is_as_strict_as_the_policy_of_init() {
+    let mut files = list_folder(Path::new(ROOT).join("policies"));
+    files.extend(
+        list_folder(Path::new(ROOT).join("examples")).iter().map(|folder| folder.join("quorate.toml")),
+    );
+    files.retain(|file| file.is_file());
+    assert!(files.len() >= 17, "{files:?}");
+
+    for file in &files {
+        let (example, name) = (Example::load(file), file.display());
+        for witness in example.policy["trust"]["default"]["witness_keys"].as_array().into_iter().flatten() {
+            example.add_witness(witness.as_str().unwrap().split('+').next().unwrap());
+        }
+
+        let check = example.env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0);
+        assert_eq!(check.stderr, "", "{name}");
+        let intended: &[&str] = if file.ends_with("tier-innocent.toml") {
+            &["quorum-below-two", "one-voice", "one-domain"]
+        } else {
+            &[]
+        };
+        for image in check.json()["images"].as_array().unwrap() {
+            let spots = image["weak"].as_array().unwrap().iter();
+            let codes: Vec<&str> = spots.map(|spot| spot["code"].as_str().unwrap()).collect();
+            assert_eq!(codes, intended, "{name}");
+        }
+
+        for rule in example.policy["image"].as_array().unwrap() {
+            assert_eq!(rule["targets"].as_array().map(Vec::len), Some(1), "{name}");
+            assert!(rule["tag"][0].is_object(), "{name} has no tag rules");
+
+            let unreviewed = example.release(rule, "refs/heads/experiment").exits(1).json();
+            assert_eq!(unreviewed["verdict"], "short", "{name}");
+            let honest = example.release(rule, &released_ref(rule)).exits(0).json();
+            assert_eq!(honest["outcome"], "moved", "{name}");
+        }
+    }
+}
+
+#[test]
+fn the_runbook_ends_the_earlier_votes_of_a_keyless_job() {
+    let example = Example::new("tier-innocent.toml");
+    let release = example.new_candidate("git-1");
+    example.vote(&release, "github", &GitHub("acme/app"));
+
+    let runbook = fs::read_to_string(Path::new(ROOT).join("docs/runbooks/change-policy.md")).unwrap();
+    let line = runbook.lines().find(|line| line.starts_with("identities = ")).unwrap();
+    let policy = example.env.read_policy();
+    let (start, identity) = policy.split_at(policy.find("issuer = ").unwrap());
+    let line = line.replace(r#"issuer = "…", san = "…""#, &identity.trim().replace('\n', ", "));
+    let lock_out_in =
+        |year: &str| example.env.write_policy(format!("{start}{}", line.replace("2026-", year)));
+
+    lock_out_in("2000-");
+    example.assert_approved(&release);
+    lock_out_in("2999-");
+    example.assert_refused(&release, "short", "key-outside-window");
 }
 
 #[test]
@@ -223,12 +406,12 @@ fn production_needs_more_votes_than_staging() {
     example.promote(&release, "staging", 1);
     example.vote(&release, "garnix", &Key("garnix"));
     example.promote(&release, "latest", 1);
-    example.promote(&release, "v1", 1);
+    example.promote(&release, "v1.0.0", 1);
     example.promote(&release, "other", 2).fails_with("no rule for the tag");
     example.promote(&release, "staging", 0);
     example.assert_refused(&release, "short", "1 vote is missing on each platform: github");
     example.vote(&release, "github", &Key("github"));
-    example.promote(&release, "latest,v1", 0);
+    example.promote(&release, "latest,v1.0.0", 0);
     assert_eq!(example.assert_approved(&release)["environment"], "production");
 }
 
@@ -260,28 +443,7 @@ fn credulous_needs_two_builders_and_one_log() {
 #[test]
 fn suspicious_believes_no_log_alone() {
     let example = Example::new("tier-suspicious.toml");
-    let service = |url: String, operator: &str, version: u32| {
-        json!({
-            "url": url,
-            "majorApiVersion": version,
-            "validFor": { "start": "2020-01-01T00:00:00Z" },
-            "operator": operator,
-        })
-    };
-    let config = json!({
-        "mediaType": "application/vnd.dev.sigstore.signingconfig.v0.2+json",
-        "caUrls": [service(example.fulcio.url(), "one", 1)],
-        "oidcUrls": [],
-        "rekorTlogUrls": [
-            service(example.env.bed.log.url(), "one", 2),
-            service(example.second_log.url(), "two", 2),
-        ],
-        "tsaUrls": [service(example.env.bed.tsa.url(), "one", 1)],
-        "rekorTlogConfig": { "selector": "ALL" },
-        "tsaConfig": { "selector": "ANY" },
-    });
-    example.env.write("both.json", config.to_string());
-    let both = ["--signing-config", "both.json"];
+    let both = example.sign_in_both_logs();
     let release = example.new_candidate("git-1");
     example.vote_with(&release, "github", &GitHub("acme/app"), &both);
     example.vote(&release, "garnix", &Key("garnix"));
@@ -296,13 +458,6 @@ fn suspicious_believes_no_log_alone() {
 #[test]
 fn a_log_must_be_witnessed() {
     let example = Example::new("witnessed.toml");
-    // From here on, the witness with this name signs. Its key replaces the one in the example.
-    let cosigns = |name: &str| {
-        let text = example.env.read_policy();
-        let sample = text.lines().find(|line| line.contains(&format!("{name}+"))).unwrap();
-        let key = example.env.bed.log.add_witness(name);
-        example.env.write_policy(text.replace(sample, &format!("\"{key}\",")));
-    };
     let check = ["policy", "check", "quorate.toml"];
     let output = example.env.quorate(&check).exits(0).stdout;
     let expected = "entries in 1 log, cosigned by 2 of 3 witnesses \
@@ -319,12 +474,12 @@ fn a_log_must_be_witnessed() {
     assert!(one.stdout.contains("! witnesses-apart: "), "{}", one.stdout);
 
     let release = example.new_candidate("git-1");
-    cosigns("witness.example/one");
+    example.add_witness("witness.example/one");
     example.vote(&release, "github", &Key("github"));
     example.vote(&release, "garnix", &Key("garnix"));
     let short = example.assert_refused(&release, "short", "log-unwitnessed");
     assert_cells(&short, "github", "rejected log-unwitnessed");
-    cosigns("witness.example/two");
+    example.add_witness("witness.example/two");
     example.vote(&release, "basement", &Key("basement"));
     example.assert_refused(
         &release,
@@ -377,13 +532,13 @@ fn a_mirror_accepts_votes_on_the_original() {
     let mirror = format!("{}/mirror/app", example.env.host());
     let release = example.new_candidate("git-1");
     example.vote(&release, "github", &Key("github"));
-    let to = ["promote", &release.reference, "--to", &mirror, "--tag", "v1"];
+    let to = ["promote", &release.reference, "--to", &mirror, "--tag", "1.0.0"];
     example.env.bed.registry.clear_requests();
     example.env.quorate(&to).exits(1);
     assert!(example.env.bed.registry.writes().is_empty());
     example.vote(&release, "garnix", &Key("garnix"));
     example.env.quorate(&to).exits(0);
-    example.env.quorate(&["verify", &format!("{mirror}:v1")]).exits(0);
+    example.env.quorate(&["verify", &format!("{mirror}:1.0.0")]).exits(0);
     // The policy has no rule for the original image.
     example.assert_refused(&release, "refused", "no-rule");
 }
@@ -399,7 +554,7 @@ fn strict_needs_every_operator_with_a_current_key() {
     example.assert_refused(&release, "short", "garnix");
     example.vote(&release, "garnix", &Key("garnix"));
     example.assert_approved(&release);
-    example.promote(&release, "staging,latest,v1", 0);
+    example.promote(&release, "staging,latest,v1.0.0", 0);
     // A vote with the former key does not count.
     let other = example.new_candidate("git-2");
     example.vote(&other, "garnix", &Key("gitlab"));

@@ -88,6 +88,19 @@ fn examples_give_the_required_inputs() {
     }
 }
 
+#[test]
+fn each_policy_accepts_the_branch_of_its_workflow() {
+    for (name, workflow) in [("web-portfolio", "main.yml"), ("toolbox", "nix.yml"), ("forgejo", "build.yml")]
+    {
+        let [workflow, policy] =
+            [workflow, "quorate.toml"].map(|file| fs::read_to_string(example_path(name).join(file)).unwrap());
+        let (_, branches) = workflow.split_once("branches: [").unwrap();
+        let branch = branches.split(']').next().unwrap().trim_matches('"');
+        let refs = format!("\nrefs = [\"refs/heads/{branch}\"]");
+        assert_eq!(policy.matches(&refs).count(), policy.matches("[[image]]").count(), "{name}");
+    }
+}
+
 /// The place where a command of an example runs.
 #[derive(Clone, Copy)]
 enum Runner {
@@ -97,13 +110,15 @@ enum Runner {
     OwnMachine,
 }
 
-/// A checkout of the project of an example, on its branch `main`, with loopback servers.
+/// A checkout of the project of an example, on its released branch, with loopback servers.
 struct Project {
     env: TestEnv,
     github: Issuer,
     fulcio: Fulcio,
     /// The source in the policy.
     source: String,
+    /// The branch in the policy, as a full ref.
+    git_ref: String,
     commit: String,
 }
 
@@ -117,24 +132,28 @@ impl Project {
         let root = keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[&fulcio]);
         env.write("root.json", root.to_string());
         let policy = fs::read_to_string(example_path(name).join("quorate.toml")).unwrap();
-        for key in policy.lines().filter_map(|line| line.strip_prefix("key = \"")?.strip_suffix(".pub\"")) {
-            if !env.path(&format!("{key}.key")).exists() {
-                env.quorate(&["key", "generate", &format!("{key}.key")]).exits(0);
+        for file in policy.lines().filter_map(|line| line.strip_prefix("key = \"")?.strip_suffix('"')) {
+            let key = format!("{}.key", file.split('.').next().unwrap());
+            if !env.path(&key).exists() {
+                env.quorate(&["key", "generate", &key]).exits(0);
             }
-            fs::copy(env.path(&format!("{key}.key.pub")), env.path(&format!("{key}.pub"))).unwrap();
+            env.write(file, fs::read(env.path(&format!("{key}.pub"))).unwrap());
         }
-        let policy = policy.replace(registry, &env.host());
+        let policy = policy.replace(registry, &env.host()).replace("ACCOUNT_ID", "200200");
         env.write_policy(&policy);
         env.quorate(&["policy", "check", "quorate.toml"]).exits(0);
 
-        let sources = policy.lines().find(|line| line.starts_with("sources = ")).unwrap();
-        let source = sources.split('"').nth(1).unwrap().to_owned();
-        run_git(env.folder(), &["init", "--quiet", "--initial-branch=main"]);
+        let [source, git_ref] = ["sources = ", "refs = "].map(|field| {
+            let line = policy.lines().find(|line| line.starts_with(field)).unwrap();
+            line.split('"').nth(1).unwrap().to_owned()
+        });
+        run_git(env.folder(), &["init", "--quiet"]);
+        run_git(env.folder(), &["symbolic-ref", "HEAD", &git_ref]);
         run_git(env.folder(), &["remote", "add", "origin", source.trim_start_matches("git+")]);
         run_git(env.folder(), &["add", "quorate.toml", "*.pub"]);
         run_git(env.folder(), &["commit", "--quiet", "--message", "Release"]);
         let commit = run_git(env.folder(), &["rev-parse", "HEAD"]);
-        Self { env, github, fulcio, source, commit }
+        Self { env, github, fulcio, source, git_ref, commit }
     }
 
     /// Runs a line of the shell, with these variables in addition to those of the runner.
@@ -146,7 +165,7 @@ impl Project {
             ("CI", "true"),
             ("GITHUB_ACTIONS", "true"),
             ("GITHUB_SHA", &self.commit),
-            ("GITHUB_REF", "refs/heads/main"),
+            ("GITHUB_REF", &self.git_ref),
             ("GITHUB_REPOSITORY", repository),
             ("GITHUB_SERVER_URL", &server),
         ];
@@ -197,7 +216,7 @@ impl Project {
         self.build();
         let Self { commit, source, .. } = self;
         let project = source.strip_prefix("git+https://github.com/").unwrap();
-        let mut job = github_job(project, "main.yml", "refs/heads/main", commit);
+        let mut job = github_job(project, "main.yml", &self.git_ref, commit);
         job["job_workflow_ref"] = "OWNER/quorate/.github/workflows/images.yml@COMMIT".into();
         let candidate = format!("{repository}:git-{commit}");
         let (policy, target, builder) = (&images["policy"], &images["package-name"], &images["builder"]);
@@ -305,6 +324,11 @@ fn the_forgejo_example_needs_the_vote_of_a_friend() {
 #[test]
 fn nix_seed_needs_two_jurisdictions() {
     let project = Project::new("nix-seed", "ghcr.io");
+    // `images.yml` states its package as the target, which the policy must accept like the target of the script.
+    let page = fs::read_to_string(example_path("nix-seed/README.md")).unwrap();
+    let package = page.split('`').find_map(|code| code.strip_prefix("package-name: ")).unwrap();
+    assert!(project.env.read_policy().contains(&format!("targets = [\"{package}\"]")));
+
     let image = format!("{}/0compute/nix-seed", project.env.host());
     project.build();
     let commit = &project.commit;
@@ -330,15 +354,6 @@ fn nix_seed_needs_two_jurisdictions() {
     assert_eq!(
         project.resolve(&format!("{image}:latest")),
         project.resolve(&format!("{image}:git-{commit}"))
-    );
-}
-
-/// `tests/peers/builds/nix.rs` evaluates the flake of this example.
-#[test]
-fn the_policy_of_jackpkgs_loads() {
-    assert_eq!(
-        Project::new("jackpkgs", "us-east1-docker.pkg.dev").source,
-        "git+https://github.com/addendalabs/yard"
     );
 }
 

@@ -112,7 +112,7 @@ pub(crate) struct Checkout<'a> {
     /// The registry to which GitHub's runners are logged in.
     pub(crate) docker_hub: String,
     /// The branch from which the workflows read the policy.
-    default_branch: &'static str,
+    pub(crate) default_branch: &'static str,
     /// The variables of every job.
     pub(crate) environment: Vec<(&'static str, String)>,
     /// The content of the context `vars`.

@@ -149,7 +149,9 @@ impl<'a> PrintedProject<'a> {
     /// Uses the policy of an example, whose jobs run for a branch. `other_key` is the key of its second builder.
     fn use_example(&mut self, example: &str, name: &'static str, other_key: &str) {
         self.install_printed_policy(
-            &read_example(example, "quorate.toml").replace(other_key, "basement.key.pub"),
+            &read_example(example, "quorate.toml")
+                .replace(other_key, "basement.key.pub")
+                .replace("ACCOUNT_ID", "200200"),
         );
         self.checkout.git(&["remote", "set-url", "origin", &format!("https://github.com/{name}")]);
         self.name = name;
@@ -192,8 +194,11 @@ impl<'a> PrintedProject<'a> {
             replacements.iter().fold(workflow.to_owned(), |text, (old, new)| text.replace(old, new));
         self.write(".github/workflows/printed.yml", &workflow);
 
-        let git_ref =
-            if self.has_git_tag { format!("refs/tags/v{VERSION}") } else { "refs/heads/main".to_owned() };
+        let git_ref = if self.has_git_tag {
+            format!("refs/tags/v{VERSION}")
+        } else {
+            format!("refs/heads/{}", self.checkout.default_branch)
+        };
         let mut claims = github_job(self.name, "printed.yml", &git_ref, &self.commit());
         claims["job_workflow_ref"] = self.signing_workflow.into();
         self.issuer.set_job_claims(claims);
@@ -294,7 +299,8 @@ fn use_flake_with_one_image(project: &mut PrintedProject<'_>, nix: &Path) {
 fn release_all_images([act, nix]: [&Path; 2]) {
     let mut project = PrintedProject::new(act);
     use_flake_with_one_image(&mut project, nix);
-    project.install_printed_policy(&replace_part(&read_printed_policy(), "acme/app\"", "acme/app/*\""));
+    let rule = "acme/app/tool\"\ntargets = [\"tool-image\"]";
+    project.install_printed_policy(&replace_part(&read_printed_policy(), "acme/app\"", rule));
 
     let one_image = replace_package("");
     let (images, _) = one_image.split_once("      image-name:").unwrap();
@@ -312,6 +318,8 @@ fn release_toolbox([act, nix]: [&Path; 2]) {
 
 fn release_web_portfolio(project: &mut PrintedProject<'_>) {
     project.use_example("web-portfolio", "Cottand/web-portfolio", "home.pub");
+    project.checkout.git(&["branch", "--move", "master"]);
+    project.checkout.default_branch = "master";
     project.assert_releases(&read_example("web-portfolio", "main.yml"), "cottand/web-portfolio:latest");
 }
 
@@ -379,7 +387,7 @@ fn release_on_forgejo(project: &mut PrintedProject<'_>) {
     let policy =
         read_example("forgejo", "quorate.toml").replace("https://", "http://").replace("git.toph.so", &host);
     project.install_printed_policy(
-        &policy.replace("forge.pub", "github.key.pub").replace("friend.pub", "basement.key.pub"),
+        &policy.replace("forge.key.pub", "github.key.pub").replace("friend.key.pub", "basement.key.pub"),
     );
     let workflow =
         read_example("forgejo", "build.yml").replace("git.toph.so", &host).replace("--wait 1h", "--wait 1s");
