@@ -25,7 +25,7 @@ pub(super) fn describe_default(command: &str) -> Option<String> {
     let [check, transfer] = [CHECK_SECONDS, TRANSFER_SECONDS].map(format_timeout);
     Some(match command {
         "verify" | "inspect" | "resolve" | "policy" | "pack" => check,
-        "push" | "attest" | "compare" | "predicate" => transfer,
+        "push" | "attest" | "compare" | "predicate" => format!("{transfer}, only for requests"),
         "assemble" => format!("{check}, or {transfer} if layers are transferred"),
         "promote" => format!("{check} for each step, {transfer} for a copy"),
         "publish" => format!("{check} for each step, {transfer} for a copy or the check"),

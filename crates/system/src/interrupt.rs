@@ -53,8 +53,9 @@ impl InterruptState {
                     .hint("a tag may have moved: check the tags, or run the same command again"),
             ),
             Self::TimedOut => {
-                Some(Error::undecided("the time is over, and a file does not respond").hint(
-                    "the file is a pipe that no process writes to or reads from, or is on a network disk",
+                Some(Error::undecided("the time is over").hint(
+                    "use a longer `--timeout`. If that does not help, a file may be a pipe that no process writes to or reads \
+                     from, or be on a network disk",
                 ))
             }
             _ => None,

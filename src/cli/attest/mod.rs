@@ -252,14 +252,15 @@ impl AttestArgs {
         self.announce_access(registry, vote_repository)?;
         let context = VoteContext { registry, signing: signer.to_signing_context(&service), policy };
         let warn = |text: &str| session.warn(text);
+        let note = |text: &str| session.print_note(text);
         let options = self.to_attest_options(vote_repository);
-        let own = options.read_own_builds(context, |text| session.print_note(text), warn).await?;
+        let own = options.read_own_builds(context, note, warn).await?;
         let found_policy = policy.filter(|_| !self.is_policy_named()).and_then(|_| find_default_policy());
         self.build.print_derived_values(&own.builds, found_policy.as_deref(), session.printer);
 
         let load_trusts =
             async |policy: &Policy| self.trust.load_policy_trusts(policy, registry, session).await;
-        let reports = Box::pin(attest_own_builds(context, &own, load_trusts, warn)).await?;
+        let reports = Box::pin(attest_own_builds(context, &own, load_trusts, warn, note)).await?;
 
         if !reports.iter().any(has_failed)
             && let Some(warning) = self.signing.token_exposure_warning(key, &signer.services)

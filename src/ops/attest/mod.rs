@@ -45,6 +45,7 @@ pub(crate) async fn attest_own_builds(
     own: &OwnBuilds<'_>,
     load_trusts: impl AsyncFn(&Policy) -> Result<NamedTrusts, Error>,
     warn: impl Fn(&str),
+    note: impl Fn(&str),
 ) -> Result<Vec<AttestOutcome>, Error> {
     let registry = context.registry;
     for path in own.inputs.stated.list_result_paths() {
@@ -67,7 +68,7 @@ pub(crate) async fn attest_own_builds(
     let mut outcomes = sign_new_votes(context, &request, &image, load_trusts, &warn).await?;
     if outcomes.iter().any(|outcome| matches!(outcome, AttestOutcome::Differs(_))) {
         check_image_ids().await?;
-        Box::pin(explain_mismatches(registry, repository, &own.inputs, &mut outcomes, &warn)).await;
+        Box::pin(explain_mismatches(registry, repository, &own.inputs, &mut outcomes, &warn, &note)).await;
     }
     Ok(outcomes)
 }
@@ -79,6 +80,7 @@ async fn explain_mismatches(
     inputs: &VoteInputs<'_>,
     outcomes: &mut [AttestOutcome],
     warn: impl Fn(&str),
+    note: impl Fn(&str),
 ) {
     for outcome in outcomes {
         let AttestOutcome::Differs(mismatch) = outcome else { continue };
@@ -88,8 +90,12 @@ async fn explain_mismatches(
         }
         let Some(built) = inputs.find_built_image(mismatch.system) else { continue };
 
+        // The time limit can end a long comparison, and with it the report.
+        let platform = mismatch.system.platform();
+        note(&format!("the build for {platform} differs from the pushed image; looking for the cause"));
+
         if let Err(error) = explain_mismatch(registry, repository, &built, mismatch).await {
-            let (platform, why) = (mismatch.system.platform(), error.to_string_with_causes());
+            let why = error.to_string_with_causes();
             warn(&format!("the files of the images for {platform} cannot be compared: {why}"));
         }
     }

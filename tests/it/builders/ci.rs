@@ -300,5 +300,8 @@ fn a_pipe_without_data_does_not_outlast_the_timeout() {
     assert!(clean_command("mkfifo").arg(&pipe).status().unwrap().success());
     let image = env.reference("git-1");
     let run = env.quorate(&["verify", &image, "--policy", pipe.to_str().unwrap(), "--timeout", "1"]);
-    run.exits(3).fails_with("the time is over").fails_with("a pipe that no process writes to");
+    run.exits(3)
+        .fails_with("the time is over")
+        .notes("hint: use a longer `--timeout`")
+        .fails_with("a pipe that no process writes to");
 }
