@@ -49,7 +49,8 @@ pub async fn read_committed_file(path: &str) -> Result<Option<String>, Error> {
 
 /// Whether the checkout has changed or new files.
 pub async fn has_uncommitted_changes() -> bool {
-    let status = run_for_text(git_in_checkout().args(["status", "--porcelain", "--ignore-submodules"])).await;
+    let list = ["status", "--porcelain", "--ignore-submodules", "--untracked-files=normal"];
+    let status = run_for_text(git_in_checkout().args(list)).await;
     // A list that is too long to read has changes, too.
     !status.is_ok_and(|status| status.is_empty())
 }

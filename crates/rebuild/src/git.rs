@@ -3,10 +3,12 @@
 use std::path::Path;
 use std::time::Duration;
 
+use quorate_system::ci::git::object_format_variable;
 use quorate_system::process::keep_only_variables;
 use quorate_types::error::Error;
 use tokio::process::Command;
 
+use crate::output::force_remove_folder;
 use crate::programs::{command_with_umask, read_nul_separated_output, run_for_text};
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30 * 60);
@@ -18,6 +20,8 @@ pub(crate) fn isolated_git_command() -> Command {
     let mut git = command_with_umask("git");
     keep_only_variables(&mut git, |_| false);
     git.env("GIT_CONFIG_NOSYSTEM", "1");
+    // The tools of a build may read `.git` themselves, and not know a newer format.
+    git.env("GIT_DEFAULT_REF_FORMAT", "files");
     git
 }
 
@@ -36,16 +40,27 @@ pub(crate) fn git_command_with_user_settings(repository: &Path) -> Command {
     git
 }
 
-pub(crate) async fn create_bare_repository(folder: &Path) -> Result<(), Error> {
-    run_for_text(isolated_git_command().args(["init", "--quiet", "--bare", "--template="]).arg(folder))
-        .await
-        .map(drop)
+/// `git init` for a repository that can hold objects with IDs like `object_id`.
+pub(crate) fn init_command(object_id: &str) -> Command {
+    let mut git = isolated_git_command();
+    git.envs([object_format_variable(object_id)]).args(["init", "--quiet", "--template="]);
+    git
 }
 
-/// Runs a command that uses the network.
+/// Replaces `folder` with an empty bare repository for objects with IDs like `object_id`.
+pub(crate) async fn reset_bare_repository(folder: &Path, object_id: &str) -> Result<(), Error> {
+    force_remove_folder(folder)?;
+    run_for_text(init_command(object_id).arg("--bare").arg(folder)).await.map(drop)
+}
+
+/// Runs a command that uses the network, and returns its output.
+pub(crate) async fn read_remote(command: &mut Command) -> Result<String, Error> {
+    let output = tokio::time::timeout(FETCH_TIMEOUT, run_for_text(command)).await;
+    output.map_err(|_| Error::undecided("git took longer than 30 minutes"))?
+}
+
 pub(crate) async fn run_fetch(fetch: &mut Command) -> Result<(), Error> {
-    let fetched = tokio::time::timeout(FETCH_TIMEOUT, run_for_text(fetch)).await;
-    fetched.map_err(|_| Error::undecided("git took longer than 30 minutes"))?.map(drop)
+    read_remote(fetch).await.map(drop)
 }
 
 /// The keys and values of a file of the commit in git's configuration format. Empty if the commit lacks the file.

@@ -1,6 +1,6 @@
 //! A copy of the branches and tags of a git repository.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -11,11 +11,11 @@ use quorate_verify::attestation::CommitHash;
 
 use crate::checkout::{CheckoutCompletion, CheckoutParts, MissingSubmodules, WorkingTree};
 use crate::git::{
-    FETCHED_REFS, create_bare_repository, git_command_with_user_settings, isolated_git_command,
-    isolated_git_command_in, run_fetch,
+    FETCHED_REFS, git_command_with_user_settings, init_command, isolated_git_command,
+    isolated_git_command_in, read_remote, reset_bare_repository, run_fetch,
 };
 use crate::output::BuildFolder;
-use crate::programs::{command_with_umask, hash_output, run_for_text};
+use crate::programs::{command_with_umask, hash_output, run_for_messages, run_for_text};
 use crate::requirements::require_program;
 
 /// The name and time of a ref, and the ID and time of its commit. `*` follows an annotated tag.
@@ -23,6 +23,8 @@ const REF_FORMAT: &str = "--format=%(refname) %(creatordate:unix) \
     %(if)%(*objectname)%(then)%(*objectname) %(*committerdate:unix)%(else)%(objectname) %(committerdate:unix)%(end)";
 /// Makes `git log` print `HEAD` with the fields of `REF_FORMAT`. Both times are that of the commit.
 const HEAD_FORMAT: &str = "--format=HEAD %ct %H %ct";
+/// Lets git without settings read a checkout of another user. The user's own git has accepted that checkout before.
+const ACCEPT_ANY_OWNER: &str = "--upload-pack=git -c 'safe.directory=*' upload-pack";
 
 /// A branch or a tag. Refs sort by `created`, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,18 +74,12 @@ impl GitMirror {
 
         let folder = state.join("git").join(Digest::of(url.as_bytes()).to_hex());
         remove_lock_files(&folder);
-        create_bare_repository(&folder).await?;
-        let previous_refs = list_refs(&folder).await?;
+        let previous_refs = open_mirror(&folder, url).await?;
 
         let fetch = ["fetch", "--quiet", "--prune", "--no-tags", "--", url];
-        run_fetch(git_command_with_user_settings(&folder).args(fetch).args(FETCHED_REFS)).await.map_err(
-            |error| {
-                // The URL may contain a login.
-                Error::undecided("cannot fetch the source")
-                    .caused_by(error)
-                    .hint("check that `git clone` works for this user; `--source URL` names another address")
-            },
-        )?;
+        run_fetch(git_command_with_user_settings(&folder).args(fetch).args(FETCHED_REFS))
+            .await
+            .map_err(unfetched_source_error)?;
 
         let refs = list_refs(&folder).await?;
         let new_tags = if previous_refs.is_empty() {
@@ -116,13 +112,13 @@ impl GitMirror {
             GitRef::parse(&head).ok_or_else(|| no_commit(Error::invalid_request("git names no commit")))?;
 
         let folder = PathBuf::from(read(&["rev-parse", "--absolute-git-dir"]).await?);
-        let url = read(&["config", "remote.origin.url"]).await.unwrap_or_else(|_| top_folder.clone());
+        let urls = read(&["config", "--get-all", "remote.origin.url"]).await.unwrap_or_default();
 
         let refs = list_refs(&folder).await?;
         let newest_tag =
             refs.iter().rfind(|git_ref| git_ref.is_tag() && git_ref.commit == head.commit).cloned();
 
-        let origin = parse_source(&url);
+        let origin = parse_source(urls.lines().next().unwrap_or(&top_folder));
         let own_copy = Some(top_folder.into());
         Ok((
             Self { folder, origin, named_host: None, own_copy, refs, new_tags: Vec::new() },
@@ -137,11 +133,20 @@ impl GitMirror {
         commit: &CommitHash,
         folder: &Path,
     ) -> Result<(), Error> {
-        run_for_text(isolated_git_command().args(["init", "--quiet", "--template="]).arg(folder)).await?;
+        run_for_text(init_command(commit.as_str()).arg(folder)).await?;
 
-        let fetch = ["fetch", "--quiet", "--depth=1", "--no-tags", "--update-head-ok", "--"];
+        let mut fetch = isolated_git_command_in(folder);
+        fetch.args(["fetch", "--quiet", "--depth=1", "--no-tags", "--update-head-ok"]);
+        fetch.args(self.own_copy.is_some().then_some(ACCEPT_ANY_OWNER));
         let refspec = if git_ref == "HEAD" { git_ref.to_owned() } else { format!("+{git_ref}:{git_ref}") };
-        run_for_text(isolated_git_command_in(folder).args(fetch).arg(&self.folder).arg(refspec)).await?;
+        run_for_text(fetch.arg("--").arg(&self.folder).arg(refspec)).await.map_err(|error| {
+            if self.own_copy.is_none() {
+                return error;
+            }
+            Error::undecided("cannot copy the commit from this checkout").caused_by(error).hint(
+                "the checkout needs all files of the commit: in a sparse partial clone, run `git sparse-checkout disable`",
+            )
+        })?;
 
         let checkout = ["checkout", "--quiet", "--force", "--detach", commit.as_str()];
         run_for_text(isolated_git_command_in(folder).args(checkout)).await.map(drop)
@@ -173,11 +178,7 @@ impl GitMirror {
 
     /// Git in this repository, without the settings of the user.
     pub(crate) fn git_command(&self) -> tokio::process::Command {
-        let mut git = isolated_git_command();
-        git.env("GIT_CONFIG_GLOBAL", "/dev/null")
-            .args(["--no-replace-objects", "--git-dir"])
-            .arg(&self.folder);
-        git
+        git_command_for(&self.folder)
     }
 
     /// The digest of `flake.lock` in a folder, if the commit has this file.
@@ -192,11 +193,76 @@ fn parse_source(url: &str) -> Result<GitAddress, GitAddressError> {
     url.parse().or_else(|error| Path::new(url).canonicalize().map_err(|_| error)?.to_string_lossy().parse())
 }
 
+fn git_command_for(repository: &Path) -> tokio::process::Command {
+    let mut git = isolated_git_command();
+    git.env("GIT_CONFIG_GLOBAL", "/dev/null").args(["--no-replace-objects", "--git-dir"]).arg(repository);
+    git
+}
+
+/// Returns the refs of the last fetch. If there are none, creates the mirror in the object format of the source.
+async fn open_mirror(folder: &Path, url: &str) -> Result<BTreeSet<GitRef>, Error> {
+    if !run_for_messages(git_command_for(folder).args(["rev-parse", "--git-dir"])).await?.has_succeeded {
+        // The user's settings for the next request may depend on the repository, as with `includeIf`.
+        reset_bare_repository(folder, "").await?;
+    }
+
+    let refs = list_refs(folder).await?;
+    if refs.is_empty() {
+        let list = ["ls-remote", "--refs", "--", url, "refs/heads/*", "refs/tags/*"];
+        let listed = read_remote(git_command_with_user_settings(folder).args(list)).await;
+        let listed = listed.map_err(unfetched_source_error)?;
+        reset_bare_repository(folder, listed.split('\t').next().unwrap_or_default()).await?;
+    }
+    Ok(refs)
+}
+
+/// The error leaves out the URL, which may contain a login.
+fn unfetched_source_error(error: Error) -> Error {
+    Error::undecided("cannot fetch the source")
+        .caused_by(error)
+        .hint("check that `git clone` works for this user; `--source URL` names another address")
+}
+
 async fn list_refs(folder: &Path) -> Result<BTreeSet<GitRef>, Error> {
-    let lines =
-        run_for_text(isolated_git_command().arg("--git-dir").arg(folder).args(["for-each-ref", REF_FORMAT]))
+    let lines = run_for_text(git_command_for(folder).args(["for-each-ref", REF_FORMAT])).await?;
+
+    let mut refs = BTreeSet::new();
+    let mut without_commit = Vec::new();
+    for line in lines.lines() {
+        if let Some(git_ref) = GitRef::parse(line) {
+            refs.insert(git_ref);
+        } else if line.starts_with("refs/tags/") {
+            without_commit.push(line);
+        }
+    }
+
+    if !without_commit.is_empty() {
+        refs.extend(Box::pin(follow_nested_tags(folder, &without_commit)).await?);
+    }
+    Ok(refs)
+}
+
+/// The tags of tags among these lines in `REF_FORMAT`. An older git only follows one tag there.
+async fn follow_nested_tags(folder: &Path, lines: &[&str]) -> Result<Vec<GitRef>, Error> {
+    fn index_by_second_word(text: &str) -> BTreeMap<&str, &str> {
+        text.lines().filter_map(|line| line.split_once(' ')).map(|(value, key)| (key, value)).collect()
+    }
+
+    let objects = run_for_text(git_command_for(folder).args(["show-ref", "--tags", "--dereference"])).await?;
+    let times =
+        run_for_text(git_command_for(folder).args(["rev-list", "--no-walk", "--timestamp", "--tags"]))
             .await?;
-    Ok(lines.lines().filter_map(GitRef::parse).collect())
+    let objects = index_by_second_word(&objects);
+    let times = index_by_second_word(&times);
+
+    let follow = |line: &&str| {
+        let mut fields = line.split(' ');
+        let name = fields.next()?;
+        let created = fields.next()?;
+        let commit = *objects.get(format!("{name}^{{}}").as_str())?;
+        GitRef::parse(&format!("{name} {created} {commit} {}", times.get(commit)?))
+    };
+    Ok(lines.iter().filter_map(follow).collect())
 }
 
 /// Removes the lock files of a git process that was killed. No ref has a name that ends in `.lock`.

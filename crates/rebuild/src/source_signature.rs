@@ -50,13 +50,10 @@ pub(crate) async fn check_signature(
 
     let content = run_for_text(mirror.git_command().args(["cat-file", "-p", object])).await?;
     let format = if let Some(name) = tag_name {
-        let Some(after_commit) =
-            content.strip_prefix(&format!("object {}\ntype commit\ntag ", git_ref.commit))
-        else {
+        let Some(signed_name) = read_tag_name(&content, git_ref) else {
             return invalid("is not a signed tag of the commit");
         };
         // Anyone who can push a tag can push an old signed tag under a new name.
-        let signed_name = after_commit.split('\n').next().unwrap_or_default();
         if signed_name != name {
             return invalid(&format!("was created as {signed_name:.100}, and renamed"));
         }
@@ -97,6 +94,16 @@ pub(crate) async fn check_signature(
                  `/etc/passwd`",
             )),
     }
+}
+
+/// The name in the annotated tag of `git_ref`. If it is a tag of a tag, its signature also covers the commit, by the ID of
+/// the inner tag.
+fn read_tag_name<'a>(content: &'a str, git_ref: &GitRef) -> Option<&'a str> {
+    let mut lines = content.split('\n');
+    let object = lines.next()?.strip_prefix("object ")?;
+    let kind = lines.next()?.strip_prefix("type ")?;
+    let name = lines.next()?.strip_prefix("tag ")?;
+    (kind == "tag" || (kind, object) == ("commit", git_ref.commit.as_str())).then_some(name)
 }
 
 /// `None` if the messages of ssh-keygen have no result.

@@ -75,6 +75,7 @@ fn check_signed_tags(create_keys: &str, key_folder: &str) {
         (sign_tag("expired", "v1.0.0"), "which has expired"),
         (sign_tag("owner", "v1.0.0") + CHANGE_THE_MESSAGE, "damaged signature"),
         (sign_tag("owner", "v0.9.0") + "; git tag -f v1.0.0 v0.9.0; git tag -d v0.9.0", "created as v0.9.0"),
+        (sign_tag("owner", "v1.0.0") + "; git tag -f -m release v1.0.0 v1.0.0", "no signature"),
     ] {
         run_script(&project, &tag);
         let run = build().exits(1);
@@ -97,6 +98,9 @@ fn check_signed_tags(create_keys: &str, key_folder: &str) {
     for unusable in ["", "missing", "quorate.toml", "github.key"] {
         sign(&project, &["--signed-by", unusable]).exits(2).notes("--signed-by");
     }
+
+    // A signed tag of a tag.
+    run_script(&project, &format!("git tag -f -m release -u {key_folder}owner v1.0.0 v1.0.0"));
     assert_eq!(list_build_statuses(&sign(&project, &SIGNED_BY).exits(0)), ["v1.0.0 voted"]);
 }
 

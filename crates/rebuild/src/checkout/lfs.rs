@@ -60,7 +60,7 @@ impl CheckoutCompletion<'_> {
         description: &str,
     ) -> Result<(), Error> {
         // The bare repository can read the commit, but has no `HEAD` in which git-lfs would find `.lfsconfig`.
-        let staging = self.reset_staging().await?;
+        let staging = self.reset_staging(&tree.commit).await?;
         let alternates = staging.join("objects/info/alternates");
         fs::write(&alternates, format!("{}/objects\n", repository.display()))
             .map_err(unwritable_path_error(&alternates))?;

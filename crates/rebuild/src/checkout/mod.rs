@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use quorate_types::error::Error;
 use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 
-use crate::git::create_bare_repository;
+use crate::git::reset_bare_repository;
 use crate::output::force_remove_folder;
 use crate::programs::{command_with_umask, run_for_text};
 
@@ -113,10 +113,9 @@ impl CheckoutCompletion<'_> {
         }
     }
 
-    /// Replaces the bare repository with an empty one.
-    async fn reset_staging(&self) -> Result<&Path, Error> {
-        force_remove_folder(&self.staging)?;
-        create_bare_repository(&self.staging).await?;
+    /// Replaces the bare repository with an empty one that can hold `commit`.
+    async fn reset_staging(&self, commit: &str) -> Result<&Path, Error> {
+        reset_bare_repository(&self.staging, commit).await?;
         Ok(&self.staging)
     }
 }

@@ -87,7 +87,7 @@ impl CheckoutCompletion<'_> {
         })?;
 
         let Submodule { url, commit, .. } = submodule;
-        let staging = self.reset_staging().await?;
+        let staging = self.reset_staging(commit).await?;
         let is_copied = match submodule.find_own_copy(parent) {
             Some(own) => fetch_commit(staging, own.as_os_str(), commit, true).await.is_ok(),
             None => false,

@@ -148,9 +148,15 @@ pub async fn list_tags_of_head(commit: &CommitHash) -> Vec<String> {
 
 /// The full names of the git tags of `commit`.
 pub async fn list_tags_of_commit(commit: &CommitHash) -> Vec<String> {
-    let listed =
-        run_git(&["for-each-ref", "--points-at", commit.as_str(), "--format=%(refname)", "refs/tags"]).await;
-    listed.map(|listed| listed.stdout).unwrap_or_default().lines().map(str::to_owned).collect()
+    // In an older git, `--points-at` misses a git tag of a git tag.
+    let log =
+        ["log", "-1", "--format=%D", "--decorate=full", "--decorate-refs=refs/tags/", commit.as_str(), "--"];
+    let line = read_git_line(&log).await.unwrap_or_default();
+
+    let names = line.split(", ").filter_map(|entry| entry.strip_prefix("tag: "));
+    let mut tags: Vec<String> = names.map(str::to_owned).collect();
+    tags.sort();
+    tags
 }
 
 /// The tracked files that differ from the commit, for messages. Empty if `git` fails.
@@ -183,7 +189,13 @@ pub async fn find_checkout_root() -> Result<Option<PathBuf>, String> {
 /// # Errors
 /// The reason as text, when `git` fails.
 pub async fn find_origin_url() -> Result<Option<String>, String> {
-    find_git_line(&["config", "--get", "remote.origin.url"]).await
+    find_origin_url_in(".").await
+}
+
+/// If `origin` has several URLs, git fetches from the first.
+async fn find_origin_url_in(folder: &str) -> Result<Option<String>, String> {
+    let urls = run_git(&["-C", folder, "config", "--get-all", "remote.origin.url"]).await?;
+    Ok(urls.stdout.lines().find(|url| !url.is_empty()).map(str::to_owned))
 }
 
 /// The default branch of `origin`, if `git clone` has recorded it.
@@ -200,7 +212,7 @@ pub async fn find_pushed_head(folder: &Path) -> Option<(String, String)> {
     let folder = folder.to_str()?;
     let line =
         async |arguments: &[&str]| read_git_line(&[&["-C", folder][..], arguments].concat()).await.ok();
-    let url = line(&["config", "--get", "remote.origin.url"]).await?;
+    let url = find_origin_url_in(folder).await.ok()??;
     let commit = line(&["rev-parse", "--verify", "HEAD^{commit}"]).await?;
 
     let remotes = ["for-each-ref", "--count=1", "--contains", &commit, "refs/remotes/origin"];
@@ -218,11 +230,18 @@ pub async fn fetch_remote_tag_commit(url: &str, tag: &str) -> Option<CommitHash>
         .ok()
 }
 
+/// The variable with which `git init` creates a repository for objects with IDs like this one, whatever git's default is.
+pub fn object_format_variable(object_id: &str) -> (&'static str, &'static str) {
+    const SHA256_DIGITS: usize = 64;
+    ("GIT_DEFAULT_HASH", if object_id.len() == SHA256_DIGITS { "sha256" } else { "sha1" })
+}
+
 /// The only line that matches `pattern` in a file of another repository.
 pub async fn grep_remote_file(url: &str, commit: &CommitHash, file: &str, pattern: &str) -> Option<String> {
     let folder = tempfile::tempdir().ok()?;
     let repository = format!("--git-dir={}", folder.path().to_str()?);
-    run_git(&[&repository, "init", "--quiet", "--bare"]).await.ok()?;
+    let mut init = new_git_command(&[&repository, "init", "--quiet", "--bare"]);
+    read_offline(init.envs([object_format_variable(commit.as_str())])).await.ok()?;
     run_git(&[&repository, "fetch", "--quiet", "--depth=1", "--", url, commit.as_str()]).await.ok()?;
 
     let plain = ["-h", "--no-line-number", "--no-column", "--no-color"];
@@ -288,16 +307,15 @@ async fn is_in_checkout() -> Result<bool, String> {
 /// The reason as text, when `git` fails.
 pub async fn find_committer_time(commit: &CommitHash) -> Result<Option<u64>, String> {
     let commit = format!("{commit}^{{commit}}");
-    let Some(output) =
-        try_run_git(&["show", "--no-patch", "--format=%ct", "--end-of-options", &commit]).await?
-    else {
-        return Ok(None);
-    };
+    // `git show` would also read the files of the parent, which a partial clone lacks.
+    let list = ["rev-list", "--max-count=1", "--timestamp", &commit, "--"];
+    let Some(output) = try_run_git(&list).await? else { return Ok(None) };
     if !output.is_success {
         return if output.is_owned_by_another_user() { Err(output.describe_failure()) } else { Ok(None) };
     }
 
-    output.single_line()?.parse().map(Some).map_err(|_| "`git show` printed no time".to_owned())
+    let time = output.stdout.split(' ').next().unwrap_or_default();
+    time.parse().map(Some).map_err(|_| "`git rev-list` printed no time".to_owned())
 }
 
 /// What `git` printed, and whether it succeeded.
