@@ -29,6 +29,9 @@ pub struct RebuildJob {
     /// Whether a different result contradicts another builder's verified statement about this ref.
     #[serde(skip)]
     pub may_dissent: bool,
+    /// Whether this builder's vote for the image has expired.
+    #[serde(skip)]
+    pub renews_vote: bool,
 }
 
 /// The git refs for which the result of a build is valid.

@@ -34,6 +34,20 @@ pub struct RebuildState {
     pub notified: BTreeSet<String>,
 }
 
+impl RebuildState {
+    /// Whether a notification was sent for each of these findings.
+    ///
+    /// Before version 0.12, the name of a difference lacked its manifest. Such an entry gets the manifest that differs now.
+    pub fn match_notified(&mut self, findings: &BTreeSet<String>) -> bool {
+        for finding in findings {
+            if finding.split_once(" sha256:").is_some_and(|(former, _)| self.notified.remove(former)) {
+                self.notified.insert(finding.clone());
+            }
+        }
+        findings.is_subset(&self.notified)
+    }
+}
+
 /// The builds of one job.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]

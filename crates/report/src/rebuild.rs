@@ -7,10 +7,11 @@ use std::path::PathBuf;
 use jiff::Timestamp;
 use quorate_diagnosis::CauseGroup;
 use quorate_types::error::{Error, ErrorKind};
-use quorate_types::oci::{NixSystem, Repository};
-use quorate_types::reason::RebuildCode;
+use quorate_types::oci::{Digest, NixSystem, Repository};
+use quorate_types::reason::{Reason, RebuildCode};
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::alarms::is_revocation;
 use quorate_verify::policy::rejected_votes::RejectedVote;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
@@ -126,6 +127,8 @@ json_types! {
         causes: Vec<CauseJson> as AddedLater,
         #[serde(skip)]
         groups: Vec<CauseGroup>,
+        #[serde(skip)]
+        manifest: Option<Digest>,
         /// The last lines of the log of a failed build.
         log: Vec<String>,
         /// With `--signed-by`: the name and key of the signer, if this run has checked the source.
@@ -179,6 +182,7 @@ impl RebuildRow {
             files: Vec::new(),
             causes: Vec::new(),
             groups: Vec::new(),
+            manifest: None,
             log: Vec::new(),
             signer: None,
             branch: None,
@@ -212,10 +216,14 @@ impl RebuildRow {
         let more =
             if rejected.len() > 1 { format!(", and {} more", rejected.len() - 1) } else { String::new() };
         let detail = format!("{whose} is rejected ({reason}){more}: {detail}");
-        let hint = Some(format!(
-            "use the project's current policy, and `--trusted-root FILE` if it has a private Sigstore; `quorate explain \
-             {reason}` has more"
-        ));
+        let advice = if is_revocation(*reason) {
+            "if the release is still needed, that builder votes again with a new key or identity"
+        } else if *reason == Reason::OtherGroup {
+            "unless the ref has moved since that vote, ask the operator of that builder"
+        } else {
+            "use the project's current policy, and `--trusted-root FILE` if it has a private Sigstore"
+        };
+        let hint = Some(format!("{advice}; `quorate explain {reason}` has more"));
 
         if vote.needs_fix() {
             Self { hint, ..self.with_status(RebuildStatus::Rejected, detail) }
@@ -224,8 +232,17 @@ impl RebuildRow {
         }
     }
 
+    pub fn with_hint(self, hint: String) -> Self {
+        Self { hint: Some(hint), ..self }
+    }
+
     pub fn with_causes(self, groups: Vec<CauseGroup>) -> Self {
         Self { causes: list_causes(&groups), groups, ..self }
+    }
+
+    /// Sets the published image that the build is compared with.
+    pub fn with_manifest(self, manifest: Digest) -> Self {
+        Self { manifest: Some(manifest), ..self }
     }
 
     pub fn with_log(self, log: Vec<String>) -> Self {
@@ -268,6 +285,10 @@ impl RebuildRow {
         if status == RebuildStatus::Unsigned {
             // Each git tag of a commit has its own signature.
             return Some(format!("{name} {}", self.git_ref.as_deref().unwrap_or_default()));
+        }
+        if let (RebuildStatus::Differs, Some(manifest)) = (status, self.manifest) {
+            // A commit can get another image after a harmless difference.
+            return Some(format!("{name} {manifest}"));
         }
         (status >= RebuildStatus::Contradiction).then_some(name)
     }

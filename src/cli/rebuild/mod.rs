@@ -38,6 +38,7 @@ use scope::RebuildScopeArgs;
 use secrets::SecretLocations;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
+use super::former_names::is_variable_set;
 use super::help::HelpPage;
 use super::option_files::{format_path, read_option_file};
 use super::policy_args::PolicyFileArgs;
@@ -125,6 +126,8 @@ pub(super) struct RebuildArgs {
     #[arg(long = "votes-to", value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>, env = "QUORATE_VOTES_TO")]
     attach_to: Option<Repository>,
     /// Number that orders the releases, if the project does not use the commit time
+    ///
+    /// Each vote of the run gets this number, so also pass the git tag of the release as `--ref`.
     #[arg(long, value_name = "N", env = "QUORATE_SEQUENCE")]
     sequence: Option<u64>,
     /// URI of this run in the votes, such as the URL of the CI job
@@ -175,6 +178,7 @@ impl CliCommand for RebuildArgs {
             return Box::pin(self.check_checkout(&path, session)).await;
         }
 
+        self.warn_of_unread_policy(session);
         let mut folder = StateFolder::open(&path)?;
         // A service only retries in its first run.
         let mut retry = self.retry;
@@ -207,6 +211,19 @@ impl RebuildArgs {
     /// Whether a policy is read. With `--source`, only a policy that an option names is read.
     fn needs_policy(&self) -> bool {
         self.rules.policy.is_some() || self.rules.policy_digest.0.is_some() || self.scope.source.is_none()
+    }
+
+    fn warn_of_unread_policy(&self, session: &CommandSession) {
+        if is_variable_set("QUORATE_POLICY_REF") {
+            session.warn("`rebuild` ignores QUORATE_POLICY_REF, and only reads the file of `--policy`");
+        }
+        if !self.needs_policy() && self.build_only.is_none() && !self.dry_run {
+            session.warn(
+                "without `--policy`, this run signs a narHash that it cannot compare with other votes. If it differs, a \
+                 policy that lists this builder counts a dissent, unless it has `agree = \"image\"`. For a trial \
+                 that signs nothing, run `quorate rebuild --check` in a checkout",
+            );
+        }
     }
 
     fn check_option_combinations(&self, session: &CommandSession) -> Result<(), Error> {
@@ -355,11 +372,11 @@ impl RebuildArgs {
         session: &CommandSession,
     ) -> Result<(), Error> {
         let findings = report.finding_ids();
-        if self.dry_run
-            || !self.service.has_notification_target()
-            || findings.is_subset(&folder.state.notified)
-        {
+        if self.dry_run || !self.service.has_notification_target() {
             return Ok(());
+        }
+        if folder.state.match_notified(&findings) {
+            return folder.save();
         }
 
         let service = ServiceClient::with_client(&session.http_client(timeouts::TRANSFER_SECONDS)?);
@@ -386,7 +403,7 @@ impl RebuildArgs {
         found.ok_or_else(|| {
             Error::invalid_request(format!("the policy has no builder {what}")).hint(
                 "the project adds it with `quorate policy add-builder NAME --operator NAME --public-key FILE >> quorate.toml`. \
-                 To try `rebuild` before that, leave out the policy, and add `--source URL`",
+                 To try the build before that, run `quorate rebuild --check` in a checkout",
             )
         })
     }

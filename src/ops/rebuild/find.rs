@@ -352,6 +352,7 @@ impl RebuildRun<'_> {
                     config_digest,
                     other_results: [].into(),
                     is_build_of_ref: false,
+                    renews_vote: false,
                 }))]
             };
             tasks.extend(work.into_iter().map(|work| self.to_task(project, git_ref, system, work)));
@@ -370,8 +371,12 @@ impl RebuildRun<'_> {
         RebuildTask::Report(match work {
             RebuildAction::Wait => row.waiting(&[]),
             RebuildAction::Voted => row.with_status(RebuildStatus::Already, "voted before"),
-            RebuildAction::Dissented => {
-                row.with_status(RebuildStatus::Dissented, "differs, and the dissent is signed")
+            RebuildAction::Expired(reason) => row.with_status(
+                RebuildStatus::Already,
+                format!("voted before; the vote has expired ({reason}), and is renewed if another builder votes again"),
+            ),
+            RebuildAction::Dissented(manifest) => {
+                row.with_manifest(manifest).with_status(RebuildStatus::Dissented, "differs, and the dissent is signed")
             }
             RebuildAction::Contradiction(detail) => row.with_status(RebuildStatus::Contradiction, detail),
             RebuildAction::UnlistedTarget(target) => row.with_error(
@@ -401,6 +406,7 @@ impl RebuildRun<'_> {
                     config_digest: order.config_digest,
                     nar_hashes,
                     may_dissent: order.is_build_of_ref,
+renews_vote: order.renews_vote,
                 });
             }
         })

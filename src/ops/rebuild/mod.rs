@@ -176,6 +176,7 @@ impl RebuildRun<'_> {
         }
         self.forget_old_builds(folder).await?;
         self.note_unbuilt_systems();
+        self.warn_of_revoked_key();
 
         let mut mirrors = BTreeMap::new();
         let mut tasks = Vec::new();

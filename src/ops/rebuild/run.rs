@@ -24,7 +24,8 @@ impl RebuildRun<'_> {
         mirror: &GitMirror,
         folder: &mut StateFolder,
     ) -> RebuildRow {
-        let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system));
+        let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system))
+            .with_manifest(job.manifest);
         let record = folder.state.builds.entry(self.build_id(job)).or_default();
         record.used = clock::now();
 
@@ -65,7 +66,11 @@ impl RebuildRun<'_> {
         }
 
         let settings = self.machine.as_ref().map(BuildMachine::fingerprint);
-        if settings.is_some() && record.settings != settings {
+        // A vote removes the folder of its build, but leaves the result. A renewed vote needs a new build.
+        let has_expired_result = job.renews_vote
+            && record.result(FIRST_BUILD).is_some()
+            && !self.build_folder(job, FIRST_BUILD).is_complete();
+        if settings.is_some() && (record.settings != settings || has_expired_result) {
             self.remove_builds(&self.build_id(job)).await?;
             let last_used = record.used;
             *record = BuildRecord::default();
@@ -104,7 +109,7 @@ impl RebuildRun<'_> {
         }
 
         let row = self.report_difference(job, &folders[1], record, row).await;
-        if self.voter.record_dissent { self.sign_dissent(job, statement, row).await } else { Ok(row) }
+        Ok(self.dissent_if_requested(job, statement, row).await)
     }
 
     /// The name of a job's folder and stored results. Two halves always build each ref, because the signing half does not

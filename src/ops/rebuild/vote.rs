@@ -13,10 +13,18 @@ use quorate_types::nix::NarHash;
 use quorate_types::oci::{Digest, Repository, Slot};
 use quorate_types::reason::{BuildMismatchCode, Reason};
 use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, PublicKey};
+use quorate_verify::policy::alarms::is_revocation;
 use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
 
 use super::RebuildRun;
 use crate::ops::attest::{VoteOptions, VoteRequest, needs_contract_signature};
+
+/// A registry can cause these by withholding a blob, so they are no finding. A blob without its digest is an error.
+const FAILED_DOWNLOADS: [&str; 2] =
+    [BuildMismatchCode::ConfigAbsent.code(), BuildMismatchCode::LayerAbsent.code()];
+/// These prove that the layers have other content than the build. A refused packing does not.
+const OTHER_CONTENT: [&str; 2] =
+    [BuildMismatchCode::LayerDiffers.code(), BuildMismatchCode::LayersDiffer.code()];
 
 /// Runs `attest` with a fresh login and identity token.
 pub(crate) type SignVoteCallback<'a> =
@@ -37,6 +45,19 @@ pub(crate) struct VoterSettings {
 }
 
 impl RebuildRun<'_> {
+    /// A run without work would not show that the policy has revoked this builder's key.
+    pub(super) fn warn_of_revoked_key(&self) {
+        if let (Some(context), Some(key)) = (&self.context, &self.voter.key)
+            && let Some((reason, _)) =
+                predict_signer_rejection(context.policy, &key.clone().into(), clock::now())
+            && is_revocation(reason)
+        {
+            (self.progress)(&format!(
+                "warning: the policy has revoked this builder's key ({reason}): use a new `--key`"
+            ));
+        }
+    }
+
     /// The statement for a job. The caller adds the result.
     ///
     /// # Errors
@@ -78,43 +99,81 @@ impl RebuildRun<'_> {
         }
     }
 
-    /// Votes for an identical image.
+    /// Votes for a build with the expected result, if the published layers are those of its configuration.
     pub(super) async fn sign_vote(
         &self,
         job: &RebuildJob,
         build: BuildPredicate,
         row: RebuildRow,
     ) -> Result<RebuildRow, Error> {
-        Ok(match self.attest_if_signing(job, build).await? {
+        let record_dissent = false;
+        Ok(match self.attest_if_signing(job, build.clone(), record_dissent).await? {
             None => row.with_status(RebuildStatus::Built, "identical, not signed yet"),
             Some(AttestOutcome::Attested(_)) => row.with_status(RebuildStatus::Voted, "identical, voted"),
-            Some(AttestOutcome::Differs(difference)) => row.with_status(
-                RebuildStatus::Differs,
-                format!("{} ({})", difference.detail, difference.reason),
-            ),
+            Some(AttestOutcome::Differs(difference)) => {
+                let detail = format!("{} ({})", difference.detail, difference.reason);
+                let row = row.with_status(RebuildStatus::Differs, detail).with_hint(format!(
+                    "this builder does not vote for the published image: tell the project. `quorate explain {}` has more",
+                    difference.reason
+                ));
+                if OTHER_CONTENT.contains(&difference.reason) {
+                    Box::pin(self.dissent_if_requested(job, build, row)).await
+                } else {
+                    row
+                }
+            }
             Some(_) => row.with_status(RebuildStatus::Already, "voted before"),
         })
     }
 
-    /// Signs a result that differs, which blocks the release.
-    pub(super) async fn sign_dissent(
+    /// With `--record-dissent`, signs a result that differs, which blocks the release. If that fails, the row stays a
+    /// finding, so that a registry cannot prevent the notification.
+    pub(super) async fn dissent_if_requested(
         &self,
         job: &RebuildJob,
         build: BuildPredicate,
         row: RebuildRow,
-    ) -> Result<RebuildRow, Error> {
-        if !job.may_dissent {
-            let detail = format!("{}; no dissent is signed, because no statement names this ref", row.detail);
-            return Ok(row.with_status(RebuildStatus::Differs, detail));
+    ) -> RebuildRow {
+        if !self.voter.record_dissent {
+            return row;
         }
 
-        let detail = format!("{}; the dissent is signed", row.detail);
-        Ok(match self.attest_if_signing(job, build).await? {
-            Some(AttestOutcome::Attested(_) | AttestOutcome::Already(_)) => {
-                row.with_status(RebuildStatus::Dissented, detail)
+        let detail = row.detail.clone();
+        if !job.may_dissent {
+            let detail = format!("{detail}; no dissent is signed, because no statement names this ref");
+            return row.with_status(RebuildStatus::Differs, detail);
+        }
+
+        match self.sign_different_result(job, build).await {
+            Ok(Some(AttestOutcome::Attested(_) | AttestOutcome::Already(_))) => {
+                row.with_status(RebuildStatus::Dissented, format!("{detail}; the dissent is signed"))
             }
-            _ => row,
-        })
+            Ok(_) => row,
+            Err(error) => {
+                let detail = format!("{detail}; the dissent failed: {}", error.to_string_with_causes());
+                row.with_error(&error).with_status(RebuildStatus::Differs, detail)
+            }
+        }
+    }
+
+    /// If only the narHash differs, a vote with this narHash is the dissent. A signed dissent needs other content.
+    async fn sign_different_result(
+        &self,
+        job: &RebuildJob,
+        build: BuildPredicate,
+    ) -> Result<Option<AttestOutcome>, Error> {
+        let attest = |record_dissent| self.attest_if_signing(job, build.clone(), record_dissent);
+        // The caller has found other layers if the result is the expected one.
+        if build.content.config_digest != job.config_digest || job.is_expected_result(build.content) {
+            return attest(true).await;
+        }
+
+        match attest(false).await? {
+            Some(AttestOutcome::Differs(difference)) if OTHER_CONTENT.contains(&difference.reason) => {
+                attest(true).await
+            }
+            outcome => Ok(outcome),
+        }
     }
 
     /// `None` if this run does not sign.
@@ -122,6 +181,7 @@ impl RebuildRun<'_> {
         &self,
         job: &RebuildJob,
         build: BuildPredicate,
+        record_dissent: bool,
     ) -> Result<Option<AttestOutcome>, Error> {
         if self.dry_run {
             return Ok(None);
@@ -130,8 +190,8 @@ impl RebuildRun<'_> {
 
         let policy = self.context.as_ref().map(|context| context.policy);
         let options = VoteOptions {
-            record_dissent: self.voter.record_dissent && build.content.config_digest != job.config_digest,
-            sign_again: false,
+            record_dissent,
+            sign_again: job.renews_vote,
             attach: true,
             vote_file: None,
             use_layer_cache: true,
@@ -146,16 +206,9 @@ impl RebuildRun<'_> {
             options,
         };
 
-        // A registry can cause these by withholding or cutting a blob, so they are no finding.
-        let incomplete = [
-            BuildMismatchCode::ConfigAbsent,
-            BuildMismatchCode::LayerAbsent,
-            BuildMismatchCode::LayerMalformed,
-        ]
-        .map(BuildMismatchCode::code);
         match sign(request).await.map_err(|error| self.offer_own_repository(error))?.pop() {
             Some(AttestOutcome::Unfinished(unfinished)) => Err(self.offer_own_repository(unfinished.error)),
-            Some(AttestOutcome::Differs(difference)) if incomplete.contains(&difference.reason) => {
+            Some(AttestOutcome::Differs(difference)) if FAILED_DOWNLOADS.contains(&difference.reason) => {
                 Err(Error::undecided(difference.detail).hint(difference.hint))
             }
             report => Ok(report),

@@ -99,7 +99,11 @@ fn a_vote_never_decides_what_is_built() {
         ("sequence", &["--sequence", "1763700001"], "not the commit time 1763700000"),
         ("target", &["--target", "debug"], "target-not-allowed"),
         ("ref", &[], "git has no refs/tags/v9 on this commit"),
-        ("commit", &["--commit", COMMIT], "waiting for the first vote"),
+        (
+            "commit",
+            &["--commit", COMMIT],
+            "waiting for the first vote; the vote of github is rejected (other-group)",
+        ),
     ];
     for (tag, lie, expected) in lies {
         let commit = publish_candidate(&project, tag, tag);

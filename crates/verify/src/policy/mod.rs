@@ -39,6 +39,7 @@ pub mod rejected_votes;
 pub mod requested_quorum;
 #[cfg(test)]
 pub(crate) mod tests;
+mod vote_renewal;
 pub mod weak;
 
 pub use decision::approval::{OtherVersion, TagSearchScope};

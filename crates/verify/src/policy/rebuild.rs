@@ -13,10 +13,11 @@ use quorate_types::text::truncate_explanation;
 
 use super::decision::address::ReleaseAddress;
 use super::decision::candidate::{Candidate, PlatformImage};
-use super::decision::vote::{ProvenanceVote, Vote};
+use super::decision::vote::{NotAVote, ProvenanceVote, Vote, check_revocation};
 use super::model::{ImageRule, Policy};
 use super::question::ImageEvidence;
-use crate::attestation::{Attestation, BuildContent, CommitHash, StatementClaim};
+use super::vote_renewal::{VoteRenewal, plan_vote_renewal};
+use crate::attestation::{Attestation, BuildContent, BuildPredicate, CommitHash, StatementClaim};
 
 /// A git ref to rebuild. No field comes from a vote or a registry.
 #[derive(Debug, Clone, Copy)]
@@ -46,8 +47,10 @@ pub enum RebuildAction {
     Wait,
     /// Nothing: this builder has voted.
     Voted,
-    /// Nothing: this builder has signed another result.
-    Dissented,
+    /// Nothing yet: this builder's vote has expired, and no other builder has renewed the release.
+    Expired(Reason),
+    /// Nothing: this builder has signed another result for this manifest.
+    Dissented(Digest),
     /// Report a vote that contradicts git or the policy.
     Contradiction(String),
     /// Stop: a vote names this target, and neither the policy nor the owner lists the allowed targets.
@@ -70,6 +73,8 @@ pub struct RebuildOrder {
     /// Whether the image is known to be a build of this ref. If it may be the build of another ref of the commit, a
     /// different result contradicts no builder.
     pub is_build_of_ref: bool,
+    /// Whether this builder's vote for the image has expired.
+    pub renews_vote: bool,
 }
 
 /// Whether a rule lets votes name this git ref.
@@ -85,113 +90,164 @@ pub fn plan_rebuild_actions(
     checkout: RefToRebuild<'_>,
     now: Timestamp,
 ) -> Vec<RebuildAction> {
-    let rules = policy.rules_for_repository(candidate.repository());
-    let image = rules.iter().find_map(|rule| {
-        let (mut images, _refusals) = candidate.check_platform_images(Some(rule));
-        images.remove(&checkout.system.platform())
+    let Some(planner) = RebuildPlanner::new(policy, candidate, evidence, checkout, now) else {
+        return Vec::new();
+    };
+    let mut actions = planner.report_disallowed_votes();
+    let others = planner.votes.iter().filter(|(vote, _)| {
+        vote.builder.name != checkout.builder && vote.statement.claim == StatementClaim::Build
     });
-    let Some(image) = image else { return Vec::new() };
 
-    let planner = RebuildPlanner { policy, rules: &rules, candidate, image, checkout, now };
-    let (votes, mut actions) = planner.collect_votes(evidence);
-    let (own, others): (Vec<_>, Vec<_>) =
-        votes.iter().partition(|(vote, _)| vote.builder.name == checkout.builder);
-    let others: Vec<_> =
-        others.into_iter().filter(|(vote, _)| vote.statement.claim == StatementClaim::Build).collect();
-
-    let mut results_by_target: BTreeMap<Option<&str>, BTreeSet<BuildContent>> = BTreeMap::new();
+    let mut votes_by_target: BTreeMap<Option<&str>, OtherVotes<'_>> = BTreeMap::new();
     let mut addresses = BTreeSet::new();
-    for (vote, rule) in others.iter().filter(|(vote, _)| vote.rejection.is_none()) {
+    for (vote, rule) in others.clone().filter(|(vote, _)| vote.rejection.is_none()) {
         let build = &vote.statement.build;
         if build.git_ref.as_deref() == Some(checkout.git_ref) {
             match planner.check_vote_against_git(vote, rule) {
                 Ok(()) => {
-                    results_by_target.entry(build.target.as_deref()).or_default().insert(build.content);
+                    let of_target = votes_by_target.entry(build.target.as_deref()).or_default();
+                    of_target.results.insert(build.content);
+                    of_target.times.extend(vote.signed_at.map(|time| (vote.builder.name.as_str(), time)));
                     addresses.insert(ReleaseAddress::of(vote.statement));
                 }
+                Err(_) if planner.is_corrected(&vote.builder.name, build) => {}
                 Err(problem) => actions.extend(problem),
             }
         }
     }
 
     let mut is_build_of_ref = true;
-    if results_by_target.is_empty() {
-        let refs = planner.provenance_refs(evidence);
-        let has_provenance_for_ref = refs.contains(&Some(checkout.git_ref));
-        let has_provenance_without_ref = refs.contains(&None);
+    if votes_by_target.is_empty() {
+        let provenances = planner.list_confirming_provenances(evidence);
+        let has_provenance_for_ref = provenances.iter().any(|vote| vote.statement.git_ref.is_some());
         is_build_of_ref = has_provenance_for_ref || checkout.refs_of_commit.len() == 1;
-        if has_provenance_for_ref || has_provenance_without_ref {
-            results_by_target.insert(checkout.target, BTreeSet::new());
+        for vote in provenances {
+            let of_target = votes_by_target.entry(checkout.target).or_default();
+            of_target.times.extend(vote.signed_at.map(|time| (vote.builder.name.as_str(), time)));
         }
     }
 
-    let own: Vec<&Vote<'_>> = own.into_iter().map(|(vote, _)| vote).collect();
-    for (target, results) in results_by_target {
-        actions.push(planner.action_for_target(&own, &addresses, target, results, is_build_of_ref));
+    for (target, votes) in votes_by_target {
+        actions.push(planner.action_for_target(&addresses, target, votes, is_build_of_ref));
     }
 
     if actions.is_empty() {
-        let others: Vec<&Vote<'_>> = others.into_iter().map(|(vote, _)| vote).collect();
+        let others: Vec<&Vote<'_>> = others.map(|(vote, _)| vote).collect();
         actions.push(planner.find_vote_for_unknown_tag(&others).unwrap_or(RebuildAction::Wait));
     }
     actions.dedup();
     actions
 }
 
-struct RebuildPlanner<'a> {
+/// The votes of the other builders for one ref and target.
+#[derive(Default)]
+struct OtherVotes<'a> {
+    results: BTreeSet<BuildContent>,
+    /// The builder and verified time of each vote.
+    times: Vec<(&'a str, Timestamp)>,
+}
+
+/// The statements about one image and commit.
+pub(super) struct RebuildPlanner<'a> {
     policy: &'a Policy,
-    rules: &'a [&'a ImageRule],
+    rules: Vec<&'a ImageRule>,
     candidate: &'a Candidate,
-    image: PlatformImage,
+    pub(super) image: PlatformImage,
     checkout: RefToRebuild<'a>,
     now: Timestamp,
+    /// Each vote or dissent with its rule.
+    votes: Vec<(Vote<'a>, &'a ImageRule)>,
+    /// The statements that no rule takes as a vote.
+    refused: Vec<(&'a Attestation, NotAVote<'a>)>,
 }
 
 impl<'a> RebuildPlanner<'a> {
-    /// The votes on this image and commit, each with its rule. Also the votes whose source or target no rule allows.
-    fn collect_votes(
-        &self,
+    /// `None` if the candidate has no image for the system.
+    pub(super) fn new(
+        policy: &'a Policy,
+        candidate: &'a Candidate,
         evidence: &'a ImageEvidence,
-    ) -> (Vec<(Vote<'a>, &'a ImageRule)>, Vec<RebuildAction>) {
-        let mut votes = Vec::new();
-        let mut contradictions = Vec::new();
+        checkout: RefToRebuild<'a>,
+        now: Timestamp,
+    ) -> Option<Self> {
+        let rules = policy.rules_for_repository(candidate.repository());
+        let image = rules.iter().find_map(|rule| {
+            let (mut images, _refusals) = candidate.check_platform_images(Some(rule));
+            images.remove(&checkout.system.platform())
+        })?;
 
         // A registry can point the candidate's tag to any other release. That is no fault of a builder.
         let is_about_checkout = |attestation: &&Attestation| {
             let statement = attestation.statement();
             (statement.manifest_digest(), &statement.build.commit, statement.build.system)
-                == (self.image.digest, self.checkout.commit, self.checkout.system)
+                == (image.digest, checkout.commit, checkout.system)
         };
 
+        let mut votes = Vec::new();
+        let mut refused = Vec::new();
         for attestation in evidence.attestations.iter().filter(is_about_checkout) {
             let earlier_count = votes.len();
             let mut refusal = None;
-            for rule in self.rules {
-                match Vote::new(attestation, self.policy, rule, self.candidate.repository(), self.now, None) {
+            for rule in &rules {
+                match Vote::new(attestation, policy, rule, candidate.repository(), now, None) {
                     Ok(vote) => votes.push((vote, *rule)),
-                    Err(no_vote) => refusal = Some(no_vote),
+                    Err(no_vote) => refusal = Some((attestation, no_vote)),
                 }
             }
-
-            let is_waived = self.policy.find_waiver(attestation.payload_digest(), self.now).is_some();
-            let is_refused_by_all_rules = votes.len() == earlier_count;
-            if is_refused_by_all_rules
-                && !is_waived
-                && let Some(refusal) = refusal
-                && let Some(builder) = refusal.builder
-                && let Reason::SourceMissing
-                | Reason::SourceNotAllowed
-                | Reason::TargetMissing
-                | Reason::TargetNotAllowed = refusal.reason
-            {
-                contradictions.push(report_contradiction(
-                    &builder.name,
-                    &format!("{} ({})", refusal.detail, refusal.reason),
-                ));
+            if votes.len() == earlier_count {
+                refused.extend(refusal);
             }
         }
 
-        (votes, contradictions)
+        Some(Self { policy, rules, candidate, image, checkout, now, votes, refused })
+    }
+
+    /// The votes whose source or target no rule allows, unless they are revoked, waived or corrected.
+    fn report_disallowed_votes(&self) -> Vec<RebuildAction> {
+        use Reason::{SourceMissing, SourceNotAllowed, TargetMissing, TargetNotAllowed};
+
+        let mut contradictions = Vec::new();
+        for (attestation, NotAVote { builder, reason, detail }) in &self.refused {
+            if let Some(builder) = builder
+                && matches!(reason, SourceMissing | SourceNotAllowed | TargetMissing | TargetNotAllowed)
+                && self.find_revocation_or_waiver(attestation).is_none()
+                && !self.is_corrected(&builder.name, &attestation.statement().build)
+            {
+                contradictions.push(report_contradiction(&builder.name, &format!("{detail} ({reason})")));
+            }
+        }
+        contradictions
+    }
+
+    /// How the owner of the policy has settled a statement, whatever else is wrong with it.
+    pub(super) fn find_revocation_or_waiver(&self, attestation: &Attestation) -> Option<(Reason, String)> {
+        let signer = attestation.signer();
+        let credential = self.policy.find_builder(signer)?.find_credential(signer)?;
+        check_revocation(attestation.earliest_time(), credential, self.now).err().or_else(|| {
+            let waiver = self.policy.find_waiver(attestation.payload_digest(), self.now)?;
+            Some((Reason::Waived, format!("until {}: {}", waiver.until, waiver.reason)))
+        })
+    }
+
+    /// Whether `builder` has repeated a mistaken vote with an accepted source, or with the missing target. No further vote
+    /// excuses another target, another sequence, or a tag that git does not have.
+    pub(super) fn is_corrected(&self, builder: &str, mistake: &BuildPredicate) -> bool {
+        // Another ref of the commit has its own plan.
+        let needs_same_ref = mistake.git_ref.as_deref().is_some_and(|name| {
+            name == self.checkout.git_ref
+                || name.starts_with("refs/tags/") && !self.checkout.refs_of_commit.contains(&name)
+        });
+
+        self.votes.iter().any(|(vote, rule)| {
+            let build = &vote.statement.build;
+            let is_accepted = vote.statement.claim == StatementClaim::Build
+                && vote.rejection.is_none()
+                && !matches!(self.check_vote_against_git(vote, rule), Err(Some(_)));
+            let is_same_build = build.sequence == mistake.sequence
+                && (mistake.target.is_none() || mistake.target == build.target)
+                && (!needs_same_ref || mistake.git_ref == build.git_ref);
+            vote.builder.name == builder && is_accepted && is_same_build
+        })
     }
 
     fn is_checkout_source(&self, stated: Option<&str>) -> bool {
@@ -233,10 +289,10 @@ impl<'a> RebuildPlanner<'a> {
         }
     }
 
-    /// The refs in the statements of another type with which other builders have confirmed the image. Such a statement
+    /// The statements of another type with which other builders have confirmed the image for this ref. Such a statement
     /// names no build result, and may name no ref.
-    fn provenance_refs(&self, evidence: &'a ImageEvidence) -> BTreeSet<Option<&'a str>> {
-        let RefToRebuild { builder, commit, system, .. } = self.checkout;
+    fn list_confirming_provenances(&self, evidence: &'a ImageEvidence) -> Vec<ProvenanceVote<'a>> {
+        let RefToRebuild { builder, git_ref, commit, system, .. } = self.checkout;
         let repository = self.candidate.repository();
         let pairs =
             evidence.provenances.iter().flat_map(|one| self.rules.iter().map(move |rule| (one, rule)));
@@ -248,24 +304,25 @@ impl<'a> RebuildPlanner<'a> {
             vote.builder.name != builder
                 && vote.approves_manifest(system, Some(self.image.digest))
                 && vote.statement.commit == *commit
+                && vote.statement.git_ref.as_deref().is_none_or(|stated| stated == git_ref)
         });
-        confirming.map(|vote| vote.statement.git_ref.as_deref()).collect()
+        confirming.collect()
     }
 
     /// A vote of this builder for this ref ends the work, if it counts together with the votes under `other_addresses`. Its
     /// votes for other refs never replace a build: a thief of one of its keys could have signed them.
     fn action_for_target(
         &self,
-        own_votes: &[&Vote<'_>],
         other_addresses: &BTreeSet<ReleaseAddress>,
         target: Option<&str>,
-        results: BTreeSet<BuildContent>,
+        OtherVotes { results, times }: OtherVotes<'_>,
         is_build_of_ref: bool,
     ) -> RebuildAction {
         let agree = self.policy.agreement(self.candidate.repository());
 
-        let mut has_voted = false;
-        for vote in own_votes {
+        let mut rule_of_own_votes = None;
+        let mut own_times = Vec::new();
+        for (vote, rule) in self.votes.iter().filter(|(vote, _)| vote.builder.name == self.checkout.builder) {
             let build = &vote.statement.build;
             let is_same_build = self.is_checkout_source(build.source_uri.as_deref())
                 && (build.sequence, build.target.as_deref()) == (self.checkout.sequence, target);
@@ -277,17 +334,26 @@ impl<'a> RebuildPlanner<'a> {
                 && build.sequence == self.checkout.sequence
                 && (build.target.as_deref() == target || vote.statement.disputes_every_target());
             if is_signed_dissent || is_same_build && !agrees {
-                return RebuildAction::Dissented;
+                return RebuildAction::Dissented(self.image.digest);
             }
-            has_voted |= is_same_build
+            let counts = is_same_build
                 && vote.rejection.is_none()
                 && (other_addresses.is_empty()
                     || other_addresses.contains(&ReleaseAddress::of(vote.statement)))
                 && build.git_ref.as_deref() == Some(self.checkout.git_ref);
+            if counts {
+                rule_of_own_votes = Some(rule);
+                own_times.extend(vote.signed_at);
+            }
         }
-        if has_voted {
-            return RebuildAction::Voted;
-        }
+
+        let renews_vote =
+            match rule_of_own_votes.map(|rule| plan_vote_renewal(rule, &own_times, &times, self.now)) {
+                Some(VoteRenewal::Needless) => return RebuildAction::Voted,
+                Some(VoteRenewal::Awaited(reason)) => return RebuildAction::Expired(reason),
+                Some(VoteRenewal::Due) => true,
+                None => false,
+            };
 
         let PlatformImage { digest: manifest, config_digest, .. } = self.image;
         let target = target.map(str::to_owned);
@@ -297,6 +363,7 @@ impl<'a> RebuildPlanner<'a> {
             config_digest,
             other_results: results,
             is_build_of_ref,
+            renews_vote,
         }))
     }
 

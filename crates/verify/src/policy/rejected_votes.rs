@@ -3,11 +3,12 @@
 use jiff::Timestamp;
 use quorate_types::reason::Reason;
 
+use super::alarms::is_revocation;
 use super::decision::candidate::Candidate;
 use super::decision::vote::Vote;
-use super::model::{ImageRule, Policy};
+use super::model::Policy;
 use super::question::ImageEvidence;
-use super::rebuild::RefToRebuild;
+use super::rebuild::{RebuildPlanner, RefToRebuild};
 use crate::attestation::{Attestation, BundleRejection};
 
 /// A statement about the image of a checkout that does not count.
@@ -22,10 +23,13 @@ pub struct RejectedVote {
 }
 
 impl RejectedVote {
-    /// Whether a builder of the policy may have voted, so that waiting does not help. A stranger's verified vote and a
-    /// waived vote need no fix. A vote that cannot be verified needs one, because the trusted root may be missing.
+    /// Whether a builder of the policy may have voted, so that waiting does not help. A vote that cannot be verified needs a
+    /// fix, because the trusted root may be missing. These need none: a stranger's verified vote, a waived or revoked vote,
+    /// and a vote for another commit, as after a move of the git tag.
     pub fn needs_fix(&self) -> bool {
-        !matches!(self.reason, Reason::SignerUnknown | Reason::SignerKind | Reason::Waived)
+        use Reason::{OtherGroup, SignerKind, SignerUnknown, Waived};
+        !matches!(self.reason, SignerUnknown | SignerKind | Waived | OtherGroup)
+            && !is_revocation(self.reason)
     }
 }
 
@@ -37,12 +41,10 @@ pub fn find_rejected_votes(
     checkout: RefToRebuild<'_>,
     now: Timestamp,
 ) -> Vec<RejectedVote> {
-    let rules = policy.rules_for_repository(candidate.repository());
-    let image = rules.iter().find_map(|rule| {
-        let (mut images, _refusals) = candidate.check_platform_images(Some(rule));
-        images.remove(&checkout.system.platform())
-    });
-    let Some(image) = image else { return Vec::new() };
+    let Some(planner) = RebuildPlanner::new(policy, candidate, evidence, checkout, now) else {
+        return Vec::new();
+    };
+    let image = &planner.image;
 
     let is_vote_on_image = |rejection: &&BundleRejection| {
         rejection.manifest == Some(image.digest)
@@ -63,14 +65,31 @@ pub fn find_rejected_votes(
     let is_about_checkout = |attestation: &&Attestation| {
         let statement = attestation.statement();
         let build = &statement.build;
-        (statement.manifest_digest(), &build.commit) == (image.digest, checkout.commit)
-            && build.git_ref.as_deref().is_none_or(|git_ref| git_ref == checkout.git_ref)
+        let is_same_commit = build.commit == *checkout.commit;
+        // The earlier commits of a branch often have the same image.
+        let is_about_ref =
+            |name: &str| name == checkout.git_ref && (is_same_commit || name.starts_with("refs/tags/"));
+        statement.manifest_digest() == image.digest
+            && build.git_ref.as_deref().map_or(is_same_commit, is_about_ref)
     };
-    let uncounted = evidence
-        .attestations
-        .iter()
-        .filter(is_about_checkout)
-        .filter_map(|attestation| find_rejection(attestation, policy, &rules, candidate, now));
+    let uncounted = evidence.attestations.iter().filter(is_about_checkout).filter_map(|attestation| {
+        let build = &attestation.statement().build;
+        let builder = policy.find_builder(attestation.signer()).map(|builder| builder.name.clone());
+
+        let (reason, detail) = if let Some(settled) = planner.find_revocation_or_waiver(attestation) {
+            settled
+        } else if build.commit != *checkout.commit {
+            (
+                Reason::OtherGroup,
+                format!("it states the commit {}, but git has {}", build.commit, checkout.commit),
+            )
+        } else if builder.as_ref().is_some_and(|builder| planner.is_corrected(builder, build)) {
+            return None;
+        } else {
+            find_rejection(attestation, policy, candidate, now)?
+        };
+        Some(RejectedVote { reason, detail, builder })
+    });
 
     let mut votes: Vec<RejectedVote> = unverified
         .chain(uncounted)
@@ -85,19 +104,16 @@ pub fn find_rejected_votes(
 fn find_rejection(
     attestation: &Attestation,
     policy: &Policy,
-    rules: &[&ImageRule],
     candidate: &Candidate,
     now: Timestamp,
-) -> Option<RejectedVote> {
-    let faults = rules.iter().map(|rule| {
-        match Vote::new(attestation, policy, rule, candidate.repository(), now, None) {
-            Ok(vote) => vote.rejection,
-            Err(no_vote) => Some((no_vote.reason, no_vote.detail)),
-        }
-    });
+) -> Option<(Reason, String)> {
+    let faults =
+        policy.rules_for_repository(candidate.repository()).into_iter().map(|rule| {
+            match Vote::new(attestation, policy, rule, candidate.repository(), now, None) {
+                Ok(vote) => vote.rejection,
+                Err(no_vote) => Some((no_vote.reason, no_vote.detail)),
+            }
+        });
     // One rule that counts the vote is enough.
-    let (reason, detail) = faults.collect::<Option<Vec<_>>>()?.into_iter().next()?;
-
-    let builder = policy.find_builder(attestation.signer()).map(|builder| builder.name.clone());
-    Some(RejectedVote { reason, detail, builder })
+    faults.collect::<Option<Vec<_>>>()?.into_iter().next()
 }

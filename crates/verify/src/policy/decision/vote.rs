@@ -125,6 +125,8 @@ pub(crate) struct BuilderStatement<'a, S> {
     pub bundle_digest: Digest,
     /// The SHA-256 of the signed statement.
     pub payload_digest: Digest,
+    /// The earliest verified time.
+    pub signed_at: Option<Timestamp>,
     /// Why the statement does not count, if it does not.
     pub rejection: Option<(Reason, String)>,
     /// A remark to show if the statement counts.
@@ -312,7 +314,8 @@ where
         };
         let bundle_digest = attestation.bundle_digest();
         let payload_digest = attestation.payload_digest();
-        Ok(Self { builder, statement, bundle_digest, payload_digest, rejection, note })
+        let signed_at = attestation.earliest_time();
+        Ok(Self { builder, statement, bundle_digest, payload_digest, signed_at, rejection, note })
     }
 }
 
@@ -471,7 +474,7 @@ fn check_subject(
 
 /// Checks that a statement has a verified time before the revocation of its credential. If it also has a
 /// later one, it does not count, but it can still be a dissent. A statement without a time was signed by `now`.
-fn check_revocation(
+pub(crate) fn check_revocation(
     earliest: Option<Timestamp>,
     credential: &BuilderCredential,
     now: Timestamp,
@@ -629,20 +632,8 @@ fn check_age_and_sequence(
     if (rule.epoch.is_some() || max_age.is_some()) && time.is_none() {
         return Err(no_verified_time_reason());
     }
-    if let Some(time) = time
-        && let Some(epoch) = rule.epoch
-        && time < epoch
-    {
-        return Err((Reason::BeforeEpoch, format!("the verified time {time} is before the epoch {epoch}")));
-    }
-    if let Some(time) = time
-        && let Some(max_age) = max_age
-        && now.duration_since(time) > max_age
-    {
-        return Err((
-            Reason::TooOld,
-            format!("the verified time is {time}, and this machine's clock is at {now}"),
-        ));
+    if let Some(time) = time {
+        check_age(time, rule, max_age, now)?;
     }
 
     // A statement without a sequence never meets `min_sequence`.
@@ -652,6 +643,27 @@ fn check_age_and_sequence(
         return Err((
             Reason::SequenceTooLow,
             format!("the sequence is {sequence}, and the policy requires at least {min_sequence}"),
+        ));
+    }
+    Ok(())
+}
+
+/// Checks a verified time against the epoch of the rule, and one of its age limits.
+pub(crate) fn check_age(
+    time: Timestamp,
+    rule: &ImageRule,
+    max_age: Option<SignedDuration>,
+    now: Timestamp,
+) -> VoteCheckResult {
+    if let Some(epoch) = rule.epoch
+        && time < epoch
+    {
+        return Err((Reason::BeforeEpoch, format!("the verified time {time} is before the epoch {epoch}")));
+    }
+    if max_age.is_some_and(|max_age| now.duration_since(time) > max_age) {
+        return Err((
+            Reason::TooOld,
+            format!("the verified time is {time}, and this machine's clock is at {now}"),
         ));
     }
     Ok(())

@@ -1,9 +1,11 @@
 //! What the statements about an image ask of the second builder `garnix`.
 
+use jiff::SignedDuration;
+
 use super::sample_changes::WITH_PROVENANCES;
 use super::samples::{SampleImage, sample_policy, sample_time};
 use super::vectors::sample_commit;
-use crate::attestation::Statement;
+use crate::attestation::{Attestation, Statement};
 use crate::policy::rebuild::{RebuildAction, RefToRebuild, plan_rebuild_actions, rule_allows_ref};
 
 const SOURCE: &str = "git+https://git.example/app";
@@ -40,9 +42,11 @@ fn plan_with(lines: &str, image: &SampleImage, refs_of_commit: &[&str], target: 
     let words = actions.iter().map(|action| match action {
         RebuildAction::Wait => "wait",
         RebuildAction::Voted => "voted",
-        RebuildAction::Dissented => "dissented",
+        RebuildAction::Expired(_) => "expired",
+        RebuildAction::Dissented(_) => "dissented",
         RebuildAction::Contradiction(_) => "contradiction",
         RebuildAction::UnlistedTarget(_) => "unlisted target",
+        RebuildAction::Build(order) if order.renews_vote => "renew",
         RebuildAction::Build(order) if order.is_build_of_ref => "build",
         RebuildAction::Build(_) => "build, maybe of another ref",
     });
@@ -138,5 +142,89 @@ fn a_builder_does_not_vote_against_its_own_dissent() {
         let image =
             statements_of("1 main").with_statements_of(statements_of("1 - !main").change_statements(change));
         assert_eq!(plan(TARGETS, &image), expected, "change {number}");
+    }
+}
+
+#[test]
+fn only_its_builder_corrects_a_missing_target_or_a_wrong_source() {
+    let no_target: StatementChange = |vote| vote.build.target = None;
+    let fork: StatementChange =
+        |vote| vote.build.source_uri = Some("git+https://git.example/fork".to_owned());
+    let cases: [(&str, StatementChange, &str, &str); 13] = [
+        ("1 main", no_target, "1 main", "build"),
+        ("1 main", fork, "1 main", "build"),
+        ("1 main", |vote| vote.build.source_uri = None, "1 main", "build"),
+        ("1 next", no_target, "1 main", "build"),
+        ("1 - main", no_target, "1 main main", "voted"),
+        ("1 main", no_target, "1 -", "contradiction"),
+        ("1 main", no_target, "1 next", "contradiction"),
+        ("1 main", no_target, "1 !main", "contradiction"),
+        ("1 main", no_target, "2 main", "contradiction"),
+        ("1 main", no_target, "1 - - main", "contradiction, build"),
+        ("1 v9.0.0", fork, "1 main", "contradiction, build"),
+        ("1 main", |vote| vote.build.sequence = 9, "1 main", "contradiction, build"),
+        ("1 main", |vote| vote.build.target = Some("web".to_owned()), "1 main", "contradiction, build"),
+    ];
+    for (number, (mistaken, change, later, expected)) in cases.into_iter().enumerate() {
+        let image =
+            statements_of(mistaken).change_statements(change).with_statements_of(statements_of(later));
+        assert_eq!(plan(TARGETS, &image), expected, "case {number}");
+    }
+
+    // Only the owner of the machine requires the target.
+    let mistaken = statements_of("1 main").change_statements(no_target);
+    assert_eq!(plan_with("", &mistaken, &["refs/heads/main"], Some("app")), "contradiction");
+    let corrected = mistaken.with_statements_of(statements_of("1 main"));
+    assert_eq!(plan_with("", &corrected, &["refs/heads/main"], Some("app")), "build");
+}
+
+/// Votes for `main` of these ages in hours: by the first builder, by this builder, and by another second builder.
+fn votes_of_ages(ages: [&[i64]; 3]) -> SampleImage {
+    let mut image = statements_of("1 main main main");
+    for (vote, ages) in std::mem::take(&mut image.evidence.attestations).into_iter().zip(ages) {
+        image.evidence.attestations.extend(ages.iter().map(|hours| {
+            let time = sample_time() - SignedDuration::from_hours(*hours);
+            Attestation::unsigned(
+                vote.statement().clone(),
+                vote.signer().clone(),
+                vec![time],
+                vote.bundle_digest(),
+            )
+        }));
+    }
+    image
+}
+
+#[test]
+fn an_expired_vote_is_renewed_after_a_fresh_vote_of_another_builder() {
+    let cases: [([&[i64]; 3], &str); 6] = [
+        ([&[11], &[10], &[]], "voted"),
+        ([&[30], &[29], &[]], "expired"),
+        ([&[30, 11], &[29], &[]], "expired"),
+        ([&[12, 5], &[11], &[]], "renew"),
+        ([&[30], &[29], &[1]], "renew"),
+        ([&[30, 2], &[29, 1], &[]], "voted"),
+    ];
+    for limit in ["max_age = '10h'", "verify_max_age = '10h'", "epoch = 2026-01-01T02:00:00Z"] {
+        for (ages, expected) in cases {
+            assert_eq!(
+                plan(&format!("{TARGETS}\n{limit}"), &votes_of_ages(ages)),
+                expected,
+                "{limit}: {ages:?}"
+            );
+        }
+    }
+
+    let provenances = votes_of_ages([&[12, 5], &[11], &[]])
+        .change_statements(|vote| vote.build.target = None)
+        .with_provenances_of("github");
+    assert_eq!(plan(&format!("{WITH_PROVENANCES}\nmax_age = '10h'"), &provenances), "renew");
+}
+
+#[test]
+fn two_second_builders_do_not_renew_each_other_in_turns() {
+    for other in [&[9][..], &[11, 9]] {
+        let votes = votes_of_ages([&[12], &[11], other]);
+        assert_eq!(plan(&format!("{TARGETS}\nmax_age = '10h'"), &votes), "expired", "{other:?}");
     }
 }

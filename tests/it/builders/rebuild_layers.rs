@@ -1,0 +1,147 @@
+//! `rebuild` after a first vote for an image with the honest configuration, and a forged layer.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use quorate_bed::image::Image;
+use quorate_bed::{Fault, FaultAction};
+use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
+use quorate_support::{ProgramOutput, build_image};
+use serde_json::Value;
+
+use super::fake_nix::{IMAGE, new_project, publish_candidate};
+use crate::votes::other_tool::attach_statement;
+
+const DISSENT: &[&str] = &["--record-dissent"];
+
+/// A project whose quorum is 1.
+struct ForgedRelease {
+    project: UpstreamProject,
+    commit: String,
+    /// The first builder's statement about the honest image.
+    statement: Value,
+}
+
+impl ForgedRelease {
+    fn new() -> Self {
+        quorate::init().unwrap();
+        let project = new_project();
+        project.env.edit_policy("quorum = 2", "quorum = 1\nsingle = true");
+        project.install_script("notify", "cat >>notifications; echo >>notifications");
+        let commit = publish_candidate(&project, "v1.0.0", "one");
+        project.vote(&commit, "refs/tags/v1.0.0", IMAGE, &["--no-attach", "--vote-out", "first.vote"]);
+
+        let bundle: Value = serde_json::from_str(&project.read("first.vote")).unwrap();
+        let payload = STANDARD.decode(bundle["dsseEnvelope"]["payload"].as_str().unwrap()).unwrap();
+        Self { project, commit, statement: serde_json::from_slice(&payload).unwrap() }
+    }
+
+    /// Publishes `blob` as the gzip layer of the candidate, with the first vote.
+    fn publish(&self, blob: Vec<u8>) -> Image {
+        let env = &self.project.env;
+        let image =
+            build_image("amd64", "one").with_layer(blob, "application/vnd.oci.image.layer.v1.tar+gzip");
+        image.push(&env.host(), "acme/app", &format!("git-{}", self.commit)).unwrap();
+
+        let predicate = (self.statement["predicateType"].as_str().unwrap(), &self.statement["predicate"]);
+        attach_statement(env, &image, "github", predicate, true);
+        assert!(self.is_approved());
+        image
+    }
+
+    fn rebuild(&self, more: &[&str]) -> ProgramOutput {
+        self.project.rebuild(&[&["--notify-program", "bin/notify"], more].concat())
+    }
+
+    fn is_approved(&self) -> bool {
+        self.project.is_approved(&self.commit)
+    }
+
+    fn count_notifications(&self) -> usize {
+        self.project.read("notifications").lines().count()
+    }
+}
+
+fn gzip_layer(message: &str) -> Vec<u8> {
+    build_image("amd64", message).gzip(6).layer
+}
+
+#[test]
+fn other_content_in_a_layer_is_notified_and_gets_a_dissent() {
+    // The second hook also gives the build another narHash.
+    for hook in ["", "chmod +x \"$RESULT\""] {
+        let release = ForgedRelease::new();
+        release.project.env.write("hook", hook);
+        release.publish(gzip_layer("forged"));
+        assert_eq!(list_build_statuses(&release.rebuild(&[]).exits(1)), ["v1.0.0 differs"]);
+        assert!(release.is_approved());
+
+        for _ in 0..2 {
+            assert_eq!(list_build_statuses(&release.rebuild(DISSENT).exits(0)), ["v1.0.0 dissented"]);
+        }
+        assert!(!release.is_approved());
+        assert_eq!(release.count_notifications(), 1);
+    }
+}
+
+#[test]
+fn each_refused_packing_is_notified_and_gets_no_dissent() {
+    let release = ForgedRelease::new();
+    let with_tail = [gzip_layer("one"), vec![0; 20]].concat();
+    for (count, blob) in [(1, build_image("amd64", "forged").layer), (2, with_tail)] {
+        release.publish(blob);
+        let run = release.rebuild(DISSENT).exits(1).notes("quorate explain layer-malformed");
+        assert_eq!(list_build_statuses(&run), ["v1.0.0 differs"]);
+        assert_eq!(release.count_notifications(), count);
+        assert!(release.is_approved());
+    }
+}
+
+#[test]
+fn a_failed_download_is_no_finding() {
+    let release = ForgedRelease::new();
+    let image = release.publish(gzip_layer("one"));
+    let registry = &release.project.env.bed.registry;
+    let replace = |length| Fault::new(FaultAction::Replace(vec![0; length]));
+
+    registry.clear_requests();
+    let length = image.layer.len();
+    for fault in [Fault::status(404), Fault::new(FaultAction::Truncate), replace(length), replace(length + 1)]
+    {
+        registry.add_fault(fault.path(&image.layer_digest));
+        assert_eq!(list_build_statuses(&release.rebuild(DISSENT).exits(3)), ["v1.0.0 failed"]);
+        registry.clear_faults();
+    }
+    assert!(registry.writes().is_empty());
+
+    assert_eq!(list_build_statuses(&release.rebuild(DISSENT).exits(0)), ["v1.0.0 voted"]);
+    assert_eq!(release.count_notifications(), 0);
+}
+
+#[test]
+fn a_registry_that_refuses_the_dissent_does_not_prevent_the_notification() {
+    let release = ForgedRelease::new();
+    release.publish(gzip_layer("forged"));
+    release.project.env.bed.registry.add_fault(Fault::status(403).method("PUT"));
+
+    let run = release.rebuild(DISSENT).exits(1);
+    assert!(first_build_detail(&run).contains("(layer-differs); the dissent failed: "), "{}", run.stdout);
+    assert_eq!(release.count_notifications(), 1);
+}
+
+#[test]
+fn a_notification_of_an_earlier_version_only_covers_one_image() {
+    let release = ForgedRelease::new();
+    let first = release.publish(gzip_layer("forged"));
+    release.rebuild(&[]).exits(1);
+    let state = release.project.read("state/state.json");
+    release
+        .project
+        .env
+        .write("state/state.json", state.replace(&format!("differs {}", first.manifest_digest), "differs"));
+
+    release.rebuild(&[]).exits(1);
+    assert_eq!(release.count_notifications(), 1);
+    release.publish(gzip_layer("forged again"));
+    release.rebuild(&[]).exits(1);
+    assert_eq!(release.count_notifications(), 2);
+}

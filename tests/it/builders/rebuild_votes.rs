@@ -1,0 +1,108 @@
+//! `rebuild` after votes that are corrected, revoked or expired, and without a policy.
+
+use jiff::Timestamp;
+use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
+use quorate_support::waiting::poll_until;
+use quorate_support::{ProgramOutput, SOURCE};
+
+use super::fake_nix::{IMAGE, new_project, publish_and_vote, publish_candidate};
+
+const V1: &str = "refs/tags/v1.0.0";
+const FORK: &[&str] = &["--source-uri", "git+https://git.example/fork"];
+
+/// Revokes the key of a builder, and adds `new-NAME.key`.
+fn replace_key(project: &UpstreamProject, name: &str) {
+    project.env.quorate(&["key", "generate", &format!("new-{name}.key")]).exits(0);
+    let old = format!("key = \"{name}.key.pub\"");
+    let keys = format!("keys = [{{ {old}, revoked = 'compromised' }}, {{ key = 'new-{name}.key.pub' }}]");
+    project.env.edit_policy(&old, &keys);
+}
+
+#[test]
+fn a_corrected_vote_is_no_failure() {
+    let project = new_project();
+    let commit = publish_candidate(&project, "v1.0.0", "one");
+    project.vote(&commit, V1, IMAGE, FORK);
+    assert_eq!(list_build_statuses(&project.rebuild(&[]).exits(1)), ["v1.0.0 contradiction"]);
+
+    project.vote(&commit, V1, IMAGE, &[]);
+    let run = project.rebuild(&["--ref", "main,v*"]).exits(0);
+    assert_eq!(list_build_statuses(&run), ["main waiting", "v1.0.0 voted"]);
+}
+
+#[test]
+fn revoked_votes_and_keys_are_named_without_a_failure() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    project.rebuild(&[]).exits(0);
+    project.vote(&commit, V1, IMAGE, FORK);
+    replace_key(&project, "github");
+    replace_key(&project, "basement");
+
+    project.rebuild(&["-o", "text"]).exits(0).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+· v1.0.0  linux/amd64  waiting for the first vote; the vote of github is
+    rejected (key-compromised), and 1 more: The policy marks the builder's key
+    or certificate identity as compromised.
+0 new votes, 0 earlier, 1 open
+--- stderr
+warning: the policy has revoked this builder's key (key-compromised): use a new `--key`
+--- exit code 0
+
+"#]]);
+
+    project.vote(&commit, V1, IMAGE, &["--key", "new-github.key"]);
+    project.rebuild(&[]).exits(2).fails_with("key-compromised");
+    let run =
+        ProgramOutput::from_command(&mut project.rebuild_command_without_key(&["--key", "new-basement.key"]));
+    assert!(!run.stderr.contains("revoked"), "{}", run.stderr);
+    assert_eq!(list_build_statuses(&run.exits(0)), ["v1.0.0 voted"]);
+}
+
+#[test]
+fn an_expired_vote_is_renewed_once_with_a_new_build() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    project.rebuild(&[]).exits(0);
+
+    let epoch = Timestamp::from_second(Timestamp::now().as_second() + 1).unwrap();
+    poll_until("the epoch", || Timestamp::now() > epoch);
+    project.env.edit_policy("targets", &format!("epoch = {epoch}\ntargets"));
+    assert_eq!(
+        first_build_detail(&project.rebuild(&[]).exits(0)),
+        "voted before; the vote has expired (before-epoch), and is renewed if another builder votes again"
+    );
+
+    project.vote(&commit, V1, IMAGE, &["--again"]);
+    assert!(!project.is_approved(&commit));
+    for expected in ["identical, voted", "voted before"] {
+        assert_eq!(first_build_detail(&project.rebuild(&[]).exits(0)), expected);
+    }
+    assert!(project.is_approved(&commit));
+    assert_eq!(project.read("builds.log").lines().count(), 2);
+}
+
+#[test]
+fn a_run_warns_if_it_signs_without_the_policy() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.0.0");
+    let options = [&project.env.repository(), "--source", SOURCE, "--target", "app", "-o", "text"];
+    let mut rebuild = project.rebuild_command(&options);
+    rebuild.env_remove("QUORATE_POLICY").env("QUORATE_POLICY_REF", "origin/main");
+
+    ProgramOutput::from_command(&mut rebuild).shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+✓ v1.0.0  linux/amd64  identical, voted
+1 new vote, 0 earlier, 0 open
+--- stderr
+warning: `rebuild` ignores QUORATE_POLICY_REF, and only reads the file of `--policy`
+warning: without `--policy`, this run signs a narHash that it cannot compare with other votes. If it differs, a policy that lists this builder counts a dissent, unless it has `agree = "image"`. For a trial that signs nothing, run `quorate rebuild --check` in a checkout
+building v1.0.0 for linux/amd64
+--- exit code 0
+
+"#]]);
+    assert_eq!(project.rebuild(&options).exits(0).stderr, "");
+    project.rebuild(&["--builder", "newcomer"]).exits(2).fails_with("rebuild --check");
+}
