@@ -410,20 +410,25 @@ fn require_agreeing_endpoints(tools: &Path) {
     env.write("quorate.toml", policy.replace("max_age", "unreachable = \"pass\"\nmax_age"));
     verify_offline().exits(0);
 
+    let bystander = quorate_bed::Bystander::start();
+    let host = bystander.reserved_host();
+    let twice = format!("rpc = [\"HTTP://{host}/\", \"http://{host}\", ");
+    let other_scheme = format!("rpc = [\"wss://{host}/KEY\", ");
     for (from, to, says) in [
         ("max_age", "images = [\"other.example/app\"]\nmax_age", "no `[[image]]` for `other.example/app`"),
         ("quorum = 2\n", "quorum = 2\nagree = \"image\"\n", "counts votes for one narHash"),
-        ("rpc = [", "rpc = [\"HTTP://127.0.0.1:80\", \"http://127.0.0.1\", ", "each once"),
-        ("rpc = [", "rpc = [\"wss://chain.example/KEY\", ", "rpc: each address must begin with `https://`"),
+        ("rpc = [", twice.as_str(), "each once"),
+        ("rpc = [", other_scheme.as_str(), "rpc: each address must begin with `https://`"),
     ] {
         env.write("quorate.toml", policy.replacen(from, to, 1));
         env.quorate(&["verify", &release.reference]).exits(2).fails_with(says);
     }
     // The URL of an endpoint may contain an API key, which no message may show.
-    let plain = format!("[\"http://chain.example/KEY\", \"{theirs}/KEY\"]");
+    let plain = format!("[\"http://{host}/KEY\", \"{theirs}/KEY\"]");
     env.write("quorate.toml", policy.replace(&format!("{rpc:?}"), &plain));
     let failed =
-        env.quorate(&["verify", &release.reference]).exits(3).fails_with("`chain.example` is not https");
+        env.quorate(&["verify", &release.reference]).exits(3).fails_with("` is not https").notes("0.0.0.0");
+    bystander.assert_not_contacted();
     assert!(!failed.stderr.contains("KEY"), "{}", failed.stderr);
     let with = |from: &str, to: &str| {
         assert!(policy.contains(from));

@@ -148,11 +148,14 @@ fn refuse_shell_commands() {
     }
     assert!(!env.path("ran").exists());
     let token = ["attest", &release.reference, "--builder", "github", "--identity-token", "program:./x"];
+    let bystander = quorate_bed::Bystander::start();
+    let fulcio = format!("http://{}", bystander.host());
     let mut arguments = token.to_vec();
-    arguments.extend(["--fulcio-url", "http://127.0.0.1:9", "--system", AMD64.1, "--nar-hash", NAR_HASH]);
+    arguments.extend(["--fulcio-url", fulcio.as_str(), "--system", AMD64.1, "--nar-hash", NAR_HASH]);
     arguments.extend(["--config-digest", &release.images[0].config_digest]);
     arguments.extend(["--commit", COMMIT, "--sequence", "1"]);
     env.quorate(&arguments).exits(2).fails_with("cannot read the identity token `program:./x`");
+    bystander.assert_not_contacted();
 }
 
 fn refuse_key_store_names() {

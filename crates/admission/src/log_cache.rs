@@ -236,7 +236,7 @@ mod tests {
         let bed = quorate_bed::Registry::start(RegistryOptions::default());
         let name = format!("{}/app", bed.host());
         let log = format!(
-            "log {}\nwitness one {} http://127.0.0.1:9/\nquorum one\n",
+            "log {}\nwitness one {} http://{name}/\nquorum one\n",
             verifier_key(&name, 1),
             verifier_key("one.test", 4)
         );

@@ -24,6 +24,7 @@
 
 mod authority;
 mod bed;
+mod bystander;
 pub mod client;
 mod fault;
 mod fulcio;
@@ -50,6 +51,7 @@ pub use authority::TlsAuthority;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 pub use bed::Bed;
+pub use bystander::{Bystander, ClosedPort};
 pub use fault::{CannedResponse, Fault, FaultAction, Gate};
 pub use fulcio::{CertificateFault, Fulcio, fulcio_authority};
 pub use issuer::Issuer;

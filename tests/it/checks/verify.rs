@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use quorate_bed::image::{self, Image};
-use quorate_bed::{Fault, client};
+use quorate_bed::{ClosedPort, Fault, client};
 use quorate_support::{AMD64, ARM64, Release, TestEnv, describe_cell};
 use serde_json::json;
 
@@ -40,7 +40,8 @@ fn the_most_severe_result_of_several_images_counts() {
     let (good, short) = (env.assemble_candidate("git-1", "hello"), env.assemble_candidate("git-2", "other"));
     env.attest_all(&good, &TWO_BUILDERS);
     let (good, short) = (good.reference, short.reference);
-    let (absent, elsewhere) = (env.reference("absent"), "localhost:1/acme/app:1".to_owned());
+    let closed = ClosedPort::reserve();
+    let (absent, elsewhere) = (env.reference("absent"), format!("{}/acme/app:1", closed.host()));
     let run = |images: &[&str], code: i32| {
         let arguments = [&["verify", "-o", "json"], images].concat();
         env.quorate(&arguments).exits(code).json()

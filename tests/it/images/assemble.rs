@@ -550,7 +550,7 @@ fn ambiguous_manifests_are_refused() {
         manifest
     };
     let mut foreign = manifest.clone();
-    foreign["layers"][0]["urls"] = json!(["https://elsewhere.example/layer"]);
+    foreign["layers"][0]["urls"] = json!([format!("http://{}/layer", env.host())]);
     let mut inlined = manifest.clone();
     inlined["layers"][0]["data"] = json!("YQ==");
     let no_type = {

@@ -1,7 +1,7 @@
 //! Bad input gets a clear error and changes nothing.
 
 use quorate_bed::image::Image;
-use quorate_bed::{CannedResponse, Fault, FaultAction};
+use quorate_bed::{Bystander, CannedResponse, ClosedPort, Fault, FaultAction};
 use quorate_support::{AMD64, ARM64, TestEnv};
 
 /// Asserts the exit code and the message, and that nothing was written or logged.
@@ -92,8 +92,11 @@ fn missing_services_have_no_public_default() {
         assert_eq!(output.status.code(), Some(2));
         assert!(String::from_utf8_lossy(&output.stderr).contains(&option), "{option} is not named");
     }
-    let plain = env.quorate_with(&all, &[("QUORATE_REKOR_URL", "http://rekor.example")]);
+    let bystander = Bystander::start();
+    let plain =
+        env.quorate_with(&all, &[("QUORATE_REKOR_URL", &format!("http://{}", bystander.reserved_host()))]);
     plain.exits(2).fails_with("is not https");
+    bystander.assert_not_contacted();
     env.quorate(&all).exits(0);
 }
 
@@ -435,10 +438,8 @@ fn the_same_images_give_the_same_index() {
 #[test]
 fn a_registry_that_is_down() {
     let env = TestEnv::start();
-    // A bound socket that does not listen keeps its port from other tests.
-    let socket = tokio::net::TcpSocket::new_v4().unwrap();
-    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    let nobody = socket.local_addr().unwrap().to_string();
+    let closed = ClosedPort::reserve();
+    let nobody = closed.host();
     let image = format!("{nobody}/acme/app:1");
     env.write_policy(env.policy_text(2).replace(&env.host(), &nobody));
     let run = env.quorate(&["verify", &image, "-o", "json"]).exits(3).fails_with("registry-unreachable");
@@ -566,8 +567,11 @@ fn a_key_that_is_given_instead_of_its_file_is_not_printed() {
     run.exits(2).fails_with("`--key` contains a private key");
     let help = env.quorate_with(&["attest", "--help"], &[("QUORATE_KEY", secret)]).exits(0);
     assert!(!help.stdout.contains("MIGHAg"), "{}", help.stdout);
-    let service = ["--key", "github.key", "--rekor-url", "https://user:hidden@rekor.example"];
+    let bystander = Bystander::start();
+    let service =
+        ["--key", "github.key", "--rekor-url", &format!("https://user:hidden@{}", bystander.host())];
     let run = env.quorate(&[&arguments[..], &service].concat());
     assert!(!run.stderr.contains("hidden"), "{}", run.stderr);
     run.exits(2).fails_with("contains a login");
+    bystander.assert_not_contacted();
 }

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use std::process::Stdio;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use quorate_bed::{Fault, FaultAction, Witness, client, image};
+use quorate_bed::{Bystander, Fault, FaultAction, Witness, client, image};
 use quorate_support::waiting::with_rising_timeout;
 use quorate_support::{AMD64, ARM64, ProgramOutput, Release, TestEnv, commit_at};
 use serde_json::Value;
@@ -597,8 +597,11 @@ fn the_policy_decides_if_the_log_cannot_be_reached() {
     log_env.env.bed.registry.clear_faults();
     log_env.env.quorate(&["pack", &by_digest, "--out", "pack.json"]).exits(0);
     let offline = ["verify", &by_digest, "--offline-bundle", "pack.json", "-o", "json"];
-    let environment = [("HTTPS_PROXY", "http://127.0.0.1:9"), ("HTTP_PROXY", "http://127.0.0.1:9")];
+    let bystander = Bystander::start();
+    let proxy = format!("http://{}", bystander.host());
+    let environment = [("HTTPS_PROXY", proxy.as_str()), ("HTTP_PROXY", &proxy)];
     let found = log_env.env.quorate_with(&offline, &environment).exits(0).json();
+    bystander.assert_not_contacted();
     assert_eq!(found["anchors"][0]["index"], 0);
     let record = || record_case(&log_env.env, &by_digest, "pack.json", "quorate.toml");
     record();

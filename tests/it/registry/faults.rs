@@ -1,7 +1,7 @@
 //! Errors of a registry during a promotion: nothing is decided, and nothing is written.
 
 use quorate_bed::image::INDEX;
-use quorate_bed::{CannedResponse, Fault, FaultAction, RegistryOptions};
+use quorate_bed::{Bystander, CannedResponse, Fault, FaultAction, RegistryOptions};
 use quorate_support::{TestEnv, build_image};
 
 const NO_ENTRIES: &str =
@@ -43,7 +43,10 @@ fn errors_of_a_registry_with_the_referrers_api() {
     let release = env.assemble_candidate("candidate", "hello");
     env.attest_all(&release, &["github", "garnix"]);
     let (child, config) = (&release.images[0].manifest_digest, &release.images[0].config_digest);
-    let stranger = "http://localhost:9/v2/";
+    let bystander = Bystander::start();
+    let stranger = &format!("http://{}/v2/", bystander.host().replace("127.0.0.1", "localhost"));
+    let reserved = &format!("http://{}/", bystander.reserved_host());
+    let file = &format!("file://{}", env.path("root.json").display());
     let realm = |realm: &str| {
         status_with_header(401, "WWW-Authenticate", &format!("Bearer realm=\"{realm}\",service=\"s\""))
     };
@@ -56,21 +59,20 @@ fn errors_of_a_registry_with_the_referrers_api() {
         &release.reference,
         &[
             // Token services that must not get credentials.
-            ("", realm("http://localhost:9/token"), "registry-credentials"),
-            ("", realm("http://127.0.0.1.example/token"), "registry-credentials"),
-            ("", realm("http://169.254.169.254/token"), "registry-credentials"),
-            ("", realm("file:///etc/passwd"), "registry-credentials"),
+            ("", realm(stranger), "registry-credentials"),
+            ("", realm(reserved), "registry-credentials"),
+            ("", realm(file), "registry-credentials"),
             // The image.
             ("/manifests/candidate", FaultAction::Html, "registry-malformed"),
             ("/manifests/candidate", FaultAction::Truncate, "registry-digest-mismatch"),
-            ("/manifests/candidate", status_with_header(302, "Location", "file:///v2/"), "registry-redirect"),
+            ("/manifests/candidate", status_with_header(302, "Location", file), "registry-redirect"),
             ("/manifests/candidate", status(403), "registry-denied"),
             ("/manifests/candidate", status_with_header(429, "Retry-After", "9999"), "registry-throttled"),
             (&manifest, FaultAction::Replace(b"{}".to_vec()), "registry-digest-mismatch"),
             (&manifest, FaultAction::Reset, "registry-unreachable"),
             (config, FaultAction::Replace(b"{}".to_vec()), "registry-digest-mismatch"),
             (config, FaultAction::HalfBody, "registry-unreachable"),
-            (config, status_with_header(307, "Location", "http://169.254.169.254/"), "registry-redirect"),
+            (config, status_with_header(307, "Location", reserved), "registry-redirect"),
             (config, status_with_header(200, "Content-Encoding", "gzip"), "registry-malformed"),
             // Attached artifacts.
             (&referrers, status(403), "registry-denied"),
@@ -90,6 +92,7 @@ fn errors_of_a_registry_with_the_referrers_api() {
             ("/manifests/1.4.2", FaultAction::Html, "registry-malformed"),
         ],
     );
+    bystander.assert_not_contacted();
 }
 
 #[test]

@@ -14,10 +14,11 @@ fn another_client_reads_the_index_and_finds_the_votes() {
         let release = env.assemble_candidate("git-1", "hello");
         env.attest(&release, "github", AMD64.1, &[]).exits(0);
         env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
+        let closed = quorate_bed::ClosedPort::reserve();
         // This client runs in the process of the tests, which has the developer's proxy variables.
         let config = ClientConfig {
             protocol: ClientProtocol::Http,
-            http_proxy: Some("http://127.0.0.1:1".to_owned()),
+            http_proxy: Some(format!("http://{}", closed.host())),
             no_proxy: Some("127.0.0.1".to_owned()),
             ..Default::default()
         };

@@ -1,6 +1,6 @@
 //! `NO_PROXY`, and the errors of connections through a proxy. The unit tests of `http::proxy` have each form of an entry.
 
-use quorate_bed::{CannedResponse, Fault, FaultAction, Tuf};
+use quorate_bed::{Bystander, CannedResponse, Fault, FaultAction, Tuf};
 use quorate_support::{ProgramOutput, TestEnv};
 
 use super::proxy_server::Proxy;
@@ -76,15 +76,18 @@ fn a_registry_that_is_reached_directly_names_no_proxy() {
 fn the_hint_names_the_token_service_if_only_its_connection_fails() {
     let env = TestEnv::start();
     let (proxy, host) = (Proxy::start_refusing(), to_proxied_address(&env.host()));
-    let challenge =
-        CannedResponse::status(401).header("WWW-Authenticate", r#"Bearer realm="https://0.0.0.0:1/token""#);
+    let bystander = Bystander::start();
+    let realm = bystander.reserved_host();
+    let challenge = CannedResponse::status(401)
+        .header("WWW-Authenticate", &format!(r#"Bearer realm="https://{realm}/token""#));
     env.bed.registry.add_fault(Fault::new(FaultAction::Status(challenge)));
 
     let arguments =
-        ["resolve", &format!("{host}/acme/app:one"), "--plain-http", &host, "--token-realm", "0.0.0.0:1"];
+        ["resolve", &format!("{host}/acme/app:one"), "--plain-http", &host, "--token-realm", &realm];
     let run = env.quorate_with(&arguments, &[("ALL_PROXY", &proxy.url), ("NO_PROXY", &host)]);
 
-    assert_names_proxy(run, "ALL_PROXY", "0.0.0.0:1");
+    assert_names_proxy(run, "ALL_PROXY", &realm);
+    bystander.assert_not_contacted();
 }
 
 #[test]

@@ -9,7 +9,9 @@ use std::process::Stdio;
 use std::time::{Duration, SystemTime};
 
 use quorate_bed::image::Image;
-use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, Registry, RegistryOptions, TlsAuthority, Tuf};
+use quorate_bed::{
+    Auth, CannedResponse, ClosedPort, Fault, FaultAction, Registry, RegistryOptions, TlsAuthority, Tuf,
+};
 use quorate_support::{AMD64, COMMIT, NAR_HASH, ProgramOutput, TestEnv};
 
 use super::proxy_server::Proxy;
@@ -312,7 +314,10 @@ fn an_untrusted_certificate_of_a_log_is_not_an_outage() {
     // With a trusted certificate, the answer still is not from a log.
     let answered = attest(&[&there[..], &["--ca-file", "ca.pem"]].concat()).exits(3).fails_with("(service-");
     assert!(!answered.stderr.contains("--ca-file"), "{}", answered.stderr);
-    let down = attest(&["--rekor-url", "http://127.0.0.1:1"]).exits(3).fails_with("(service-unreachable)");
+    let closed = ClosedPort::reserve();
+    let down = attest(&["--rekor-url", &format!("http://{}", closed.host())])
+        .exits(3)
+        .fails_with("(service-unreachable)");
     assert!(!down.stderr.contains("--ca-file"), "{}", down.stderr);
     attest(&[]).exits(0);
 }

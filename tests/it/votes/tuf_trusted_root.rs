@@ -8,7 +8,7 @@ use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use quorate_bed::{Bed, CannedResponse, Fault, FaultAction, RegistryOptions, RekorV2, Tuf};
+use quorate_bed::{Bed, Bystander, CannedResponse, Fault, FaultAction, RegistryOptions, RekorV2, Tuf};
 use quorate_support::waiting::poll_until;
 use quorate_support::{ProgramOutput, Release, TestEnv, describe_cell};
 
@@ -145,7 +145,11 @@ fn a_builder_stands_under_the_trust_that_the_policy_names() {
     assert_eq!(describe_cell(&run, "linux/amd64", "github"), "counted");
     tuf_env.env.write("none.json", "{}");
     own("trusted_root = \"none.json\"").exits(2).fails_with("the trusted root of the policy cannot be used");
-    let plain = own("tuf = \"http://tuf.example/\"\ntuf_root = \"tuf-root.json\"").exits(2);
+    let bystander = Bystander::start();
+    let plain =
+        own(&format!("tuf = \"http://{}/\"\ntuf_root = \"tuf-root.json\"", bystander.reserved_host()))
+            .exits(2);
+    bystander.assert_not_contacted();
     assert!(plain.stderr.contains("is not https"), "{}", plain.stderr);
 }
 
@@ -534,8 +538,15 @@ fn only_one_source_of_trust_is_allowed() {
         ["--tuf-url", &tuf_env.tuf.url(), "--tuf-root", "tuf-root.json", "--trusted-root", "root.json"];
     assert!(verify(&both).contains("cannot be used with"));
     assert!(verify(&["--trust", "github"]).contains("public-good"));
-    let plain = verify(&["--tuf-url", "http://tuf.example/", "--tuf-root", "tuf-root.json"]);
-    assert!(plain.contains("is not https") && plain.contains("--plain-http tuf.example"), "{plain}");
+    let bystander = Bystander::start();
+    let plain = verify(&[
+        "--tuf-url",
+        &format!("http://{}/", bystander.reserved_host()),
+        "--tuf-root",
+        "tuf-root.json",
+    ]);
+    bystander.assert_not_contacted();
+    assert!(plain.contains("is not https") && plain.contains("--plain-http 0.0.0.0"), "{plain}");
     assert!(tuf_env.take_requests().is_empty());
 
     let absent =

@@ -131,5 +131,12 @@ mod tests {
         assert!(!NetworkScope::Private.can_redirect_to(NetworkScope::LinkLocalOrReserved));
         assert!(!NetworkScope::Global.can_redirect_to(NetworkScope::Private));
         assert!(!NetworkScope::Global.can_redirect_to(NetworkScope::Loopback));
+
+        // An address in a URL needs no DNS query.
+        for target in ["http://169.254.169.254/latest/meta-data", "http://10.0.0.1/", "http://[fd00::1]/"] {
+            let scope = NetworkScope::resolve_host(&target.parse().unwrap());
+            assert!(!NetworkScope::Loopback.can_redirect_to(scope), "{target}");
+            assert!(!NetworkScope::Global.can_redirect_to(scope), "{target}");
+        }
     }
 }

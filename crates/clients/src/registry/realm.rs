@@ -345,6 +345,8 @@ mod tests {
             ("10.0.0.1:5000", "http://10.0.0.1:5000/", "http://10.0.0.1:5001/token"),
             ("10.0.0.1:5000", "https://10.0.0.1:5000/", "https://10.0.0.2/token"),
             ("127.0.0.1:5000", "http://127.0.0.1:5000/", "http://localhost:5001/token"),
+            ("127.0.0.1:5000", "http://127.0.0.1:5000/", "http://127.0.0.1.example/token"),
+            ("127.0.0.1:5000", "http://127.0.0.1:5000/", "http://169.254.169.254/token"),
             ("ghcr.io", "https://ghcr.io/", "ftp://ghcr.io/token"),
         ] {
             assert!(!is_realm_allowed(host, api, realm), "{host} {realm}");

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use quorate_bed::waiting::{wait_for_expiry, with_rising_latency, with_rising_timeout};
-use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, Registry as Bed, RegistryOptions};
+use quorate_bed::{Auth, Bystander, CannedResponse, Fault, FaultAction, Registry as Bed, RegistryOptions};
 use quorate_clients::credentials::{CredentialSource, Credentials, Secret};
 use quorate_clients::registry::{
     Access, BundleLocation, Referrers, Registry, RegistryClientOptions, RegistryError,
@@ -558,12 +558,13 @@ async fn only_blobs_may_be_redirected_to_another_host() {
     bed.clear_faults();
     stranger.clear_requests();
 
-    // Redirects in circles, to private addresses, to files, and with credentials.
+    // Redirects in circles, to internal addresses, to files, and with credentials.
+    let bystander = Bystander::start();
+    let file = tempfile::NamedTempFile::new().unwrap();
     for to in [
         format!("/v2/acme/app/blobs/{digest}"),
-        "http://169.254.169.254/latest/meta-data".to_owned(),
-        "http://10.0.0.1/".to_owned(),
-        "file:///etc/passwd".to_owned(),
+        format!("http://{}/", bystander.reserved_host()),
+        format!("file://{}", file.path().display()),
         format!("http://user:pass@{}/", stranger.host()),
     ] {
         bed.clear_requests();
@@ -574,6 +575,7 @@ async fn only_blobs_may_be_redirected_to_another_host() {
         bed.clear_faults();
     }
     assert!(stranger.requests().is_empty());
+    bystander.assert_not_contacted();
     bed.add_fault(Fault::new(respond_with(302)).path("/blobs/"));
     let blob = registry.fetch_blob(&repository, digest, Some(7), 7).await;
     assert_eq!(error_reason(blob), "registry-malformed");
