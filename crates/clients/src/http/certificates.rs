@@ -189,6 +189,11 @@ enum CertificateProblem {
          -x509 … -addext subjectAltName={0}`"
     )]
     NoHost(String),
+    #[error(
+        "an authority of the server's certificate signs with an unsupported algorithm, such as P-521 or ECDSA with \
+         SHA-512; pass the server's own certificate as `--ca-file FILE`"
+    )]
+    UnsupportedAlgorithm,
 }
 
 impl From<CertificateProblem> for Error {
@@ -222,6 +227,10 @@ impl CaFileVerifier {
             {
                 CertificateProblem::SignedByServer.into()
             }
+            Error::InvalidCertificate(
+                CertificateError::UnsupportedSignatureAlgorithmContext { .. }
+                | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. },
+            ) => CertificateProblem::UnsupportedAlgorithm.into(),
             error => error,
         }
     }
@@ -294,6 +303,68 @@ Af8EBTADAQH/MAoGCCqGSM49BAMCA0gAMEUCIQDBrWrkhvlaHbdMJlY45ryXpJ3u
 1p+PhLAW59kE3xnYuwIgFRE+0/n92mito+BH0mztEP/+mlwiK/rjbvKBTk4Gp4k=
 -----END CERTIFICATE-----
 ";
+
+    /// An authority with a P-521 key, and two certificates for `r.example` that it has signed with SHA-512 and SHA-256.
+    const P521_CERTIFICATES_PEM: &str = "-----BEGIN CERTIFICATE-----
+MIICBzCCAWigAwIBAgIUO2EhueYWG8w2ObOBETgl67ueon0wCgYIKoZIzj0EAwIw
+FDESMBAGA1UEAwwJYXV0aG9yaXR5MCAXDTI3MDEwMjIzMTc1OFoYDzIxMjYxMjA5
+MjMxNzU4WjAUMRIwEAYDVQQDDAlhdXRob3JpdHkwgZswEAYHKoZIzj0CAQYFK4EE
+ACMDgYYABAErjz5e2NNZiJN/ZmMfNDq7CaHIvSRWFK+R3ByBWoriQdkfYCv0JVf1
+v3XkcbXpwAqsUu7qbT4xrPtAn2L4KL/NFwERavZyzWL/eJxg2xvRwvSj9t6zY5pG
+vAB4cL/jtJhRRbkZljd1ZeXPOAkZDXk/SStckiIG4pg8kBA1/m2rk3CLZKNTMFEw
+HQYDVR0OBBYEFMAKV6c9Dq8YX8DEEh3bvvNpwHqxMB8GA1UdIwQYMBaAFMAKV6c9
+Dq8YX8DEEh3bvvNpwHqxMA8GA1UdEwEB/wQFMAMBAf8wCgYIKoZIzj0EAwIDgYwA
+MIGIAkIA47cf2Nw8hSW2Yh3hD8SvSu2QlFd2y/qNbTb9FWl2n2V86RJdVM8RQklR
+0i6WjtJqIoqGRt8NAck9BgiOMc2GLNgCQgDmrj3baVwZhUUZyxwMFNcMUPXHUbMR
+cIQBFCWlusNVMt/d2JEnuf54sLAlLi4g8hDdZfEoq5m1YFssgXDgsIhyCw==
+-----END CERTIFICATE-----
+-----BEGIN CERTIFICATE-----
+MIIBwTCCASKgAwIBAgIUOd1PQ6/GxNLC+gN0Q0BzS4BY84swCgYIKoZIzj0EAwQw
+FDESMBAGA1UEAwwJYXV0aG9yaXR5MCAXDTI3MDEwMjIzMTc1OFoYDzIxMjYxMjA5
+MjMxNzU4WjAMMQowCAYDVQQDDAFyMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE
+bg4e5Kwd0I2BVUdCZRr2Nx+3VNfndNj9QLsVStQfd9w2pYpMs2sMOJyYzqnWs1jx
+7gu8/u+i4jq11WDUeCWfKKNYMFYwFAYDVR0RBA0wC4IJci5leGFtcGxlMB0GA1Ud
+DgQWBBTsGtBvAKGTfHMTSSbQ/0v7kiV2DDAfBgNVHSMEGDAWgBTAClenPQ6vGF/A
+xBId277zacB6sTAKBggqhkjOPQQDBAOBjAAwgYgCQgCC/N3rC3zxY9Bj2GnEhDkQ
+Cq54NFlafPC/Wv57GKFqvYDquV79pmoVPMYFpaRMLvSHBlBi+s+AY6C3jKaGq7P6
+NgJCAUowN6tjE85+5g2bntbS9ZyJXJZ8LwDs8YJH+OZ5StY0l14Gl7oolKtAAh9Y
+hMv8dN7pqjSJl/1wOW3bAulNjZBQ
+-----END CERTIFICATE-----
+-----BEGIN CERTIFICATE-----
+MIIBwTCCASKgAwIBAgIUepW4L7gb7DwJ9Wd+cuTeWPAQphswCgYIKoZIzj0EAwIw
+FDESMBAGA1UEAwwJYXV0aG9yaXR5MCAXDTI3MDEwMjIzMTc1OFoYDzIxMjYxMjA5
+MjMxNzU4WjAMMQowCAYDVQQDDAFyMFkwEwYHKoZIzj0CAQYIKoZIzj0DAQcDQgAE
+oG3g16pciOKhQTAJFWDWO4S9UVRw0xDhQEC5KddLPTIVuh88Ffj3hkNNOx8/osjX
+cfLKWfO59TI4DcIszT/X/6NYMFYwFAYDVR0RBA0wC4IJci5leGFtcGxlMB0GA1Ud
+DgQWBBTcjFpBSrLiEwC3MHd0yZjfQvGpyzAfBgNVHSMEGDAWgBTAClenPQ6vGF/A
+xBId277zacB6sTAKBggqhkjOPQQDAgOBjAAwgYgCQgD0aDgzUr/TSsquRbnAartw
+L20AYLQtBG+xS5vVNohL4vDCMy5DkGFhM52RXaNcf0b7CGjnyAVnErwqDYwhkZGL
+KQJCANjS7QqnXGvrN9JCuxqBNGSZpB7J+77WEyH4fbXoeS3FBhngxORtXfm2/3fd
+KrSAbaMLGFI0aHQQXM1EGqtZbfR8
+-----END CERTIFICATE-----
+";
+
+    #[test]
+    fn the_error_for_an_unsupported_authority_names_a_way_that_works() {
+        let provider = Arc::new(crate::new_tls_provider());
+        let mut certificates = CertificateDer::pem_slice_iter(P521_CERTIFICATES_PEM.as_bytes());
+        let [authority, servers @ ..] = [(); 3].map(|()| certificates.next().unwrap().unwrap());
+        let authority = verifier_for_authorities([authority], &provider).unwrap();
+        let host = ServerName::try_from("r.example").unwrap();
+        let in_2030 = UnixTime::since_unix_epoch(std::time::Duration::from_secs(1_900_000_000));
+
+        for server in servers {
+            let verify = |ca_file_certificates| {
+                let chain_verifiers = vec![authority.clone()];
+                CaFileVerifier { ca_file_certificates, chain_verifiers, provider: provider.clone() }
+                    .verify_server_cert(&server, &[], &host, &[], in_2030)
+            };
+
+            let error = verify(Vec::new()).unwrap_err();
+            assert!(error.to_string().ends_with("own certificate as `--ca-file FILE`"), "{error}");
+            verify(vec![server.clone()]).unwrap();
+        }
+    }
 
     #[test]
     fn authorities_and_server_certificates_are_distinguished() {

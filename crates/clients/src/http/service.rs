@@ -354,6 +354,9 @@ fn connection_failure(url: &Url, message: String, cause: reqwest::Error) -> Fail
     let proxy = UsedProxy::for_url(url);
     let error = match (tls::find_tls_problem(&cause), &proxy) {
         (Some(TlsProblem::UnknownIssuer), _) => kind.to_error(message).hint(PRIVATE_CA_HINT),
+        (_, None) if tls::is_refused_certificate(&cause) => {
+            kind.to_error(message).hint(tls::REFUSED_CERTIFICATE_HINT)
+        }
         (_, Some(proxy)) => kind.to_error(message).hint(proxy.hint()),
         // `--timeout` does not change the limit of a request.
         _ if cause.is_timeout() => {

@@ -6,6 +6,10 @@ use rustls::CertificateError::{BadSignature, UnknownIssuer};
 pub(crate) const PRIVATE_CA_HINT: &str =
     "if you operate this server, trust the authority of its certificate with `--ca-file FILE`";
 
+/// The hint for each other refused certificate.
+pub(crate) const REFUSED_CERTIFICATE_HINT: &str =
+    "the server is reachable, but its certificate is refused: remove the cause that the error states";
+
 /// Why a TLS connection failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TlsProblem {
@@ -35,6 +39,11 @@ pub(crate) fn find_tls_error<'a>(error: &'a (dyn std::error::Error + 'static)) -
         cause = inner.source();
     }
     None
+}
+
+/// Whether this client has refused the certificate of the server.
+pub(crate) fn is_refused_certificate(error: &(dyn std::error::Error + 'static)) -> bool {
+    matches!(find_tls_error(error), Some(rustls::Error::InvalidCertificate(_) | rustls::Error::Other(_)))
 }
 
 /// The TLS problem that caused an error, if users can fix it with an option.

@@ -65,6 +65,7 @@ impl Registry {
             _ => return Err(self.error_for_response(&host, path, request_line, &response).await),
         }
 
+        let request_line = request_line.redirected_to(response.find_other_origin(&host).as_deref());
         let found = Digest::of(&response.body);
         if found != digest {
             return Err(RegistryError::DigestMismatch { asked: request_line, expected: digest, found });

@@ -14,7 +14,9 @@ use reqwest::StatusCode;
 use super::error_document::find_error_codes;
 use crate::http::proxy::UsedProxy;
 use crate::http::retry::{self, RetryAdvice};
-use crate::http::tls::{PRIVATE_CA_HINT, TlsProblem, find_tls_error};
+use crate::http::tls::{
+    PRIVATE_CA_HINT, REFUSED_CERTIFICATE_HINT, TlsProblem, find_tls_error, is_refused_certificate,
+};
 use crate::http::{ClientSetupError, TLS_SETUP_HINT};
 
 pub(super) const LEADS_TO_ANOTHER_HOST: &str = "it leads to another host";
@@ -37,6 +39,9 @@ const BLOCKED_IMAGE_HINT: &str = "the registry blocks this image. Keep candidate
 const STATED_CAUSE_HINT: &str =
     "remove the cause that the registry states, or contact the operator of the registry";
 
+/// Separates the two addresses in the `url` of a [`RequestLine`]. No URL contains a space.
+const REDIRECTED_TO: &str = ", redirected to ";
+
 /// A long message of a server loses its middle. Its start has the code, and its end often has the cause.
 const KEPT_START_CHARS: usize = 300;
 const KEPT_END_CHARS: usize = 200;
@@ -46,13 +51,39 @@ const KEPT_END_CHARS: usize = 200;
 pub struct RequestLine {
     /// The HTTP method.
     pub method: Box<str>,
-    /// The URL without user, password, query and fragment.
+    /// The URL without user, password, query and fragment. After a redirect to another server, `, redirected to ` and the
+    /// origin of that server follow.
     pub url: Box<str>,
     /// The registry's host as it is written in references.
     pub host: Box<str>,
 }
 
 impl RequestLine {
+    /// Adds the target of a redirect. The fields of this released struct are fixed, so its URL carries the target.
+    pub(super) fn redirected_to(self, origin: Option<&str>) -> Self {
+        let Some(origin) = origin else { return self };
+        Self { url: format!("{}{REDIRECTED_TO}{origin}", self.url).into(), ..self }
+    }
+
+    /// The scheme, host and port of the other server to which the request was redirected.
+    pub(super) fn redirect_origin(&self) -> Option<&str> {
+        self.url.rsplit_once(REDIRECTED_TO).map(|(_, origin)| origin)
+    }
+
+    /// The address of the last server that got the request.
+    fn last_url(&self) -> &str {
+        self.redirect_origin().unwrap_or(&self.url)
+    }
+
+    /// The host and port of the last server: the registry, its token service or its storage.
+    fn last_host(&self) -> &str {
+        self.last_url().split('/').nth(2).unwrap_or(&self.host)
+    }
+
+    fn describe_server(&self) -> &'static str {
+        if self.redirect_origin().is_some() { "that host" } else { "the registry" }
+    }
+
     /// Whether the request sends the content of a blob.
     fn is_upload(&self) -> bool {
         matches!(&*self.method, "PUT" | "PATCH") && self.url.contains("/blobs/uploads/")
@@ -163,7 +194,7 @@ pub enum RegistryError {
         whole_run: bool,
     },
     /// The registry returned 401, or a 403 that is not a rate limit.
-    #[error("{asked}: the registry denied access: {reply}{}", .lookup.as_deref().map(|l| format!("; {l}")).unwrap_or_default())]
+    #[error("{asked}: {} denied access: {reply}{}", .asked.describe_server(), .lookup.as_deref().map(|l| format!("; {l}")).unwrap_or_default())]
     Denied {
         /// The request.
         asked: RequestLine,
@@ -189,7 +220,7 @@ pub enum RegistryError {
     #[error("{host} limits pulls, and the remaining pulls are reserved for a release")]
     PullsReserved { host: String },
     /// The registry returned 408 or 5xx in every attempt.
-    #[error("{asked}: the registry failed: {reply}, {attempts} attempt(s)")]
+    #[error("{asked}: {} failed: {reply}, {attempts} attempt(s)", .asked.describe_server())]
     Server {
         /// The request.
         asked: RequestLine,
@@ -199,7 +230,7 @@ pub enum RegistryError {
         attempts: u32,
     },
     /// The registry returned a status that the specification does not allow for this request.
-    #[error("{asked}: the registry refused the request: {reply}")]
+    #[error("{asked}: {} refused the request: {reply}", .asked.describe_server())]
     Refused {
         /// The request.
         asked: RequestLine,
@@ -420,37 +451,62 @@ impl RegistryError {
 
     /// What to do next.
     pub fn hint(&self) -> String {
+        let hint = self.hint_for_connection().unwrap_or_else(|| self.hint_for_registry());
         match (self.find_suspect_proxy(), self) {
-            (None, _) => self.hint_for_registry(),
+            (None, _) => hint,
             // After a TLS error or during an upload, the proxy has reached a server.
             (Some(proxy), Self::Unreachable { asked, source, .. })
                 if find_tls_error(&**source).is_none() && !asked.is_upload() =>
             {
                 proxy.hint()
             }
-            (Some(proxy), _) => format!("{}\n{}", self.hint_for_registry(), proxy.hint()),
+            (Some(proxy), _) => format!("{hint}\n{}", proxy.hint()),
         }
     }
 
     /// The proxy of the environment, if it can have caused this error.
     fn find_suspect_proxy(&self) -> Option<UsedProxy> {
         let url: &str = match self {
-            // After a redirect, the failed connection is not the one in `asked`.
             Self::Unreachable { source, .. } => return source.downcast_ref().cloned(),
-            Self::Timeout { asked, .. } => &asked.url,
+            Self::Timeout { asked, .. } => asked.last_url(),
             Self::Redirect { to, why: UPLOAD_HOST_IS_UNREACHABLE, .. } => to,
             // Without TLS, a proxy answers instead of the registry.
             Self::Denied { asked, reply, .. }
             | Self::Refused { asked, reply }
             | Self::Server { asked, reply, .. }
             | Self::NoRegistry { asked, reply, .. }
-                if asked.url.starts_with("http://") && reply.codes().next().is_none() =>
+                if asked.last_url().starts_with("http://") && reply.codes().next().is_none() =>
             {
-                &asked.url
+                asked.last_url()
             }
             _ => return None,
         };
         UsedProxy::for_url(&url.parse().ok()?)
+    }
+
+    /// The next step, if the cause is a certificate, or the target of a redirect.
+    fn hint_for_connection(&self) -> Option<String> {
+        let (asked, last_step) = match self {
+            Self::Unreachable { tls: Some(TlsProblem::UnknownIssuer), .. } => {
+                return Some(PRIVATE_CA_HINT.to_owned());
+            }
+            Self::Unreachable { source, .. } if is_refused_certificate(&**source) => {
+                return Some(REFUSED_CERTIFICATE_HINT.to_owned());
+            }
+            Self::Timeout { asked, whole_run: true } => (asked, "use a longer `--timeout`"),
+            Self::Unreachable { asked, .. }
+            | Self::NoRegistry { asked, .. }
+            | Self::Timeout { asked, .. }
+            | Self::Denied { asked, .. }
+            | Self::Refused { asked, .. } => (asked, "contact the operator of the registry"),
+            _ => return None,
+        };
+
+        asked.redirect_origin()?;
+        Some(format!(
+            "allow `{}` in your firewall or proxy; if it is allowed, {last_step}",
+            asked.last_host()
+        ))
     }
 
     fn hint_for_registry(&self) -> String {
@@ -502,9 +558,8 @@ impl RegistryError {
             Self::Unreachable { asked, tls: Some(TlsProblem::NotSupported), .. } => {
                 format!("the server does not support TLS; to use plain http: --plain-http {}", asked.host)
             }
-            Self::Unreachable { tls: Some(TlsProblem::UnknownIssuer), .. } => PRIVATE_CA_HINT.to_owned(),
             Self::Unreachable { asked, .. } => {
-                format!("check the name `{}` and the network, then run the same command again", asked.host)
+                format!("check the name `{}` and the network, then run the same command again", asked.last_host())
             }
             Self::NoRegistry { asked, .. } => {
                 format!("check the name `{}`; if the registry is stopped behind its proxy, try again later", asked.host)

@@ -409,12 +409,18 @@ impl Registry {
         request_line: RequestLine,
         response: &RegistryResponse,
     ) -> RegistryError {
-        let login_note = if matches!(response.status.as_u16(), 401 | 403) {
+        let other_origin = response.find_other_origin(host);
+        let login_note = if matches!(response.status.as_u16(), 401 | 403) && other_origin.is_none() {
             self.describe_login_for(host, path).await
         } else {
             None
         };
-        unexpected_status_error(request_line, host, response, login_note)
+        unexpected_status_error(
+            request_line.redirected_to(other_origin.as_deref()),
+            host,
+            response,
+            login_note,
+        )
     }
 }
 

@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
+use quorate_system::sync::lock;
 use reqwest::header::HeaderValue;
 use reqwest::{Method, StatusCode};
 use tokio::sync::mpsc;
@@ -84,6 +85,9 @@ pub(super) struct RegistryRequest {
     pub(super) is_optional_api: bool,
     /// The part of a blob in this request, if it is a chunk (distribution-spec, "Pushing a blob in chunks").
     pub(super) range: Option<Range<u64>>,
+    /// The other server to which the current attempt was redirected. A time limit ends an attempt from outside, so the attempt
+    /// cannot return it.
+    pub(super) redirect_origin: Arc<Mutex<Option<String>>>,
 }
 
 impl RegistryRequest {
@@ -101,6 +105,7 @@ impl RegistryRequest {
             is_named_by_registry: false,
             is_optional_api: false,
             range: None,
+            redirect_origin: Arc::default(),
             method,
             url,
         }
@@ -130,7 +135,7 @@ impl RegistryRequest {
 
     /// The request, as it is shown in errors and logs.
     pub(super) fn request_line(&self, host: &RegistryHost) -> RequestLine {
-        to_request_line(host, &self.method, &self.url)
+        to_request_line(host, &self.method, &self.url).redirected_to(lock(&self.redirect_origin).as_deref())
     }
 }
 

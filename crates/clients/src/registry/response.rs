@@ -7,6 +7,8 @@ use url::Url;
 
 use super::error::RegistryError;
 use super::error_document::parse_error_codes;
+use super::host::RegistryHost;
+use super::request::format_origin;
 use crate::http::proxy::UsedProxy;
 
 /// What a response shows about the requested object.
@@ -46,6 +48,11 @@ impl RegistryResponse {
     /// A header as text.
     pub(super) fn header(&self, name: &str) -> Option<&str> {
         self.headers.get(name)?.to_str().ok()
+    }
+
+    /// The server that has answered, if a redirect or the address of an upload has led away from the registry.
+    pub(super) fn find_other_origin(&self, host: &RegistryHost) -> Option<String> {
+        (self.url.origin() != host.api_url.origin()).then(|| format_origin(&self.url))
     }
 
     /// The media type without parameters.

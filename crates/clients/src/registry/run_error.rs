@@ -29,9 +29,9 @@ pub fn is_registry_limit_error(error: &Error) -> bool {
     matches!(source, Some(RegistryError::TooLarge { .. } | RegistryError::TooMany { .. }))
 }
 
-/// Whether a registry denied access.
+/// Whether a registry denied access. Its storage host gets no login, so it does not count.
 pub fn is_denied(error: &Error) -> bool {
-    matches!(error.find_cause(), Some(RegistryError::Denied { .. }))
+    matches!(error.find_cause(), Some(RegistryError::Denied { asked, .. }) if asked.redirect_origin().is_none())
 }
 
 /// Whether a read was left out to keep pulls for a release.

@@ -1,5 +1,6 @@
 //! Sends a request, and reads its response: limits, redirects, retries.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -48,8 +49,10 @@ impl Registry {
     pub(super) async fn send(
         &self,
         host: &RegistryHost,
-        request: RegistryRequest,
+        mut request: RegistryRequest,
     ) -> Result<RegistryResponse, RegistryError> {
+        // A copy of a request has its own redirects.
+        request.redirect_origin = Arc::default();
         let policy = if request.may_retry { self.retry_policy() } else { RetryPolicy::ONE_ATTEMPT };
         let start = Instant::now();
         let timeout = || RegistryError::Timeout { asked: request.request_line(host), whole_run: true };
@@ -236,6 +239,7 @@ impl Registry {
         request: &RegistryRequest,
         authorization: Option<&HeaderValue>,
     ) -> Result<RegistryResponse, AttemptError> {
+        *lock(&request.redirect_origin) = None;
         let request_line = request.request_line(host);
         let mut url = request.url.clone();
         let mut route = if request.is_named_by_registry {
@@ -249,7 +253,7 @@ impl Registry {
             let header = if is_on_other_host { None } else { authorization };
             // Callers of the library prove that their futures are `Send`. With the full type of this future, that proof
             // would exceed the default recursion limit of the compiler.
-            let outcome = self.send_single_request(&request_line, request, &url, route, header).boxed().await;
+            let outcome = self.send_single_request(host, request, &url, route, header).boxed().await;
 
             // A query, and the path at another host, can contain a signature that grants access.
             let path = if is_on_other_host { "/…" } else { url.path() };
@@ -281,6 +285,7 @@ impl Registry {
                 }
                 is_on_other_host = true;
                 route = self.route_for_redirect(host, &location, &request_line).await?;
+                *lock(&request.redirect_origin) = Some(format_origin(&location));
             }
             url = location;
         }
@@ -320,12 +325,13 @@ impl Registry {
     /// Sends one request within the time and size limits.
     async fn send_single_request(
         &self,
-        request_line: &RequestLine,
+        host: &RegistryHost,
         request: &RegistryRequest,
         url: &Url,
         route: ConnectionRoute,
         authorization: Option<&HeaderValue>,
     ) -> Result<RegistryResponse, AttemptError> {
+        let request_line = &request.request_line(host);
         let client = self.http.client_for(route, url).await.map_err(RegistryError::from)?;
 
         let mut builder = client.request(request.method.clone(), url.clone());
