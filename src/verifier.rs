@@ -13,6 +13,7 @@ use quorate_report::verdict::{VerifiedImage, to_refusal_error};
 use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::reference::contains_login;
 use quorate_types::oci::{Reference, Repository};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
@@ -62,9 +63,9 @@ impl Verifier {
     /// # Errors
     /// If `repository` is not the name of a repository.
     pub fn with_votes_from(mut self, repository: &str) -> Result<Self, Error> {
-        let parsed = normalize_image_name(repository).parse().map_err(|error| {
-            Error::invalid_request(format!("{repository:?} is not the name of a repository")).caused_by(error)
-        })?;
+        let parsed = normalize_image_name(repository)
+            .parse()
+            .map_err(|error| invalid_name_error(repository, "a repository").caused_by(error))?;
         self.vote_repositories.push(parsed);
         Ok(self)
     }
@@ -76,9 +77,9 @@ impl Verifier {
     /// If the image is not approved. The [kind](Error::kind) of the error is [`No`](crate::error::ErrorKind::No) for a
     /// refusal, and [`Undecided`](crate::error::ErrorKind::Undecided) if a registry or a release log could not be read.
     pub async fn verify(&self, image: &str) -> Result<Reference, Error> {
-        let name: ImageName = normalize_image_name(image).parse().map_err(|error| {
-            Error::invalid_request(format!("{image:?} is not the name of an image")).caused_by(error)
-        })?;
+        let name: ImageName = normalize_image_name(image)
+            .parse()
+            .map_err(|error| invalid_name_error(image, "an image").caused_by(error))?;
         let request = CheckRequest {
             further_vote_repositories: self.vote_repositories.clone(),
             ..CheckRequest::new(name)
@@ -139,4 +140,9 @@ impl std::fmt::Debug for Verifier {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Verifier").field("policy", &self.policy.digest()).finish_non_exhaustive()
     }
+}
+
+fn invalid_name_error(name: &str, kind: &str) -> Error {
+    let shown = if contains_login(name) { "***" } else { name };
+    Error::invalid_request(format!("{shown:?} is not the name of {kind}"))
 }

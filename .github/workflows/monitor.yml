@@ -1,5 +1,5 @@
-# Reports unexpected signatures in the name of a policy's builders. Call this workflow from a scheduled workflow of your
-# own, as described in docs/guides/monitor.md.
+# Reports unexpected signatures in the name of a policy's builders. Call this workflow from a scheduled workflow in a
+# repository of its own, as described in docs/guides/monitor.md.
 name: monitor
 
 on:
@@ -15,6 +15,10 @@ on:
         default: ""
       repository:
         description: The repositories of the policy's rules with `/*`, separated by commas
+        type: string
+        default: ""
+      registry:
+        description: The host that gets `REGISTRY_PASSWORD`. Required for that login if the policy has several registries
         type: string
         default: ""
       trusted-root:
@@ -34,7 +38,7 @@ on:
         description: The user name for a registry other than ghcr.io
         required: false
       REGISTRY_PASSWORD:
-        description: The password for `REGISTRY_USERNAME`
+        description: The password for `REGISTRY_USERNAME`. Use a read-only login
         required: false
     outputs:
       outcome:
@@ -62,7 +66,7 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
-      # This job signs and promotes nothing, so it may use a cached program.
+      # Each job of the default branch can replace the cached program and state, so the repository must have no other jobs.
       - uses: $/.github/actions/setup
         with:
           cache: "true"
@@ -79,6 +83,7 @@ jobs:
           POLICY: ${{ inputs.policy }}
           RECORD: ${{ inputs.record }}
           REPOSITORY: ${{ inputs.repository }}
+          REGISTRY: ${{ inputs.registry }}
           TRUSTED_ROOT: ${{ inputs.trusted-root }}
           TIMEOUT: ${{ inputs.timeout }}
           LOGIN: ${{ secrets.REGISTRY_PASSWORD && format('{0}:{1}', secrets.REGISTRY_USERNAME, secrets.REGISTRY_PASSWORD) }}
@@ -90,7 +95,7 @@ jobs:
           ${RECORD:+"--record=$RECORD"}
           ${REPOSITORY:+"--repository=$REPOSITORY"}
           ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"}
-          ${LOGIN:+--creds-env=LOGIN}
+          ${LOGIN:+"--creds-env=${REGISTRY:+$REGISTRY=}LOGIN"}
       # The state is also saved if a finding fails the job.
       - if: always() && hashFiles('quorate-monitor.json') != ''
         uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5

@@ -7,13 +7,14 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use clap::FromArgMatches as _;
-use clap::error::ContextKind;
+use clap::error::{ContextKind, ContextValue};
 use quorate_report::UndecidedReport;
 use quorate_system::ci;
 use quorate_system::ci::CiOutput;
 use quorate_terminal::progress::clear_progress;
 use quorate_terminal::{ColorChoice, Printer, fit_reports_to_stdout};
 use quorate_types::error::{Error, ErrorKind};
+use quorate_types::oci::reference::contains_login;
 use quorate_types::text::to_printable_line;
 
 use super::command::{CommandOutput, RunSettings};
@@ -125,8 +126,17 @@ fn parse_arguments(
     })
 }
 
-/// Replaces the error about a value of `--creds`, which repeats the value. Other tools take `user:password` there.
+/// Replaces an error that would repeat a login: in an address, or in `--creds`, where other tools take `user:password`.
 fn hide_login(error: clap::Error) -> clap::Error {
+    if error.context().any(|(_, value)| matches!(value, ContextValue::String(typed) if contains_login(typed)))
+    {
+        return clap::Error::raw(
+            error.kind(),
+            "an invalid argument contains a login\n\n\
+             hint: remove `user:password@`. For a registry, use `docker login` or `--creds-env VAR`\n",
+        );
+    }
+
     let is_about_creds =
         error.get(ContextKind::InvalidArg).is_some_and(|name| name.to_string().starts_with("--creds <"));
     if error.kind() != clap::error::ErrorKind::ValueValidation || !is_about_creds {

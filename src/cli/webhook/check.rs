@@ -101,6 +101,10 @@ impl WebhookCheckArgs {
 
         let comparison = async {
             let RunningWebhook { client, settings } = running?;
+            for compared in [&settings, &new] {
+                registry.announce_registries(&compared.policy, &compared.evidence_from);
+            }
+
             // Without the trusted roots, no vote can be checked. But an exemption that ends is still a loss.
             let or_no_trusts = |trusts: Result<NamedTrusts, Error>| {
                 trusts.unwrap_or_else(|error| {

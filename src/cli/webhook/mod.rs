@@ -294,6 +294,14 @@ fn refuse_unused_options(session: &CommandSession) -> Result<(), Error> {
 impl WebhookServeArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let registry = session.registry_client(MAX_TIMEOUT_SECONDS)?;
+        // Counting the policy's registries would withhold this login, and deny the Pods that need it (invariant 26).
+        if registry.has_login_without_host() {
+            session.warn(
+                "a login without a host goes to the first registry that the webhook reads: write `HOST=` before the value of \
+                 `--creds-env` or `--creds`",
+            );
+        }
+
         let source = AdmissionRulesSource {
             read_settings: &|| self.read_settings(session),
             is_offline: self.rules.trust.offline,

@@ -69,6 +69,7 @@ pub async fn monitor_logs(
     evidence_from: &[Repository],
     request: &MonitorRequest,
 ) -> (MonitorState, MonitorReport) {
+    registry.announce_registries(policy, evidence_from.iter().chain(&request.places));
     let context = &JudgingContext::new(registry, policy, trusts, evidence_from, VotePurpose::Check);
     let (monitored_logs, unsupported_logs) = context.trusts.monitored_logs();
     let service = ServiceClient::with_client(registry.http());

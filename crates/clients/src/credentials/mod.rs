@@ -20,7 +20,7 @@ use program::HelperResults;
 use quorate_types::oci::Repository;
 pub use secret::{Login, Secret};
 pub use source::CredentialSource;
-pub(crate) use source::CredentialSourceKind;
+pub(crate) use source::{CredentialSourceKind, describe_unset_variable};
 
 /// The result of a search for credentials.
 #[derive(Debug, Clone)]
@@ -115,6 +115,10 @@ impl Credentials {
     fn find_named_source(&self, host: &str) -> Option<&CredentialSource> {
         let best_source = self.named_sources.iter().max_by_key(|source| source.match_host(host));
         best_source.filter(|source| source.match_host(host).is_some())
+    }
+
+    pub(crate) fn has_source_without_host(&self) -> bool {
+        self.named_sources.iter().any(CredentialSource::lacks_host)
     }
 
     /// Whether another search can find a newer login for a host, without a question to the user.

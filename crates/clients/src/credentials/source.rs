@@ -50,7 +50,7 @@ impl CredentialSource {
             return Err("only a host can stand before `=`; `skopeo login HOST/PROJECT` stores a login for one project".to_owned());
         }
 
-        let value = std::env::var(name).map_err(|_| format!("the variable `{name}` is not set"))?;
+        let value = std::env::var(name).map_err(|_| describe_unset_variable(name))?;
         let login = match trim_secret(&value).split_once(':') {
             Some((_, "")) | None => {
                 return Err(format!("the variable `{name}` contains neither `user:password` nor `:TOKEN`"));
@@ -71,11 +71,15 @@ impl CredentialSource {
         }
     }
 
+    /// Whether neither the user nor the kind of the source names its registry.
+    pub(super) fn lacks_host(&self) -> bool {
+        self.host.is_none() && !matches!(self.kind, CredentialSourceKind::Gcloud)
+    }
+
     /// Gets the login, and runs a program for it if necessary. `is_only_registry`: the run uses no other
     /// registry.
     pub(super) async fn obtain_login(&self, is_only_registry: bool) -> Result<Login, String> {
-        let lacks_host = self.host.is_none() && !matches!(self.kind, CredentialSourceKind::Gcloud);
-        if lacks_host && !is_only_registry {
+        if self.lacks_host() && !is_only_registry {
             return Err(
                 "this run uses several registries: write HOST= before the source of credentials, to \
                         name its registry"
@@ -121,6 +125,18 @@ impl FromStr for CredentialSource {
     }
 }
 
+/// The error for a secret's variable that is not set. After one `$` too many, the name is the secret itself, so only a usual name
+/// is repeated.
+pub(crate) fn describe_unset_variable(name: &str) -> String {
+    let is_usual = name.starts_with(|c: char| c.is_ascii_uppercase())
+        && name.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_');
+    if is_usual {
+        format!("the variable `{name}` is not set")
+    } else {
+        "the named variable is not set; give its name, without `$`".to_owned()
+    }
+}
+
 /// Whether `text` is a secret reference of 1Password with one of these numbers of path segments.
 fn is_op_reference(text: &str, segment_counts: &[usize]) -> bool {
     let Some(path) = text.strip_prefix("op://") else { return false };
@@ -132,8 +148,9 @@ fn is_op_reference(text: &str, segment_counts: &[usize]) -> bool {
 fn split_host_prefix(text: &str) -> Result<(Option<String>, &str), String> {
     match text.split_once('=') {
         Some((host, rest)) if !host.contains('/') => {
-            let repository: Repository =
-                format!("{host}/any").parse().map_err(|_| format!("`{host}` is not a registry host"))?;
+            let repository: Repository = format!("{host}/any")
+                .parse()
+                .map_err(|_| "the text before `=` is not a registry host".to_owned())?;
             Ok((Some(repository.host().to_owned()), rest))
         }
         _ => Ok((None, text)),

@@ -95,6 +95,7 @@ use quorate_cluster::mirror::RegistryMirrors;
 use quorate_system::sync::lock;
 use quorate_types::limits::MAX_BYTES_IN_MEMORY;
 use quorate_types::oci::Repository;
+use quorate_verify::policy::Policy;
 pub use referrers::Referrers;
 pub use referrers_tag::referrers_tag_for;
 pub use request::BodySink;
@@ -276,6 +277,29 @@ impl Registry {
     pub fn announce_access(&self, repository: &Repository, access: Access) -> Result<(), RegistryError> {
         self.host_for(repository)?.announce_access(repository.path(), access);
         Ok(())
+    }
+
+    /// Counts the registries of a policy and of further repositories, for a run that may come to each of them. Otherwise, a
+    /// login without a host would go to the first one.
+    #[doc(hidden)]
+    pub fn announce_registries<'a>(
+        &self,
+        policy: &Policy,
+        further: impl IntoIterator<Item = &'a Repository>,
+    ) {
+        let rules = policy.image_rules().iter();
+        let of_rules =
+            rules.filter_map(|rule| rule.repository().trim_end_matches("/*").parse::<Repository>().ok());
+        for repository in of_rules.chain(further.into_iter().cloned()) {
+            // The first request reports an invalid host.
+            let _ = self.host_for(&repository);
+        }
+    }
+
+    /// Whether the user has named a login, but not its registry.
+    #[doc(hidden)]
+    pub fn has_login_without_host(&self) -> bool {
+        self.shared.credentials.has_source_without_host()
     }
 
     /// Begins the login to a registry in the background, so that a later request need not wait for it. That request also

@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 use quorate_system::files;
 use quorate_verify::attestation::pem;
 
+use crate::credentials::describe_unset_variable;
+
 /// The prefix of a signing program in `--key`.
 const PROGRAM_PREFIX: &str = "program:";
 /// The prefixes with which cosign and other tools name keys in external stores.
@@ -36,21 +38,23 @@ pub enum KeySource {
 }
 
 impl KeySource {
-    /// Whether the user passed a JSON web token instead of a file name.
+    /// Whether the user passed a JSON web token instead of the name of a file or variable.
     pub fn is_inline_token(&self) -> bool {
-        self.missing_file_name().is_some_and(|text| looks_like_token(&extract_token(text)))
+        self.missing_name().is_some_and(|text| looks_like_token(&extract_token(text)))
     }
 
-    /// Whether the user passed a private key instead of a file name.
+    /// Whether the user passed a private key instead of the name of a file or variable.
     pub fn is_inline_key(&self) -> bool {
-        self.missing_file_name()
-            .is_some_and(|text| pem::normalize_pem_block(text, "KEY").contains("-----BEGIN"))
+        self.missing_name().is_some_and(|text| pem::normalize_pem_block(text, "KEY").contains("-----BEGIN"))
     }
 
-    /// The file name, if no such file exists.
-    fn missing_file_name(&self) -> Option<&str> {
-        let Self::File(path) = self else { return None };
-        if path.is_file() { None } else { path.to_str() }
+    /// The name of the file or variable, if it does not exist.
+    fn missing_name(&self) -> Option<&str> {
+        match self {
+            Self::File(path) if !path.is_file() => path.to_str(),
+            Self::Environment(name) if std::env::var_os(name).is_none() => Some(name.as_str()),
+            _ => None,
+        }
     }
 
     /// Whether the file name is empty, for example because a shell variable was not set.
@@ -95,7 +99,7 @@ pub(super) fn read_secret_variable(name: &str) -> Result<String, String> {
              branch, fork or environment"
         )),
         Ok(value) => Ok(value),
-        Err(std::env::VarError::NotPresent) => Err(format!("the variable `{name}` is not set")),
+        Err(std::env::VarError::NotPresent) => Err(describe_unset_variable(name)),
         Err(std::env::VarError::NotUnicode(_)) => Err(format!("the variable `{name}` is not text")),
     }
 }

@@ -86,7 +86,7 @@ impl KeyPair {
         if source.is_inline_key() {
             // The value is a secret, so the error does not show it.
             return Err(Error::invalid_request("`--key` contains a private key")
-                .hint("give the name of the key file, or `env:NAME`"));
+                .hint("give the name of the key file, or `env:NAME` without a `$`"));
         }
         if let Some(scheme) = source.key_store_prefix() {
             let hint = match scheme {
@@ -129,15 +129,20 @@ impl KeyPair {
                 .hint("`quorate key generate` creates a key; `openssl pkcs8 -topk8` converts other formats")
         };
         let broken_base64 = |_| refused("its base64 is broken");
-        let unsupported_key = "it is neither an ECDSA P-256 key with its public key inside, nor Ed25519";
+        let unsupported_key = || {
+            refused("it is neither an ECDSA P-256 key with its public key inside, nor Ed25519").hint(
+                "create a key with `quorate key generate`. Keys of Java's `keytool`, and keys with explicit curve parameters, \
+                 are not supported",
+            )
+        };
 
         if let Some(encrypted) = decode_pem_block(text, ENCRYPTED_PKCS8_LABEL) {
             let pkcs8 = decrypt_pkcs8(&encrypted.map_err(broken_base64)?, passphrase).map_err(refused)?;
-            return Self::from_pkcs8(&pkcs8).ok_or_else(|| refused(unsupported_key));
+            return Self::from_pkcs8(&pkcs8).ok_or_else(unsupported_key);
         }
 
         if let Some(plain) = decode_pem_block(text, PKCS8_LABEL) {
-            return Self::from_pkcs8(&plain.map_err(broken_base64)?).ok_or_else(|| refused(unsupported_key));
+            return Self::from_pkcs8(&plain.map_err(broken_base64)?).ok_or_else(unsupported_key);
         }
 
         if let Some(sec1) = decode_pem_block(text, SEC1_LABEL) {

@@ -69,6 +69,17 @@ pub enum ReferenceError {
     /// The digest is invalid.
     #[error(transparent)]
     Digest(#[from] super::digest::DigestError),
+    /// The reference begins with `user:password@`.
+    #[error("the name contains a login: remove `user:password@`, and use `docker login`")]
+    Login,
+}
+
+/// Whether a name or URL has `user:password@` before a host. No error may repeat such a text.
+#[doc(hidden)]
+pub fn contains_login(text: &str) -> bool {
+    let address = text.split_once("://").map_or(text, |(_, address)| address);
+    let Some((_, after_user)) = address.split_once(':') else { return false };
+    after_user.split('@').skip(1).any(|rest| !rest.starts_with("sha256:") && rest.contains(['/', '.']))
 }
 
 /// Cuts long input for an error message.
@@ -102,6 +113,10 @@ impl FromStr for Repository {
     type Err = ReferenceError;
 
     fn from_str(text: &str) -> Result<Self, ReferenceError> {
+        if contains_login(text) {
+            return Err(ReferenceError::Login);
+        }
+
         let (host, path) =
             text.split_once('/').ok_or_else(|| ReferenceError::NoHost(truncate_input(text)))?;
         let host = normalize_host(host).ok_or_else(|| {
@@ -257,6 +272,10 @@ impl FromStr for Reference {
     type Err = ReferenceError;
 
     fn from_str(text: &str) -> Result<Self, ReferenceError> {
+        if contains_login(text) {
+            return Err(ReferenceError::Login);
+        }
+
         let (name, digest) = match text.split_once('@') {
             Some((name, digest)) => (name, Some(digest.parse::<Digest>()?)),
             None => (text, None),
