@@ -207,11 +207,9 @@ fn match_signatures_to_bundles(
             SignedDigest::Message(Digest::of(&pre_auth_encoding(payload))),
             SignedDigest::Statement(Digest::of(payload)),
         ];
-        let Some(builder) =
-            signatures.iter().find(|open| signed_digests.contains(&open.signed)).map(|open| &open.builder)
-        else {
+        if !signatures.iter().any(|open| signed_digests.contains(&open.signed)) {
             continue;
-        };
+        }
 
         let statement = parse_vote_statement(bytes, payload, context.policy);
         let subject = match &statement {
@@ -225,23 +223,35 @@ fn match_signatures_to_bundles(
             continue;
         }
 
-        let is_corroborated = |vote: &AnyStatement| {
-            is_confirmed_by_other_operator(
-                context.policy,
-                repository,
-                (builder, vote),
-                &evidence,
-                clock::now(),
-            )
+        // Anyone can sign the same statement, so each signature needs another operator than its own.
+        let is_corroborated = |open: &OpenSignature| {
+            let builder = find_builder_name(context.policy, open);
+            // A statement that cannot be a vote needs no corroboration.
+            statement.as_ref().is_none_or(|vote| {
+                is_confirmed_by_other_operator(
+                    context.policy,
+                    repository,
+                    (builder, vote),
+                    &evidence,
+                    clock::now(),
+                )
+            })
         };
-        // A statement that cannot be a vote needs no corroboration.
-        if statement.as_ref().is_none_or(is_corroborated) {
-            signatures.retain(|open| !signed_digests.contains(&open.signed));
-        } else {
-            let same = signatures.iter_mut().filter(|open| signed_digests.contains(&open.signed));
-            same.for_each(|open| open.image = Some(repository.at_digest(image)));
+        signatures.retain(|open| !(signed_digests.contains(&open.signed) && is_corroborated(open)));
+
+        for open in signatures.iter_mut().filter(|open| signed_digests.contains(&open.signed)) {
+            open.image = Some(repository.at_digest(image));
         }
     }
+}
+
+/// Today's name of the builder of a signature. Otherwise, the vote of a renamed builder would confirm itself.
+fn find_builder_name<'a>(policy: &'a Policy, open: &'a OpenSignature) -> &'a str {
+    let owners = policy.builders().iter().filter(|builder| {
+        builder.credentials.iter().any(|credential| credential.may_sign.to_string() == open.signer)
+    });
+    let names = owners.map(|builder| builder.name.as_str());
+    names.max_by_key(|name| *name == open.builder).unwrap_or(&open.builder)
 }
 
 fn verify_bundles(context: &JudgingContext<'_>, bundles: &[Vec<u8>]) -> ImageEvidence {

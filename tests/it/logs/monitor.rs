@@ -13,7 +13,8 @@ use flate2::write::GzEncoder;
 use jiff::{SignedDuration, Timestamp};
 use quorate::oci::Digest;
 use quorate_bed::{
-    CannedResponse, Fault, FaultAction, RegistryOptions, RekorV1, RekorV2, client, image, keyless_root,
+    Auth, Bystander, CannedResponse, ClosedPort, Fault, FaultAction, Registry, RegistryOptions, RekorV1,
+    RekorV2, client, image, keyless_root,
 };
 use quorate_support::waiting::poll_until;
 use quorate_support::{AMD64, ProgramOutput, TestEnv, clean_command};
@@ -108,9 +109,12 @@ fn a_failed_notification_does_not_show_the_secret_in_its_url() {
     let url = format!("http://{}/hooks/s3cret", server.host());
     let notify = |url: &str| monitor(&env, &["--notify-url", url]).exits(1);
 
-    // Nothing listens on port 1.
-    let mut runs =
-        vec![notify("http://127.0.0.1:1/hooks/s3cret").fails_with("service-unreachable").notes("refused")];
+    let closed = ClosedPort::reserve();
+    let mut runs = vec![
+        notify(&format!("http://{}/hooks/s3cret", closed.host()))
+            .fails_with("service-unreachable")
+            .notes("refused"),
+    ];
     for status in [404, 501] {
         let page = CannedResponse::status(status).body("text/plain", "no channel at /hooks/s3cret");
         server.clear_faults();
@@ -118,16 +122,18 @@ fn a_failed_notification_does_not_show_the_secret_in_its_url() {
         runs.push(notify(&url).fails_with(&format!("answered {status}: no channel at /***/***")));
     }
 
-    // These runs send no request.
+    let bystander = Bystander::start();
+    let (host, name) = (bystander.reserved_host(), bystander.host().replace("127.0.0.1", "localhost"));
     for (url, cause) in [
-        ("http://chat.example/hooks/s3cret", "`--plain-http chat.example`"),
-        ("ftp://chat.example/hooks/s3cret", "is not https"),
-        ("https://me:s3cret@chat.example", "contains a login"),
-        ("chat.example/hooks/s3cret", "relative URL without a base"),
-        ("chat.example:443/hooks/s3cret", "it has no host"),
+        (format!("http://{host}/hooks/s3cret"), "`--plain-http 0.0.0.0`"),
+        (format!("ftp://{host}/hooks/s3cret"), "is not https"),
+        (format!("https://me:s3cret@{host}"), "contains a login"),
+        (format!("{host}/hooks/s3cret"), "relative URL without a base"),
+        (format!("{name}/hooks/s3cret"), "it has no host"),
     ] {
-        runs.push(monitor(&env, &["--notify-url", url]).exits(2).notes(cause));
+        runs.push(monitor(&env, &["--notify-url", &url]).exits(2).notes(cause));
     }
+    bystander.assert_not_contacted();
     let variables =
         ["NOTIFY_URL", "SOURCE_URI", "INVOCATION", "REBUILD_CACHE"].map(|name| format!("QUORATE_{name}"));
     let variables = variables.each_ref().map(|name| (name.as_str(), url.as_str()));
@@ -335,7 +341,7 @@ fn wrong_options_and_damaged_states_are_refused() {
     let checkpoint = env.bed.log.checkpoint();
     env.write("other.txt", checkpoint.replacen("\n4\n", "\n3\n", 1));
     monitor(&env, &["--checkpoint", "other.txt"]).exits(2).fails_with("no log of the policy signed it");
-    monitor(&env, &["--log-url", "other.test=http://127.0.0.1:1"])
+    monitor(&env, &["--log-url", &format!("other.test={}", env.bed.log.url())])
         .exits(2)
         .fails_with("has no log `other.test`");
     monitor(&env, &["--timeout", "1"]).exits(2).fails_with("`--timeout` must be longer than `--settle`");
@@ -814,4 +820,79 @@ fn the_first_run_needs_the_repositories_of_a_wildcard_rule() {
 
     env.quorate(&["monitor", "--state=state.json", "--first"]).exits(2).notes("`--repository`");
     assert!(!env.path("state.json").exists());
+}
+
+#[test]
+fn a_second_signature_of_a_statement_does_not_explain_its_vote() {
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
+
+    // The thief has first logged the statement with a revoked key of another builder.
+    let vote = env.bed.log.entry(0);
+    let [stolen, revoked] = ["garnix", "github"].map(|name| {
+        let key = fs::read_to_string(env.path(&format!("{name}.key.pub"))).unwrap();
+        key.lines().filter(|line| !line.starts_with("-----")).collect::<String>()
+    });
+    assert!(vote.contains(&stolen));
+    env.bed.log.replace(0, &vote.replace(&stolen, &revoked));
+    env.bed.log.add(&vote);
+    env.add_builder_fields("github", "revoked = { from = 2020-01-01T00:00:00Z }\n");
+
+    monitor(&env, &[]).exits(0);
+    let found = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
+    assert_eq!(list_findings(&found), [("alone", "garnix")]);
+
+    env.attest(&release, "basement", AMD64.1, &[]).exits(0);
+    monitor(&env, &["--agree-within", "1ms"]).exits(0);
+}
+
+#[test]
+fn the_vote_of_a_renamed_builder_does_not_explain_itself() {
+    let env = start_monitored_env();
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
+    monitor(&env, &[]).exits(0);
+
+    let state = fs::read_to_string(env.path("state.json")).unwrap();
+    env.write("state.json", state.replace("\"garnix\"", "\"former\""));
+    let found = monitor(&env, &["--agree-within", "1ms"]).exits(1).json();
+    assert_eq!(list_findings(&found), [("alone", "former")]);
+
+    env.attest(&release, "github", AMD64.1, &[]).exits(0);
+    monitor(&env, &["--agree-within", "1ms"]).exits(0);
+}
+
+#[test]
+fn a_login_without_a_host_goes_to_none_of_several_registries() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
+    let [own, other] = [(); 2].map(|()| {
+        let auth = Auth::Basic { user: "ci".to_owned(), password: "s3cret".to_owned() };
+        Registry::start(RegistryOptions { auth, ..RegistryOptions::default() })
+    });
+    env.write_policy(env.read_policy().replace(&env.host(), &own.host()));
+
+    let log = format!("--log-url={}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
+    let find_receivers = |more: &[&str], code: i32| {
+        let usual = ["monitor", "--state=state.json", "--first", "--from=0", "--settle=1ms", &log];
+        env.quorate_with(&[&usual[..], more].concat(), &[("LOGIN", "ci:s3cret")]).exits(code);
+        fs::remove_file(env.path("state.json")).unwrap();
+        [&own, &other].map(|registry| {
+            let has_login = registry.requests().iter().any(|request| request.authorization);
+            registry.clear_requests();
+            has_login
+        })
+    };
+
+    let tool = format!("{}/acme/tool", other.host());
+    assert_eq!(find_receivers(&["--creds-env=LOGIN"], 1), [true, false]);
+    assert_eq!(find_receivers(&["--creds-env=LOGIN", "--repository", &tool], 3), [false, false]);
+
+    env.append_to_policy(&format!(
+        "\n[[image]]\nrepository = \"{tool}\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n"
+    ));
+    assert_eq!(find_receivers(&["--creds-env=LOGIN"], 3), [false, false]);
+    assert_eq!(find_receivers(&[&format!("--creds-env={}=LOGIN", own.host())], 3), [true, false]);
 }

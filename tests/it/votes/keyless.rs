@@ -7,8 +7,8 @@ use std::time::{Duration, SystemTime};
 
 use quorate_bed::issuer::{github_job, gitlab_job};
 use quorate_bed::{
-    CannedResponse, CertificateFault, Fault, FaultAction, Fulcio, Issuer, RegistryOptions, RekorV1, client,
-    keyless_root,
+    Bystander, CannedResponse, CertificateFault, Fault, FaultAction, Fulcio, Issuer, RegistryOptions,
+    RekorV1, client, keyless_root,
 };
 use quorate_support::waiting::{wait_for_expiry, wait_until, with_rising_timeout};
 use quorate_support::{
@@ -385,6 +385,8 @@ fn an_untrusted_or_faulty_log_is_refused() {
     let elsewhere = ["--rekor-url", url.as_str(), "--rekor-version", "1"];
     let run = keyless.attest(LogVersion::V1, &release, "own", &keyless.own_token(), &elsewhere);
     run.exits(3).fails_with("(log-unknown)");
+    let bystander = Bystander::start();
+    let location = format!("http://{}/x", bystander.host());
     for (fault, says) in [
         (FaultAction::Replace(b"{}".to_vec()), "answered 201: {} (service-malformed)"),
         (FaultAction::Replace(b"not JSON".to_vec()), "answered 201: not JSON (service-malformed)"),
@@ -395,7 +397,7 @@ fn an_untrusted_or_faulty_log_is_refused() {
         ),
         (FaultAction::Status(CannedResponse::status(409)), "answered 409 (service-refused)"),
         (
-            FaultAction::Status(CannedResponse::status(409).header("Location", "http://evil.test/x")),
+            FaultAction::Status(CannedResponse::status(409).header("Location", &location)),
             "answered 409 (service-refused)",
         ),
         (FaultAction::Status(CannedResponse::status(500)), "answered 500 (service-server-error)"),
@@ -408,6 +410,7 @@ fn an_untrusted_or_faulty_log_is_refused() {
         keyless.attest(LogVersion::V1, &release, "own", &keyless.own_token(), &[]).exits(3).fails_with(says);
         keyless.rekor.clear_faults();
     }
+    bystander.assert_not_contacted();
     // `attest` waits for up to a minute if the clock of this machine is slow.
     keyless.rekor.set_time(Some(SystemTime::now() + Duration::from_secs(120)));
     let run = keyless
@@ -514,8 +517,10 @@ fn a_job_without_a_token_gets_instructions() {
         .run(LogVersion::V2, &arguments, &runner(&url))
         .exits(3)
         .fails_with("answered 401 (service-refused)");
-    let clear = "http://runner.example/token";
-    keyless.run(LogVersion::V2, &arguments, &runner(clear)).exits(2).fails_with("is not https");
+    let bystander = Bystander::start();
+    let clear = format!("http://{}/token", bystander.reserved_host());
+    keyless.run(LogVersion::V2, &arguments, &runner(&clear)).exits(2).fails_with("is not https");
+    bystander.assert_not_contacted();
     keyless.github.set_job_claims(own_job());
     keyless.run(LogVersion::V2, &arguments, &runner(&url)).exits(0);
 }
@@ -695,7 +700,10 @@ fn all_services_come_from_one_source() {
     attest(&[], &["QUORATE_TSA_URL"]).exits(2).fails_with("no verified time");
     attest(&[], &["QUORATE_REKOR_URL"]).exits(2).fails_with("no transparency log");
     attest(&[], &[]).exits(2).fails_with("no key and no certificate authority");
-    attest(&["--fulcio-url", "http://fulcio.example"], &[]).exits(2).fails_with("is not https");
+    let bystander = Bystander::start();
+    let plain = format!("http://{}", bystander.reserved_host());
+    attest(&["--fulcio-url", &plain], &[]).exits(2).fails_with("is not https");
+    bystander.assert_not_contacted();
     // The file also lists the timestamp authority of the remaining variable.
     attest(&["--signing-config", "signing.json"], &urls[..1]).exits(0);
     assert_eq!((keyless.rekor.size(), keyless.env.bed.tsa.request_count()), (2, 2));
@@ -1070,4 +1078,37 @@ fn the_dissent_of_a_job_outlasts_a_stricter_trust() {
 
     let report = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
     assert_eq!(describe_cell(&report, "linux/amd64", "own"), "dissent content-differs");
+}
+
+#[test]
+fn monitor_only_skips_a_certificate_whose_repository_cannot_vote() {
+    let keyless = KeylessEnv::new(RegistryOptions::default());
+    let env = &keyless.env;
+    let root = keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[&keyless.fulcio]);
+    env.write("root.json", root.to_string());
+    let release = env.assemble_candidate("git-1", "hello");
+    keyless.attest(LogVersion::V2, &release, "own", &keyless.own_token(), &[]).exits(0);
+
+    let own = env.read_policy();
+    let sources = format!("sources = [\"{SOURCE}\"]\n");
+    // Another project calls the same workflow.
+    let other = own.replace(&sources, "sources = [\"git+https://github.com/acme/other\"]\n");
+    let rule = format!(
+        "\n[[image]]\nrepository = \"{}/acme/tool\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n",
+        env.host()
+    );
+    let log = format!("--log-url={}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
+
+    for (policy, watched) in [
+        (own, 2),
+        (format!("{other}{rule}{sources}"), 2),
+        (format!("{other}{rule}"), 2),
+        (other.replace("name = \"own\"\n", "name = \"own\"\nclaims = \"workflow\"\n"), 2),
+        (other, 0),
+    ] {
+        env.write_policy(&policy);
+        let run = env.quorate(&["monitor", "--state=state.json", "--first", "--from=0", &log, "-o", "json"]);
+        assert_eq!(run.exits(0).json()["totals"]["waiting"], watched, "{policy}");
+        fs::remove_file(env.path("state.json")).unwrap();
+    }
 }

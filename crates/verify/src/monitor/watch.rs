@@ -3,8 +3,10 @@
 use memchr::memmem::Finder;
 
 use super::entry::{self, LogEntrySigner, SignedDigest};
-use crate::attestation::{AcceptedSigner, CertificateIdentity, Signer};
+use crate::attestation::source::is_same_source;
+use crate::attestation::{AcceptedSigner, CertificateClaim, CertificateIdentity, Signer};
 use crate::policy::Policy;
+use crate::policy::model::builder::{BuilderCredential, CommitClaimSource};
 
 /// The keys and certificate identities of all builders of a policy.
 #[derive(Debug, Clone)]
@@ -13,7 +15,9 @@ pub struct BuilderWatchList {
     keys: Vec<(Vec<u8>, WatchedSigner)>,
     /// The certificate identities, each with its builder and a searcher for the longest literal part of its
     /// SAN.
-    identities: Vec<(AcceptedSigner, WatchedSigner, Finder<'static>)>,
+    identities: Vec<(BuilderCredential, WatchedSigner, Finder<'static>)>,
+    /// The git repositories of all rules. `None` if a rule allows any.
+    sources: Option<Vec<String>>,
 }
 
 /// The builder that a signature belongs to.
@@ -51,17 +55,24 @@ impl BuilderWatchList {
                     AcceptedSigner::Certificate(matcher) => {
                         let parts = matcher.san.glob().as_str().split('*');
                         let longest = parts.max_by_key(|part| part.len()).unwrap_or_default();
-                        identities.push((
-                            credential.may_sign.clone(),
-                            watched,
-                            Finder::new(longest).into_owned(),
-                        ));
+                        identities.push((credential.clone(), watched, Finder::new(longest).into_owned()));
                     }
                 }
             }
         }
 
-        Self { keys, identities }
+        let rules = policy.image_rules();
+        let is_limited = rules.iter().all(|rule| !rule.sources.is_empty());
+        let sources = is_limited.then(|| rules.iter().flat_map(|rule| &rule.sources).cloned().collect());
+        Self { keys, identities, sources }
+    }
+
+    /// Whether a certificate states a git repository that no rule allows.
+    fn is_of_other_project(&self, identity: &CertificateIdentity) -> bool {
+        let Some(stated) = identity.claim(CertificateClaim::SourceRepositoryUri) else { return false };
+        self.sources
+            .as_ref()
+            .is_some_and(|sources| !sources.iter().any(|source| is_same_source(source, stated)))
     }
 
     /// The first signature of a builder in a log entry.
@@ -83,8 +94,15 @@ impl BuilderWatchList {
                     self.identities.iter().filter(|(_, _, part)| is_in_certificate(part)).peekable();
                 candidates.peek()?;
 
-                let signer = Signer::Certificate(Box::new(CertificateIdentity::from_der(&certificate).ok()?));
-                let (_, who, _) = candidates.find(|(may, ..)| may.accepts(&signer))?;
+                let identity = CertificateIdentity::from_der(&certificate).ok()?;
+                let is_of_other_project = self.is_of_other_project(&identity);
+                let signer = Signer::Certificate(Box::new(identity));
+
+                // All callers of a shared workflow have its SAN, but `claims = "source"` lets only allowed sources vote.
+                let (_, who, _) = candidates.find(|(credential, ..)| {
+                    credential.may_sign.accepts(&signer)
+                        && !(is_of_other_project && credential.claims == CommitClaimSource::Source)
+                })?;
                 Some(BuilderSignature { who: who.clone(), signed, certificate: Some(certificate) })
             }
         }
