@@ -117,7 +117,7 @@ impl CiImageJob {
         let of_tool = self.builds.iter().find_map(|(line, build)| match build {
             ExistingBuild::Other(tool) => Some((line, *tool)),
             ExistingBuild::Dockerfile(build) if !has_file(&build.file) => {
-                Some((line, "a Dockerfile that the checkout does not have"))
+                Some((line, "a Dockerfile that is missing from the checkout or larger than 256 KiB"))
             }
             _ => None,
         });
