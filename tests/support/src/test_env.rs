@@ -31,6 +31,8 @@ pub const AMD64: (&str, &str) = ("amd64", "x86_64-linux");
 pub const ARM64: (&str, &str) = ("arm64", "aarch64-linux");
 pub const LAYER_ZSTD: &str = "application/vnd.oci.image.layer.v1.tar+zstd";
 pub const NAR_HASH: &str = "sha256-pQpattmS9VmO3ZIQUFn66az8GSmB4IvYhTTCFn6SUmo=";
+/// The result of a builder that disagrees with [`NAR_HASH`].
+pub const OTHER_NAR_HASH: &str = "sha256-aaaattmS9VmO3ZIQUFn66az8GSmB4IvYhTTCFn6SUmo=";
 const BOTH_ARCHITECTURES: &[&str] = &[AMD64.0, ARM64.0];
 
 /// A project with servers, builders and a policy. The builders of all projects have the same keys.
@@ -43,7 +45,7 @@ const BOTH_ARCHITECTURES: &[&str] = &[AMD64.0, ARM64.0];
 /// | choose the project | [`Self::start`], then [`Self::with_rules`], [`Self::with_quorum`], [`Self::with_one_platform`] |
 /// | edit the policy | [`Self::add_rules`], [`Self::edit_policy`], [`Self::withdraw`] |
 /// | make a candidate | [`Self::assemble_candidate`], [`Self::candidate_with_one_vote`], [`Self::approved_version`] |
-/// | vote | [`Self::vote`], or with other options [`Self::attest_platforms`] |
+/// | vote | [`Self::vote`], [`Self::dissent`], or with other options [`Self::attest_platforms`] |
 /// | release a version | [`Self::release_version`], or only its last step, [`Self::promote`] |
 /// | change the registry without `quorate` | [`Self::move_tag_by_hand`], [`Self::push`] |
 /// | run any command | [`Self::quorate`] |

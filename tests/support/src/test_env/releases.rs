@@ -71,7 +71,7 @@ impl TestEnv {
     }
 
     /// The candidate `git-SEQUENCE` for the project's platforms. Each sequence has its own images.
-    fn assemble_commit(&self, sequence: &str) -> Release {
+    pub fn assemble_commit(&self, sequence: &str) -> Release {
         let tag = format!("git-{sequence}");
         self.push_and_assemble(self.reference(&tag), &tag, self.architectures, &tag)
     }

@@ -2,7 +2,7 @@
 
 use quorate_bed::image;
 
-use super::{AMD64, ARM64, COMMIT, NAR_HASH, Release, TestEnv};
+use super::{AMD64, ARM64, COMMIT, NAR_HASH, OTHER_NAR_HASH, Release, TestEnv};
 use crate::ProgramOutput;
 
 impl TestEnv {
@@ -10,11 +10,16 @@ impl TestEnv {
     #[track_caller]
     pub fn vote(&self, release: &Release, builder: &str, git_ref: &str, sequence: &str) {
         let commit = commit_at(sequence);
-        let mut options = vec!["--sequence", sequence, "--commit", &commit];
-        if !git_ref.is_empty() {
-            options.extend(["--ref", git_ref]);
-        }
-        self.attest_platforms(release, builder, &options).exits(0);
+        self.attest_platforms(release, builder, &list_build_options(&commit, git_ref, sequence)).exits(0);
+    }
+
+    /// Signs that the build of [`Self::vote`] has given this builder another image for amd64.
+    #[track_caller]
+    pub fn dissent(&self, release: &Release, builder: &str, git_ref: &str, sequence: &str) {
+        let commit = commit_at(sequence);
+        let mut options = list_build_options(&commit, git_ref, sequence);
+        options.extend(["--record-dissent", "--nar-hash", OTHER_NAR_HASH]);
+        self.attest_as(&release.reference, builder, AMD64.1, &image::digest(b"other"), &options).exits(0);
     }
 
     /// [`Self::vote`] as `github` and as `garnix`.
@@ -75,6 +80,14 @@ impl TestEnv {
         arguments.extend(more);
         self.quorate(&arguments)
     }
+}
+
+fn list_build_options<'a>(commit: &'a str, git_ref: &'a str, sequence: &'a str) -> Vec<&'a str> {
+    let mut options = vec!["--sequence", sequence, "--commit", commit];
+    if !git_ref.is_empty() {
+        options.extend(["--ref", git_ref]);
+    }
+    options
 }
 
 /// The commit that [`TestEnv::vote`] states for a sequence. Each sequence has its own commit.
