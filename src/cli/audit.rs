@@ -16,8 +16,10 @@ use quorate_cluster::{
     find_image_coverage,
 };
 use quorate_judge::context::{JudgingContext, VotePurpose};
-use quorate_report::audit::{self as report, AuditInput, AuditReport, AuditResult, ExemptionsReport};
-use quorate_report::style::quote_for_shell;
+use quorate_report::audit::{
+    self as report, AuditInput, AuditReport, AuditResult, AuditedImage, ExemptionsReport,
+};
+use quorate_report::style::{format_count, quote_for_shell};
 use quorate_system::files::manifests;
 use quorate_system::files::manifests::KubernetesManifestFile;
 use quorate_system::{clock, files};
@@ -37,14 +39,14 @@ use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
 use crate::ops::audit::cluster_pods::ClusterPods;
-use crate::ops::audit::{AuditRules, check_workloads};
+use crate::ops::audit::{AuditRules, ObjectSource, check_workloads};
 use crate::ops::verify::CheckRequest;
 
 /// Check the images of a cluster or of manifests
 ///
 /// Reads the Pods of a cluster, or manifests, and checks each image once. It logs in like `kubectl`, with a kubeconfig or a
 /// service account. Only registries of repositories in the policy are contacted. For a running Pod, the image on the node
-/// counts, not the current tag.
+/// counts. In manifests, the name in the spec must pass too.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:
@@ -195,6 +197,10 @@ impl CliCommand for AuditArgs {
 
         let error = to_audit_error(&audit, self.to_exempt_command(), session);
         let mut notes = Vec::new();
+        if pods.is_some() && !self.leave_out.is_empty() {
+            let namespaces = flatten_lists(&self.leave_out).join("`, `");
+            notes.push(format!("skipping the Pods in `{namespaces}` because of `--leave-out`"));
+        }
         if audit.images.is_empty() {
             let is_complete = audit.unchecked.is_empty() && self.leave_out.is_empty();
             let what = if is_complete { "uses an image" } else { "was checked" };
@@ -252,6 +258,15 @@ impl AuditArgs {
 
         let is_checked =
             |workload: &Workload| workload.namespace.as_ref().is_none_or(|name| !left_out.contains(name));
+        let workloads = manifest_files.iter().flat_map(|file| &file.objects.workloads);
+        let skipped = workloads.filter(|workload| !is_checked(workload)).count();
+        if skipped > 0 {
+            session.print_note(&format!(
+                "skipping {} because of `--leave-out`",
+                format_count(skipped, "object")
+            ));
+        }
+
         for file in &mut manifest_files {
             file.objects.workloads.retain(is_checked);
         }
@@ -342,8 +357,9 @@ impl AuditArgs {
             })
         };
 
+        let source = if pods.is_some() { ObjectSource::ApiServer } else { ObjectSource::Manifests };
         let rules = AuditRules { policy, cluster, trusts: &trusts };
-        let audit = Box::pin(check_workloads(&registry, rules, workloads, build_request)).await;
+        let audit = Box::pin(check_workloads(&registry, rules, workloads, source, build_request)).await;
 
         if let Some(pods) = pods
             && let Some(namespace) = &self.pods.vote_store
@@ -534,12 +550,17 @@ fn to_audit_error(audit: &AuditResult, exempt: PrintedCommand, session: &Command
             session.format_command(exempt)
         ));
     }
-    steps.extend(worst.judged_name().map(|image| advise_on_refused_image(audit, &image, session)));
+    steps.extend(worst.judged_name().map(|image| advise_on_refused_image(audit, worst, &image, session)));
     Some(Error::refusal(message).hint(steps.join("\n")))
 }
 
-fn advise_on_refused_image(audit: &AuditResult, image: &ImageName, session: &CommandSession) -> String {
-    if let Some(tag) = &image.pinned_tag
+fn advise_on_refused_image(
+    audit: &AuditResult,
+    refused: &AuditedImage,
+    image: &ImageName,
+    session: &CommandSession,
+) -> String {
+    if let Some(tag) = refused.written_name.as_ref().and_then(|name| name.pinned_tag.as_ref())
         && let Some(Ok(verified)) = audit.judged_by_name.get(image)
         && verified.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::TagVersion)
     {

@@ -19,7 +19,7 @@ pub(crate) mod audit {
     use quorate_types::oci::image_name::ImageName;
 
     use super::verify::VerifyRequest;
-    use crate::ops::audit::{AuditRules, check_workloads};
+    use crate::ops::audit::{AuditRules, ObjectSource, check_workloads};
     use crate::ops::verify::CheckRequest;
 
     /// Checks each distinct image of the workloads. Only contacts repositories that the policy names. `build_request`
@@ -35,7 +35,7 @@ pub(crate) mod audit {
             check.image.pinned_tag.clone_from(&image.pinned_tag);
             Ok(check)
         };
-        check_workloads(registry, rules, workloads, build_check).await
+        check_workloads(registry, rules, workloads, ObjectSource::Manifests, build_check).await
     }
 }
 

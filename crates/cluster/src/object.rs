@@ -92,8 +92,8 @@ pub struct ImageUse {
     pub at: Option<Range<usize>>,
     /// The running image, according to the Pod's status.
     pub running: Option<RunningImageId>,
-    /// Whether `kubectl apply` of the object can start the image by its name, although a node runs one. `status`
-    /// is text that the author of a manifest can write.
+    /// Whether the running image never stands in for the name: the name has a digest, differs from the name in `status`,
+    /// or is in an object that no cluster has printed.
     #[doc(hidden)]
     pub can_start: bool,
 }
@@ -354,7 +354,7 @@ pub(super) fn parse_workload(kind: &str, object: &DocumentNode) -> Option<Worklo
     let status = if kind == "Pod" { object.get("status") } else { &DocumentNode::Null };
     let mut uses: Vec<ImageUse> =
         ImageRole::ALL.into_iter().flat_map(|role| list_image_uses(role, pod, status)).collect();
-    if !is_from_cluster(metadata) {
+    if !has_cluster_metadata(metadata) {
         for image_use in &mut uses {
             image_use.can_start = image_use.running.is_some();
         }
@@ -402,9 +402,9 @@ fn built_in_pod_spec_path(kind: &str, object: &DocumentNode) -> Option<&'static 
     }
 }
 
-/// Whether an object was printed by a cluster. With these fields `kubectl apply` can only change an object that is
-/// there, and creates none.
-fn is_from_cluster(metadata: &DocumentNode) -> bool {
+/// Whether a cluster may have printed an object. That is no proof: `kubectl apply` also creates an object whose author
+/// has invented these fields.
+fn has_cluster_metadata(metadata: &DocumentNode) -> bool {
     let uid = metadata.get("uid").as_text().unwrap_or_default();
     let version = metadata.get("resourceVersion").as_text().unwrap_or_default();
     let is_number = version.bytes().all(|byte| byte.is_ascii_digit());
@@ -464,8 +464,8 @@ fn list_image_uses(role: ImageRole, pod: &DocumentNode, status: &DocumentNode) -
         let image_use = ImageUse::from_node(role, number, name_field(container), container.get("image"));
         let Some((id, status)) = ids.get(&*image_use.name) else { return image_use };
         // The spec can name another image than the status.
-        let can_start =
-            expand_image_name(status.get("image").as_text().unwrap_or_default()) != image_use.image;
+        let can_start = !image_use.is_named_by_tag()
+            || expand_image_name(status.get("image").as_text().unwrap_or_default()) != image_use.image;
         ImageUse { running: Some(parse_image_id(id)), can_start, ..image_use }
     };
     entries.map(to_image_use).collect()

@@ -17,7 +17,7 @@ use quorate_report::verdict::{VerdictNoteCode, VerifiedImage};
 use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::image_name::ImageName;
-use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
+use quorate_types::oci::{Digest, Repository, TagOrDigest};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 
@@ -43,31 +43,54 @@ pub struct AuditRules<'a> {
     pub trusts: &'a NamedTrusts,
 }
 
+/// Where the audited objects come from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ObjectSource {
+    ApiServer,
+    /// Their author can invent a `status`.
+    Manifests,
+}
+
+/// Whether the name in a Pod's spec must pass in addition to its running image (invariant 12).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum NameCheck {
+    Never,
+    /// A Pod in the output of `kubectl get` can outlive its tag.
+    UnlessTagIsGone,
+    Always,
+}
+
 /// An image to check: its name in an object, and the running image if there is one.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct AuditedImageKey {
     /// The reference, or an invalid name with its error.
     image: Result<ImageName, (String, String)>,
     running: Option<RunningImageId>,
-    /// Whether `kubectl apply` can start the image by its name as well.
-    can_start_by_name: bool,
+    name_check: NameCheck,
 }
 
 impl AuditedImageKey {
-    fn from_use(image_use: &ImageUse) -> Self {
+    fn from_use(image_use: &ImageUse, source: ObjectSource) -> Self {
         let image = match &image_use.image {
             Ok(reference) => Ok(ImageName::new(reference.clone(), &image_use.written)),
             Err(error) => Err((image_use.written.clone(), error.to_string())),
         };
-        Self { image, running: image_use.running.clone(), can_start_by_name: image_use.can_start }
+        let name_check = if image_use.can_start {
+            NameCheck::Always
+        } else if image_use.running.is_some() && source == ObjectSource::Manifests {
+            NameCheck::UnlessTagIsGone
+        } else {
+            NameCheck::Never
+        };
+        Self { image, running: image_use.running.clone(), name_check }
     }
 
     /// The additional check of the name, if `kubectl apply` can start the image.
     fn to_check_by_name(&self) -> Option<Self> {
-        self.can_start_by_name.then(|| Self {
+        (self.name_check != NameCheck::Never).then(|| Self {
             image: self.image.clone(),
             running: None,
-            can_start_by_name: false,
+            name_check: NameCheck::Never,
         })
     }
 }
@@ -78,10 +101,11 @@ pub(crate) async fn check_workloads(
     registry: &Registry,
     rules: AuditRules<'_>,
     workloads: Vec<Workload>,
+    source: ObjectSource,
     build_request: impl Fn(&ImageName) -> Result<CheckRequest, Error>,
 ) -> AuditResult {
-    let checks: BTreeSet<AuditedImageKey> =
-        workloads.iter().flat_map(|one| &one.uses).map(AuditedImageKey::from_use).collect();
+    let to_key = |image_use: &ImageUse| AuditedImageKey::from_use(image_use, source);
+    let checks: BTreeSet<AuditedImageKey> = workloads.iter().flat_map(|one| &one.uses).map(to_key).collect();
     let registry = &registry.with_mirrors(rules.cluster);
     let mut auditor =
         ImageAuditor { registry, rules, build_request, results: BTreeMap::new(), parents: BTreeMap::new() };
@@ -100,9 +124,7 @@ pub(crate) async fn check_workloads(
         checks.iter().map(|check| auditor.to_image_report(check, &current_tags)).collect();
 
     let positions: BTreeMap<&AuditedImageKey, usize> = checks.iter().zip(0..).collect();
-    let position_of = |image_use: &ImageUse| {
-        positions.get(&AuditedImageKey::from_use(image_use)).copied().unwrap_or_default()
-    };
+    let position_of = |image_use: &ImageUse| positions.get(&to_key(image_use)).copied().unwrap_or_default();
     let workloads = workloads.into_iter().map(|workload| {
         let image_positions = workload.uses.iter().map(position_of).collect();
         (workload, image_positions)
@@ -150,8 +172,8 @@ struct ImageAuditor<'a, F> {
     rules: AuditRules<'a>,
     build_request: F,
     results: BTreeMap<ImageName, Result<VerifiedImage, Error>>,
-    /// For the image of one platform, the indexes that contain it.
-    parents: BTreeMap<Reference, Vec<ImageName>>,
+    /// For the image of one platform, the indexes that contain it. They are judged under the same pinned tag.
+    parents: BTreeMap<ImageName, Vec<ImageName>>,
 }
 
 impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
@@ -170,7 +192,8 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
         RepositoryAdmission { policy, cluster, repository: &image.reference.repository, now: clock::now() }
     }
 
-    /// The image to judge first. A running digest has priority over the tag, which may have moved.
+    /// The image to judge first. A running digest has priority over the tag, which may have moved. A version in that tag
+    /// must still fit (invariant 32).
     fn select_image_to_judge(
         &self,
         AuditedImageKey { image, running, .. }: &AuditedImageKey,
@@ -185,7 +208,7 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
             Some(RunningImageId::Other(_)) => None,
             Some(RunningImageId::Image(digest)) => Some(ImageName {
                 reference: image.reference.repository.at_digest(*digest),
-                pinned_tag: image.pinned_tag.clone(),
+                pinned_tag: image.tag().cloned(),
             }),
             _ => Some(image.clone()),
         }
@@ -199,23 +222,32 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
 
     /// Finds the indexes of images of one platform that are not in the image that the object names, and judges them.
     async fn judge_parent_indexes(&mut self, checks: &BTreeSet<AuditedImageKey>) {
-        let mut platform_images: BTreeMap<&Repository, BTreeSet<Digest>> = BTreeMap::new();
+        let mut platform_images: BTreeMap<&Repository, BTreeMap<ImageName, Digest>> = BTreeMap::new();
         for check in checks {
             if let Ok(image) = &check.image
-                && let Some((_, Ok(part))) = self.find_result(check, image)
+                && let Some((name, Ok(part))) = self.find_result(check, image)
                 && is_refused_as_platform_image(part)
             {
-                platform_images.entry(&image.reference.repository).or_default().insert(part.verdict.digest);
+                platform_images
+                    .entry(&image.reference.repository)
+                    .or_default()
+                    .insert(name.clone(), part.verdict.digest);
             }
         }
 
         for (repository, parts) in platform_images {
             let registry = self.registry.with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()));
-            for (part, parents) in find_parent_indexes(&registry, repository, &parts).await {
-                let parents: Vec<ImageName> =
-                    parents.into_iter().map(|parent| repository.at_digest(parent).into()).collect();
+            let digests: BTreeSet<Digest> = parts.values().copied().collect();
+            let indexes = find_parent_indexes(&registry, repository, &digests).await;
+
+            for (name, part) in parts {
+                let to_name = |index: &Digest| ImageName {
+                    reference: repository.at_digest(*index),
+                    pinned_tag: name.pinned_tag.clone(),
+                };
+                let parents: Vec<ImageName> = indexes.get(&part).into_iter().flatten().map(to_name).collect();
                 self.judge_all(parents.iter().cloned().collect()).await;
-                self.parents.insert(repository.at_digest(part), parents);
+                self.parents.insert(name, parents);
             }
         }
     }
@@ -223,10 +255,9 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
     /// The index that contains the image of one platform: an approved one, if there is any.
     fn find_parent_index(
         &self,
-        platform_image: &VerifiedImage,
+        platform_image: &ImageName,
     ) -> Option<(&ImageName, &Result<VerifiedImage, Error>)> {
-        let part = platform_image.verdict.repository.at_digest(platform_image.verdict.digest);
-        let parents = || self.parents.get(&part).into_iter().flatten();
+        let parents = || self.parents.get(platform_image).into_iter().flatten();
         let is_approved = |index: &&ImageName| {
             self.results.get(*index).is_some_and(|found| {
                 found.as_ref().is_ok_and(|verified| verified.verdict.approval().is_some())
@@ -259,7 +290,12 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
 
         let is_judged_tag = matches!(image.reference.target, TagOrDigest::Tag(_))
             && self.select_image_to_judge(check).is_some();
-        if is_judged_tag && !self.results.contains_key(image) { Some(image.clone()) } else { None }
+        let is_needed = match self.results.get(image) {
+            None => is_judged_tag,
+            // The error does not tell whether the tag is absent (invariant 30).
+            Some(result) => result.is_err() && check.name_check == NameCheck::UnlessTagIsGone,
+        };
+        is_needed.then(|| image.clone())
     }
 
     fn to_image_report(
@@ -268,15 +304,19 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
         current_tags: &BTreeMap<ImageName, TagState>,
     ) -> AuditedImage {
         let AuditedImageKey { image, running, .. } = check;
-        let AuditAnswer { judged_as, decision, why } = match image {
-            Ok(image) => self.answer_with_name_check(check, image),
-            Err((_, why)) => AuditAnswer::undecided(ErrorKind::Request, why.clone()),
-        };
-
         let tag_state = match image {
             Ok(image) => self.find_tag_state(image, running.as_ref(), current_tags),
             Err(_) => TagState::NoKnownChange,
         };
+
+        let has_outlived_tag =
+            matches!((check.name_check, tag_state), (NameCheck::UnlessTagIsGone, TagState::Gone));
+        let AuditAnswer { judged_as, decision, why } = match image {
+            Ok(image) if has_outlived_tag => self.answer_single_check(check, image),
+            Ok(image) => self.answer_with_name_check(check, image),
+            Err((_, why)) => AuditAnswer::undecided(ErrorKind::Request, why.clone()),
+        };
+
         let note = match (running, tag_state) {
             (Some(RunningImageId::Image(digest)), TagState::At(now)) if now != *digest => {
                 Some(format!("its tag names {now} now: the next Pod runs that image"))
@@ -326,7 +366,7 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
             return running;
         }
 
-        let why = format!("`status` names another image, but `kubectl apply` would start this one: {why}");
+        let why = format!("the image in `status` passes, but a new Pod would use the name in `spec`: {why}");
         AuditAnswer { judged_as, decision, why }
     }
 
@@ -359,7 +399,7 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
                 let is_origin_unread = verified.notes.contains(&VerdictNoteCode::OriginUnread);
                 let mut reason = describe_verdict(&verified.verdict, is_origin_unread);
                 if is_refused_as_platform_image(verified)
-                    && let Some((index, _)) = self.find_parent_index(verified)
+                    && let Some((ImageName { reference: index, .. }, _)) = self.find_parent_index(judged_as)
                 {
                     reason = format!("{reason}; it is the image of one platform: name the index, `{index}`");
                 }
@@ -392,7 +432,7 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
                 if is_refused_as_platform_image(part) && judged_as != image =>
             {
                 let named = named.filter(|(_, whole)| whole.as_ref().is_ok_and(contains_running));
-                named.or_else(|| self.find_parent_index(part)).or(Some(first))
+                named.or_else(|| self.find_parent_index(judged_as)).or(Some(first))
             }
             ((_, Ok(verified)), Some(RunningImageId::Config(_))) if !contains_running(verified) => None,
             _ => Some(first),

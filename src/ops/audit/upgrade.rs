@@ -31,7 +31,7 @@ use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 use tokio::time::{Instant, timeout_at};
 
-use super::{AuditRules, check_workloads};
+use super::{AuditRules, ObjectSource, check_workloads};
 use crate::ops::verify::{CheckRequest, VerifySource};
 
 /// The settings that decide which images a webhook admits.
@@ -215,7 +215,9 @@ impl SettingsJudge<'_> {
         let rules = AuditRules { policy, cluster: cluster.as_ref(), trusts: self.trusts };
         let uses = images.iter().map(|image| image.image_use.clone()).collect();
         let workloads = vec![Workload { uses, ..Workload::default() }];
-        let audit = Box::pin(check_workloads(&registry, rules, workloads, build_request)).await;
+        let audit =
+            Box::pin(check_workloads(&registry, rules, workloads, ObjectSource::ApiServer, build_request))
+                .await;
 
         let answers = audit.image_uses().zip(images).map(|((image_use, audited), image)| AffectedImage {
             image: image_use.written.clone(),

@@ -8,6 +8,8 @@ use quorate_bed::{CannedResponse, Fault, FaultAction};
 use quorate_support::{ProgramOutput, TestEnv};
 use serde_json::{Value, json};
 
+use super::listed_pods::{serve_pod, write_kubeconfig};
+
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 
 /// Runs `quorate audit -` with `input` on its standard input.
@@ -27,6 +29,14 @@ fn pod(name: &str, image: &str, running: &str) -> Value {
         "spec": { "containers": [{ "name": "app", "image": image }] },
         "status": { "containerStatuses": [{ "name": "app", "image": image, "imageID": running }] },
     })
+}
+
+/// A Pod as `kubectl get` prints it.
+fn printed_pod(image: &str, running: &str) -> Value {
+    let mut web = pod("web", image, running);
+    web["metadata"]["uid"] = "6f2a".into();
+    web["metadata"]["resourceVersion"] = "1234".into();
+    web
 }
 
 fn pod_list(pods: &[Value]) -> String {
@@ -249,22 +259,88 @@ fn a_manifest_cannot_claim_a_running_image() {
         list_answers(&run.json())[0].to_owned()
     };
     // `kubectl apply` ignores `status`, and starts the image that is named.
-    let mut web = pod("web", &short.reference, &running);
+    let web = pod("web", &short.reference, &running);
     assert_eq!(answer(&web), "refused");
     assert_eq!(answer(&pod("web", &good.reference, &running)), "met");
-    // Objects from a cluster have these fields. `kubectl` creates no object with them.
-    for (version, expected) in [("0", "refused"), ("x", "refused"), ("1234", "met")] {
-        web["metadata"]["uid"] = "6f2a".into();
-        web["metadata"]["resourceVersion"] = version.into();
-        assert_eq!(answer(&web), expected, "{version}");
+    // It also creates a Pod with the fields that a cluster adds.
+    for image in [short.reference.clone(), format!("{}@{}", env.repository(), short.digest)] {
+        assert_eq!(answer(&printed_pod(&image, &running)), "refused", "{image}");
     }
-    // The image was edited after the object was printed.
-    web["status"]["containerStatuses"][0]["image"] = good.reference.as_str().into();
-    assert_eq!(answer(&web), "refused");
     let mut deployment = pod("web", &short.reference, &running);
     deployment["kind"] = "Deployment".into();
     deployment["spec"] = json!({ "template": { "spec": deployment["spec"] } });
     assert_eq!(answer(&deployment), "refused");
+}
+
+#[test]
+fn only_an_absent_tag_of_a_printed_pod_is_not_checked() {
+    let env = TestEnv::start().with_one_platform();
+    let running = format!("{}@{}", env.repository(), env.approved_version("1.0.0", "1").digest);
+    let gone = env.reference("gone");
+    let audit = |pod: &Value| audit_stdin(&env, &pod.to_string(), &["-o", "json"]);
+
+    let printed = printed_pod(&gone, &running);
+    let report = audit(&printed).exits(0).json();
+    assert_eq!(report["images"][0]["notes"], json!(["its tag is gone: the next Pod may not start"]));
+
+    let mut edited = printed.clone();
+    edited["status"]["containerStatuses"][0]["image"] = env.reference("git-1").into();
+    let mut unsaved = printed.clone();
+    unsaved["metadata"]["resourceVersion"] = "0".into();
+    let pinned = printed_pod(&format!("{gone}@sha256:{}", "0".repeat(64)), &running);
+    for other in [pod("web", &gone, &running), edited, unsaved, pinned] {
+        assert_eq!(list_answers(&audit(&other).json()), ["undecided"], "{other}");
+    }
+
+    env.bed.registry.add_fault(Fault::status(403).path("/manifests/gone"));
+    audit(&printed).exits(3);
+}
+
+#[test]
+fn a_running_image_must_fit_the_version_in_its_tag() {
+    let env = TestEnv::start().with_one_platform();
+    let old = env.release_version("1.4.1", "1");
+    env.release_version("1.4.2", "2");
+    let unvoted = env.assemble_commit("3").digest;
+    env.move_tag_by_hand("stable", &unvoted);
+    write_kubeconfig(&env);
+    let audit = |tag: &str, digest: &str| {
+        env.bed.registry.clear_faults();
+        serve_pod(&env, &printed_pod(&env.reference(tag), &format!("{}@{digest}", env.repository())));
+        env.quorate(&["audit", "--kubeconfig=config", "--leave-out=kube-system"])
+    };
+
+    for running in [&old.digest, &old.images[0].manifest_digest] {
+        for (tag, code) in [("1.4.1", 0), ("1.4", 0), ("latest", 0), ("stable", 0), ("1.4.2", 1), ("1.5", 1)]
+        {
+            assert_eq!(audit(tag, running).exits(code).stdout.contains("tag-version"), code == 1, "{tag}");
+        }
+    }
+    audit(&format!("latest@{unvoted}"), &old.digest).exits(1);
+    audit("1.4.2", &old.digest).shows(snapbox::str![[r#"
+--- stdout
+checked the running Pods of context `live`
+✗ 1 image: 1 refused
+
+shop
+  Pod web
+    ✗ refused   server1.example/acme/app:1.4.2
+
+server1.example/acme/app:1.4.2
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+  tag-version: `1.4.2` needs a release of the version in its name, and the votes
+  state 1.4.1 (version 1.4.1)
+  its tag names sha256:bbbbbbbbbbbb… now: the next Pod runs that image
+--- stderr
+note: skipping the Pods in `kube-system` because of `--leave-out`
+error: 1 of 1 images did not pass
+
+hint: these commands show the votes of a refused image, and the next step:
+quorate verify server1.example/acme/app:1.4.2@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+quorate status server1.example/acme/app
+--- exit code 1
+
+"#]]);
 }
 
 #[test]
@@ -570,24 +646,13 @@ hint: to check manifests, name their files, or `-` for a pipe. To check a cluste
     audit("{ token: hunter2 }", &[]).exits(3).fails_with("cannot list the Pods of https://");
 }
 
-/// Writes the kubeconfig `config`, whose API server is the registry. Faults supply its responses.
-fn write_kubeconfig(env: &TestEnv) {
-    let config = json!({
-        "current-context": "live", "contexts": [{ "name": "live", "context": { "cluster": "b" } }],
-        "clusters": [{ "name": "b", "cluster": { "server": format!("http://{}", env.host()) } }],
-    });
-    env.write("config", config.to_string());
-}
-
 #[test]
 fn the_first_line_names_the_input() {
     let env = TestEnv::start();
     write_kubeconfig(&env);
     let mut web = pod("web", &env.approved_candidate("git-1", "1").reference, "");
     web["metadata"]["uid"] = "6f2a".into();
-    let list = json!({ "kind": "PodList", "metadata": { "resourceVersion": "1" }, "items": [web] });
-    let response = CannedResponse::status(200).body("application/json", list.to_string());
-    env.bed.registry.add_fault(Fault::new(FaultAction::Status(response)).path("/api/v1/pods"));
+    serve_pod(&env, &web);
 
     env.quorate(&["audit", "--kubeconfig=config"]).exits(0).shows(snapbox::str![[r#"
 --- stdout
@@ -744,7 +809,8 @@ fn leave_out_only_skips_the_manifests_that_state_this_namespace() {
 
     let system = manifests("name: dns, namespace: kube-system");
     let pinned = format!("{}@{}", release.reference, release.digest);
-    assert_eq!(audit(&system).exits(0).stdout, system.replace(&release.reference, &pinned));
+    let run = audit(&system).exits(0).notes("skipping 1 object because of `--leave-out`");
+    assert_eq!(run.stdout, system.replace(&release.reference, &pinned));
 
     audit(&manifests("name: dns, namespace: shop")).exits(1);
     audit(&manifests("name: dns")).exits(1);

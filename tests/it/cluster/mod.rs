@@ -3,6 +3,7 @@
 mod api_gateway;
 mod audit;
 mod image_ids;
+pub(crate) mod listed_pods;
 mod mirrors;
 mod node;
 mod policy_check;
