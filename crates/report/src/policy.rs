@@ -230,6 +230,8 @@ fn describe_short_refs(rule: &ImageRule) -> String {
     for short in rule.list_ref_patterns() {
         match expand_short_ref(short, &rule.git_tags) {
             Ok(full) if full == short => {}
+            // No full name would help, and a weak spot explains why.
+            _ if short.starts_with('!') => {}
             Ok(full) => meanings.push(format!("`{short}` means `{full}`")),
             Err(unclear) => meanings.push(unclear.to_string()),
         }

@@ -73,3 +73,10 @@ fn policy_check_warns_until_a_tag_rule_compares_versions() {
     env.edit_policy("quorum", &format!("{}\nquorum", warned.stderr.lines().last().unwrap()));
     assert_eq!(check().stderr, "");
 }
+
+#[test]
+fn an_exclusion_gets_a_warning_and_no_full_name() {
+    let env = TestEnv::start().with_rules("refs = ['refs/tags/v*', '!refs/tags/v*-rc*']");
+    let text = env.quorate(&["policy", "check"]).exits(0).stdout;
+    assert!(text.contains("never-matches") && !text.contains("/!"), "{text}");
+}

@@ -50,6 +50,7 @@ pub(crate) fn advise_on_short_refs<'a>(
     git_tags: &GitTagTemplate,
 ) -> String {
     let advice = patterns.into_iter().filter_map(|pattern| match expand_short_ref(pattern, git_tags) {
+        _ if pattern.starts_with('!') => None,
         Ok(_) => explain_former_branch(pattern, git_tags),
         Err(unclear) => Some(unclear.to_string()),
     });
@@ -171,6 +172,7 @@ mod tests {
     fn a_refusal_only_has_advice_for_unclear_names_and_former_branches() {
         for (patterns, advice) in [
             (["main", "v*"], ""),
+            (["!refs/tags/v*-rc*", "v*"], ""),
             (["main", "1.x"], "; `1.x` means `refs/tags/1.x`; for a branch, write `refs/heads/1.x`"),
             (
                 ["pkg@*", "v*"],
