@@ -72,6 +72,7 @@ fn the_refusal_shows_the_platform_and_the_file_and_its_command_signs_the_dissent
       built  14 bytes, sha256:cccccccccccc…
 --- stderr
 note: using platform linux/amd64 and linux/arm64
+note: the build for linux/arm64 differs from the pushed image; looking for the cause
 error: the build differs from the pushed image (config-differs) on linux/arm64
 
 hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
@@ -116,6 +117,8 @@ fn each_platform_that_differs_is_shown_and_gets_a_dissent() {
       built  14 bytes, sha256:eeeeeeeeeeee…
 --- stderr
 note: using platform linux/amd64 and linux/arm64
+note: the build for linux/amd64 differs from the pushed image; looking for the cause
+note: the build for linux/arm64 differs from the pushed image; looking for the cause
 error: the build differs from the pushed image (config-differs) on linux/amd64, linux/arm64
 
 hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
@@ -136,6 +139,8 @@ quorate attest server1.example/acme/app:git-1 --result amd64.tar --result arm64.
   the same as on linux/amd64
 --- stderr
 note: using platform linux/amd64 and linux/arm64
+note: the build for linux/amd64 differs from the pushed image; looking for the cause
+note: the build for linux/arm64 differs from the pushed image; looking for the cause
 error: the build differs from the pushed image (config-differs) on linux/amd64, linux/arm64
 
 hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
