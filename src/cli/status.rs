@@ -18,7 +18,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Repository, Tag};
 use quorate_types::reason::Reason;
-use quorate_verify::policy::alarms::{Excuse, RemedyRank};
+use quorate_verify::policy::alarms::{Excuse, RemedyRank, is_revocation};
 use quorate_verify::policy::{ImageRule, Policy};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -197,8 +197,8 @@ impl StatusArgs {
         governed.find_map(|status| {
             let repository = &status.repository;
             if !status.exists {
-                let hint = "check its name and the login. If it has no releases yet, name only the other \
-                            repositories";
+                let hint = "check its name and the login. If it has no releases yet, the change refuses none there, and \
+                            only other repositories need a preview";
                 return Some(fail(format!("the registry has no repository `{repository}`")).hint(hint));
             }
 
@@ -333,7 +333,9 @@ fn find_lost_approvals(report: &StatusReport) -> Option<Error> {
     ));
 
     let mut hint = "check whether these releases may end".to_owned();
-    if refusals.iter().any(|refusal| refusal.lacks_votes) {
+    if refusals.iter().any(|refusal| refusal.reason.is_some_and(is_revocation)) {
+        hint.push_str(". If not, push the revocation, and get new votes before you roll it out to clusters");
+    } else if refusals.iter().any(|refusal| refusal.lacks_votes) {
         hint.push_str(". If not, get their missing votes first");
     }
     if refusals.iter().any(|refusal| refusal.reason == Some(Reason::NoRule)) {

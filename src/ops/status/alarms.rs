@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::TagAction;
 use quorate_report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus, RowTag};
+use quorate_report::style::format_count;
 use quorate_report::vote_command::NextVote;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::policy::alarms::{Alarm, AlarmRemedy, CheckedTag, Successor};
@@ -156,7 +157,7 @@ impl RemedyText<'_, '_> {
     fn name_tags(&self) -> String {
         match self.alarms.len() - 1 {
             0 => format!("`{}`", self.tag.name),
-            count => format!("`{}` and {count} more", self.tag.name),
+            count => format!("`{}` and {}", self.tag.name, format_count(count, "more tag")),
         }
     }
 
@@ -201,8 +202,8 @@ impl RemedyText<'_, '_> {
 
         let key = if vote.needs_new_key { "its new key and " } else { "" };
         let detail = format!(
-            "{problem}. Have {} check out and build each release, first those in use, and vote with {key}today's \
-             policy. For `{}`",
+            "{problem}. Vote only for releases that you know, and withdraw the others. Have {} check out and build \
+             each release, first those in use, and vote with {key}today's policy. For `{}`",
             vote.builder, self.tag.name
         );
         (detail, self.run.user_options.format(vote.command.clone()))
@@ -279,7 +280,8 @@ fn choose_example<'a>(remedy: AlarmRemedy, alarms: &[AlarmedTag<'a>]) -> Option<
             let moving_tags =
                 row.release_tags().filter(|tag| tag.is_alarm() && !tag.is_version_tag()).count();
             let is_withdrawn = row.state == ReleaseState::Withdrawn;
-            (!tag.only_lacks_revoked_votes(), is_withdrawn, Reverse((moving_tags, &tag.version)))
+            let is_suspect = row.tags.iter().any(|tag| tag.is_alarm() && !tag.only_lacks_revoked_votes());
+            (!tag.only_lacks_revoked_votes(), is_suspect, is_withdrawn, Reverse((moving_tags, &tag.version)))
         });
         (order_of_votes, !tag.is_version_tag())
     })

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use quorate_clients::registry::are_pulls_reserved;
-use quorate_judge::context::{JudgedImage, JudgingContext};
+use quorate_judge::context::{JudgedImage, JudgingContext, VotePurpose};
 use quorate_judge::image_parts::{GatheredImage, fetch_required_manifest};
 use quorate_judge::tagged_release::TagReader;
 use quorate_report::status::{ApprovalChange, Promotion, RefusalSummary, RowTag};
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, ImageIndex, Manifest, Repository, Tag};
-use quorate_verify::policy::alarms::{CheckedTag, find_voted_spelling};
+use quorate_verify::policy::alarms::{CheckedTag, find_voted_spelling, remove_revocations};
 use quorate_verify::policy::decision::ended_disputes::{EndedDispute, list_ended_disputes};
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::decision::withdrawn_images::is_withdrawn_by_digest;
@@ -129,6 +129,14 @@ impl StatusRun<'_> {
                 verdicts.push(judged.verdict);
             }
 
+            if let Some(check) = &mut check
+                && check.only_lacks_revoked_votes()
+                && !found.is_withdrawn_by_digest
+                && !Box::pin(self.would_pass_logs(repository, image.digest, check.name(), shares)).await
+            {
+                check.record_refusal_by_log();
+            }
+
             if let Some((tag, verdict)) = tag.zip(verdicts.first()) {
                 found.add_tag(policy, tag, check, verdict, &verdicts);
             }
@@ -141,6 +149,27 @@ impl StatusRun<'_> {
             }
         }
         Ok(found)
+    }
+
+    /// Whether the release logs and contracts would accept a tag if no key were revoked. A check only reads them after a
+    /// quorum. If a read fails, the tag keeps its whole report.
+    async fn would_pass_logs(
+        &self,
+        repository: &Repository,
+        digest: Digest,
+        tag: &Tag,
+        shares: usize,
+    ) -> bool {
+        let JudgingContext { policy, trusts, evidence_from, .. } = self.context;
+        if policy.release_logs().is_empty() && policy.contracts_for(repository).is_empty() {
+            return true;
+        }
+
+        let registry = self.context.registry.with_memory_share(shares);
+        let policy = remove_revocations(policy);
+        let context = JudgingContext::new(&registry, &policy, trusts, evidence_from, VotePurpose::Check);
+        let judged = verify_tag(&context, repository, digest, Some(tag)).await;
+        judged.is_ok_and(|judged| judged.verdict.approval().is_some())
     }
 
     /// A release tag as it was written. Gitea lists `1.5.0-RC1` as `1.5.0-rc1`, which would be another version.

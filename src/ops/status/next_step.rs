@@ -37,8 +37,14 @@ impl StatusRun<'_> {
         let undecided_version = behind.filter_map(|row| row.version.as_ref()).max();
 
         let is_released = |row: &ReleaseRow| {
-            row.state == ReleaseState::Released || row.commit_released_as.is_some() && row.has_approved_tag()
+            row.state == ReleaseState::Released
+                || has_lost_votes_by_revocation(row)
+                || row.commit_released_as.is_some() && row.has_approved_tag()
         };
+        // If all votes of a release are revoked, nothing may show which candidates it has replaced.
+        let is_order_known =
+            !status.rows.iter().any(|row| row.sequence.is_none() && has_lost_votes_by_revocation(row));
+
         let mut newest = status.rows.iter().take_while(|row| !is_released(row));
         newest.find_map(|row| match row.state {
             ReleaseState::Disputed => {
@@ -48,6 +54,7 @@ impl StatusRun<'_> {
             }
             ReleaseState::Waiting
                 if row.commit.is_some()
+                    && is_order_known
                     && row.can_reach_quorum
                     && row.commit_released_as.is_none()
                     && (row.version.is_none() || row.version.as_ref() > undecided_version) =>
@@ -57,6 +64,12 @@ impl StatusRun<'_> {
             _ => None,
         })
     }
+}
+
+/// Such a release is no longer approved, but it has still replaced the older candidates.
+fn has_lost_votes_by_revocation(row: &ReleaseRow) -> bool {
+    let mut checks = row.tags.iter().filter(|tag| tag.is_alarm()).flat_map(|tag| &tag.check);
+    row.state != ReleaseState::Withdrawn && checks.any(|check| check.revoked_votes().is_some())
 }
 
 fn to_awaited_promotion(status: &RepositoryStatus, row: &ReleaseRow) -> Option<PrintedCommand> {

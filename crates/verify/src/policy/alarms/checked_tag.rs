@@ -7,9 +7,10 @@ use quorate_types::oci::{Digest, Tag};
 use quorate_types::reason::Reason;
 
 use super::refusal_cause::RefusalCause;
-use super::revoked_votes::RevokedVotes;
+use super::revoked_votes::{RevokedVotes, remove_revocations};
 use super::voted_releases::{Agreement, VotedRelease, list_voted_releases};
 use crate::policy::decision::candidate::Candidate;
+use crate::policy::decision::decide;
 use crate::policy::decision::verdict::{Approval, Verdict, VerdictOutcome};
 use crate::policy::decision::withdrawn_images::is_withdrawn_by_digest;
 use crate::policy::model::names::{NameGuess, may_be_run_number};
@@ -19,7 +20,7 @@ use crate::policy::model::tag_role::{
 };
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
-use crate::policy::question::ImageEvidence;
+use crate::policy::question::{ImageEvidence, ReleaseExpectations};
 
 /// A release tag that `verify` has judged.
 #[derive(Debug, Clone)]
@@ -47,6 +48,7 @@ pub(super) struct RefusedImage {
     pub(super) cause: RefusalCause,
     /// Set if the replacement of revoked votes helps to end the alarm.
     revoked_votes: Option<Box<RevokedVotes>>,
+    only_lacks_revoked_votes: bool,
     pub(super) is_withdrawn_by_digest: bool,
     /// The versions that a quorum states, that fit the tag, and that are withdrawn by digest or by `min_sequence`.
     pub(super) withdrawn_versions: BTreeSet<ReleaseVersion>,
@@ -63,6 +65,39 @@ pub(super) struct RefusedImage {
 impl CheckedTag {
     /// `verdict` is the result of `verify` for the candidate under this tag.
     pub fn new(
+        policy: &Policy,
+        candidate: &Candidate,
+        evidence: &ImageEvidence,
+        now: Timestamp,
+        name: &Tag,
+        kind: TagKind,
+        verdict: &Verdict,
+    ) -> Self {
+        let mut tag = Self::from_verdict(policy, candidate, evidence, now, name, kind, verdict);
+
+        if let Some(image) = &mut tag.refusal
+            && image.may_need_votes(tag.version_in_name.is_some())
+            && let Some(revoked) = RevokedVotes::find(policy, candidate, evidence, now, name)
+        {
+            // A revocation also ends the dissents of its key, and missing votes can hide that a tag is wrong.
+            let policy = &remove_revocations(policy);
+            let expected = ReleaseExpectations { tag: Some(name.clone()), ..ReleaseExpectations::default() };
+            let verdict = &decide(policy, candidate, evidence, now, &expected);
+            let before = Self::from_verdict(policy, candidate, evidence, now, name, kind, verdict);
+
+            let is_withdrawn = matches!(image.cause, RefusalCause::Withdrawn { .. });
+            let had_no_alarm = before.refusal.is_none() || is_withdrawn && before.is_withdrawn_release();
+            image.only_lacks_revoked_votes = had_no_alarm && revoked.are_only_gap();
+            if !is_withdrawn {
+                image.cause = RefusalCause::TooFewVotes(Some(revoked.reason));
+            }
+            image.revoked_votes = Some(Box::new(revoked));
+        }
+        tag
+    }
+
+    /// The facts of a check, except for its revoked votes.
+    fn from_verdict(
         policy: &Policy,
         candidate: &Candidate,
         evidence: &ImageEvidence,
@@ -92,17 +127,6 @@ impl CheckedTag {
             quorum_releases.extend(approved);
         }
 
-        let mut refusal = verdict.approval().is_none().then(|| check.describe_refusal(evidence));
-        if let Some(image) = &mut refusal
-            && image.may_need_votes(version_in_name.is_some())
-            && let Some(revoked) = RevokedVotes::find(policy, candidate, evidence, now, name)
-        {
-            if !matches!(image.cause, RefusalCause::Withdrawn { .. }) {
-                image.cause = RefusalCause::TooFewVotes(Some(revoked.reason));
-            }
-            image.revoked_votes = Some(Box::new(revoked));
-        }
-
         Self {
             name: name.clone(),
             kind,
@@ -111,7 +135,7 @@ impl CheckedTag {
             quorum_releases,
             approved_version,
             run_number: run_number.cloned(),
-            refusal,
+            refusal: verdict.approval().is_none().then(|| check.describe_refusal(evidence)),
             version_in_name,
         }
     }
@@ -129,9 +153,17 @@ impl CheckedTag {
         self.refusal.as_ref()?.revoked_votes.as_deref()
     }
 
-    /// Whether the release of the tag keeps a counted vote on each platform, and lacks no votes but revoked ones.
+    /// Whether the release of the tag keeps a counted vote on each platform, and the tag would pass without the
+    /// revocation, or be excused as a withdrawn version.
     pub fn only_lacks_revoked_votes(&self) -> bool {
-        self.revoked_votes().is_some_and(RevokedVotes::are_only_gap)
+        self.refusal.as_ref().is_some_and(|image| image.only_lacks_revoked_votes)
+    }
+
+    /// Records that a release log or a contract would not accept the tag, even without the revocation.
+    pub fn record_refusal_by_log(&mut self) {
+        if let Some(image) = &mut self.refusal {
+            image.only_lacks_revoked_votes = false;
+        }
     }
 
     /// The sequence and the version of an approved tag.
@@ -238,6 +270,7 @@ impl TagCheck<'_> {
         RefusedImage {
             cause: RefusalCause::find(verdict, evidence, is_withdrawn_by_digest),
             revoked_votes: None,
+            only_lacks_revoked_votes: false,
             is_withdrawn_by_digest,
             withdrawn_versions: withdrawn_versions.collect(),
             only_lacks_votes,

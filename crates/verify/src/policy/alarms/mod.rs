@@ -22,7 +22,7 @@ pub use self::first_releases::FirstApprovals;
 use self::first_releases::FirstVotes;
 pub use self::refusal_cause::is_revocation;
 pub use self::remedy::{Alarm, AlarmRemedy, RemedyRank, Successor};
-pub use self::revoked_votes::RevokedVotes;
+pub use self::revoked_votes::{RevokedVotes, remove_revocations};
 pub use self::voted_releases::find_voted_spelling;
 use super::model::ImageRule;
 use super::model::tag::TagKind;

@@ -11,6 +11,7 @@ use quorate_types::reason::Reason;
 
 use super::refusal_cause::is_revocation;
 use crate::attestation::StatementClaim;
+use crate::policy::model::builder::Revocation;
 use crate::policy::model::names::NameGuess;
 use crate::policy::model::tag_role::{accepts_prereleases, find_whole_version, is_tag_for_version};
 use crate::policy::{
@@ -66,6 +67,15 @@ impl RevokedVotes {
             *have > 0 && operators.len() >= *need
         })
     }
+}
+
+/// The policy before its revocations. It trusts stolen keys, so its verdicts may only shape a report.
+pub fn remove_revocations(policy: &Policy) -> Policy {
+    let mut earlier = policy.clone();
+    for credential in earlier.builders.iter_mut().flat_map(|builder| &mut builder.credentials) {
+        credential.revoked = Revocation::Never;
+    }
+    earlier
 }
 
 fn find_revocation(cell: &BuilderCell) -> Option<Reason> {
