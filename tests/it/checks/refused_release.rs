@@ -216,7 +216,7 @@ version  commit   age  votes         state    tags
   a builder dissents: basement
   ✗ `latest`, `1.4.2`, `1.4` and `1` name an unapproved image
 
-`1.4.2` and 3 more have a dissent. If the dissent is a mistake, waive it.
+`1.4.2` and 3 more tags have a dissent. If the dissent is a mistake, waive it.
   Otherwise, withdraw the release. This command shows the dissent:
 quorate verify server1.example/acme/app:1.4.2 --explain-dissent \
   --expect-commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 \
@@ -300,9 +300,9 @@ version  commit   age  votes         state       tags
 ✗ `latest`, `1.4.2`, `1.4` and `1` name unapproved images: the votes of garnix
   are revoked
 
-`1.4.2` and 3 more have a revoked vote. Have garnix check out and build each
-  release, first those in use, and vote with its new key and today's policy. For
-  `1.4.2`:
+`1.4.2` and 3 more tags have a revoked vote. Vote only for releases that you
+  know, and withdraw the others. Have garnix check out and build each release,
+  first those in use, and vote with its new key and today's policy. For `1.4.2`:
 quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
   --builder garnix --key NEW.key --ref refs/tags/v1.4.2 --result result-amd64 \
   --result result-arm64 --policy quorate.toml
@@ -362,8 +362,9 @@ version  commit   age  votes         state       tags
 ✗ `latest`, `1.4.2`, `1.4` and `1` name unapproved images: the votes of garnix
   are revoked
 
-`1.4.2` and 3 more have a revoked vote. Have basement check out and build each
-  release, first those in use, and vote with today's policy. For `1.4.2`:
+`1.4.2` and 3 more tags have a revoked vote. Vote only for releases that you
+  know, and withdraw the others. Have basement check out and build each release,
+  first those in use, and vote with today's policy. For `1.4.2`:
 quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
   --builder basement --key basement.key --ref refs/tags/v1.4.2 \
   --result result-amd64 --result result-arm64 --policy quorate.toml
@@ -414,8 +415,8 @@ version  commit   age  votes         state    tags
   child-absent: there is no manifest sha256:aaaaaaaaaaaa…
   ✗ `latest`, `1.4.2`, `1.4` and `1` name an unapproved image
 
-further votes would not approve `1.4.2` and 3 more. This command shows the cause
-  and its remedy:
+further votes would not approve `1.4.2` and 3 more tags. This command shows the
+  cause and its remedy:
 quorate verify server1.example/acme/app:1.4.2 --policy quorate.toml
 --- stderr
 note: using the policy `quorate.toml`

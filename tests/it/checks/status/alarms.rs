@@ -170,7 +170,7 @@ version  commit  age  votes         state       tags
     garnix (log-unknown)
   ✗ `latest` and `1.5.0` name an unapproved image
 
-`1.5.0` and 1 more have votes from a log or authority that the trusted root
+`1.5.0` and 1 more tag have votes from a log or authority that the trusted root
   lacks (log-unknown). Pass the project's current trusted root to each command,
   as here:
 quorate verify server1.example/acme/app:1.5.0 --trusted-root FILE
@@ -204,11 +204,11 @@ regctl tag delete server1.example/acme/app:1.5.0
   and plan its promotion:
 quorate promote server1.example/acme/app:CANDIDATE --dry-run
 
-`1.5.0` and 1 more have rejected votes (ref-not-allowed). This command explains
-  their cause and its fix:
+`1.5.0` and 1 more tag have rejected votes (ref-not-allowed). This command
+  explains their cause and its fix:
 quorate explain ref-not-allowed
 
-`1.5.0` and 1 more have no quorum. If that is a release, have the missing
+`1.5.0` and 1 more tag have no quorum. If that is a release, have the missing
   builders run `quorate rebuild --since any`, or restore its votes from an
   offline bundle:
 quorate attest server1.example/acme/app:1.5.0 --votes FILE

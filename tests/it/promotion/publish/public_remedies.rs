@@ -46,9 +46,9 @@ if `1.1.0` cannot be approved, remove only this tag, and likewise `1.1`. The
   tags:
 regctl tag delete server1.example/acme/public:1.1.0
 
-`1.1.0` and 1 more have no quorum. If that is a release, its builders can add
-  the missing votes in `server2.example/acme/app`, and a run then copies them.
-  This command shows the votes there:
+`1.1.0` and 1 more tag have no quorum. If that is a release, its builders can
+  add the missing votes in `server2.example/acme/app`, and a run then copies
+  them. This command shows the votes there:
 quorate inspect server2.example/acme/app:1.1.0
 
 versions: 3 in git, 3 in server2.example/acme/app
@@ -97,8 +97,8 @@ if `1.1.0` is no release, first give its image another tag, so that a clean-up
   keeps the image and its statements. Then run `status` again:
 crane tag server1.example/acme/public@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb kept-bbbbbbbbbbbb
 
-`1.1.0` and 2 more point to a release of which an image was deleted. Copy it
-  again:
+`1.1.0` and 2 more tags point to a release of which an image was deleted. Copy
+  it again:
 quorate promote server2.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb \
   --to server1.example/acme/public --tag 1.1.0
 
