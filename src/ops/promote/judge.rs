@@ -270,7 +270,14 @@ impl PromotionRun<'_> {
             Some(unread) if !is_valid_without_unread_votes(&verdict, &verdict, source, &unread) => {
                 Err(unread.into_error())
             }
-            unread_origin => Ok(JudgedImage { gathered, verdict, unread_origin }),
+            unread_origin => {
+                let is_copied = source != self.request.destination() && verdict.approval().is_some();
+                let verdict = match gathered.candidate.find_copy_refusal() {
+                    Some(refusal) if is_copied => verdict.with_refusal(refusal),
+                    _ => verdict,
+                };
+                Ok(JudgedImage { gathered, verdict, unread_origin })
+            }
         }
     }
 

@@ -23,6 +23,7 @@ const INDEX_SHAPE: JsonShape = JsonShape::Closed(&[
 pub struct ImageIndex {
     bytes: Vec<u8>,
     digest: Digest,
+    has_subject: bool,
     /// The media type in the index. If the index has none, the OCI type is used.
     pub media_type: String,
     /// The descriptors of the children, in the order of the document.
@@ -127,6 +128,7 @@ impl ImageIndex {
         Ok(Self {
             digest: Digest::of(&bytes),
             bytes,
+            has_subject: raw.subject.is_some(),
             media_type: raw.media_type,
             manifests,
             annotations: raw.annotations,
@@ -193,8 +195,14 @@ impl ImageIndex {
         };
 
         let bytes = serde_json::to_vec(&raw).map_err(|error| IndexError::Malformed(error.to_string()))?;
-        let index =
-            Self { digest: Digest::of(&bytes), bytes, media_type: raw.media_type, manifests, annotations };
+        let index = Self {
+            digest: Digest::of(&bytes),
+            bytes,
+            has_subject: false,
+            media_type: raw.media_type,
+            manifests,
+            annotations,
+        };
         index.check_with_second_reader()?;
         Ok(index)
     }
@@ -220,6 +228,12 @@ impl ImageIndex {
         } else {
             Err(IndexError::Malformed("another reader finds other content in it".to_owned()))
         }
+    }
+
+    /// Whether a registry would list the index as a referrer of another image.
+    #[doc(hidden)]
+    pub fn has_subject(&self) -> bool {
+        self.has_subject
     }
 
     /// The original bytes.

@@ -193,6 +193,10 @@ codes! {
                 meaning: "The configuration of an image states another platform than the index.",
                 cause: "an image was pushed under the wrong tag; or a single image fits two platforms of the policy",
                 fix: "assemble with `quorate assemble`, which reads the platform from the configuration";
+            CopyHasSubject = "copy-has-subject",
+                meaning: "The release is not copied, because its index or a platform's manifest has a `subject`.",
+                cause: "another tool or an attacker added the field. Such copies can crowd out the votes of another release",
+                fix: "find out which job added `subject`, and release an image from `quorate push` and `quorate assemble`";
             Withdrawn = "withdrawn",
                 meaning: "The policy has withdrawn this release.",
                 cause: "its owner found a fault and withdrew the release; the detail has the reason",
@@ -350,7 +354,8 @@ codes! {
             AnchorContradiction = "anchor-contradiction",
                 meaning: "The release log has another result for the same build.",
                 cause: "the build is not reproducible, or an attacker released in secret",
-                fix: "compare both releases with `quorate anchor status -o json` before you run either";
+                fix: "compare both releases with `quorate anchor status -o json` before you run either. The log keeps the \
+                    first result, so release a new commit";
             AnchorStale = "anchor-stale",
                 meaning: "The witnesses signed the release log too long ago.",
                 cause: "nothing was promoted for a long time and no job renews the log, or the registry returns an old \

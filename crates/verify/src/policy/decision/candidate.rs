@@ -182,6 +182,21 @@ impl Candidate {
         self.children.values().filter_map(|child| child.manifest.as_ref()?.as_ref().ok())
     }
 
+    /// Why the image must not be copied. A manifest with a `subject` becomes a referrer of another image, and can make the
+    /// list of its votes too large to read.
+    #[doc(hidden)]
+    pub fn find_copy_refusal(&self) -> Option<Refusal> {
+        let part = match &self.root {
+            Ok(CandidateRoot::Index(index)) if index.has_subject() => "the index".to_owned(),
+            _ => format!(
+                "the manifest {}",
+                self.parsed_manifests().find(|manifest| manifest.subject.is_some())?.digest()
+            ),
+        };
+        let detail = format!("{part} has a `subject`, so its copy would attach itself to another image");
+        Some(Refusal { reason: Reason::CopyHasSubject, detail })
+    }
+
     /// The configuration digest of each well-formed manifest, by manifest digest.
     pub fn config_digests(&self) -> BTreeMap<Digest, Digest> {
         let config_digest_of =
