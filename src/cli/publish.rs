@@ -155,7 +155,8 @@ impl CliCommand for PublishArgs {
             session.warn(text);
         }
         let (error, notes) = (report.to_error(), report.list_notes());
-        Ok(CommandOutput::new(report, error).with_notes(notes))
+        let warnings = report.list_warnings();
+        Ok(CommandOutput::new(report, error).with_notes(notes).with_warnings(warnings))
     }
 }
 

@@ -374,8 +374,10 @@ pub(super) fn add_release(
 ) -> Result<u64, Error> {
     let index = log.releases().len();
     if let Some(Refusal { reason, detail }) = refuse_second_result(log, release, anchor, agreement) {
-        return Err(Error::refusal(format!("{detail} ({reason})"))
-            .hint("find out why one build has two results, before the second image is deployed"));
+        return Err(Error::refusal(format!("{detail} ({reason})")).hint(
+            "find out why one build has two results, before the second image is deployed. The log keeps the \
+                first result, so release a new commit",
+        ));
     }
 
     log.append(release.clone());

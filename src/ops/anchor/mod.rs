@@ -1,6 +1,7 @@
 //! `anchor`: adds releases to the release logs that the policy names, and gets witnesses to sign the logs.
 
 mod log_writer;
+mod promotion;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -21,7 +22,6 @@ use quorate_verify::anchor::log::{
 };
 use quorate_verify::anchor::{ReleaseRecord, RepositoryNameHashes};
 use quorate_verify::attestation::NamedTrusts;
-use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::{AgreementLevel, Policy, ReleaseLogRule, Verdict, VerdictPurpose};
 use quorate_verify::tlog::InclusionProof;
@@ -30,15 +30,15 @@ pub(crate) use self::log_writer::refuse_second_result;
 use self::log_writer::{
     LogWriteError, ReleaseLogWriter, WitnessConflict, add_release, find_release_index, to_log_manifest,
 };
+pub(super) use self::promotion::{
+    MovingTag, ProtectionGap, ReleaseLogRequest, UnprotectedTag, ensure_release_logged,
+};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::anchor::*;
 use quorate_judge::context::{JudgedImage, JudgingContext, VotePurpose};
 use quorate_judge::image_parts::fetch_required_manifest;
-#[cfg(feature = "anchor-evm")]
-use quorate_judge::log_check::check_contracts;
 use quorate_judge::log_check::{
-    RegistryLogSource, ReleaseLogProblem, check_release_logs, collect_repository_names, fetch_release_log,
-    parse_log_proof,
+    ReleaseLogProblem, collect_repository_names, fetch_release_log, parse_log_proof,
 };
 use quorate_judge::requirements::build_requirements;
 
@@ -192,7 +192,8 @@ impl ReleaseLogKeys {
         ))
     }
 
-    /// Adds a release to every log that the policy names for it, and attaches the proofs to the image.
+    /// Adds a release to every log that the policy names for it, and attaches the proofs to the image. Returns the
+    /// entries, and the written logs.
     ///
     /// # Errors
     /// If a log could not be written, or too few witnesses signed it.
@@ -202,7 +203,7 @@ impl ReleaseLogKeys {
         policy: &Policy,
         verdict: &Verdict,
         subject: &Descriptor,
-    ) -> Result<Vec<LoggedReleaseReport>, Error> {
+    ) -> Result<(Vec<LoggedReleaseReport>, Vec<ReleaseLog>), Error> {
         let repository = &verdict.repository;
         let release = to_release_record(verdict)?;
 
@@ -215,40 +216,46 @@ impl ReleaseLogKeys {
         }
 
         let mut added = Vec::new();
+        let mut logs = Vec::new();
         for anchor in anchors {
-            let written =
-                self.add_or_renew(registry, anchor, Some(&release), policy.agreement(repository)).await?;
-            // Only a renewal without a release has no index, so this skips no log.
-            let WrittenReleaseLog { log, index: Some(index), action, notes } = written else { continue };
-
-            let proof = log.inclusion_proof(index);
-            let log_entry = proof.as_ref().and_then(|proof| to_witnessed_entry(proof, anchor));
-            let log_entry = log_entry.ok_or_else(|| {
-                Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
-                    .hint("run the same command again")
-            })?;
-
-            added.push(LoggedReleaseReport {
-                held: log_entry,
-                action,
-                proof: proof.map(|proof| proof.to_string()),
-                notes,
-            });
+            let (entry, log) =
+                self.add_entry(registry, anchor, &release, policy.agreement(repository)).await?;
+            added.push(entry);
+            logs.push(log);
         }
 
         attach_log_proofs(registry, policy, verdict, subject, &added).await?;
-        Ok(added)
+        Ok((added, logs))
+    }
+
+    /// Adds a release to one log. Returns its entry, and the written log.
+    async fn add_entry(
+        &self,
+        registry: &Registry,
+        anchor: &ReleaseLogRule,
+        release: &ReleaseRecord,
+        agreement: AgreementLevel,
+    ) -> Result<(LoggedReleaseReport, ReleaseLog), Error> {
+        let WrittenReleaseLog { log, index, action, notes } =
+            Box::pin(self.add_or_renew(registry, anchor, Some(release), agreement)).await?;
+
+        let proof = index.and_then(|index| log.inclusion_proof(index));
+        let held = proof.as_ref().and_then(|proof| to_witnessed_entry(proof, anchor)).ok_or_else(|| {
+            Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
+                .hint("run the same command again")
+        })?;
+        Ok((LoggedReleaseReport { held, action, proof: proof.map(|proof| proof.to_string()), notes }, log))
     }
 
     /// For a dry run: the existing or planned entry of a release. It adds the release and `other_commits` to a copy of the
-    /// log, and so fails if the log would refuse one.
+    /// log, and so fails if the log would refuse one. Returns that copy too.
     async fn plan_log_entry(
         &self,
         context: &JudgingContext<'_>,
         anchor: &ReleaseLogRule,
         verdict: &Verdict,
         other_commits: &[Verdict],
-    ) -> Result<LoggedReleaseReport, Error> {
+    ) -> Result<(LoggedReleaseReport, ReleaseLog), Error> {
         let mut log = fetch_log_or_empty(&context.registry, anchor).await?;
         let existing = find_release_index(&log, &to_release_record(verdict)?)
             .and_then(|index| to_witnessed_entry(&log.inclusion_proof(index)?, anchor));
@@ -262,13 +269,8 @@ impl ReleaseLogKeys {
             }
         }
 
-        if let Some(entry) = existing {
-            return Ok(report_without_proof(entry, ReleaseLogAction::Already));
-        }
-        // A planned entry has only the name of its log. The other values are placeholders.
-        let log = anchor.key().name().to_owned();
-        let entry = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
-        Ok(report_without_proof(entry, ReleaseLogAction::Planned))
+        let existing = existing.map(|entry| report_without_proof(entry, ReleaseLogAction::Already));
+        Ok((existing.unwrap_or_else(|| report_planned_entry(anchor)), log))
     }
 }
 
@@ -290,96 +292,11 @@ fn to_release_record(verdict: &Verdict) -> Result<ReleaseRecord, Error> {
     })
 }
 
-/// Makes sure that a release is in the logs of the policy before tags move. Adds it if keys are given, and
-/// otherwise checks that it is there. `other_commits` are the verdicts on further commits of the image that get an entry.
-/// Returns the entries, and the permission to move tags. A dry run that only plans its entries gets none.
-///
-/// # Errors
-/// If a log could not be written, or lacks the release. The error is awaitable if a contract has not counted it yet.
-pub(super) async fn ensure_release_logged(
-    context: &JudgingContext<'_>,
-    verdict: &Verdict,
-    other_commits: &[Verdict],
-    subject: &Descriptor,
-    log_keys: Option<&ReleaseLogKeys>,
-    dry_run: bool,
-) -> Result<(Vec<LoggedReleaseReport>, Option<CheckedRelease>), Error> {
-    let policy = context.policy;
-    let anchors = policy.release_logs_for(&verdict.repository);
-    let mut check = ReleaseLogCheck::new(verdict.clone());
-
-    // Contracts are checked first: the log gets a release only when its tags can move.
-    #[cfg(feature = "anchor-evm")]
-    if !policy.contracts_for(&verdict.repository).is_empty() && !dry_run {
-        check.counted_contracts = require_counted_by_contracts(context, verdict).await?;
-    }
-
-    let mut anchored = Vec::new();
-    match log_keys {
-        _ if anchors.is_empty() => {}
-        None => anchored = require_log_entries(context, verdict).await?,
-        Some(keys) if dry_run => {
-            for anchor in &anchors {
-                anchored.push(Box::pin(keys.plan_log_entry(context, anchor, verdict, other_commits)).await?);
-            }
-            return Ok((anchored, None));
-        }
-        Some(keys) => {
-            for verdict in other_commits.iter().chain([verdict]) {
-                anchored.extend(keys.add_to_all_logs(&context.registry, policy, verdict, subject).await?);
-            }
-        }
-    }
-
-    check.entries = anchored.iter().map(|report| report.held.clone()).collect();
-    Ok((anchored, check.to_checked_release(policy)))
-}
-
-/// The addresses of the contracts, which must all have counted the votes.
-#[cfg(feature = "anchor-evm")]
-async fn require_counted_by_contracts(
-    context: &JudgingContext<'_>,
-    verdict: &Verdict,
-) -> Result<Vec<String>, Error> {
-    let source = RegistryLogSource::new(context);
-    let counted = match check_contracts(&source, context.policy, verdict.clone()).await {
-        Ok(counted) => counted,
-        Err(error) if error.kind() == ErrorKind::Undecided => return Err(error.into_awaitable()),
-        Err(error) => return Err(error),
-    };
-
-    if let Some(log) = counted.unreachable_logs.first() {
-        return Err(log_unavailable_error(log));
-    }
-    if let Some(refusal) = counted.verdict.refusals.first() {
-        let why = format!("{} ({})", refusal.detail, refusal.reason);
-        let error =
-            Error::invalid_request(why).hint("send the transaction that `quorate anchor transaction` prints");
-        return Err(if refusal.reason == Reason::AnchorMissing { error.into_awaitable() } else { error });
-    }
-    Ok(counted.counted_contracts)
-}
-
-/// The entries of a release that every log of the policy must have already.
-async fn require_log_entries(
-    context: &JudgingContext<'_>,
-    verdict: &Verdict,
-) -> Result<Vec<LoggedReleaseReport>, Error> {
-    let source = RegistryLogSource::new(context);
-    let checked = check_release_logs(&source, context.policy, None, verdict.clone()).await?;
-    if let Some(log) = checked.unreachable_logs.first() {
-        return Err(log_unavailable_error(log));
-    }
-    if let Some(refusal) = checked.verdict.refusals.first() {
-        let hint = "the policy requires this before tags move: add it with `--release-log-key KEY`, the key of the log";
-        return Err(Error::invalid_request(format!("{} ({})", refusal.detail, refusal.reason)).hint(hint));
-    }
-
-    Ok(checked
-        .entries
-        .into_iter()
-        .map(|entry| report_without_proof(entry, ReleaseLogAction::Already))
-        .collect())
+/// A planned entry has only the name of its log. The other values are placeholders.
+fn report_planned_entry(anchor: &ReleaseLogRule) -> LoggedReleaseReport {
+    let log = anchor.key().name().to_owned();
+    let entry = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
+    report_without_proof(entry, ReleaseLogAction::Planned)
 }
 
 fn report_without_proof(held: ReleaseLogEntry, action: ReleaseLogAction) -> LoggedReleaseReport {
@@ -398,11 +315,6 @@ fn witness_conflict_error(anchor: &ReleaseLogRule, witnessed_size: Option<u64>, 
         "another run is writing the log, or the registry returned an old copy: run the same command again; \
          if the log is lost, create a key for a new one with `quorate anchor key`",
     )
-}
-
-fn log_unavailable_error(log: &str) -> Error {
-    let why = format!("`{log}` cannot be reached, and the policy requires this release there");
-    Error::outage(why).hint("run the same command again when it is available")
 }
 
 /// The current log, or an empty one if the registry has none.
@@ -424,6 +336,31 @@ async fn fetch_log_or_empty(registry: &Registry, anchor: &ReleaseLogRule) -> Res
 fn is_recently_witnessed(log: &ReleaseLog, anchor: &ReleaseLogRule) -> bool {
     let seen = log.latest_checkpoint().and_then(|note| verify_checkpoint_time(note, anchor).ok());
     seen.is_some_and(|seen| clock::now().duration_since(seen) < anchor.max_age / 2)
+}
+
+/// Attaches those of `proofs` that show the release in a log of the policy, so that a check of a copy needs no log.
+pub(super) async fn attach_verified_proofs(
+    context: &JudgingContext<'_>,
+    verdict: &Verdict,
+    subject: &Descriptor,
+    proofs: &[InclusionProof],
+) -> Result<(), Error> {
+    let names = collect_repository_names(context.policy, verdict);
+    let mut verified = Vec::new();
+    for anchor in context.policy.release_logs_for(&verdict.repository) {
+        verified.extend(proofs.iter().find_map(|proof| {
+            let held = verify_release_proof(proof, subject.digest, &names, anchor).ok()?;
+            Some(LoggedReleaseReport {
+                proof: Some(proof.to_string()),
+                ..report_without_proof(held, ReleaseLogAction::Already)
+            })
+        }));
+    }
+
+    if verified.is_empty() {
+        return Ok(());
+    }
+    attach_log_proofs(&context.registry, context.policy, verdict, subject, &verified).await
 }
 
 /// Attaches the proofs to the release. Proofs from other logs stay.
@@ -506,7 +443,7 @@ pub async fn submit_to_release_logs(
         return Ok((verdict, AnchorReport::default()));
     }
 
-    let anchored = log_keys.add_to_all_logs(registry, policy, &verdict, &subject).await?;
+    let (anchored, _) = log_keys.add_to_all_logs(registry, policy, &verdict, &subject).await?;
     Ok((verdict, AnchorReport { anchored, ..AnchorReport::default() }))
 }
 

@@ -129,8 +129,8 @@ impl AttachmentSearch {
     }
 }
 
-/// Whether a referrer is a vote, an offline bundle or a log proof. Only verified votes are copied, and the other two
-/// are valid only in their repository.
+/// Whether a referrer is a vote, an offline bundle or a log proof. Votes and proofs are only copied once they are
+/// verified, and an offline bundle is made for one repository.
 pub(super) fn is_quorate_artifact(entry: &Descriptor) -> bool {
     matches!(entry.artifact_type.as_deref(), Some(media_type::PACK | media_type::LOG_PROOF))
         || entry

@@ -1,17 +1,20 @@
-//! Restores lost votes from an offline bundle.
+//! Restores lost votes, and the proofs of release logs, from an offline bundle.
 
 use quorate_judge::context::JudgingContext;
 use quorate_judge::image_parts::{AnyAttestation, fetch_required_manifest, verify_image_parts};
 use quorate_report::attest::{AttachedBundleReport, AttestOutcome};
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
-use quorate_types::oci::{Reference, Repository};
+use quorate_types::oci::{Descriptor, Reference, Repository};
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::BundleRejection;
 use quorate_verify::attestation::bundle::Bundle;
 use quorate_verify::gathered_image::VerifiedBundle;
+use quorate_verify::offline::collect_log_proofs;
+use quorate_verify::policy::ReleaseExpectations;
 
 use super::prepared_vote::to_signed_vote_report;
+use crate::ops::anchor::attach_verified_proofs;
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
 
 /// Attaches the votes of an offline bundle that builders of the policy signed, unless `vote_repository` has them.
@@ -48,6 +51,18 @@ pub(crate) async fn restore_votes(
         };
         let places = attach_missing_votes(context, target, &votes).await?;
         outcomes.extend(votes.into_iter().zip(places).filter_map(|(vote, place)| to_outcome(vote, place)));
+    }
+
+    let proofs = collect_log_proofs(parts);
+    if *vote_repository == image.repository {
+        let verdict = context.decide(&gathered, &ReleaseExpectations::default());
+        let subject = Descriptor::from_content(gathered.candidate.media_type(), gathered.candidate.bytes());
+        Box::pin(attach_verified_proofs(context, &verdict, &subject, &proofs)).await?;
+    } else if !proofs.is_empty() {
+        warn(
+            "the proof of the release log is not restored, because checks only read it in the repository of the image. \
+             To restore it, leave out `--votes-to`",
+        );
     }
     Ok(outcomes)
 }

@@ -16,6 +16,7 @@
 //! | `unmoved_tags` | where tags such as `latest` stay after a refusal |
 //! | `preview` | the steps up to the plan, for `status` |
 //! | `advice` | the `promote` commands that reports and hints print |
+//! | `warnings` | records and tags that `verify` refuses, and tags that a release log does not protect |
 //! | `untag`, `wait` | the options of these names |
 
 mod advice;
@@ -34,6 +35,7 @@ mod tag_writes;
 mod unmoved_tags;
 mod untag;
 mod wait;
+mod warnings;
 
 use std::sync::Mutex;
 

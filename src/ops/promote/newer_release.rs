@@ -16,7 +16,7 @@ use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::plan::newest_release::{
     MAX_RIVAL_TAGS, NewestRelease, NewestReleaseSearch, RivalImage, SearchRequest, SearchStep,
 };
-use quorate_verify::policy::{Approval, ReleaseExpectations, TagSearchScope, VerdictPurpose};
+use quorate_verify::policy::{Approval, ReleaseExpectations, TagSearchScope, Verdict, VerdictPurpose};
 
 use super::{ApprovedImage, PromotionRun};
 
@@ -36,6 +36,7 @@ pub(super) struct NewerRelease {
     /// The tag under which the release was found.
     pub(super) tag: Tag,
     pub(super) image: Arc<ApprovedImage>,
+    pub(super) verdict: Box<Verdict>,
     pub(super) checked: CheckedRelease,
 }
 
@@ -153,7 +154,7 @@ impl PromotionRun<'_> {
         let verdict = self.context.clone().with_commit_hints(&hints).decide(&gathered, &expected);
         if let Some(approval) = verdict.approval().filter(|newer| newer.is_newer_than(promoted, tag)) {
             let image = Arc::new(ApprovedImage::new(approval, gathered));
-            return Ok(NewerRelease { tag: found_by, image, checked });
+            return Ok(NewerRelease { tag: found_by, image, verdict: Box::new(verdict), checked });
         }
 
         let why = Some(describe_refusal(&verdict)).filter(|why| !why.is_empty());

@@ -1,6 +1,6 @@
 //! The steps of a promotion from the plan to the report. Each step takes the result of the previous one.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_judge::image_parts::GatheredImage;
@@ -10,7 +10,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Digest, Tag};
 use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
 use quorate_verify::policy::plan::newest_release::SearchRequest;
-use quorate_verify::policy::{Approval, Refusal, TagSearchScope};
+use quorate_verify::policy::{Approval, Refusal, TagSearchScope, Verdict};
 use serde_json::{Value, json};
 
 use super::current_tags::PlannedTags;
@@ -20,7 +20,7 @@ use super::tag_write::{DueWrite, TagWrite};
 use super::tag_writes::{TagWriteOutcome, TagWriter};
 use super::untag::remove_candidate_tags;
 use super::{ApprovedImage, PromotionEarlyEnd, PromotionRun};
-use crate::ops::anchor::ensure_release_logged;
+use crate::ops::anchor::{MovingTag, ReleaseLogRequest, ensure_release_logged};
 use crate::ops::record::sign_and_attach_record;
 use crate::ops::withdraw::find_version_tags_of_images;
 
@@ -48,6 +48,8 @@ struct TagWritePlan {
     failed_search: Option<Error>,
     /// The images that the release logs confirm. The promoted image is added when it is logged.
     checked_releases: Vec<CheckedRelease>,
+    /// The verdict for each tag that goes to a newer release than the promoted one.
+    newer_verdicts: BTreeMap<Tag, Box<Verdict>>,
 }
 
 impl TagWritePlan {
@@ -61,8 +63,35 @@ impl TagWritePlan {
         }
 
         let listed_tags = if let Some(RepositoryTagList::Read(tags)) = tag_list { Some(tags) } else { None };
-        let checked_releases = newer_releases.into_values().map(|newer| newer.checked).collect();
-        Self { writes, is_refused: plan.is_refused, listed_tags, failed_search, checked_releases }
+        let (checked_releases, newer_verdicts) =
+            newer_releases.into_iter().map(|(tag, newer)| (newer.checked, (tag, newer.verdict))).unzip();
+        Self {
+            writes,
+            is_refused: plan.is_refused,
+            listed_tags,
+            failed_search,
+            checked_releases,
+            newer_verdicts,
+        }
+    }
+
+    /// The mutable tags that will point to their targets. A tag that is in place counts too, so that a repeated promotion
+    /// completes the release logs. `others` are the verdicts on further commits of the promoted image.
+    fn list_moving_tags<'a>(&'a self, promoted: &'a Verdict, others: &'a [Verdict]) -> Vec<MovingTag<'a>> {
+        let writes = self
+            .writes
+            .iter()
+            .filter(|write| !write.is_immutable() && (write.is_due() || write.is_in_place()));
+        let to_moving_tag = |write: &'a TagWrite| {
+            let tag = write.tag();
+            let commits = write.target().approval.other_commits_for([tag]);
+            let newer = write.newer_target().and(self.newer_verdicts.get(tag)).map(|verdict| &**verdict);
+            let other = others
+                .iter()
+                .find(|other| other.group.as_ref().is_some_and(|group| commits.contains_key(&group.commit)));
+            MovingTag { tag, verdict: newer.or(other).unwrap_or(promoted) }
+        };
+        writes.map(to_moving_tag).collect()
     }
 
     /// A warning if a list from after the writes lacks a written tag. It may then also lack the version of another job.
@@ -162,8 +191,11 @@ impl PromotionRun<'_> {
         let recorded = async {
             let promoted = state.release.image.clone();
             state.release.report.record = Box::pin(self.sign_record(&promoted, journal)).await?;
+            state.release.report.risks.extend(self.warn_of_refused_record(&promoted));
             Box::pin(self.add_to_release_logs(&mut state)).await?;
-            Box::pin(self.record_newer_releases(&state.plan, journal)).await
+            state.release.report.tags_refused_by_verify =
+                self.list_tags_refused_by_verify(&state.plan.writes);
+            Box::pin(self.record_newer_releases(&mut state, journal)).await
         };
         let recorded = recorded.await;
         state.continue_after(recorded).map(RecordedPromotion)
@@ -233,7 +265,11 @@ impl PromotionRun<'_> {
     }
 
     /// A newer release that gets a tag needs its record, too. Otherwise tools that check records would refuse the tag.
-    async fn record_newer_releases(&self, plan: &TagWritePlan, journal: &mut Journal) -> Result<(), Error> {
+    async fn record_newer_releases(
+        &self,
+        PromotionState { release, plan }: &mut PromotionState,
+        journal: &mut Journal,
+    ) -> Result<(), Error> {
         if plan.is_refused {
             return Ok(());
         }
@@ -242,12 +278,13 @@ impl PromotionRun<'_> {
         for image in plan.writes.iter().filter_map(TagWrite::newer_target) {
             if recorded.insert((image.approval.digest(), image.approval.quorum())) {
                 self.sign_record(image, journal).await?;
+                release.report.risks.extend(self.warn_of_refused_record(image));
             }
         }
         Ok(())
     }
 
-    /// Adds an entry for each release that the promotion names.
+    /// Adds an entry for each release that the promotion names, and the further entries that its moving tags need.
     ///
     /// Promotions wait for each other at a release log, so the tags are planned again afterwards.
     async fn add_to_release_logs(
@@ -270,16 +307,19 @@ impl PromotionRun<'_> {
         let subject = Descriptor::from_content(image.candidate.media_type(), image.candidate.bytes());
         let context = self.step_context();
         let verdict = &release.report.verdict;
-        let (anchored, checked) = Box::pin(ensure_release_logged(
-            &context,
+        let log_request = ReleaseLogRequest {
             verdict,
-            &others,
-            &subject,
-            request.log_keys,
-            request.dry_run,
-        ))
-        .await?;
-        release.report.anchored = anchored;
+            other_commits: &others,
+            subject: &subject,
+            moving_tags: plan.list_moving_tags(verdict, &others),
+            keys: request.log_keys,
+            is_copy: request.is_copy(),
+            dry_run: request.dry_run,
+        };
+        let (logged, checked) = Box::pin(ensure_release_logged(&context, &log_request)).await?;
+        let warnings = self.warn_of_unprotected_tags(verdict.digest, &logged.unprotected_tags);
+        release.report.anchored = logged.entries;
+        release.report.risks.extend(logged.proof_warning.into_iter().chain(warnings));
 
         // `--allow-rollback` applies only to the images that the tags named at the start.
         if !request.dry_run && !request.allow_rollback {
@@ -345,6 +385,7 @@ impl PromotionRun<'_> {
                 self.search_newer_release(&write.target().approval, &request, &new_tags).await?
             {
                 let current_digest = self.move_to_newer_release(tag, &newer, journal).await?;
+                release.report.risks.extend(self.warn_of_refused_record(&newer.image));
                 write.record_newer_release(newer, current_digest);
             }
         }

@@ -202,6 +202,22 @@ impl PublishReport {
         })
     }
 
+    /// The risks of the promotions, and the published tags that `verify` refuses.
+    pub fn list_warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        for promotion in self.offers.iter().filter_map(OfferReport::promotion) {
+            warnings.extend(promotion.risks.iter().cloned());
+            warnings.extend(promotion.tags_refused_by_verify.iter().map(|(tag, why)| {
+                format!(
+                    "the policy publishes `{tag}`, although `verify` refuses it ({why}). To publish only approved releases, \
+                     delete the tag rules of lower environments from the publisher's policy"
+                )
+            }));
+        }
+        warnings.dedup();
+        warnings
+    }
+
     /// What was skipped, and the notes of the promotions.
     pub fn list_notes(&self) -> Vec<String> {
         let mut skipped: BTreeMap<OfferSkipCause, Vec<&Tag>> = BTreeMap::new();
@@ -209,10 +225,7 @@ impl PublishReport {
         for offer in &self.offers {
             match &offer.result {
                 OfferResult::Skipped(cause) => skipped.entry(*cause).or_default().push(&offer.tag),
-                OfferResult::Published(promotion) => {
-                    notes.extend(promotion.list_release_notes());
-                    notes.extend(promotion.risks.iter().cloned());
-                }
+                OfferResult::Published(promotion) => notes.extend(promotion.list_release_notes()),
                 OfferResult::Refused(_) | OfferResult::Undecided(..) => {}
             }
         }

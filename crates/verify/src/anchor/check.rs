@@ -25,7 +25,7 @@ pub const MAX_NEWER_RELEASES_JUDGED: usize = 32;
 pub struct ReleaseLogQuery<'a> {
     policy: &'a Policy,
     log_rule: &'a ReleaseLogRule,
-    verdict: &'a Verdict,
+    pub(super) verdict: &'a Verdict,
     repository_names: RepositoryNameHashes,
 }
 
@@ -200,33 +200,23 @@ impl<'a> ReleaseLogQuery<'a> {
             .max()
             .flatten();
 
-        // The tags that 0.3.0 wrote stay valid. So a release must also be newer by the versions that are binding.
-        let to_binding_order = |(version, sequence): ReleaseOrder| {
-            (version.filter(|version| rules.iter().any(|rule| rule.git_tags.is_binding(version))), sequence)
-        };
         let current_binding_order = [self.verdict, verdict]
             .into_iter()
-            .filter_map(|verdict| verdict.approval()?.release_order_under(tag).map(to_binding_order))
+            .filter_map(|verdict| {
+                verdict.approval()?.release_order_under(tag).map(|order| to_binding_order(&rules, order))
+            })
             .max();
 
-        // Releases in other repositories, such as staging, do not count here.
-        let is_mirror = self.is_mirror(log);
         let mut by_image: BTreeMap<Digest, NewerLogEntry<'l>> = BTreeMap::new();
-        for release in log.releases_past_grace_period(self.log_rule, now) {
-            let is_in_repository = release.has_name_in(&self.repository_names)
-                && (is_mirror || release.is_tagged_in(&self.verdict.repository));
-            if !is_in_repository
-                || release.contains_image(self.verdict.digest)
-                || self.is_withdrawn(release, &rules)
-            {
+        for release in
+            self.select_own_releases(log, log.releases_past_grace_period(self.log_rule, now), &rules)
+        {
+            if release.contains_image(self.verdict.digest) {
                 continue;
             }
 
-            let build = (release.target(), release.git_ref());
-            let quorum = release.quorum().into();
-            let order =
-                rules.iter().find_map(|rule| rule.release_order_for(tag, build, release.sequence(), quorum));
-            let order = order.filter(|order| Some(to_binding_order(order.clone())) > current_binding_order);
+            let order = find_logged_order(&rules, release, tag)
+                .filter(|order| Some(to_binding_order(&rules, order.clone())) > current_binding_order);
             let order_to_beat = by_image
                 .get(&release.index_digest())
                 .map(|entry| &entry.release_order)
@@ -299,6 +289,25 @@ impl<'a> ReleaseLogQuery<'a> {
         )
     }
 
+    /// Those of the `releases` in a log that the tags of this repository must follow. Withdrawn releases do not count, and
+    /// neither do releases in other repositories, such as staging.
+    pub(super) fn select_own_releases<'l>(
+        &self,
+        log: &ReleaseLog,
+        releases: &'l [ReleaseRecord],
+        rules: &[&ImageRule],
+    ) -> Vec<&'l ReleaseRecord> {
+        let is_mirror = self.is_mirror(log);
+        let is_in_repository = |release: &ReleaseRecord| {
+            release.has_name_in(&self.repository_names)
+                && (is_mirror || release.is_tagged_in(&self.verdict.repository))
+        };
+        releases
+            .iter()
+            .filter(|release| is_in_repository(release) && !self.is_withdrawn(release, rules))
+            .collect()
+    }
+
     fn is_withdrawn(&self, release: &ReleaseRecord, rules: &[&ImageRule]) -> bool {
         let images = release.images().iter().map(|(platform, image)| ImageDigests {
             platform: platform.clone(),
@@ -314,13 +323,30 @@ impl<'a> ReleaseLogQuery<'a> {
         !self.policy.explain_withdrawal(rules, &release).is_empty()
     }
 
-    fn image_rules_for_tag(&self, tag: &Tag) -> Vec<&'a ImageRule> {
+    pub(super) fn image_rules_for_tag(&self, tag: &Tag) -> Vec<&'a ImageRule> {
         self.policy.rules_for_tags(&self.verdict.repository, std::slice::from_ref(tag))
     }
 
     fn refusal_for_invalid_log(&self, why: &str) -> Refusal {
         Refusal { reason: Reason::AnchorInvalid, detail: format!("the log `{}`: {why}", self.log_rule.key()) }
     }
+}
+
+/// The position that an entry gives its release under `tag`. `None` if the entry does not count for the tag.
+pub(super) fn find_logged_order(
+    rules: &[&ImageRule],
+    release: &ReleaseRecord,
+    tag: &Tag,
+) -> Option<ReleaseOrder> {
+    let build = (release.target(), release.git_ref());
+    rules
+        .iter()
+        .find_map(|rule| rule.release_order_for(tag, build, release.sequence(), release.quorum().into()))
+}
+
+/// The tags that 0.3.0 wrote stay valid. So a release must also be newer by the versions that are binding.
+pub(super) fn to_binding_order(rules: &[&ImageRule], (version, sequence): ReleaseOrder) -> ReleaseOrder {
+    (version.filter(|version| rules.iter().any(|rule| rule.git_tags.is_binding(version))), sequence)
 }
 
 /// Whether `tag` would move from the current release to the release of a newer entry, and not back.

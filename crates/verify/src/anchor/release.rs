@@ -119,6 +119,11 @@ impl ReleaseRecord {
         Self::parse(&release.to_bytes()).ok()
     }
 
+    /// The same release under another git ref. `None` if a record cannot contain that ref.
+    pub(super) fn with_git_ref(&self, git_ref: &str) -> Option<Self> {
+        Self::parse(&Self { git_ref: git_ref.to_owned(), ..self.clone() }.to_bytes()).ok()
+    }
+
     /// Parses a record, which must be in the canonical encoding.
     ///
     /// # Errors
@@ -204,7 +209,7 @@ impl ReleaseRecord {
         self.index
     }
 
-    /// The git ref on which the quorum agrees, if any.
+    /// The git ref by which tags accept the release, if any.
     pub fn git_ref(&self) -> Option<&str> {
         Some(self.git_ref.as_str()).filter(|text| !text.is_empty())
     }

@@ -36,6 +36,8 @@ pub struct Approval {
     pub(in crate::policy) refs_by_version: BTreeMap<ReleaseVersion, Vec<String>>,
     /// The git refs that the quorum states in the same spelling.
     pub(in crate::policy) confirmed_refs: BTreeSet<String>,
+    /// The git refs that at least one counted vote states, and that have an approved version or none.
+    pub(in crate::policy) counted_refs: Vec<String>,
     pub(in crate::policy) counted_statements: BTreeSet<InputAttestation>,
     pub(in crate::policy) other_versions: Vec<OtherVersion>,
 }
@@ -87,6 +89,13 @@ impl Approval {
     /// highest version.
     pub fn git_ref(&self) -> Option<&str> {
         self.git_ref.as_deref()
+    }
+
+    /// The git refs that an entry of a release log may state. The refs of the quorum come first, and then the shortest.
+    pub(crate) fn counted_refs(&self) -> impl Iterator<Item = &str> {
+        let mut refs: Vec<&str> = self.counted_refs.iter().map(String::as_str).collect();
+        refs.sort_by_key(|git_ref| (!self.confirmed_refs.contains(*git_ref), git_ref.len()));
+        refs.into_iter()
     }
 
     /// The version of the release: the highest one that the quorum states in its git tags.

@@ -182,6 +182,7 @@ impl DecisionInput<'_> {
                     let counted = finder.counted_votes(votes);
                     let versions = &release.confirmed.versions;
                     let refs = select_refs(counted.confirmed_refs(finder.release_quorum), versions);
+                    let counted_refs = select_refs(counted.stated_refs(), versions);
 
                     let approval = Approval {
                         repository: candidate.repository().clone(),
@@ -192,6 +193,7 @@ impl DecisionInput<'_> {
                         unparsed_git_tag: find_unparsed_git_tag(&refs),
                         refs_by_version: group_refs_by_version(&counted.stated_refs(), versions),
                         confirmed_refs: refs.iter().map(|(_, git_ref)| (*git_ref).to_owned()).collect(),
+                        counted_refs: counted_refs.iter().map(|(_, git_ref)| (*git_ref).to_owned()).collect(),
                         counted_statements: counted.iter().map(|vote| vote.summary_input.clone()).collect(),
                         other_versions: list_other_versions(rule, &releases, release, &also_named),
                         release: release.clone(),

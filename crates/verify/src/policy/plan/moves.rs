@@ -414,6 +414,7 @@ mod tests {
             unparsed_git_tag: None,
             refs_by_version: [].into(),
             confirmed_refs: [].into(),
+            counted_refs: Vec::new(),
             counted_statements: std::collections::BTreeSet::new(),
             other_versions: Vec::new(),
         }
