@@ -5,8 +5,8 @@ use std::fmt::Write as _;
 use clap::builder::styling::Styles;
 use clap::{Arg, Command, Id};
 
-use super::policy_args::NO_REQUIREMENT;
 use super::timeouts;
+use super::value_parsers::NO_REQUIREMENT;
 
 /// Options of every command that `-h` shows.
 const SHORT_HELP_GLOBAL_OPTIONS: [&str; 2] = ["output", "verbose"];

@@ -2,7 +2,6 @@
 
 use std::num::NonZeroU32;
 use std::path::{Path, PathBuf};
-use std::str::FromStr;
 
 use clap::Args;
 use quorate_clients::registry::{Access, Registry};
@@ -20,6 +19,7 @@ use super::session::CommandSession;
 use super::trust::TrustArgs;
 use super::unnamed_policy::{NearbyPolicy, to_missing_policy_error, to_unnamed_policy_error};
 use super::value_parsers::{NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_image_name};
+pub(super) use super::value_parsers::{NO_REQUIREMENT, ValueOrAny};
 
 /// Options of commands that read a policy and votes.
 #[derive(Args)]
@@ -58,21 +58,6 @@ pub(super) struct ApprovalArgs {
     /// Accept only an image of this commit
     #[arg(long, value_name = "COMMIT", default_value = NO_REQUIREMENT, env = "QUORATE_EXPECT_COMMIT")]
     pub(super) expect_commit: ValueOrAny<CommitHash>,
-}
-
-/// The value of an option that requires nothing.
-pub(super) const NO_REQUIREMENT: &str = "any";
-
-/// A requirement in addition to the policy. Only `any` means none: an empty value from a CI job is an error.
-#[derive(Debug, Clone)]
-pub(super) struct ValueOrAny<T>(pub(super) Option<T>);
-
-impl<T: FromStr> FromStr for ValueOrAny<T> {
-    type Err = T::Err;
-
-    fn from_str(text: &str) -> Result<Self, T::Err> {
-        if text == NO_REQUIREMENT { Ok(Self(None)) } else { text.parse().map(|value| Self(Some(value))) }
-    }
 }
 
 /// The policy in the current folder, with a note.

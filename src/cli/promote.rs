@@ -30,7 +30,7 @@ use url::Url;
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
 use super::outdated_policy::warn_of_outdated_policy;
-use super::policy_args::{ApprovalArgs, NO_REQUIREMENT};
+use super::policy_args::ApprovalArgs;
 use super::pushed_tags::MissingIndex;
 use super::release_records::ReleaseRecordArgs;
 use super::session::CommandSession;
@@ -38,8 +38,8 @@ use super::signing::SigningArgs;
 use super::timeouts;
 use super::unstated_git_tag::find_unstated_git_tag;
 use super::value_parsers::{
-    NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration, parse_image_name,
-    parse_page_url,
+    NAME_SEPARATORS, NO_REQUIREMENT, SeparatedList, flatten_lists, list_parser, parse_duration,
+    parse_image_name, parse_page_url,
 };
 use crate::ops::promote::{PromoteRequest, promote_release};
 
@@ -120,9 +120,11 @@ pub(super) struct PromoteArgs {
 }
 
 impl CliCommand for PromoteArgs {
-    const HELP: &[HelpPage] =
-        &[HelpPage::new("promote", &["image", "tags", "policy", "quorum", "wait", "adopt", "dry_run"])
-            .with_rare_options(&["expect_old", "no_attachments", "verifier_id", "journal", "page_url"])];
+    const HELP: &[HelpPage] = &[HelpPage::new(
+        "promote",
+        &["image", "tags", "policy", "policy_ref", "quorum", "wait", "adopt", "dry_run"],
+    )
+    .with_rare_options(&["expect_old", "no_attachments", "verifier_id", "journal", "page_url"])];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {

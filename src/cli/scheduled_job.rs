@@ -9,8 +9,7 @@ use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
 
 use super::option_files::{format_path, read_option_file};
-use super::policy_args::{NO_REQUIREMENT, ValueOrAny};
-use super::value_parsers::{SeparatedList, flatten_lists};
+use super::value_parsers::{NO_REQUIREMENT, SeparatedList, ValueOrAny, flatten_lists};
 use crate::ops::status::JobOptions;
 
 #[derive(Args)]

@@ -19,6 +19,21 @@ pub(super) const NAME_SEPARATORS: &str = ", \t\r\n";
 /// The separators of a list of paths, which can contain spaces.
 pub(super) const PATH_SEPARATORS: &str = ",\r\n";
 
+/// The value of an option that requires nothing.
+pub(super) const NO_REQUIREMENT: &str = "any";
+
+/// A requirement in addition to the policy. Only `any` means none: an empty value from a CI job is an error.
+#[derive(Debug, Clone)]
+pub(super) struct ValueOrAny<T>(pub(super) Option<T>);
+
+impl<T: FromStr> FromStr for ValueOrAny<T> {
+    type Err = T::Err;
+
+    fn from_str(text: &str) -> Result<Self, T::Err> {
+        if text == NO_REQUIREMENT { Ok(Self(None)) } else { text.parse().map(|value| Self(Some(value))) }
+    }
+}
+
 /// The value of an option that takes a list. By default, its separators are [`NAME_SEPARATORS`].
 #[derive(Debug, Clone)]
 pub(super) struct SeparatedList<T>(Vec<T>);

@@ -95,9 +95,11 @@ enum VoteSourceArg {
 }
 
 impl CliCommand for VerifyArgs {
-    const HELP: &[HelpPage] =
-        &[HelpPage::new("verify", &["images", "policy", "evidence_from", "expect_commit", "report"])
-            .with_policy_help(POLICY_REQUIRED_HELP)];
+    const HELP: &[HelpPage] = &[HelpPage::new(
+        "verify",
+        &["images", "policy", "policy_ref", "evidence_from", "expect_commit", "report"],
+    )
+    .with_policy_help(POLICY_REQUIRED_HELP)];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         let media_type = if self.images.len() > 1 { report::LIST_MEDIA_TYPE } else { report::MEDIA_TYPE };

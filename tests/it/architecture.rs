@@ -11,6 +11,7 @@ use crate::source_code::{is_rust, is_test_module, root};
 /// The layers inside a crate, which the compiler does not know: a folder, and the modules that it must not name.
 const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
     ("src/ops", &["crate::cli"]),
+    ("src/cli/help.rs", &["super::policy_args", "super::signing", "super::trust"]),
     ("crates/verify/src/attestation", &["crate::policy"]),
     ("crates/verify/src/tlog", &["crate::policy", "crate::anchor", "crate::monitor"]),
     ("crates/verify/src/policy", &["crate::anchor", "crate::monitor"]),

@@ -73,7 +73,7 @@ fn parse_repository_or_candidate(text: &str) -> Result<(Repository, Option<Refer
 
 fn parse_since(text: &str) -> Result<TagTimeLimit, &'static str> {
     let text = text.trim();
-    if text == crate::cli::policy_args::NO_REQUIREMENT {
+    if text == crate::cli::value_parsers::NO_REQUIREMENT {
         return Ok(TagTimeLimit::MaxAge(SignedDuration::MAX));
     }
 
