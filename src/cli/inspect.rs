@@ -19,7 +19,7 @@ use crate::ops::inspect::{InspectRequest, inspect_image};
 
 /// Show an image with its platforms, votes and other attachments
 ///
-/// With `--policy`, all votes are verified. Only `quorate verify` checks whether the image is approved.
+/// With `--policy`, the signatures are verified. Only `quorate verify` shows whether a vote counts.
 #[derive(Args)]
 #[command(after_help = "\
 Example:
@@ -57,10 +57,11 @@ impl CliCommand for InspectArgs {
         let inspected =
             inspect_image(&registry, &InspectRequest { image: self.image.clone(), policy, trusts }).await?;
 
-        let mut output = CommandOutput::success(inspected);
-        if !is_verified {
-            output.notes.push("the votes are not verified; add `--policy FILE` to verify them".to_owned());
-        }
-        Ok(output)
+        let note = if is_verified {
+            "only the signatures are checked; `quorate verify` shows which votes count"
+        } else {
+            "the votes are not verified; add `--policy FILE` to verify them"
+        };
+        Ok(CommandOutput::success(inspected).with_notes([note.to_owned()]))
     }
 }

@@ -203,7 +203,9 @@ fn describe_bundle(bundle: &InspectedBundle) -> String {
         BundleVerification::Unverified => {
             format!("? not verified: {}", describe_statement(bundle, stated_builder))
         }
-        BundleVerification::Proven { builder, .. } => format!("✓ {}", describe_statement(bundle, builder)),
+        BundleVerification::Proven { builder, .. } => {
+            format!("signed {}", describe_statement(bundle, builder))
+        }
         BundleVerification::Rejected { reason, detail } => {
             format!("✗ {} ({reason}: {detail})", describe_statement(bundle, stated_builder))
         }
@@ -221,8 +223,10 @@ fn describe_statement(bundle: &InspectedBundle, builder: &str) -> String {
             let git_tag = git_tag.map(|name| format!("{name}, ")).unwrap_or_default();
             let source =
                 statement.build.source_uri.as_ref().map(|uri| format!(", source {uri}")).unwrap_or_default();
+            let target =
+                statement.build.target.as_ref().map(|name| format!(", target {name}")).unwrap_or_default();
             format!(
-                "{kind} of {builder}, {git_tag}{}{source}",
+                "{kind} of {builder}, {git_tag}{}{target}{source}",
                 format_commit(&statement.build.commit, statement.build.sequence)
             )
         }

@@ -41,18 +41,23 @@ fn platform<'a>(document: &'a Value, name: &str) -> &'a Value {
 fn the_tree_shows_platforms_and_verified_votes() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
-    env.attest_all(&release, &["github"]);
+    env.attest_platforms(&release, "github", &["--target", "app"]).exits(0);
     let sbom = attach_foreign(&env, &release.images[0].manifest);
     env.bed.registry.clear_requests();
 
     let run = env.quorate(&["inspect", &release.reference]).exits(0);
-    assert_eq!(run.stderr, "");
+    assert_eq!(
+        run.stderr,
+        "note: only the signatures are checked; `quorate verify` shows which votes count\n"
+    );
+    assert!(!run.stdout.contains('✓'), "{}", run.stdout);
     let shown: Vec<&str> = run.stdout.lines().collect();
     assert_eq!(shown[0], env.repository());
     assert_eq!(shown[1], release.digest);
     let shown_platform = format!("├─ linux/amd64\n│  {}\n", release.images[0].manifest_digest);
     assert!(run.stdout.contains(&shown_platform), "{}", run.stdout);
-    let vote = format!("✓ vote of github, commit {} of 2025-11-21 04:40 UTC\n", &COMMIT[..12]);
+    let vote =
+        format!("signed vote of github, commit {} of 2025-11-21 04:40 UTC, target app\n", &COMMIT[..12]);
     assert_eq!(run.stdout.matches(&vote).count(), 2, "{}", run.stdout);
     let shown_sbom = format!("│  └─ application/vnd.cyclonedx+json  {}…", &sbom[..19]);
     assert!(run.stdout.contains(&shown_sbom), "{}", run.stdout);

@@ -298,7 +298,7 @@ fn an_image_of_an_index_is_judged_by_its_digest_if_the_policy_allows_it() {
         env.quorate(&["verify", &alone, "--offline-bundle", "alone.json", "-o", "json"]).exits(0).json();
     assert_eq!(packed["platforms"], met["platforms"]);
     let tree = env.quorate(&["inspect", &alone]).exits(0).stdout;
-    assert!(tree.contains("✓ vote of github, "), "{tree}");
+    assert!(tree.contains("signed vote of github, "), "{tree}");
 
     // One of two platforms is not a release.
     let writes = env.bed.registry.writes().len();

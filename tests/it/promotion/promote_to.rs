@@ -451,7 +451,7 @@ fn provenance_that_counts_is_copied_with_the_release() {
         env.bed.registry.add_fault(Fault::status(503));
         env.quorate(&["verify", &format!("{to}:latest")]).exits(0);
         let tree = env.quorate(&["inspect", &format!("{to}:latest")]).exits(0).stdout;
-        assert_eq!(tree.matches("✓ provenance of garnix, ").count(), 2, "{tree}");
+        assert_eq!(tree.matches("signed provenance of garnix, ").count(), 2, "{tree}");
         env.bed.registry.clear_faults();
         let again = promote(&env, &release, &to, &[]).exits(0).json();
         assert_eq!((&again["outcome"], &again["copied"]["attestations"]), (&"unchanged".into(), &0.into()));
