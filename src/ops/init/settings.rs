@@ -226,6 +226,9 @@ impl InitSettings {
                     self.image.value, self.image.source
                 )
             }
+            ProjectError::OwnGitHub(_) | ProjectError::Elsewhere { .. } => {
+                "if your clone uses an SSH alias, give the project's web address with `--source-uri`. Otherwise, choose other options".to_owned()
+            }
             _ => "choose other options".to_owned(),
         };
 

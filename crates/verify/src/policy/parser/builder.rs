@@ -67,10 +67,21 @@ struct RawBuilderIdentity {
 }
 
 #[derive(Clone, Copy, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(rename_all = "lowercase", remote = "Self")]
 enum RawRevocation {
     From(PolicyTimestamp),
     Compromised,
+}
+
+impl<'de> Deserialize<'de> for RawRevocation {
+    /// Adds the valid forms to the error of the derived function.
+    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        const FORMS: &str = r#"`revoked = "compromised"` or `revoked = { from = 2026-01-01T00:00:00Z }`"#;
+
+        Self::deserialize(deserializer).map_err(|error| {
+            serde::de::Error::custom(format!("{}; use {FORMS}", error.to_string().trim_end()))
+        })
+    }
 }
 
 /// Checks that each name, id, key, certificate and slot belongs to one builder.
