@@ -265,7 +265,7 @@ async fn build_vote_transactions(
     let policy = rules.load_given_or_local_policy(session).await?;
     if policy.contracts_for(&image.repository).is_empty() {
         return Err(Error::invalid_request("the policy has no contract for this image")
-            .hint("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
+            .hint_policy_change("add an `[[anchor]]` with `kind = \"contract\"` to the policy"));
     }
 
     let registry = session.patient_registry_client(timeouts::RELEASE_LOG_SECONDS)?;
@@ -312,7 +312,7 @@ fn build_contract_creation(quorum: usize, policy: &Policy) -> Result<CommandOutp
 /// The registry client for the release logs of a policy.
 fn open_log_registry(session: &CommandSession, policy: &Policy, access: Access) -> Result<Registry, Error> {
     if policy.release_logs().is_empty() {
-        return Err(Error::invalid_request("the policy has no release log").hint(ADD_LOG_HINT));
+        return Err(Error::invalid_request("the policy has no release log").hint_policy_change(ADD_LOG_HINT));
     }
 
     let registry = session.registry_client_for(access, timeouts::RELEASE_LOG_SECONDS)?;
@@ -358,7 +358,8 @@ pub(super) fn check_log_keys(
 ) -> Result<ReleaseLogKeys, Error> {
     let log_keys = ReleaseLogKeys { keys };
     if anchors.is_empty() {
-        return Err(Error::invalid_request("the policy has no release log for this image").hint(ADD_LOG_HINT));
+        return Err(Error::invalid_request("the policy has no release log for this image")
+            .hint_policy_change(ADD_LOG_HINT));
     }
     if !log_keys.has_key_for_any(anchors) {
         let logs: Vec<String> = anchors.iter().map(|anchor| format!("`{}`", anchor.key())).collect();

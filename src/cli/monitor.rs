@@ -128,7 +128,7 @@ impl MonitorArgs {
             return Err(Error::invalid_request(
                 "the policy requires no log entries, so there is nothing to monitor",
             )
-            .hint("use `transparency = \"rekor\"` in the policy"));
+            .hint_policy_change("use `transparency = \"rekor\"` in the policy"));
         }
 
         self.check_log_names(&logs)?;

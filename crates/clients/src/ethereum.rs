@@ -67,7 +67,7 @@ impl<'a> AgreedBlock<'a> {
         Err(Error::undecided(format!(
             "the last block that enough endpoints know is {age} s old, and the policy allows {max_age:#}"
         ))
-        .hint(
+        .hint_policy_change(
             "the chain has stopped, or the endpoints lag behind: try other endpoints (`rpc` in the policy)",
         ))
     }
@@ -170,7 +170,7 @@ async fn fetch_agreed_block(
             format!("{count} of {all} endpoints agree on the chain, and {agree} must"),
             causes,
         );
-        error.hint("run the same command again, or name other endpoints in the policy (`rpc`)")
+        error.hint_policy_change("run the same command again, or name other endpoints in the policy (`rpc`)")
     };
 
     latest_blocks.sort_by_key(|(_, block)| std::cmp::Reverse(block.number));

@@ -9,7 +9,7 @@ use quorate_verify::policy::{BuilderCell, Verdict, VerdictOutcome, VoteStatus};
 use crate::missing_votes::{has_revoked_vote, lacks_active_builders, lacks_required_platform};
 use crate::split::advise_on_unread_images;
 use crate::verdict::{
-    VerifiedImage, has_vote_from_future, may_need_waiver, refusal_reason_and_hint, to_error_with_hint,
+    VerifiedImage, advise_maintainers, has_vote_from_future, may_need_waiver, to_error_with_hint,
 };
 
 const DISSENT_ADVICE: &str =
@@ -41,18 +41,18 @@ impl VerifiedImage {
 
 /// What the user of a refused image can do; `None` if the image is approved. `notes` are the limits of the check.
 fn advise_image_user(verdict: &Verdict, notes: &[VerdictNoteCode]) -> Option<String> {
-    let (_, for_maintainers) = refusal_reason_and_hint(verdict)?;
+    let for_maintainers = advise_maintainers(verdict)?;
     let reason = verdict.refusals.first().map(|refusal| refusal.reason);
     let lacks_platform = verdict.platforms.iter().any(|row| lacks_required_platform(verdict, row));
 
     Some(match verdict.outcome {
-        VerdictOutcome::Short if has_vote_from_future(verdict) => for_maintainers.to_owned(),
+        VerdictOutcome::Short if has_vote_from_future(verdict) => for_maintainers,
         VerdictOutcome::Short if !lacks_platform && needs_retired_builder(verdict) => {
             format!("{}. For its maintainers: {for_maintainers}", advise_on_missing_votes(verdict, notes))
         }
         VerdictOutcome::Short if !lacks_platform => advise_on_missing_votes(verdict, notes),
         _ if may_need_waiver(verdict) => DISSENT_ADVICE.to_owned(),
-        _ if reason.is_some_and(is_fixed_by_another_request) => for_maintainers.to_owned(),
+        _ if reason.is_some_and(is_fixed_by_another_request) => for_maintainers,
         _ => format!("{DO_NOT_USE}. For its maintainers: {for_maintainers}"),
     })
 }

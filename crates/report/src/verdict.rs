@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
+use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
 pub use quorate_types::reason::VerdictNoteCode;
 use quorate_types::text::to_printable_line;
@@ -164,9 +165,23 @@ pub fn to_refusal_error(verdict: &Verdict) -> Option<Error> {
 
 /// Like [`to_refusal_error`], for an image that is still in `source`, as before the copy of `promote --to`.
 pub fn to_refusal_error_at(verdict: &Verdict, source: &Repository) -> Option<Error> {
-    let (_, hint) = refusal_reason_and_hint(verdict)?;
+    let hint = advise_maintainers(verdict)?;
     // The suggested command prints the waiver.
-    to_error_with_hint(verdict, source, if may_need_waiver(verdict) { "trust neither build" } else { hint })
+    to_error_with_hint(verdict, source, if may_need_waiver(verdict) { "trust neither build" } else { &hint })
+}
+
+/// The hint for a release that is not approved. If it advises a change of the policy, that change may already be made.
+pub(crate) fn advise_maintainers(verdict: &Verdict) -> Option<String> {
+    let (_, hint) = refusal_reason_and_hint(verdict)?;
+    let policy_changes = [AGREE_HINT, ADD_KEY_HINT, SILENT_BUILDER_HINT, Reason::SourceNotAllowed.hint()];
+
+    Some(match (&verdict.outcome, verdict.refusals.first()) {
+        // The repairs follow the hint, and have the reminder.
+        _ if !verdict.repairs.is_empty() => hint.to_owned(),
+        (VerdictOutcome::Refused, Some(refusal)) => refusal.reason.to_refusal_hint(),
+        _ if policy_changes.contains(&hint) => remind_of_changed_policy(hint),
+        _ => hint.to_owned(),
+    })
 }
 
 /// The error of a release that is not approved. The changes of the policy and the next command follow `hint`.
@@ -178,7 +193,11 @@ pub(crate) fn to_error_with_hint(verdict: &Verdict, source: &Repository, hint: &
         (_, None) => what.to_owned(),
     };
 
-    let repairs = describe_repairs(verdict);
+    let repairs = if verdict.repairs.is_empty() {
+        String::new()
+    } else {
+        remind_of_changed_policy(&describe_repairs(verdict))
+    };
     let error = Error::refusal(message);
     let Some((purpose, command)) = suggest_command(verdict, source) else {
         return Some(error.hint(if repairs.is_empty() {
@@ -265,11 +284,7 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
             "find out why one builder signed two results for one build, before you trust it again. If one is a mistake, add \
              a waiver (`[[waive]]`) to the policy",
         ),
-        VerdictOutcome::Dissent if is_only_about_nar_hashes(verdict) => (
-            "a builder dissents",
-            "the images are equal. To ignore narHashes, set this in `[[image]]`:\n\
-             agree = \"image\"",
-        ),
+        VerdictOutcome::Dissent if is_only_about_nar_hashes(verdict) => ("a builder dissents", AGREE_HINT),
         VerdictOutcome::Dissent => ("a builder dissents", DISSENT_HINT),
         VerdictOutcome::Short if has_vote_from_future(verdict) => (MISSING, SLOW_CLOCK_HINT),
         VerdictOutcome::Short if verdict.repairs.is_empty() && has_vote_for_other_source(verdict) => {
@@ -308,6 +323,12 @@ const DISSENT_HINT: &str = "find the cause before you trust either build. If the
 const FIX_VOTES_HINT: &str = "fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and \
                          the fix of each code in the report";
 
+const AGREE_HINT: &str = "the images are equal. To ignore narHashes, set this in `[[image]]`:\n\
+    agree = \"image\"";
+const ADD_KEY_HINT: &str = "too few builders have a key that is valid now, as `quorate policy check` shows: add a key, or a builder with \
+    `quorate policy add-builder`, and have it attest";
+const SILENT_BUILDER_HINT: &str = "`hear_all` also requires the vote of a builder that has no valid key now: give it a new key, or delete it from the \
+    policy";
 const SLOW_CLOCK_HINT: &str =
     "a vote is later than the clock of this machine: check the clock, then try again";
 
@@ -335,12 +356,11 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     } else if to_fix.any(has_revoked_vote) {
         "attest again with the new key and policy, or have another builder attest"
     } else if reasons.contains(&Reason::OtherGroup) {
-        "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy"
+        "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy or `--source-uri`"
     } else if !reasons.is_empty() {
         FIX_VOTES_HINT
     } else if verdict.platforms.iter().any(lacks_active_builders) {
-        "too few builders have a key that is valid now, as `quorate policy check` shows: add a key, or a builder with \
-         `quorate policy add-builder`, and have it attest"
+        ADD_KEY_HINT
     } else {
         "have these builders attest this image, then try again"
     }
@@ -350,8 +370,7 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
 fn silent_builders_hint(verdict: &Verdict) -> &'static str {
     let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
     if cells.any(|cell| cell.reason == Some(Reason::BuilderSilent) && !cell.is_able_now) {
-        "`hear_all` also requires the vote of a builder that has no valid key now: give it a new key, or delete it from the \
-         policy"
+        SILENT_BUILDER_HINT
     } else {
         "the policy requires a vote from every builder: have the missing builders attest"
     }

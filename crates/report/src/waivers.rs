@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use jiff::{SignedDuration, Timestamp};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
+use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 
@@ -36,10 +37,11 @@ pub fn add_waivers_to_hint(error: Error, verdict: &Verdict, now: Timestamp) -> E
     }
 
     let hint = error.hint_text().unwrap_or_default().to_owned();
-    error.hint(format!(
-        "{hint}\nWaive only a statement that is a mistake. Write your own `reason`, and set\n\
-         `until` to a date when the release is out of service:{waivers}"
-    ))
+    let advice = remind_of_changed_policy(
+        "Waive only a statement that is a mistake. Write your own `reason`, and set\n\
+         `until` to a date when the release is out of service",
+    );
+    error.hint(format!("{hint}\n{advice}:{waivers}"))
 }
 
 /// The statements of a builder that block the release. Of conflicting votes, the result of the other builders stays.

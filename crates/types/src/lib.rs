@@ -14,6 +14,7 @@ pub mod glob;
 pub mod limits;
 pub mod nix;
 pub mod oci;
+pub mod policy_change;
 pub mod printed_command;
 pub mod reason;
 mod released;

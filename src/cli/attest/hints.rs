@@ -102,6 +102,10 @@ impl AttestArgs {
             )));
         }
 
+        if main.reason == BuildMismatchCode::Equivocation.code() {
+            return Some(error.hint_policy_change(main.hint));
+        }
+
         let can_dissent = is_other_result(main.reason) && self.votes.is_none();
         let dissent = session.typed.with_options(&["--record-dissent"]).filter(|_| can_dissent);
         let hint = append_command(main.hint, dissent);

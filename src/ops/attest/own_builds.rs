@@ -6,6 +6,7 @@ use quorate_clients::registry::RawManifest;
 use quorate_system::ci;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, Slot};
+use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{BuildPredicate, PublicKey};
 use quorate_verify::policy::{AgreementLevel, Policy};
@@ -17,8 +18,8 @@ use super::vote_content::{VoteInputs, VotedRelease};
 use crate::ops::sign::slot_for_builder;
 
 const UNKNOWN_KEY_HINT: &str = "use the key that the policy lists for your builder, or a newer policy with \
-    `--policy`. For a new builder, `quorate policy add-builder` prints the lines for the policy. To vote before they are \
-    there, add `--builder NAME`";
+    `--policy-ref origin/main`. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` prints its \
+    lines for the policy";
 
 /// The options of `attest`, before anything is read or derived.
 pub(crate) struct AttestOptions {
@@ -74,7 +75,7 @@ impl AttestOptions {
                 "the policy has no builder with this key ({})",
                 Reason::SignerUnknown
             ))
-            .hint(UNKNOWN_KEY_HINT)
+            .hint_policy_change(UNKNOWN_KEY_HINT)
         })?;
         Ok((!ci::is_ci_job()).then(|| owner.name.clone()))
     }
@@ -92,10 +93,10 @@ impl AttestOptions {
 
         match policy.map(|policy| policy.agreement(repository)) {
             Some(AgreementLevel::Image) => {}
-            Some(AgreementLevel::Build) => warn(
+            Some(AgreementLevel::Build) => warn(&remind_of_changed_policy(
                 "the policy compares the narHashes of build results, and `--digests` only shows the image. So the vote of a \
                  builder with `--result` would be a dissent; add `agree = \"image\"` to `[[image]]`",
-            ),
+            )),
             None => print_note("votes from `--digests` need `agree = \"image\"` in the policy"),
         }
 

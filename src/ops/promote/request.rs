@@ -183,7 +183,7 @@ impl PromoteRequest<'_> {
                     "the policy has no rule for the tag `{tag}` of `{}`",
                     self.destination()
                 ))
-                .hint(format!(
+                .hint_policy_change(&format!(
                     "check the name of the tag, or add `[[image.tag]]` with `name = \"{}\"`; the \
                      first such rule replaces the default rules for `latest` and versions",
                     suggest_rule_name(tag)

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_types::oci::{Digest, Tag};
+use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
@@ -74,7 +75,9 @@ impl PromoteReport {
         let own_version = approval.version().map(ToString::to_string);
         let mut lines = moved.iter().filter(|tag| Some(tag.as_str()) != own_version.as_deref());
         if let Some(tag) = lines.find(|tag| approval.is_frozen_line_tag(tag)) {
-            notes.push(format!("`{tag}` will always name this release: {RELEASE_LINE_RULES_HINT}"));
+            notes.push(remind_of_changed_policy(&format!(
+                "`{tag}` will always name this release: {RELEASE_LINE_RULES_HINT}"
+            )));
         }
 
         let newest = moved.iter().find(|tag| approval.permitted_tag_kind(tag) == Some(TagKind::Newest));
@@ -193,10 +196,10 @@ impl PromoteReport {
 
     fn advise_on_withdrawal(&self, image: Digest) -> String {
         let withdraw = PrintedCommand::new("policy withdraw", self.verdict.repository.at_digest(image));
-        format!(
+        remind_of_changed_policy(&format!(
             "Releases can share images, so preview that change with `status --all --new-policy`. This command prints \
              the lines for the policy:\n{}",
             self.vote_commands.user_options.format(withdraw)
-        )
+        ))
     }
 }

@@ -2,6 +2,7 @@
 
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
+use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
 use quorate_verify::policy::{Policy, VerdictOutcome};
 
@@ -24,7 +25,7 @@ impl PromoteReport {
         match refusal_reason_and_hint(&self.verdict) {
             Some((_, hint)) if is_disputed && policy.find_image_rule(&self.source).is_none() => error
                 .hint_with_command(
-                    &format!("{hint}. To see the result of each builder:\n"),
+                    &format!("{}. To see the result of each builder:\n", remind_of_changed_policy(hint)),
                     PrintedCommand::new("inspect", self.source.at_digest(self.verdict.digest)),
                 ),
             _ => error,
@@ -44,19 +45,21 @@ fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
 
     let Some(TagReport { tag, before, refusal: Some((reason, _)), .. }) = report.find_refused_tag() else {
         let (reason, detail) = report.tags.iter().find_map(|tag| tag.refusal.as_ref())?;
-        return Some(Error::refusal(format!("no tag moved: {detail} ({reason})")).hint(reason.hint()));
+        return Some(
+            Error::refusal(format!("no tag moved: {detail} ({reason})")).hint(reason.to_refusal_hint()),
+        );
     };
 
     let error = Error::refusal(format!("no tag moved, because `{tag}` cannot move ({reason})"));
     Some(match (reason, before) {
         (Reason::TagImmutable, _) if report.is_frozen_release_line(tag) => {
-            error.hint(RELEASE_LINE_RULES_HINT)
+            error.hint_policy_change(RELEASE_LINE_RULES_HINT)
         }
         (Reason::TagUnverified, Some(_)) => error.hint(report.advise_on_unapproved_images()),
         (Reason::TagImmutable, _) => {
             error.hint(build_metadata_hint(report).unwrap_or_else(|| reason.hint().to_owned()))
         }
-        _ => error.hint(reason.hint()),
+        _ => error.hint(reason.to_refusal_hint()),
     })
 }
 

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_types::oci::Digest;
+use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
 use quorate_verify::policy::decision::withdrawn_images::ReleaseImages;
 use quorate_verify::policy::plan::CurrentTag;
@@ -134,8 +135,9 @@ impl PromoteReport {
         }
 
         let repair = images.iter().find_map(|(_, image)| image.repair.as_deref());
-        let repair =
-            repair.map(|repair| format!("if the tag names an earlier release, {repair}. Otherwise, "));
+        let repair = repair.map(|repair| {
+            format!("if the tag names an earlier release, {}. Otherwise, ", remind_of_changed_policy(repair))
+        });
         // On its own line, the option fits a terminal.
         format!(
             "{}check the image that the tag names; if the tag may leave it, add this option:\n--adopt {}",
@@ -158,8 +160,10 @@ impl PromoteReport {
             let Remedy { command, .. } =
                 Remedy::withdrawal("", withdrawal, &reference, &self.vote_commands.user_options);
             advice = format!("{advice}. To give it up, add the output of `{command}` to the policy");
+        } else if image.repair.is_none() {
+            return advice;
         }
-        advice
+        remind_of_changed_policy(&advice)
     }
 
     fn advise_on_newer_release(&self, name: &str, image: &UnapprovedImage, adoption: AdoptAdvice) -> String {

@@ -7,6 +7,7 @@ mod row;
 use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Repository};
+use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_verify::policy::alarms::RemedyRank;
 use quorate_verify::policy::decision::withdrawn_images::SafeWithdrawal;
 use serde_json::Value;
@@ -95,7 +96,10 @@ impl Remedy {
                 format!(r#"printf '\n[[image.withdrawn]]\nconfigs = ["{index}"]\nreason = "withdrawn"\n'"#),
             ),
         };
-        Self::new(format!("{lead}. This command prints the lines for the policy{scope}"), command)
+        Self::new(
+            remind_of_changed_policy(&format!("{lead}. This command prints the lines for the policy{scope}")),
+            command,
+        )
     }
 }
 
