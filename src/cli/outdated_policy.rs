@@ -1,6 +1,7 @@
 //! The policy in the current folder, if the default branch has later changes to it (invariant 9).
 
 use quorate_system::ci::default_branch::{BranchComparison, OutdatedPolicy, compare_with_default_branch};
+use quorate_system::ci::named_commit::FETCH_MAIN;
 use quorate_system::files;
 use quorate_types::text::to_printable_line;
 
@@ -8,6 +9,9 @@ use super::option_files::format_path;
 use super::session::CommandSession;
 use super::typed_command::append_command;
 use crate::ops::promote::LaterPolicy;
+
+/// Stands for the default branch in a printed command. No pushed branch can have a name with a space.
+const BRANCH_PLACEHOLDER: &str = "DEFAULT BRANCH";
 
 /// What a promotion must know about the default branch.
 #[derive(Default)]
@@ -32,10 +36,10 @@ pub(super) async fn warn_of_outdated_policy(
     match Box::pin(compare_with_default_branch(&path)).await {
         Ok(None) => {}
         Ok(Some(comparison)) if comparison.branches.is_empty() => {
-            check.missing_branch_note = Some(format_note(
-                "this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Fetch that \
-                 branch, or name the current policy with `--policy`",
-            ));
+            check.missing_branch_note = Some(format_note(&format!(
+                "this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Name the current \
+                 policy with `--policy`, or fetch that branch, for example:\n{FETCH_MAIN}"
+            )));
         }
         Ok(Some(comparison)) => check.later_policy = warn_of_later_changes(&local, comparison, session),
         Err(why) => session.print_note(&format_note(&to_printable_line(&why))),
@@ -52,9 +56,16 @@ fn warn_of_later_changes(
     let outdated = comparison.outdated.first()?;
     // Of two diverged branches, the last is the local one, which may have an unpushed withdrawal.
     let commit = &comparison.branches.last()?.commit;
-    session.typed.replace_local_policy(commit.clone());
+    session.typed.replace_local_policy(if comparison.is_ambiguous {
+        BRANCH_PLACEHOLDER
+    } else {
+        commit.as_str()
+    });
 
-    let hint = if let Some(both) = name_diverged_branches(&comparison) {
+    let hint = if let Some(advice) = advise_on_ambiguous_branch(&comparison) {
+        warn_with_advice(local, outdated, &advice, session);
+        advice
+    } else if let Some(both) = name_diverged_branches(&comparison) {
         warn_with_advice(
             local,
             outdated,
@@ -76,6 +87,18 @@ fn warn_of_later_changes(
     let readable = (comparison.outdated.into_iter())
         .filter_map(|outdated| Some((to_printable_line(&outdated.branch), outdated.later.ok()?)));
     Some(LaterPolicy { by_branch: readable.collect(), hint }).filter(|later| !later.by_branch.is_empty())
+}
+
+/// The next step if it is unknown which branch has the current policy.
+pub(super) fn advise_on_ambiguous_branch(comparison: &BranchComparison) -> Option<String> {
+    let names: Vec<String> =
+        comparison.branches.iter().map(|branch| format!("`{}`", branch.short_name)).collect();
+    let names = to_printable_line(&names.join(" or "));
+    comparison.is_ambiguous.then(|| {
+        format!(
+            "{names} could be the default branch. Name your project's protected branch with `--policy-ref`"
+        )
+    })
 }
 
 /// The remote and the local default branch, if both have changed the policy. No commit then has the current policy.

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use quorate_system::ci::commit_files::CheckoutFolders;
 use quorate_system::ci::committed_policy::read_committed_policy;
-use quorate_system::ci::default_branch::list_default_branches;
+use quorate_system::ci::default_branch::{is_detached_from_default_branch, list_default_branches};
 use quorate_system::ci::git;
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::CommitHash;
@@ -55,7 +55,10 @@ impl PolicySourceArgs {
         let path = self.policy_path();
         match Box::pin(find_policy_commit(path, |digest| digest == policy.digest())).await {
             PolicyCommit::Found(commit) => {
-                session.typed.set_policy_commit(commit);
+                // Otherwise, the policy of a release would look like the current policy (invariant 9).
+                if !Box::pin(is_detached_from_default_branch(&commit, path)).await {
+                    session.typed.set_policy_commit(commit);
+                }
                 None
             }
             PolicyCommit::OutsideCheckout => None,

@@ -6,7 +6,10 @@ use clap::Args;
 use quorate_report::style::quote_for_shell;
 use quorate_system::ci::commit_files::CheckoutFolders;
 use quorate_system::ci::committed_policy::{PolicyWithFiles, read_committed_policy};
+use quorate_system::ci::committed_root::read_committed_root;
+use quorate_system::ci::default_branch::find_unpushed_policy;
 use quorate_system::ci::named_commit::{NamedCommit, to_git_error};
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::Policy;
@@ -20,9 +23,9 @@ pub(super) const DEFAULT_POLICY: &str = "quorate.toml";
 /// The option of commands that read a policy once.
 #[derive(Args)]
 pub(super) struct PolicyRefArg {
-    /// Read the policy from this git branch or commit, such as `origin/main`
+    /// Read the policy from this git branch or commit
     ///
-    /// `--policy` is then its path, by default `quorate.toml`.
+    /// For example `origin/main`. `--policy` is then its path, by default `quorate.toml`.
     #[arg(long, value_name = "REF", env = "QUORATE_POLICY_REF")]
     policy_ref: Option<String>,
 }
@@ -78,6 +81,15 @@ async fn read_and_announce(name: &str, path: &Path, session: &CommandSession) ->
         )));
     }
 
+    match Box::pin(find_unpushed_policy(&checkout, &named, path)).await {
+        Ok(None) => {}
+        Ok(Some(local)) => session.warn(&to_printable_line(&format!(
+            "`{}` has changes to the policy that `{name}` lacks, so they do not apply. Push them, and run the command again",
+            local.short_name
+        ))),
+        Err(why) => session.print_note(&to_printable_line(&format!("`{name}` is not compared with its local branch: {why}"))),
+    }
+
     let policy = read_committed_policy(checkout.at(&named.commit), path).await?.policy;
     let date = named.read_date().await?;
     let branch = if named.git_ref.is_some() { format!("`{name}`, ") } else { String::new() };
@@ -88,8 +100,29 @@ async fn read_and_announce(name: &str, path: &Path, session: &CommandSession) ->
     )));
 
     session.print_policy_warnings(&policy);
-    session.typed.set_policy_commit(named.commit);
+    session.typed.set_named_commit(named.commit);
     Ok(policy)
+}
+
+/// The content of the file in `--trusted-root` or `--tuf-root`, unless it is to be read from the disk.
+pub(super) async fn read_root_of_named_commit(
+    path: &Path,
+    session: &CommandSession,
+) -> Result<Option<Vec<u8>>, Error> {
+    let Some(commit) = session.typed.named_commit() else { return Ok(None) };
+    let Some(root) = read_committed_root(&find_checkout().await?, commit, path).await? else {
+        return Ok(None);
+    };
+
+    // A link to a pipe would block the read.
+    if path.is_file() && !files::read_file(path).is_ok_and(|on_disk| on_disk == root) {
+        session.print_note(&to_printable_line(&format!(
+            "using `{}` of commit {:.12}, because of `--policy-ref`. The file on the disk differs",
+            path.display(),
+            commit.as_str()
+        )));
+    }
+    Ok(Some(root))
 }
 
 async fn find_commit(name: &str) -> Result<(CheckoutFolders, NamedCommit), Error> {
@@ -98,11 +131,14 @@ async fn find_commit(name: &str) -> Result<(CheckoutFolders, NamedCommit), Error
             .hint("name a branch such as `origin/main`, or remove the option and QUORATE_POLICY_REF"));
     }
 
-    let checkout = CheckoutFolders::find().await.map_err(to_git_error)?.ok_or_else(|| {
+    Ok((find_checkout().await?, NamedCommit::resolve(name).await?))
+}
+
+async fn find_checkout() -> Result<CheckoutFolders, Error> {
+    CheckoutFolders::find().await.map_err(to_git_error)?.ok_or_else(|| {
         Error::invalid_request(
             "`--policy-ref` needs a git checkout, but this folder is in none, or `git` is not installed",
         )
         .hint("run the command in a clone of the project, or name a file with only `--policy FILE`")
-    })?;
-    Ok((checkout, NamedCommit::resolve(name).await?))
+    })
 }

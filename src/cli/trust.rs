@@ -1,6 +1,7 @@
 //! The trusted root: options of every command that verifies signatures.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
@@ -13,9 +14,11 @@ use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::{LogOperators, NamedTrusts, SigstoreTrust, TransparencyRequirement};
-use quorate_verify::policy::{Policy, TransparencyLevel};
+use quorate_verify::policy::{Policy, TransparencyLevel, TrustedRootSource};
+use tokio::sync::OnceCell;
 use url::Url;
 
+use super::policy_ref::read_root_of_named_commit;
 use super::session::CommandSession;
 use super::signing::{SigningArgs, require_secure_url};
 use crate::Verifier;
@@ -56,6 +59,9 @@ pub(super) struct TrustArgs {
     /// Whether to use only a Rekor v2 from the signing services that are published with the trusted root.
     #[arg(skip)]
     pub(super) only_v2: bool,
+    /// The file of `--trusted-root` or `--tuf-root` in the commit of `--policy-ref`. A run reads it once.
+    #[arg(skip)]
+    committed_root: Arc<OnceCell<Option<Vec<u8>>>>,
 }
 
 /// Instances of Sigstore.
@@ -126,12 +132,30 @@ impl TrustArgs {
         files::read_file(self.trusted_root.as_deref()?).ok().map(|bytes| Digest::of(&bytes))
     }
 
-    fn resolve_trust_source(&self, session: &CommandSession) -> Result<TrustedRootLocation, Error> {
+    async fn resolve_trust_source(&self, session: &CommandSession) -> Result<TrustedRootLocation, Error> {
+        let Some(path) = self.trusted_root.as_ref().or(self.tuf_root.as_ref()) else {
+            return self.locate_root(None, session);
+        };
+
+        let read = || Box::pin(read_root_of_named_commit(path, session));
+        let committed = self.committed_root.get_or_try_init(read).await?;
+        self.locate_root(committed.clone(), session)
+    }
+
+    /// The trusted root of the options. `committed` replaces the file on the disk.
+    fn locate_root(
+        &self,
+        committed: Option<Vec<u8>>,
+        session: &CommandSession,
+    ) -> Result<TrustedRootLocation, Error> {
         Ok(match (&self.trusted_root, &self.tuf_url, &self.tuf_root) {
-            (Some(path), ..) => TrustedRootLocation::File(path.clone()),
+            (Some(path), ..) => match committed {
+                Some(root) => TrustedRootLocation::CommittedFile(path.clone(), root),
+                None => TrustedRootLocation::File(path.clone()),
+            },
             (_, Some(url), Some(root)) => {
                 require_secure_url(url, &session.plain_http_hosts())?;
-                let root = files::read_file(root).map_err(|error| {
+                let root = committed.map_or_else(|| files::read_file(root), Ok).map_err(|error| {
                     Error::invalid_request(format!("cannot read the TUF root `{}`", root.display()))
                         .caused_by(error)
                 })?;
@@ -142,12 +166,27 @@ impl TrustArgs {
     }
 
     /// The source of each trust, in the order of the policy.
+    async fn resolve_trust_sources(
+        &self,
+        policy: &Policy,
+        session: &CommandSession,
+    ) -> Result<Vec<TrustedRootLocation>, Error> {
+        let is_needed = policy.trusts().values().any(|rule| matches!(rule.source, TrustedRootSource::Given));
+        let given = if is_needed && self.names_root() {
+            Some(self.resolve_trust_source(session).await?)
+        } else {
+            None
+        };
+        locate_trusted_roots(policy, || Ok(given.clone()), &session.plain_http_hosts())
+    }
+
+    /// The source of each trust, for a service. It has no `--policy-ref`, so its files come from the disk.
     pub(super) fn list_trust_sources(
         &self,
         policy: &Policy,
         session: &CommandSession,
     ) -> Result<Vec<TrustedRootLocation>, Error> {
-        let given = || self.names_root().then(|| self.resolve_trust_source(session)).transpose();
+        let given = || self.names_root().then(|| self.locate_root(None, session)).transpose();
         locate_trusted_roots(policy, given, &session.plain_http_hosts())
     }
 
@@ -158,7 +197,7 @@ impl TrustArgs {
         registry: Registry,
         session: &CommandSession,
     ) -> Result<Verifier, Error> {
-        let sources = self.list_trust_sources(&policy, session)?;
+        let sources = self.resolve_trust_sources(&policy, session).await?;
         let loader = self.root_loader(&registry);
         Verifier::load_with_client(registry, policy, &loader, &sources, |text| session.print_note(text)).await
     }
@@ -180,7 +219,7 @@ impl TrustArgs {
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<(NamedTrusts, TrustedRootFiles), Error> {
-        let sources = self.list_trust_sources(policy, session)?;
+        let sources = self.resolve_trust_sources(policy, session).await?;
         load_policy_trusts(&self.root_loader(registry), policy, &sources, |text| session.print_note(text))
             .await
     }
@@ -194,7 +233,7 @@ impl TrustArgs {
     ) -> Result<SigstoreTrust, Error> {
         let source = match level {
             TransparencyLevel::None => TrustedRootLocation::empty(),
-            _ => self.resolve_trust_source(session)?,
+            _ => self.resolve_trust_source(session).await?,
         };
         self.root_loader(registry).load(&source, to_requirement(level), |text| session.print_note(text)).await
     }
@@ -220,8 +259,9 @@ impl TrustArgs {
         let only_v2 = self.only_v2 || signing.transparency == Some(TransparencyLevel::RekorV2);
         let roots = self.root_loader(registry);
         let roots = if only_v2 { roots.with_only_rekor_v2() } else { roots };
-        let files =
-            roots.load_files(&self.resolve_trust_source(session)?, uses_published_services, &note).await?;
+        let files = roots
+            .load_files(&self.resolve_trust_source(session).await?, uses_published_services, &note)
+            .await?;
 
         let published = files.signing_config.as_deref();
         if only_v2 && uses_published_services && published.is_none() {

@@ -43,10 +43,12 @@ const SHARED_SWITCH: &str = "--offline";
 pub(super) struct TypedCommand {
     /// Empty if an argument is not UTF-8.
     words: Vec<String>,
-    /// The commit with the current policy, if the policy in the current folder is outdated.
-    current_policy: OnceLock<CommitHash>,
+    /// The value of `--policy-ref` for the current policy, if the policy in the current folder is outdated.
+    current_policy: OnceLock<String>,
     /// A commit with the policy that this command has read.
     policy_commit: OnceLock<CommitHash>,
+    /// The commit of `--policy-ref`. It is resolved once, because a branch can move during a run.
+    named_commit: OnceLock<CommitHash>,
 }
 
 impl TypedCommand {
@@ -57,17 +59,32 @@ impl TypedCommand {
     }
 
     fn from_words(words: Vec<String>) -> Self {
-        Self { words, current_policy: OnceLock::new(), policy_commit: OnceLock::new() }
+        Self {
+            words,
+            current_policy: OnceLock::new(),
+            policy_commit: OnceLock::new(),
+            named_commit: OnceLock::new(),
+        }
     }
 
-    /// From now on, printed checks and votes name this commit instead of the policy in the current folder.
-    pub(super) fn replace_local_policy(&self, commit: CommitHash) {
-        let _ = self.current_policy.set(commit);
+    /// From now on, printed checks and votes get this `--policy-ref` instead of the policy in the current folder.
+    pub(super) fn replace_local_policy(&self, policy_ref: &str) {
+        let _ = self.current_policy.set(policy_ref.to_owned());
     }
 
     /// From now on, printed votes name this commit, unless its policy is outdated.
     pub(super) fn set_policy_commit(&self, commit: CommitHash) {
         let _ = self.policy_commit.set(commit);
+    }
+
+    /// From now on, the trusted root of an option comes from this commit, and printed votes name the commit.
+    pub(super) fn set_named_commit(&self, commit: CommitHash) {
+        self.set_policy_commit(commit.clone());
+        let _ = self.named_commit.set(commit);
+    }
+
+    pub(super) fn named_commit(&self) -> Option<&CommitHash> {
+        self.named_commit.get()
     }
 
     pub(super) fn is_local_policy_replaced(&self) -> bool {
@@ -88,7 +105,11 @@ impl TypedCommand {
             options.push(CommandOption { name: SHARED_SWITCH, value: None });
         }
 
-        let commit = self.current_policy.get().or(self.policy_commit.get()).map(CommitHash::to_string);
+        let commit = self
+            .current_policy
+            .get()
+            .cloned()
+            .or_else(|| self.policy_commit.get().map(CommitHash::to_string));
         let options = UserOptions::new(options, has_option).with_policy_commit_for_votes(commit);
         self.add_log_keys(self.add_options_for_checks(options))
     }
@@ -98,7 +119,7 @@ impl TypedCommand {
         let has_policy = ["QUORATE_POLICY", "QUORATE_POLICY_REF"].into_iter().any(is_variable_set)
             || !self.list_values(&["--policy", "--policy-ref"]).is_empty();
         if let Some(commit) = self.current_policy.get() {
-            options = options.with_option_for_checks("--policy-ref", commit.to_string());
+            options = options.with_option_for_checks("--policy-ref", commit.clone());
         } else if !has_policy && let Some(policy) = files::find_default_policy() {
             options = options.with_option_for_checks("--policy", format_path(&policy));
         }

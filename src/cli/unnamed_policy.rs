@@ -9,7 +9,7 @@ use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 
 use super::new_policy_hint::format_new_policy_commands;
-use super::outdated_policy::name_diverged_branches;
+use super::outdated_policy::{advise_on_ambiguous_branch, name_diverged_branches};
 use super::policy_ref::DEFAULT_POLICY;
 use super::session::CommandSession;
 use super::typed_command::append_command;
@@ -44,11 +44,16 @@ impl NearbyPolicy {
     }
 
     fn later_branch(&self) -> Option<&Branch> {
-        self.later.as_ref()?.branches.first()
+        self.later.as_ref().filter(|later| !later.is_ambiguous)?.branches.first()
     }
 
-    fn advise_merge(&self) -> Option<String> {
-        let both = name_diverged_branches(self.later.as_ref()?)?;
+    fn advise_on_several_branches(&self) -> Option<String> {
+        let later = self.later.as_ref()?;
+        if let Some(advice) = advise_on_ambiguous_branch(later) {
+            return Some(advice);
+        }
+
+        let both = name_diverged_branches(later)?;
         Some(format!("{both} have different changes to the policy. Merge them, and run the command again"))
     }
 
@@ -83,7 +88,8 @@ pub(super) fn to_missing_policy_error(nearby: Option<&NearbyPolicy>, session: &C
         // With `--policy`, later runs would not compare the file with the default branch.
         None => format!("run the command in the folder of `quorate.toml`, after `cd {}`", nearby.folder),
     };
-    Error::invalid_request("there is no policy in this folder").hint(nearby.advise_merge().unwrap_or(hint))
+    Error::invalid_request("there is no policy in this folder")
+        .hint(nearby.advise_on_several_branches().unwrap_or(hint))
 }
 
 /// The error of a command that needs an option for its policy. Only the policy of the image's own project can approve the image.
@@ -92,8 +98,11 @@ pub(super) fn to_unnamed_policy_error(nearby: Option<&NearbyPolicy>, session: &C
         `--policy FILE` or QUORATE_POLICY";
     const NOT_LOCAL: &str = "This command does not use a policy from the current folder";
 
+    let branch = nearby.and_then(NearbyPolicy::later_branch);
+    let origin = branch
+        .map_or("this folder".to_owned(), |branch| format!("`{}`", to_printable_line(&branch.short_name)));
     let hint = match nearby.map(|nearby| nearby.format_request(session)) {
-        Some(Some(command)) => format!("{ADVICE}. {NOT_LOCAL}. If you trust this folder, run:\n{command}"),
+        Some(Some(command)) => format!("{ADVICE}. {NOT_LOCAL}. If you trust {origin}, run:\n{command}"),
         Some(None) => format!("{ADVICE}. {NOT_LOCAL}"),
         None => format!(
             "{ADVICE}.\nOnly if you maintain the project, and it has no policy yet, create one:\n{}",
@@ -101,5 +110,5 @@ pub(super) fn to_unnamed_policy_error(nearby: Option<&NearbyPolicy>, session: &C
         ),
     };
     Error::invalid_request("`--policy FILE` must be given")
-        .hint(nearby.and_then(NearbyPolicy::advise_merge).unwrap_or(hint))
+        .hint(nearby.and_then(NearbyPolicy::advise_on_several_branches).unwrap_or(hint))
 }

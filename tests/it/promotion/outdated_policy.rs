@@ -272,6 +272,23 @@ fn the_default_branch_is_found_in_each_kind_of_checkout() {
 }
 
 #[test]
+fn a_renamed_branch_or_remote_hides_no_withdrawal() {
+    let hotfix = Hotfix::start();
+    hotfix.git(".", "clone -q --origin forge project other-remote");
+    hotfix.git("project", "branch -m master");
+    hotfix.check_out_fix();
+    hotfix.git("project", "branch -m main");
+    hotfix.withdraw();
+
+    for (folder, fetch) in
+        [("other-remote", "fetch -q"), ("clone", "fetch -q"), ("clone", "fetch -q --prune")]
+    {
+        hotfix.git(folder, fetch);
+        hotfix.assert_stops(folder, "quorate promote APP:git-30", "withdrawn");
+    }
+}
+
+#[test]
 fn a_git_tag_is_not_taken_for_the_default_branch() {
     let hotfix = Hotfix::start();
     hotfix.withdraw();
@@ -371,8 +388,9 @@ linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ latest  1.4.3 → 1.5.0 (newer than this release)
 --- stderr
 note: using the policy `quorate.toml`
-note: `quorate.toml` is not compared with the default branch: this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Fetch that branch, or name the current policy with `--policy`
-warning: `latest` moved to 1.5.0, the newest approved release. A rollback only lasts with a withdrawal: if 1.5.0 is broken, withdraw it, and promote again. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy:
+note: `quorate.toml` is not compared with the default branch: this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Name the current policy with `--policy`, or fetch that branch, for example:
+git fetch origin +refs/heads/main:refs/remotes/origin/main
+warning: `latest` moved to 1.5.0, the newest approved release. A rollback only lasts with a withdrawal: if 1.5.0 is broken, withdraw it, and promote again. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
 --- exit code 0
 

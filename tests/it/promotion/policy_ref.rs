@@ -165,18 +165,170 @@ fn a_git_tag_never_stands_for_a_branch_or_a_hash() {
 fn a_name_with_two_meanings_is_refused() {
     let project = Project::start();
     let commit = project.main_commit();
-    project.run(&format!("git branch origin/main; git branch {commit:.8}")).exits(0);
+    project
+        .run(&format!(
+            "git branch old/main; git update-ref refs/remotes/old/main main; git branch {commit:.8}"
+        ))
+        .exits(0);
 
-    project.check("origin/main").shows(str![[r#"
+    project.check("old/main").shows(str![[r#"
 --- stderr
-error: `origin/main` means more than one branch or commit
+error: `old/main` means more than one branch or commit
 
-hint: use the full name: `--policy-ref refs/heads/origin/main` or `--policy-ref refs/remotes/origin/main`
+hint: use the full name: `--policy-ref refs/heads/old/main` or `--policy-ref refs/remotes/old/main`
 --- exit code 2
 
 "#]]);
     project.check(&commit[..8]).exits(2).fails_with("more than one");
-    project.assert_reads_main("refs/remotes/origin/main");
+    project.assert_reads_main("refs/remotes/old/main");
+}
+
+#[test]
+fn a_pushed_branch_never_stands_for_a_branch_of_the_remote() {
+    let project = Project::start();
+    for remote in ["origin", "forge"] {
+        let name = format!("{remote}/main");
+        let clone =
+            format!("git clone --depth 1 --origin {remote} --branch {name} \"file://$PWD/project\" clone");
+        project.run_in(".", &format!("git -C project branch {name} v1; rm -rf clone; {clone}")).exits(0);
+
+        let stop = project.check(&name).exits(2).fails_with("no branch or commit").stderr;
+        project.run(stop.lines().last().unwrap()).exits(0);
+        project.assert_reads_main(&name);
+    }
+
+    project.run("git update-ref --no-deref refs/remotes/forge/HEAD HEAD").exits(0);
+    project.check("forge/HEAD").exits(2).fails_with("no branch or commit");
+}
+
+#[test]
+fn the_printed_fetch_works_in_a_shallow_clone_beside_a_git_tag_main() {
+    let project = Project::start();
+    project.run_in("project", "git tag main v1").exits(0);
+
+    for name in ["origin/main", "refs/remotes/origin/main", &project.main_commit()] {
+        project
+            .run_in(".", "rm -rf clone; git clone --depth 1 --branch v1 \"file://$PWD/project\" clone")
+            .exits(0);
+        project.run(project.check(name).exits(2).stderr.lines().last().unwrap()).exits(0);
+        project.assert_reads_main(name);
+    }
+}
+
+#[test]
+fn no_hint_chooses_between_main_and_master() {
+    let project = Project::start();
+    let release = project.env.assemble_candidate("git-1", "hello");
+    project.env.attest_all(&release, &["github"]);
+    project
+        .run(
+            "git branch -D main; git remote set-head origin -d; git update-ref refs/remotes/origin/HEAD HEAD",
+        )
+        .exits(0);
+    project
+        .run("quorate verify APP:git-1")
+        .exits(2)
+        .notes("If you trust `origin/main`")
+        .notes(&project.main_commit());
+
+    project.run("git update-ref refs/remotes/origin/master HEAD").exits(0);
+    project.run("quorate verify APP:git-1").exits(2).shows(str![[r#"
+--- stderr
+error: `--policy FILE` must be given
+
+hint: `origin/main` or `origin/master` could be the default branch. Name your project's protected branch with `--policy-ref`
+--- exit code 2
+
+"#]]);
+    for command in ["status", "promote APP:git-1 --tag 1.0.0 --quorum 2"] {
+        let run = project.run(&format!("quorate {command}")).notes("could be the default branch");
+        let text = run.stdout + &run.stderr;
+        assert!(!text.contains(&project.main_commit()) && !text.contains("--policy quorate.toml"), "{text}");
+    }
+}
+
+#[test]
+fn the_trusted_root_comes_from_the_named_commit() {
+    const VERIFY: &str = "quorate verify APP:git-1 --policy-ref origin/main";
+    const NOTE: &str = "The file on the disk differs";
+    let project = Project::start();
+    project.env.approved_candidate("git-1", "1");
+    let mut root: serde_json::Value = serde_json::from_str(&project.run("cat ../root.json").stdout).unwrap();
+    for log in root["tlogs"].as_array_mut().unwrap() {
+        log["publicKey"]["validFor"] =
+            serde_json::json!({"start": "2020-01-01T00:00:00Z", "end": "2021-01-01T00:00:00Z"});
+    }
+    project.env.write("project/root.json", root.to_string());
+    project.change("");
+    project.run("cp ../root.json .; git add .; git commit -m root").exits(0);
+
+    let with_option = format!("{VERIFY} --trusted-root root.json");
+    project.run(&with_option).exits(1).notes(NOTE);
+    project.run(&format!("QUORATE_TRUSTED_ROOT=$PWD/root.json {VERIFY}")).exits(1).notes(NOTE);
+    project
+        .run("quorate promote APP:git-1 --tag 1.0.0 --policy-ref origin/main --trusted-root root.json")
+        .exits(1);
+
+    project.change("cp ../root.json .");
+    assert!(!project.run(&with_option).exits(0).stderr.contains(NOTE));
+    project.run(&format!("git checkout v1; {with_option}")).exits(0);
+    project.change("ln -sf ../root.json root.json");
+    project.run(&with_option).exits(0);
+}
+
+#[test]
+fn a_trusted_root_that_only_the_release_has_is_refused() {
+    const CAUSE: &str = "comes from the checked-out commit";
+    let project = Project::start();
+    project.env.approved_candidate("git-1", "1");
+    let verify = |options: &str| {
+        project.run(&format!(
+            "unset QUORATE_TRUSTED_ROOT; quorate verify APP:git-1 --policy-ref origin/main {options}"
+        ))
+    };
+    let lines = "cp ../root.json .; ln -s ../root.json out; ln -s download link; ln -s .. up; git add .
+        git update-index --add --cacheinfo 160000,$(git rev-parse HEAD),module; git commit -m root
+        mkdir module; cp root.json module; cp root.json download; ln -s root.json alias";
+    project.run(lines).exits(0);
+
+    for path in
+        ["root.json", "../clone/root.json", "out", "link", "up/root.json", "module/root.json", "alias"]
+    {
+        verify(&format!("--trusted-root {path}")).exits(2).fails_with(CAUSE);
+    }
+    let tuf = format!("--offline --tuf-url http://{} --tuf-root root.json", project.env.bed.registry.host());
+    verify(&tuf).exits(2).fails_with(CAUSE);
+
+    for path in ["download", "../root.json"] {
+        verify(&format!("--trusted-root {path}")).exits(0);
+    }
+}
+
+#[test]
+fn an_unpushed_change_of_the_policy_gets_a_warning() {
+    const WARNING: &str = "warning: `main` has changes to the policy that";
+    let project = Project::start();
+    let has_warning = |name: &str| project.check(name).exits(0).stderr.contains(WARNING);
+    project.run("git switch main; git commit --allow-empty -m other").exits(0);
+    assert!(!has_warning("origin/main"));
+
+    project.run("echo >> garnix.key.pub; git commit -am key; git checkout v1").exits(0);
+    assert!(has_warning("origin/main") && has_warning("origin/HEAD") && !has_warning("main"));
+    project.assert_reads_main("origin/main");
+
+    // A forge can merge the change as another commit.
+    project.change("echo >> garnix.key.pub");
+    assert!(!has_warning("origin/main"));
+}
+
+#[test]
+fn a_large_file_is_not_blamed_on_a_partial_clone() {
+    let project = Project::start();
+    for file in ["garnix.key.pub", "quorate.toml"] {
+        project.env.write(&format!("project/{file}"), "\n".repeat((4 << 20) + 1));
+        project.change("");
+        project.check("origin/main").exits(2).notes("larger than 4 MiB");
+    }
 }
 
 #[test]
@@ -205,7 +357,8 @@ hint: name a branch such as `origin/main`, or remove the option and QUORATE_POLI
 --- stderr
 error: this checkout has no branch or commit `trunk`
 
-hint: run `git fetch`, after the policy has been pushed. `--policy-ref` takes a branch such as `origin/main`, or a hash. A git tag needs `refs/tags/`, and lets its author choose the policy
+hint: `--policy-ref` takes a branch such as `origin/main`, or a hash. A git tag needs `refs/tags/`, and lets its author choose the policy. After the policy has been pushed, fetch its branch, for example:
+git fetch origin +refs/heads/main:refs/remotes/origin/main
 --- exit code 2
 
 "#]]);
@@ -222,7 +375,8 @@ hint: for the branch of the remote, use `--policy-ref origin/main`
 --- stderr
 error: commit MAIN has no file `other.toml`
 
-hint: give `--policy` the path of the policy from the current folder. If the policy is new, commit it, or run `git fetch`
+hint: give `--policy` the path of the policy from the current folder. If the policy is new, commit and push it, and fetch its branch, for example:
+git fetch origin +refs/heads/main:refs/remotes/origin/main
 --- exit code 2
 
 "#]]);
@@ -283,7 +437,7 @@ fn a_checked_out_file_never_replaces_one_that_the_commit_lacks() {
 error: the policy `quorate.toml` of commit MAIN is refused
   caused by: line 13: [[builder]] "garnix": cannot read `garnix.key.pub`: the commit has no such file
 
-hint: commit that file too. `--policy-ref` reads no file from the checkout or a submodule
+hint: commit that file too. `--policy-ref` reads no file from the checkout or a submodule (if the policy is already changed, push and fetch it)
 --- exit code 2
 
 "#]]);
@@ -431,6 +585,9 @@ fn a_printed_vote_names_the_commit_of_the_current_policy() {
 
     let unpushed = project.run("git commit -qam key; git rev-parse HEAD; git checkout -q v1").exits(0).stdout;
     assert_names("", &format!("--policy-ref {}", unpushed.trim()));
+
+    project.run("git switch --detach main; echo >> quorate.toml; git commit -am release").exits(0);
+    assert!(!promote("").contains("--policy-ref"));
 }
 
 #[test]

@@ -49,6 +49,9 @@ pub enum TrustedRootLocation {
         /// The contents of `root.json`, in any version.
         root: Vec<u8>,
     },
+    /// The path and the contents of a file in a git commit.
+    #[doc(hidden)]
+    CommittedFile(PathBuf, Vec<u8>),
 }
 
 impl TrustedRootLocation {
@@ -66,7 +69,7 @@ impl TrustedRootLocation {
         match self {
             Self::Instance(instance) => Some(instance.tuf_url()),
             Self::Tuf { url, .. } => Some(url.as_str()),
-            Self::File(_) | Self::Json(_) => None,
+            Self::File(_) | Self::Json(_) | Self::CommittedFile(..) => None,
         }
     }
 
@@ -75,7 +78,7 @@ impl TrustedRootLocation {
         let (url, initial_root) = match self {
             Self::Instance(instance) => (instance.tuf_url().parse().ok()?, instance.initial_tuf_root()),
             Self::Tuf { url, root } => (url.clone(), root.as_slice()),
-            Self::File(_) | Self::Json(_) => return None,
+            Self::File(_) | Self::Json(_) | Self::CommittedFile(..) => return None,
         };
 
         let key = Digest::of(&[url.as_str().as_bytes(), initial_root].concat()).to_hex();
@@ -229,6 +232,9 @@ impl TrustedRootLoader {
         let config_target = wants_signing_config.then_some(self.signing_config_target);
         let (url, initial_root) = match source {
             TrustedRootLocation::File(path) => return TrustFiles::read_root_file(path),
+            TrustedRootLocation::CommittedFile(path, bytes) => {
+                return Ok(TrustFiles::from_file(path, bytes.clone()));
+            }
             TrustedRootLocation::Json(bytes) => return Ok(TrustFiles::from_policy(bytes)),
             TrustedRootLocation::Instance(instance) => {
                 (parse_url(instance.tuf_url())?, instance.initial_tuf_root().to_vec())
@@ -334,16 +340,15 @@ impl TrustedRootLoader {
 
 impl TrustFiles {
     fn read_root_file(path: &Path) -> Result<Self, Error> {
-        let description = format!("`{}`", path.display());
         let bytes = files::read_file(path).map_err(|error| {
-            Error::undecided(format!("cannot read the trusted root {description}")).caused_by(error)
+            Error::undecided(format!("cannot read the trusted root `{}`", path.display())).caused_by(error)
         })?;
-        Ok(Self {
-            trusted_root: decode_byte_order_mark(bytes),
-            signing_config: None,
-            description,
-            tuf_url: None,
-        })
+        Ok(Self::from_file(path, bytes))
+    }
+
+    fn from_file(path: &Path, bytes: Vec<u8>) -> Self {
+        let description = format!("`{}`", path.display());
+        Self { trusted_root: decode_byte_order_mark(bytes), signing_config: None, description, tuf_url: None }
     }
 
     fn from_policy(root: &[u8]) -> Self {

@@ -8,6 +8,7 @@ use std::path::{Component, Path, PathBuf};
 use quorate_verify::attestation::CommitHash;
 
 use super::git;
+use crate::files::MAX_FILE_BYTES;
 
 /// The most folders and links on the way to one file. Links can form a circle.
 const MAX_PATH_STEPS: usize = 128;
@@ -27,11 +28,28 @@ pub struct CommitFiles<'a> {
 }
 
 /// Where a path leads in a commit.
+#[derive(PartialEq, Eq)]
+pub(super) enum PathEnd {
+    /// The ID of the content, and the path from the top folder.
+    File {
+        id: String,
+        path: PathBuf,
+    },
+    Outside(PathBuf),
+    /// A place in the checkout at which the commit has no file, and the commit of the submodule around that place.
+    Missing {
+        place: PathBuf,
+        submodule: Option<String>,
+    },
+}
+
+/// The result of reading a path in a commit.
 pub(super) enum CommitFile {
     Content(Vec<u8>),
     /// The path ends outside the checkout, at this place.
     Outside(PathBuf),
     Missing,
+    TooLarge,
     /// For example, a partial clone has not downloaded the file.
     Unreadable(String),
 }
@@ -41,7 +59,8 @@ enum PathEntry {
     File(String),
     Folder,
     Link(PathBuf),
-    /// Also for a submodule, whose files are in another repository.
+    /// With its commit. Its files are in another repository.
+    Submodule(String),
     Missing,
 }
 
@@ -109,12 +128,17 @@ impl CommitFiles<'_> {
 
     /// Reads a file by its path from the current folder.
     pub(super) async fn read(&self, path: &Path) -> CommitFile {
-        Box::pin(self.follow_path(path)).await.unwrap_or_else(CommitFile::Unreadable)
+        match Box::pin(self.follow_path(path)).await {
+            Ok(PathEnd::File { id, path }) => Box::pin(self.read_content(&id, &path)).await,
+            Ok(PathEnd::Outside(place)) => CommitFile::Outside(place),
+            Ok(PathEnd::Missing { .. }) => CommitFile::Missing,
+            Err(why) => CommitFile::Unreadable(why),
+        }
     }
 
     /// Takes each part of the path from the commit while it is inside the checkout, and otherwise from the disk. So a path that
     /// leaves the checkout and returns, such as `../app/ci.pub`, ends in the commit too.
-    async fn follow_path(&self, path: &Path) -> Result<CommitFile, String> {
+    pub(super) async fn follow_path(&self, path: &Path) -> Result<PathEnd, String> {
         let root = &self.checkout.root;
         let mut reached = self.checkout.current.clone();
         let mut rest = path.to_owned();
@@ -123,9 +147,9 @@ impl CommitFiles<'_> {
             let mut parts = rest.components();
             let Some(part) = parts.next() else {
                 return Ok(if reached.starts_with(root) {
-                    CommitFile::Missing
+                    PathEnd::Missing { place: reached, submodule: None }
                 } else {
-                    CommitFile::Outside(reached)
+                    PathEnd::Outside(reached)
                 });
             };
             let next = reached.join(part);
@@ -140,9 +164,14 @@ impl CommitFiles<'_> {
                     let in_commit = folder.join(name);
                     match self.find_entry(&in_commit).await? {
                         PathEntry::File(id) if after.as_os_str().is_empty() => {
-                            return self.read_content(&id, &in_commit).await.map(CommitFile::Content);
+                            return Ok(PathEnd::File { id, path: in_commit });
                         }
-                        PathEntry::File(_) | PathEntry::Missing => return Ok(CommitFile::Missing),
+                        PathEntry::File(_) | PathEntry::Missing => {
+                            return Ok(PathEnd::Missing { place: next.join(after), submodule: None });
+                        }
+                        PathEntry::Submodule(id) => {
+                            return Ok(PathEnd::Missing { place: next.join(after), submodule: Some(id) });
+                        }
                         PathEntry::Folder => reached = next,
                         PathEntry::Link(target) => after = target.join(after),
                     }
@@ -169,14 +198,20 @@ impl CommitFiles<'_> {
             ["120000", _, id, ..] => PathEntry::Link(OsStr::from_bytes(&read_blob(id).await?).into()),
             [_, "blob", id, ..] => PathEntry::File(id.to_owned()),
             [_, "tree", ..] => PathEntry::Folder,
+            [_, "commit", id, ..] => PathEntry::Submodule(id.to_owned()),
             _ => PathEntry::Missing,
         })
     }
 
-    async fn read_content(&self, id: &str, path: &Path) -> Result<Vec<u8>, String> {
-        match self.convert_as_checkout(id, path).await {
-            Some(converted) => Ok(converted),
-            None => read_blob(id).await,
+    async fn read_content(&self, id: &str, path: &Path) -> CommitFile {
+        if let Some(converted) = self.convert_as_checkout(id, path).await {
+            return CommitFile::Content(converted);
+        }
+
+        match read_blob(id).await {
+            Ok(bytes) => CommitFile::Content(bytes),
+            Err(_) if is_too_large(id).await => CommitFile::TooLarge,
+            Err(why) => CommitFile::Unreadable(why),
         }
     }
 
@@ -211,4 +246,9 @@ impl CommitFiles<'_> {
 
 async fn read_blob(id: &str) -> Result<Vec<u8>, String> {
     git::read_offline(&mut git::new_git_command(&["cat-file", "blob", id])).await
+}
+
+async fn is_too_large(id: &str) -> bool {
+    let size = git::read_offline_text(&["cat-file", "-s", id]).await;
+    size.is_ok_and(|size| size.parse::<u64>().is_ok_and(|size| size > MAX_FILE_BYTES))
 }

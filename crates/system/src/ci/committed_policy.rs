@@ -7,10 +7,14 @@ use quorate_types::error::Error;
 use quorate_verify::policy::{Policy, PolicyError};
 
 use super::commit_files::{CommitFile, CommitFiles};
+use super::named_commit::FETCH_MAIN;
 use crate::files;
 
 /// Each file costs several runs of `git`, and a policy names about one for each key.
 const MAX_POLICY_FILES: usize = 256;
+
+pub(super) const PARTIAL_CLONE_HINT: &str =
+    "if this is a partial clone, check that commit out once, so that git downloads its files";
 
 /// A policy with the bytes that its digest covers.
 pub struct PolicyWithFiles {
@@ -30,6 +34,7 @@ pub async fn read_committed_policy(commit: CommitFiles<'_>, path: &Path) -> Resu
             CommitFile::Content(bytes) => bytes.clone(),
             CommitFile::Outside(place) => files::read_file(place).map_err(|error| error.to_string())?,
             CommitFile::Missing => return Err("the commit has no such file".to_owned()),
+            CommitFile::TooLarge => return Err(files::FILE_TOO_LARGE.to_owned()),
             CommitFile::Unreadable(why) => return Err(why.clone()),
         };
         named_files.insert(name.to_owned(), bytes.clone());
@@ -38,13 +43,13 @@ pub async fn read_committed_policy(commit: CommitFiles<'_>, path: &Path) -> Resu
     .await;
 
     let policy = parsed.map_err(|cause| {
-        let refuse = |hint| {
+        let refuse = |hint: &str| {
             Error::invalid_request(format!(
                 "the policy `{}` of {} is refused",
                 path.display(),
                 commit.describe()
             ))
-            .hint(hint)
+            .hint_policy_change(hint)
         };
         let error = if read.values().any(|file| matches!(file, CommitFile::Unreadable(_))) {
             to_read_error(commit, path)
@@ -66,16 +71,19 @@ async fn read_policy_text(commit: CommitFiles<'_>, path: &Path) -> Result<String
         }),
         CommitFile::Outside(_) => Err(Error::invalid_request(format!("the policy `{shown}` is outside the checkout, so no commit has it"))
             .hint("give `--policy` a path inside the checkout, or leave out `--policy-ref` to read that file")),
-        CommitFile::Missing => Err(Error::invalid_request(format!("{} has no file `{shown}`", commit.describe())).hint(
-            "give `--policy` the path of the policy from the current folder. If the policy is new, commit it, or run `git fetch`",
-        )),
+        CommitFile::Missing => Err(Error::invalid_request(format!("{} has no file `{shown}`", commit.describe())).hint(format!(
+            "give `--policy` the path of the policy from the current folder. If the policy is new, commit and push it, and \
+             fetch its branch, for example:\n{FETCH_MAIN}"
+        ))),
+        CommitFile::TooLarge => Err(Error::invalid_request(format!("cannot read the policy `{shown}` of {}", commit.describe()))
+            .caused_by(files::FILE_TOO_LARGE)),
         CommitFile::Unreadable(why) => Err(to_read_error(commit, path).caused_by(why)),
     }
 }
 
 fn to_read_error(commit: CommitFiles<'_>, path: &Path) -> Error {
     Error::undecided(format!("cannot read the policy `{}` of {}", path.display(), commit.describe()))
-        .hint("if this is a partial clone, check that commit out once, so that git downloads its files")
+        .hint(PARTIAL_CLONE_HINT)
 }
 
 /// Parses the `text` of the policy at `path`, and returns the files that it has named, even if it is invalid. `to_content`

@@ -9,6 +9,7 @@ use quorate_verify::policy::Policy;
 use super::commit_files::{CheckoutFolders, CommitFile, CommitFiles};
 use super::committed_policy::parse_with_files;
 use super::git;
+use super::named_commit::{NamedCommit, split_remote_branch};
 use crate::files;
 
 /// How the policy in the current folder compares with the default branch.
@@ -16,6 +17,8 @@ pub struct BranchComparison {
     /// The copies of the default branch that have its latest policy. There is none if the checkout lacks
     /// that branch. There are two if the remote and the local branch have diverged, and have both changed the policy.
     pub branches: Vec<Branch>,
+    /// Whether `branches` has both `main` and `master`. A contributor may have pushed one of them, so neither is advised.
+    pub is_ambiguous: bool,
     /// An entry for each of these branches that has later changes.
     pub outdated: Vec<OutdatedPolicy>,
 }
@@ -39,6 +42,15 @@ pub struct Branch {
 /// The policy, and the files that it names, in one commit.
 type PolicyFiles = BTreeMap<PathBuf, CommitFile>;
 
+/// Whether no branch is checked out, as after `git checkout v1.4.2`, and the default branch is not at `commit`.
+pub async fn is_detached_from_default_branch(commit: &CommitHash, policy: &Path) -> bool {
+    let Ok(None) = git::find_git_line(&["symbolic-ref", "--quiet", "HEAD"]).await else { return false };
+    let Ok(Some(checkout)) = CheckoutFolders::find().await else { return false };
+
+    let branches = list_default_branches(&checkout, policy).await.unwrap_or_default();
+    branches.iter().all(|branch| branch.commit != *commit)
+}
+
 /// Compares the policy at `path`, and the files that it names, with the default branch. It uses no
 /// network. `None` outside a checkout.
 ///
@@ -47,12 +59,15 @@ type PolicyFiles = BTreeMap<PathBuf, CommitFile>;
 pub async fn compare_with_default_branch(path: &Path) -> Result<Option<BranchComparison>, String> {
     let Some(checkout) = CheckoutFolders::find().await? else { return Ok(None) };
 
-    let branches = list_default_branches(&checkout, path).await?;
+    let candidates = list_candidates(&checkout, path).await?;
+    let is_ambiguous = candidates.len() > 1;
+    let branches: Vec<Branch> = candidates.into_iter().flatten().collect();
+
     let mut outdated = Vec::new();
     for branch in &branches {
         outdated.extend(find_outdated_policy(&checkout, path, branch).await?);
     }
-    Ok(Some(BranchComparison { branches, outdated }))
+    Ok(Some(BranchComparison { branches, is_ambiguous, outdated }))
 }
 
 /// `None` if the policy at `path` has all changes of the branch.
@@ -78,30 +93,82 @@ async fn find_common_commit(one: &str, other: &CommitHash) -> Result<Option<Comm
     Ok(git::find_git_line(&["merge-base", one, other.as_str()]).await?.and_then(|base| base.parse().ok()))
 }
 
-/// The copies of the default branch that have its latest policy. That branch is `origin/HEAD`, or else `main` or `master`.
+/// The copies of the default branch that have its latest policy. Empty if two branches could be meant.
 ///
 /// # Errors
 /// The reason as text, when `git` fails.
 pub async fn list_default_branches(checkout: &CheckoutFolders, policy: &Path) -> Result<Vec<Branch>, String> {
-    // Only `git clone` is sure to create `origin/HEAD`. A CI job often has only the branches of the remote.
-    let cloned = git::find_origin_default_branch().await?;
+    let mut candidates = list_candidates(checkout, policy).await?;
+    Ok(candidates.pop().filter(|_| candidates.is_empty()).unwrap_or_default())
+}
 
-    for name in [cloned.as_deref().unwrap_or("HEAD"), "main", "master"] {
-        match (find_remote_branch(name).await, find_branch("refs/heads", name.to_owned()).await) {
-            (Some(remote), Some(local)) => {
-                return select_later_branches(checkout, remote, local, policy).await;
-            }
-            (Some(only), None) | (None, Some(only)) => return Ok(vec![only]),
-            (None, None) => {}
+/// The latest copies of each branch that can be the default branch: `origin/HEAD`, or else `main` and `master`.
+async fn list_candidates(checkout: &CheckoutFolders, policy: &Path) -> Result<Vec<Vec<Branch>>, String> {
+    // Only `git clone` is sure to create `origin/HEAD`. A CI job often has only the branches of the remote.
+    if let Some(name) = git::find_origin_default_branch().await?
+        && !(name == "master" && may_master_be_renamed().await)
+    {
+        let copies = list_latest_copies(checkout, &name, policy).await?;
+        if !copies.is_empty() {
+            return Ok(vec![copies]);
         }
     }
-    Ok(Vec::new())
+
+    let mut candidates = Vec::new();
+    for name in ["main", "master"] {
+        candidates.push(list_latest_copies(checkout, name, policy).await?);
+    }
+    candidates.retain(|copies| !copies.is_empty());
+    candidates.dedup_by_key(|copies| copies.iter().map(|copy| copy.commit.clone()).collect::<Vec<_>>());
+    Ok(candidates)
+}
+
+/// Whether `origin/main` continues or replaces `origin/master`. After a rename, `git fetch` leaves `origin/HEAD` as it was.
+async fn may_master_be_renamed() -> bool {
+    let Some(main) = git::find_commit_of_ref("refs/remotes/origin/main").await else { return false };
+    let Some(master) = git::find_commit_of_ref("refs/remotes/origin/master").await else { return true };
+    git::is_ancestor(&master, &main).await
+}
+
+async fn list_latest_copies(
+    checkout: &CheckoutFolders,
+    name: &str,
+    policy: &Path,
+) -> Result<Vec<Branch>, String> {
+    match (find_remote_branch(name).await, find_branch("refs/heads", name.to_owned()).await) {
+        (Some(remote), Some(local)) => Box::pin(select_later_branches(checkout, remote, local, policy)).await,
+        (remote, local) => Ok(remote.or(local).into_iter().collect()),
+    }
+}
+
+/// If `named` is a remote branch such as `origin/main`: the local `main`, if it has unpushed changes to the policy.
+///
+/// # Errors
+/// The reason as text, when `git` fails.
+pub async fn find_unpushed_policy(
+    checkout: &CheckoutFolders,
+    named: &NamedCommit,
+    policy: &Path,
+) -> Result<Option<Branch>, String> {
+    let Some(git_ref) = &named.git_ref else { return Ok(None) };
+    let Some((remote, branch)) = split_remote_branch(git_ref).await? else { return Ok(None) };
+    let Some(local) = find_branch("refs/heads", branch.to_owned()).await else { return Ok(None) };
+
+    let remote = Branch { short_name: format!("{remote}/{branch}"), commit: named.commit.clone() };
+    let later = select_later_branches(checkout, remote, local, policy).await?;
+    Ok(later.into_iter().find(|copy| copy.commit != named.commit))
 }
 
 /// The branch at `origin`, or at `upstream` if `origin` is a fork that only lags behind. A fork with commits of its own may be
 /// another project, with another policy.
 async fn find_remote_branch(name: &str) -> Option<Branch> {
-    let origin = find_branch("refs/remotes", format!("origin/{name}")).await?;
+    let Some(origin) = find_branch("refs/remotes", format!("origin/{name}")).await else {
+        // The remote can have another name.
+        let remote =
+            git::find_git_line(&["config", "--get", &format!("branch.{name}.remote")]).await.ok()??;
+        return find_branch("refs/remotes", format!("{remote}/{name}")).await;
+    };
+
     match find_branch("refs/remotes", format!("upstream/{name}")).await {
         Some(upstream) if git::is_ancestor(&origin.commit, &upstream.commit).await => Some(upstream),
         _ => Some(origin),
@@ -150,7 +217,7 @@ async fn read_policy_at(commit: CommitFiles<'_>, path: &Path) -> (Result<Policy,
     let file = commit.read(path).await;
     let text = match &file {
         CommitFile::Content(bytes) => String::from_utf8(bytes.clone()).ok(),
-        CommitFile::Outside(_) | CommitFile::Missing => None,
+        CommitFile::Outside(_) | CommitFile::Missing | CommitFile::TooLarge => None,
         CommitFile::Unreadable(why) => {
             return (Err(why.clone()), PolicyFiles::from([(path.to_owned(), file)]));
         }

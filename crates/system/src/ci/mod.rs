@@ -3,6 +3,7 @@
 
 pub mod commit_files;
 pub mod committed_policy;
+pub mod committed_root;
 pub mod default_branch;
 pub mod git;
 pub mod named_commit;

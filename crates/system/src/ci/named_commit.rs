@@ -14,6 +14,9 @@ use super::git;
 /// Git prints no shorter hashes.
 const MIN_HASH_DIGITS: usize = 7;
 
+/// A plain `git fetch` brings no branch into the clone of a git tag, and `git fetch origin main` prefers a git tag `main`.
+pub const FETCH_MAIN: &str = "git fetch origin +refs/heads/main:refs/remotes/origin/main";
+
 /// One meaning of a name.
 pub struct NamedCommit {
     pub commit: CommitHash,
@@ -25,7 +28,9 @@ impl NamedCommit {
     /// The commit of a branch, a hash or a full ref. Fails unless the name has exactly one meaning.
     pub async fn resolve(name: &str) -> Result<Self, Error> {
         let mut meanings = list_commits_with_hash(name).await.map_err(to_git_error)?;
-        for git_ref in list_possible_refs(name) {
+        let remote_branch = split_remote_branch(name).await.map_err(to_git_error)?;
+        for git_ref in list_possible_refs(name, remote_branch.is_some()) {
+            let Some(git_ref) = follow_head(git_ref).await.map_err(to_git_error)? else { continue };
             let commit = git::find_commit_of_ref(&git_ref).await;
             meanings.extend(commit.map(|commit| Self { commit, git_ref: Some(git_ref) }));
         }
@@ -43,7 +48,7 @@ impl NamedCommit {
         match meanings.pop() {
             Some(only) => Ok(only),
             None => Err(Error::invalid_request(format!("this checkout has no branch or commit `{shown}`"))
-                .hint(advise_on_unknown_name(name).await)),
+                .hint(advise_on_unknown_name(name, remote_branch).await)),
         }
     }
 
@@ -73,9 +78,32 @@ pub fn to_git_error(why: String) -> Error {
     Error::undecided("cannot read the checkout for `--policy-ref`").caused_by(why)
 }
 
-fn list_possible_refs(name: &str) -> Vec<String> {
+/// The remote and the branch in a name such as `origin/main`. `origin` always counts as a remote, because hints print it.
+pub(super) async fn split_remote_branch(name: &str) -> Result<Option<(&str, &str)>, String> {
+    let name = name.strip_prefix("refs/remotes/").unwrap_or(name);
+    let remotes = git::read_offline_text(&["remote"]).await?;
+
+    Ok(remotes.lines().chain(["origin"]).find_map(|remote| {
+        let branch = name.strip_prefix(remote)?.strip_prefix('/')?;
+        Some((name.get(..remote.len())?, branch))
+    }))
+}
+
+/// The branch that a ref such as `refs/remotes/origin/HEAD` points to, or any other ref as it is. `None` for a pushed branch
+/// that is called `HEAD`.
+async fn follow_head(git_ref: String) -> Result<Option<String>, String> {
+    if git_ref.ends_with("/HEAD") {
+        return git::find_git_line(&["symbolic-ref", "--quiet", &git_ref]).await;
+    }
+    Ok(Some(git_ref))
+}
+
+fn list_possible_refs(name: &str, begins_with_remote: bool) -> Vec<String> {
     if name.starts_with("refs/") {
         vec![name.to_owned()]
+    } else if begins_with_remote {
+        // A contributor can push a branch `origin/main`, which is a local branch in its clones.
+        vec![format!("refs/remotes/{name}")]
     } else if name.to_ascii_lowercase().parse::<CommitHash>().is_ok() {
         // Hints print whole hashes. If the commit is not fetched yet, no branch may replace it.
         Vec::new()
@@ -101,14 +129,24 @@ async fn list_commits_with_hash(start: &str) -> Result<Vec<NamedCommit>, String>
 }
 
 /// It prints no option for a git tag with this name, because that git tag may be a trap.
-async fn advise_on_unknown_name(name: &str) -> String {
-    if git::find_commit_of_ref(&format!("refs/remotes/origin/{name}")).await.is_some() {
+async fn advise_on_unknown_name(name: &str, remote_branch: Option<(&str, &str)>) -> String {
+    if let Some((remote, branch)) = remote_branch {
+        if branch != "HEAD" {
+            let refspec = format!("+refs/heads/{branch}:refs/remotes/{remote}/{branch}");
+            let fetch = format!("git fetch {} {}", quote_for_shell(remote), quote_for_shell(&refspec));
+            return format!(
+                "fetch that branch, after the policy has been pushed:\n{}",
+                to_printable_line(&fetch)
+            );
+        }
+    } else if git::find_commit_of_ref(&format!("refs/remotes/origin/{name}")).await.is_some() {
         return format!("for the branch of the remote, use {}", format_option(&format!("origin/{name}")));
     }
 
-    "run `git fetch`, after the policy has been pushed. `--policy-ref` takes a branch such as `origin/main`, or a hash. A git \
-     tag needs `refs/tags/`, and lets its author choose the policy"
-        .to_owned()
+    format!(
+        "`--policy-ref` takes a branch such as `origin/main`, or a hash. A git tag needs `refs/tags/`, and lets its author \
+         choose the policy. After the policy has been pushed, fetch its branch, for example:\n{FETCH_MAIN}"
+    )
 }
 
 fn format_option(name: &str) -> String {

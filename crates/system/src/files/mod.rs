@@ -24,7 +24,8 @@ use tempfile::NamedTempFile;
 pub use unwritable::{blame_folder, is_folder_fault, parent_folder};
 
 /// Larger files are refused: 4 MiB.
-const MAX_FILE_BYTES: u64 = 4 << 20;
+pub(crate) const MAX_FILE_BYTES: u64 = 4 << 20;
+pub(crate) const FILE_TOO_LARGE: &str = "the file is larger than 4 MiB";
 
 /// Reads a file.
 ///
@@ -46,7 +47,7 @@ fn read_within_limit(reader: impl std::io::Read) -> std::io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     reader.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > MAX_FILE_BYTES {
-        return Err(std::io::Error::new(std::io::ErrorKind::FileTooLarge, "the file is larger than 4 MiB"));
+        return Err(std::io::Error::new(std::io::ErrorKind::FileTooLarge, FILE_TOO_LARGE));
     }
     Ok(bytes)
 }
@@ -106,7 +107,8 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
     let bytes = read_file(path).map_err(|error| {
         Error::invalid_request(format!("cannot read the policy `{shown_path}`"))
             .caused_by(error)
-            .hint("name the policy with `--policy FILE`, or with the variable QUORATE_POLICY")
+            .hint("check the path in `--policy FILE` or QUORATE_POLICY. If this checkout is older than the policy, update it, or add \
+             `--policy-ref origin/main` if the command has that option")
     })?;
     if let Some((content, hint)) = recognize_wrong_download(&bytes) {
         return Err(

@@ -1,0 +1,65 @@
+//! The file of `--trusted-root` or `--tuf-root`, if a command has `--policy-ref`. Its author can forge votes, so it must not
+//! come from the checked-out release (invariant 9).
+
+use std::path::Path;
+
+use quorate_types::error::Error;
+use quorate_verify::attestation::CommitHash;
+
+use super::commit_files::{CheckoutFolders, CommitFile, CommitFiles, PathEnd};
+use super::committed_policy::PARTIAL_CLONE_HINT;
+use super::git;
+use crate::files;
+
+/// The content of `path` in a checkout of `commit`. `None` for a file on the disk that is the same for the checked-out
+/// commit, such as a download.
+pub async fn read_committed_root(
+    checkout: &CheckoutFolders,
+    commit: &CommitHash,
+    path: &Path,
+) -> Result<Option<Vec<u8>>, Error> {
+    let named = checkout.at(commit);
+    let problem = format!("cannot read `{}` of {}", path.display(), named.describe());
+    let to_read_error = |why: String| Error::undecided(&problem).caused_by(why).hint(PARTIAL_CLONE_HINT);
+
+    let outside = match named.read(path).await {
+        CommitFile::Content(bytes) => return Ok(Some(bytes)),
+        CommitFile::TooLarge => return Err(Error::invalid_request(&problem).caused_by(files::FILE_TOO_LARGE)),
+        CommitFile::Unreadable(why) => return Err(to_read_error(why)),
+        CommitFile::Outside(place) => Some(place),
+        CommitFile::Missing => None,
+    };
+    if !Box::pin(depends_on_checked_out_commit(checkout, named, path)).await.map_err(to_read_error)? {
+        return Ok(None);
+    }
+
+    let place = outside.ok_or_else(|| {
+        let path = path.display();
+        Error::invalid_request(format!("`{path}` comes from the checked-out commit, and {} lacks it", named.describe())).hint(
+            "a release must not choose its trusted root. Commit the file on the branch of `--policy-ref`, and push and \
+             fetch it. Or name a file that you trust, outside the checkout",
+        )
+    })?;
+    files::read_file(&place).map(Some).map_err(|error| Error::undecided(&problem).caused_by(error))
+}
+
+/// Whether the checked-out commit has the file, or has another link or submodule on the way to it than the `named` commit.
+async fn depends_on_checked_out_commit(
+    checkout: &CheckoutFolders,
+    named: CommitFiles<'_>,
+    path: &Path,
+) -> Result<bool, String> {
+    // After `git init` and `git fetch`, nothing is checked out.
+    let Some(head) = git::find_git_line(&["rev-parse", "--verify", "HEAD"]).await? else { return Ok(false) };
+    let head = head.parse::<CommitHash>().map_err(|error| error.to_string())?;
+
+    // A link that is in no commit can lead to a checked-out file too.
+    let on_disk = path.canonicalize().unwrap_or_else(|_| path.to_owned());
+    for path in [path, &on_disk] {
+        let end = checkout.at(&head).follow_path(path).await?;
+        if matches!(end, PathEnd::File { .. }) || end != named.follow_path(path).await? {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
