@@ -23,6 +23,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial(&name("jobs_reset_the_modes_of_tracked_files"), [Peer::Bash], |_| reset_modes()),
         peers.trial(&name("only_old_times_of_tracked_paths_are_raised"), [Peer::Bash], |_| raise_times()),
+        peers
+            .trial(&name("a_shown_signature_is_not_taken_for_the_time"), [Peer::Bash], |_| show_signatures()),
+        peers.trial(&name("a_git_tag_of_a_git_tag_gives_the_version"), [Peer::Bash], |_| find_nested_tag()),
         peers.trial(&name("the_result_is_outside_of_the_checkout"), [Peer::Bash], |_| place_result()),
         peers.trial(&name("a_build_gets_only_the_read_only_login"), [Peer::Bash], |_| pass_logins()),
         peers.trial(&name("a_flake_needs_only_the_programs_of_the_nix_image"), [Peer::Bash], |_| {
@@ -171,6 +174,43 @@ fn raise_times() {
     check_run(&|| run_script(&["--settings"]).exits(0));
     check_run(&|| run_script(&[]).exits(1).notes("RESULT is not set"));
     check_run(&|| checkout.run_job("true", &[("KEEP", "")]).exits(0));
+}
+
+fn show_signatures() {
+    let checkout = Checkout::with_dockerfile("FROM scratch\n");
+    let git = |arguments: &[&str]| run_git(&checkout.path(""), arguments);
+    let epoch = git(&["log", "-1", "--format=%ct"]);
+
+    // git also prints a line about a signature that it cannot verify.
+    let signature = "\ngpgsig -----BEGIN SSH SIGNATURE-----\n -----END SSH SIGNATURE-----\n\n";
+    fs::write(checkout.path("../signed"), git(&["cat-file", "commit", "HEAD"]).replace("\n\n", signature))
+        .unwrap();
+    git(&["update-ref", "HEAD", &git(&["hash-object", "-w", "-t", "commit", "../signed"])]);
+
+    let print_settings = || {
+        ProgramOutput::from_command(checkout.command("sh").args(["build-image", "--settings"]))
+            .exits(0)
+            .stdout
+    };
+    let usual_settings = print_settings();
+    git(&["config", "log.showSignature", "true"]);
+    assert_ne!(git(&["log", "-1", "--format=%ct"]), epoch);
+
+    assert_eq!(print_settings(), usual_settings);
+    assert_eq!(checkout.run_job("printf %s \"$SOURCE_DATE_EPOCH\"", &[("KEEP", "")]).exits(0).stdout, epoch);
+}
+
+fn find_nested_tag() {
+    let checkout = Checkout::with_dockerfile("FROM scratch\n");
+    let git = |arguments: &[&str]| run_git(&checkout.path(""), arguments);
+    git(&["checkout", "--quiet", "--detach"]);
+    checkout.commit();
+    git(&["tag", "--message=a", "candidate"]);
+    git(&["tag", "--message=a", "v1.4.2", "candidate"]);
+    git(&["tag", "--delete", "candidate"]);
+
+    let run = ProgramOutput::from_command(checkout.command("sh").args(["build-image", "--settings"]));
+    run.exits(0).notes("building 1.4.2 from");
 }
 
 fn place_result() {
