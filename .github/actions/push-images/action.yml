@@ -77,7 +77,10 @@ runs:
         SYSTEM: ${{ inputs.system }}
         POLICY: ${{ inputs.policy }}
         LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
+        TAKEN: ${{ runner.temp }}/quorate-build
+      # A result of `take-build` may only name the files of its artifact.
       run: >-
+        if [[ $RESULT == "$TAKEN"/* ]]; then export QUORATE_STORE_ROOT="${QUORATE_STORE_ROOT:-$TAKEN}"; fi;
         quorate push
         ${TAGS:+"--tag=$TAGS"}
         ${COMMIT:+"--tag-commit=$COMMIT"}

@@ -26,8 +26,8 @@ outputs:
     value: ${{ runner.temp }}/quorate-build/image
   store-root:
     description: >-
-      The folder with the store paths of the image. If nix2container built the image, set QUORATE_STORE_ROOT to this
-      folder in the `push-images` step
+      The folder with the store paths of the image. `push-images` finds it. If you run `quorate push` yourself, pass it
+      as `--store-root`, so that the build can name no other file of this job
     value: ${{ runner.temp }}/quorate-build
 
 runs:

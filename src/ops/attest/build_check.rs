@@ -135,8 +135,12 @@ pub(super) async fn explain_mismatch(
         CompareSource::Built(output) => output.to_string(),
     });
 
-    let about_content = [BuildMismatchCode::ConfigDiffers, BuildMismatchCode::LayerDiffers];
-    if about_content.map(BuildMismatchCode::code).contains(&mismatch.reason) {
+    // A job that signs has pushed the result itself, so a build can only cause other layers there. `attest` has no
+    // `--store-root`, and would look for the files of that build's image JSON on the whole machine (invariant 10).
+    let may_name_any_file =
+        matches!(built, CompareSource::Built(output) if output.is_image_json() && !output.is_in_nix_store());
+    let has_other_layer = mismatch.reason == BuildMismatchCode::LayerDiffers.code();
+    if mismatch.reason == BuildMismatchCode::ConfigDiffers.code() || (has_other_layer && !may_name_any_file) {
         let pushed = CompareSource::Place(ImageLocation::Registry(repository.at_digest(mismatch.manifest)));
         mismatch.comparison =
             Some(compare_platform_images(registry, [&pushed, built], mismatch.system).await?);

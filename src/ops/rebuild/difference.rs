@@ -94,12 +94,18 @@ impl RebuildRun<'_> {
     async fn compare_images(&self, built: &BuildFolder, other: &Path) -> ImageDifference {
         let without_causes =
             |location: &str| ImageDifference { location: location.to_owned(), causes: Vec::new() };
+        let unreadable = "the configuration; the layers cannot be read here";
 
-        let [one, other] =
-            [built.image_path(), other.to_owned()].map(|path| CompareSource::Built(BuildOutput::Path(path)));
+        let images = [built.image_path(), other.to_owned()].map(BuildOutput::Path);
+        // The files that an image JSON names are not among those that the building half has handed over (invariant 10).
+        if self.machine.is_none() && images.iter().any(BuildOutput::is_image_json) {
+            return without_causes(unreadable);
+        }
+
+        let [one, other] = images.map(CompareSource::Built);
         let compared = compare_images(&self.step_registry(), &one, &other).await;
         let Ok(compared) = compared.inspect_err(|error| self.report_folder_fault(error)) else {
-            return without_causes("the configuration; the layers cannot be read here");
+            return without_causes(unreadable);
         };
         let Some(split) = compared.into_iter().find(|split| split.ours != split.theirs) else {
             return without_causes("the narHash only; `agree = \"image\"` in the policy accepts that");

@@ -267,3 +267,33 @@ fn a_check_refuses_a_login_that_can_push_votes() {
         .exits(2)
         .fails_with("can push to");
 }
+
+#[test]
+fn the_signing_half_reads_no_layer_that_an_image_json_names() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.0.0");
+    let half = ["--build-only", "builds", "--state", "other"];
+    project
+        .without_key_files(|| ProgramOutput::from_command(&mut project.rebuild_command_without_key(&half)))
+        .exits(0);
+
+    let outside = build_image("amd64", "private");
+    project.env.write("outside.tar", &outside.layer);
+    let layer = json!({
+        "layer-path": project.env.path("outside.tar"), "diff_ids": outside.diff_id,
+        "mediatype": outside.layer_media_type, "History": {},
+    });
+    let image_json = json!({"version": 1, "image-config": {}, "arch": "amd64", "layers": [layer]});
+
+    let sign = |state: &str, result: &[u8]| {
+        project.env.write("handed-over", result);
+        let script = "cd builds/*/1 && rm -rf out/result ../2 && cp \"$RESULT\" out/result && cp -R . ../2";
+        let mut replace = project.rebuilder_command("sh".as_ref(), &["-c", script]);
+        ProgramOutput::from_command(replace.env("RESULT", project.env.path("handed-over"))).exits(0);
+        first_build_detail(&project.rebuild(&["--sign-only", "builds", "--state", state]).exits(1))
+    };
+    let detail = sign("of-json", image_json.to_string().as_bytes());
+    assert_eq!(detail, "differs in the configuration; the layers cannot be read here");
+    let detail = sign("of-archive", &outside.docker_archive());
+    assert!(detail.contains("message"), "{detail}");
+}

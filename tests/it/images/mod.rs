@@ -12,5 +12,6 @@ mod layers;
 mod many_layers;
 mod nar;
 pub(crate) mod nix2container;
+mod outside_files;
 mod push;
 mod scratch_folder;

@@ -41,6 +41,9 @@ const HONEST_BUILDS: [&str; 4] = [
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("handed_over::on_github_and_forgejo", [Peer::Bash], |[bash]| take_with_action(bash)),
+        peers.trial("handed_over::push_images_limits_a_taken_build", [Peer::Bash], |[bash]| {
+            find_store_root(bash)
+        }),
         peers.trial("handed_over::on_gitlab", [Peer::Bash], |[bash]| take_with_component(bash)),
         peers.trial("handed_over::gitlab_starts_no_default_service_beside_the_key", [], |[]| {
             inherit_no_services()
@@ -55,6 +58,18 @@ fn take_with_action(bash: &Path) {
         BUILT=$(bash "$ACTIONS/build/sums.sh" | cut -d= -f2) bash "$ACTIONS/take-build/take.sh"
         echo push; echo attest"#,
     );
+}
+
+fn find_store_root(bash: &Path) {
+    let action = fs::read_to_string(format!("{ROOT}/.github/actions/push-images/action.yml")).unwrap();
+    let (_, step) = action.split_once("run: >-\n").unwrap();
+    let script = format!("quorate() {{ printf %s \"$QUORATE_STORE_ROOT\"; }}; {}", step.replace('\n', " "));
+
+    for (result, root) in [("/temp/quorate-build/image", "/temp/quorate-build"), ("result", "")] {
+        let mut shell = clean_command(bash);
+        shell.args(["-ec", &script]).envs([("TAKEN", "/temp/quorate-build"), ("RESULT", result)]);
+        assert_eq!(ProgramOutput::from_command(&mut shell).exits(0).stdout, root);
+    }
 }
 
 fn take_with_component(bash: &Path) {
