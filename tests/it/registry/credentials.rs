@@ -314,7 +314,7 @@ fn malformed_sources_are_refused_before_any_request() {
         (["--creds-env", "NOT_SET"], "the variable `NOT_SET` is not set"),
         (["--creds-env", "BARE"], "the variable `BARE` contains neither `user:password` nor `:TOKEN`"),
         (["--creds-env", "EMPTY"], "the variable `EMPTY` contains neither"),
-        (["--creds-env", "a b=LOGIN"], "`a b` is not a registry host"),
+        (["--creds-env", "a b=LOGIN"], "the text before `=` is not a registry host"),
         (["--creds", "s3cret"], "it is `gcp`, `op://VAULT/ITEM`, or `op://USER,op://PASSWORD`"),
         (["--creds", "user:s3cret"], "`--creds-env VAR`"),
         (["--creds", "user:s3cret=="], "`--creds-env VAR`"),
@@ -400,4 +400,71 @@ fn an_expired_token_is_renewed_and_a_wrong_one_is_refused() {
     assert_no_secret_shown(&run, &["not-the-token"]);
     assert!(run.stderr.contains("these credentials were rejected"), "{}", run.stderr);
     assert!(env.bed.registry.writes().iter().all(|r| r.path == "/token"));
+}
+
+#[test]
+fn the_webhook_uses_a_login_without_a_host_and_warns() {
+    let env = start_env(bearer_auth(false));
+    let other = quorate_bed::Bystander::start();
+    env.append_to_policy(&format!(
+        "\n[[image]]\nrepository = \"{}/acme/tool\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n",
+        other.host()
+    ));
+    env.write("cluster.toml", "version = 1\n");
+    let serve = |source: &str| {
+        let mut command = WebhookReplica::command(&env, "only", "hook");
+        command.args(["--creds-env", source]).env("LOGIN", format!("{USER}:{PASSWORD}"));
+        command
+    };
+
+    // Without its certificate, the webhook ends after the warning.
+    for (source, warns) in [("LOGIN".to_owned(), true), (format!("{}=LOGIN", env.host()), false)] {
+        let stderr = ProgramOutput::from_command(&mut serve(&source)).stderr;
+        assert_eq!(stderr.contains("warning: a login without a host"), warns, "{stderr}");
+    }
+
+    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
+    let replica = WebhookReplica::start(&env, "hook", &mut serve("LOGIN"));
+    // The image has no votes, so a read with access refuses it.
+    assert_eq!(replica.answer(&env.reference("amd64")), "refused");
+    other.assert_not_contacted();
+}
+
+#[test]
+fn no_error_repeats_a_misplaced_password_or_key() {
+    let env = TestEnv::start();
+    let image = env.reference("1");
+    let with_login = format!("{USER}:{PASSWORD}@{image}");
+    let repository = format!("{USER}:{PASSWORD}@{}", env.repository());
+    env.write("login.toml", env.read_policy().replace(&env.repository(), &repository));
+    let key = fs::read_to_string(env.path("github.key")).unwrap();
+    let encoded = data_encoding::BASE64.encode(key.as_bytes());
+    let assert_no_secret = |run: ProgramOutput| {
+        let output = run.stdout + &run.stderr;
+        for secret in [PASSWORD, key.lines().nth(1).unwrap(), &encoded] {
+            assert!(!output.contains(secret), "{output}");
+        }
+    };
+
+    for (arguments, message) in [
+        (&["verify", &with_login][..], "contains a login"),
+        (&["verify", &format!("docker://{with_login}")], "contains a login"),
+        (&["status", &repository], "contains a login"),
+        (&["assemble", &image, &with_login], "contains a login"),
+        (&["resolve", &image, &with_login], "contains a login"),
+        (&["verify", &image, "--policy", "login.toml"], "contains a login"),
+        (&["verify", &format!("{image}@sha256:aa")], "is not a digest"),
+        (&["resolve", &image, "--creds-env", PASSWORD], "without `$`"),
+        (&["resolve", &image, "--creds-env", &format!("{PASSWORD}==")], "not a registry host"),
+        (&["key", "public", &format!("env:{key}")], "contains a private key"),
+        (&["key", "public", &format!("env:{encoded}")], "contains a private key"),
+    ] {
+        assert_no_secret(env.quorate(arguments).exits(2).notes(message));
+    }
+
+    let variables = [("QUORATE_CREDS_ENV", PASSWORD), ("QUORATE_CREDS", PASSWORD)];
+    for arguments in [&["--help"][..], &["verify", "--help"]] {
+        assert_no_secret(env.quorate_with(arguments, &variables).exits(0));
+    }
+    assert!(env.bed.registry.requests().is_empty());
 }

@@ -1,5 +1,6 @@
 //! The errors of the policy file, and the checks that all its tables share.
 
+use quorate_types::oci::reference::contains_login;
 use quorate_types::text::is_hidden_char;
 
 const MAX_NAME_BYTES: usize = 100;
@@ -73,7 +74,10 @@ fn find_invisible_character(text: &str) -> Option<PolicyError> {
 }
 
 pub fn table_error(table: &str, why: impl Into<String>) -> PolicyError {
-    PolicyError::Rule { line: None, place: table.to_owned(), why: why.into() }
+    // The description of a table quotes its repository, which may have a password by mistake.
+    let place =
+        table.split_once(' ').filter(|(_, name)| contains_login(name)).map_or(table, |(kind, _)| kind);
+    PolicyError::Rule { line: None, place: place.to_owned(), why: why.into() }
 }
 
 impl PolicyError {
