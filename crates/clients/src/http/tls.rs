@@ -7,8 +7,7 @@ pub(crate) const PRIVATE_CA_HINT: &str =
     "if you operate this server, trust the authority of its certificate with `--ca-file FILE`";
 
 /// The hint for each other refused certificate.
-pub(crate) const REFUSED_CERTIFICATE_HINT: &str =
-    "the server is reachable, but its certificate is refused: remove the cause that the error states";
+pub(crate) const REFUSED_CERTIFICATE_HINT: &str = "the server is reachable, but its certificate is refused: check the name of the host, and the cause above";
 
 /// Why a TLS connection failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
