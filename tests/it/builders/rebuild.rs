@@ -141,7 +141,9 @@ fn pull_requests_and_refs_that_the_policy_excludes_are_not_built() {
 fn the_policy_or_the_owner_must_name_source_target_and_system() {
     let project = new_project();
     publish_and_vote(&project, "v1.0.0");
-    project.rebuild(&["--source", "https://git.example/fork"]).exits(2).fails_with("`sources`");
+    let fork = quorate_bed::Bystander::start();
+    project.rebuild(&["--source", &format!("https://{}/fork", fork.host())]).exits(2).fails_with("`sources`");
+    fork.assert_not_contacted();
     project.env.edit_policy("[\"app\"]", "[\"app\", \"db\"]");
     project.rebuild(&["--package", "app"]).exits(2).fails_with("one image");
     project.env.edit_policy("targets", "# ");
