@@ -8,7 +8,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem};
 use quorate_types::reason::BuildMismatchCode;
 use quorate_types::text::to_printable_line;
-use quorate_verify::attestation::{CommitHash, Signer, Statement, StatementClaim};
+use quorate_verify::attestation::{Attestation, CommitHash, Signer, Statement, StatementClaim};
 use serde::Serialize;
 use serde_json::Value;
 
@@ -66,6 +66,12 @@ pub struct SignedVoteReport {
     pub time: Option<Timestamp>,
     /// The place in the registry, if this run attached the statement.
     pub attached: Option<AttachedBundleReport>,
+    /// The verified statement, which a policy can judge.
+    #[doc(hidden)]
+    pub attestation: Box<Attestation>,
+    /// Whether the policy of this run rejects the vote.
+    #[doc(hidden)]
+    pub is_rejected: bool,
 }
 
 /// The place of a vote in the registry.
@@ -128,12 +134,23 @@ pub fn render_attest_text(reports: &[AttestOutcome]) -> String {
         }
     }
 
+    // The first line must not show a success if one of the votes is rejected.
+    groups.sort_by_key(|(_, votes)| !votes.iter().any(|vote| vote.is_rejected));
     let votes: String = groups.iter().map(|(shared, votes)| shared.render_with(votes)).collect();
     votes + &render_mismatches(reports)
 }
 
 fn name_signed_outcome(report: &AttestOutcome) -> Option<(&'static str, &SignedVoteReport)> {
     match report {
+        AttestOutcome::Attested(vote) if vote.is_rejected && vote.attached.is_none() => {
+            Some(("! signed, but this policy does not count the unattached vote for", vote))
+        }
+        AttestOutcome::Attested(vote) if vote.is_rejected => {
+            Some(("! signed, but this policy does not count the vote for", vote))
+        }
+        AttestOutcome::Already(vote) if vote.is_rejected => {
+            Some(("! already signed, but this policy does not count the vote for", vote))
+        }
         AttestOutcome::Attested(vote) => {
             let verb = match (&vote.statement.claim, &vote.attached) {
                 (StatementClaim::Build, Some(_)) => "✓ attested",
@@ -323,6 +340,13 @@ pub fn render_attest_json(reports: &[AttestOutcome]) -> Value {
 }
 
 impl AttestOutcome {
+    /// The signed vote. `None` for a dissent, which has to meet fewer requirements.
+    #[doc(hidden)]
+    pub fn as_vote_mut(&mut self) -> Option<&mut SignedVoteReport> {
+        let (Self::Attested(vote) | Self::Already(vote)) = self else { return None };
+        (vote.statement.claim == StatementClaim::Build).then_some(vote)
+    }
+
     /// The outcome as in JSON. The outcome of several builds is the alphabetically last one.
     fn outcome(&self) -> &'static str {
         match self {

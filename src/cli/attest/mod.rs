@@ -35,6 +35,7 @@ use super::vote_signer::VoteSignerOptions;
 use crate::ops::attest::own_builds::AttestOptions;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::signed_bundle::{SignedVoteRequest, attach_signed_vote, list_accepted_signers};
+use crate::ops::attest::uncounted_votes::mark_uncounted_votes;
 use crate::ops::attest::{VoteContext, VoteOptions, attest_own_builds};
 
 /// Vote for an image: sign the result of your own build
@@ -99,9 +100,9 @@ pub(super) struct AttestArgs {
     /// With `--votes`: public key of the signer
     #[arg(long, value_name = "FILE", env = "QUORATE_PUBLIC_KEY")]
     public_key: Option<PathBuf>,
-    /// Policy file [default: quorate.toml, if it exists]
+    /// Policy file [default: quorate.toml]
     ///
-    /// `attest` warns if the policy will not count the vote. With `--votes`, a builder of the policy must have signed it.
+    /// It is optional. `attest` warns if it does not count the vote. With `--votes`, a builder of the policy must have signed it.
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
     policy: Option<PathBuf>,
     #[command(flatten)]
@@ -130,7 +131,7 @@ pub(super) struct AttestArgs {
 impl CliCommand for AttestArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "attest",
-        &["image", "result", "digests", "key", "builder", "target", "transparency"],
+        &["image", "result", "digests", "key", "policy", "policy_ref", "builder", "target", "transparency"],
     )
     .with_rare_options(&[
         "slot",
@@ -245,8 +246,9 @@ impl AttestArgs {
         let signer = options.load_signer(registry, session).await?;
         let service = ServiceClient::with_client(registry.http());
         signer.check_publication(self.only_public_source, &service, session).await?;
-        if let Some(problem) = signer.describe_missing_proof() {
-            session.warn(&problem);
+        let missing_proof = signer.describe_missing_proof();
+        if let Some(problem) = &missing_proof {
+            session.warn(problem);
         }
 
         self.announce_access(registry, vote_repository)?;
@@ -260,7 +262,11 @@ impl AttestArgs {
 
         let load_trusts =
             async |policy: &Policy| self.trust.load_policy_trusts(policy, registry, session).await;
-        let reports = Box::pin(attest_own_builds(context, &own, load_trusts, warn, note)).await?;
+        let mut reports = Box::pin(attest_own_builds(context, &own, load_trusts, warn, note)).await?;
+        for vote in reports.iter_mut().filter_map(AttestOutcome::as_vote_mut) {
+            // An earlier run may have logged the same vote.
+            vote.is_rejected |= missing_proof.is_some() && vote.log_index.is_none();
+        }
 
         if !reports.iter().any(has_failed)
             && let Some(warning) = self.signing.token_exposure_warning(key, &signer.services)
@@ -323,8 +329,9 @@ impl AttestArgs {
 
         self.announce_access(registry, vote_repository)?;
         let context = JudgingContext::new(registry, &policy, &trusts, &[], VotePurpose::Check);
-        let outcomes =
+        let mut outcomes =
             restore_votes(&context, &self.image, vote_repository, parts, |text| session.warn(text)).await?;
+        mark_uncounted_votes(&policy, &self.image.repository, &mut outcomes, |text| session.warn(text));
 
         // The report has the name that the votes state, which differs in a copy of the repository.
         session.print_note(&format!("the votes are now in `{vote_repository}`"));
@@ -340,18 +347,19 @@ impl AttestArgs {
         session: &CommandSession,
     ) -> Result<AttestOutcome, Error> {
         let key = self.public_key.as_deref().map(read_public_key).transpose()?;
-        let policy = self.policy_ref.read_named_policy(self.policy.as_deref(), session).await?;
-        if key.is_none() && policy.is_none() {
+        let named_policy = self.policy_ref.read_named_policy(self.policy.as_deref(), session).await?;
+        if key.is_none() && named_policy.is_none() {
             return Err(Error::invalid_request("the signer of `--votes` is not known")
                 .hint("add `--public-key` or `--policy`"));
         }
 
         // A policy without the key cannot verify it.
-        let policy =
-            policy.filter(|p| key.as_ref().is_none_or(|key| p.find_builder(&key.clone().into()).is_some()));
+        let policy = named_policy
+            .as_ref()
+            .filter(|p| key.as_ref().is_none_or(|key| p.find_builder(&key.clone().into()).is_some()));
 
         self.announce_access(registry, vote_repository)?;
-        let trusts = match &policy {
+        let trusts = match policy {
             Some(policy) => self.trust.load_policy_trusts(policy, registry, session).await?,
             None => NamedTrusts::from_default_trust(
                 self.trust
@@ -366,11 +374,17 @@ impl AttestArgs {
             bundle,
             attach_again: self.again,
             vote_repository: vote_repository.clone(),
-            accepted_signers: list_accepted_signers(policy.as_ref(), key.as_ref(), &trusts),
-            policy: policy.as_ref(),
+            accepted_signers: list_accepted_signers(policy, key.as_ref(), &trusts),
+            policy,
             slot: self.slot.clone(),
         };
-        Box::pin(attach_signed_vote(registry, &request, |text| session.warn(text))).await
+        let warn = |text: &str| session.warn(text);
+        let mut outcome = Box::pin(attach_signed_vote(registry, &request, warn)).await?;
+
+        if let Some(policy) = &named_policy {
+            mark_uncounted_votes(policy, &self.image.repository, std::slice::from_mut(&mut outcome), warn);
+        }
+        Ok(outcome)
     }
 
     /// Requests access to the repositories.

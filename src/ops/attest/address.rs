@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_system::clock;
 use quorate_types::error::Error;
+use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{NamedTrusts, Signer, Statement, StatementClaim};
 use quorate_verify::policy::decision::address::{NewVote, ReleaseAddress};
@@ -13,6 +14,7 @@ use quorate_verify::policy::{ImageEvidence, Policy};
 use super::existing_votes::{ExistingVotes, has_several_addresses};
 use super::prepared_vote::PreparedVote;
 use super::request::VoteRequest;
+use super::uncounted_votes::SOURCE_URI_ADVICE;
 
 /// Gives all `votes` the address under which they count together with the existing votes. If there is none, it warns.
 ///
@@ -54,7 +56,7 @@ pub(super) async fn join_existing_votes(
         && !stated.contains(&address)
         && let Some(theirs) = stated.iter().find(|theirs| !new_vote.is_some_and(|vote| vote.can_name(theirs)))
     {
-        warn(&to_printable_line(&advise_on_other_address(&address, theirs, new_vote)));
+        warn(&to_printable_line(&advise_on_other_address(&address, theirs, new_vote, signer)));
     }
 
     if address != own_address {
@@ -85,6 +87,7 @@ fn advise_on_other_address(
     own: &ReleaseAddress,
     theirs: &ReleaseAddress,
     new_vote: Option<NewVote<'_>>,
+    signer: &Signer,
 ) -> String {
     let quote =
         |source: &Option<String>| source.as_ref().map_or("none".to_owned(), |source| format!("`{source}`"));
@@ -94,6 +97,8 @@ fn advise_on_other_address(
         (format!("the repository `{}`, not `{}`", theirs.repository, own.repository), "names")
     };
 
+    let may_be_alias = own.source != theirs.source && matches!(signer, Signer::Key(_));
+    let alias = if may_be_alias { format!("{SOURCE_URI_ADVICE}. ") } else { String::new() };
     let advice = match new_vote {
         _ if own.source.is_some() != theirs.source.is_some() => {
             "Give all builders the same `--source-uri`".to_owned()
@@ -101,12 +106,14 @@ fn advise_on_other_address(
         Some(vote) if own.source != theirs.source && vote.is_source_in_certificate() => {
             "A job can only sign its own source, so the other builders must vote again".to_owned()
         }
-        Some(_) => format!(
-            "If the project has moved, list both in `{field}` of the policy, and run the command again. If not, the other \
-             builders must vote again"
-        ),
+        Some(_) => {
+            let change = remind_of_changed_policy(&format!("list both in `{field}` of the policy"));
+            format!(
+                "{alias}If the project has moved, {change}, and run the command again. Otherwise, the other builders must vote again"
+            )
+        }
         None => format!(
-            "If the project has moved, add `--policy FILE` with a policy that lists both in `{field}`"
+            "{alias}If the project has moved, add `--policy FILE` with a policy that lists both in `{field}`"
         ),
     };
     format!(

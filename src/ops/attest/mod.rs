@@ -17,6 +17,7 @@ pub(crate) mod restore;
 mod room;
 pub(crate) mod signed_bundle;
 pub(crate) mod stated_build;
+pub(crate) mod uncounted_votes;
 pub(crate) mod vote_content;
 mod vote_ref;
 

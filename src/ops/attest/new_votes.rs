@@ -1,21 +1,16 @@
 //! Compares builds with the pushed image, and signs the votes or dissents that are new.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use futures_util::future::{join, join_all, try_join_all};
 use quorate_clients::registry::{CollectedBundles, RawManifest, Registry};
 use quorate_report::attest::{AttestOutcome, BuildMismatch};
 use quorate_storage::layer_cache::LayerCache;
-use quorate_system::clock;
 use quorate_types::error::Error;
-use quorate_types::reason::{BuildMismatchCode, Reason};
+use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::anchor::release::hash_image_leaf;
-use quorate_verify::attestation::{
-    AcceptedSigner, BuildPredicate, NamedTrusts, Signer, Statement, StatementClaim,
-};
+use quorate_verify::attestation::{AcceptedSigner, BuildPredicate, NamedTrusts, Statement, StatementClaim};
 use quorate_verify::policy::Policy;
-use quorate_verify::policy::alarms::is_revocation;
-use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
 
 use super::address::join_existing_votes;
 use super::attached_votes::{fetch_attached_votes, limit_wait_for_votes};
@@ -27,6 +22,7 @@ use super::new_bundle::{sign_and_store_vote, write_bundle_file};
 use super::prepared_vote::PreparedVote;
 use super::request::{VoteContext, VoteRequest};
 use super::room;
+use super::uncounted_votes::mark_uncounted_votes;
 
 /// The result of comparing a build with the pushed image.
 enum VotePreparation {
@@ -39,7 +35,7 @@ enum VotePreparation {
 
 /// Attests the builds, if all of them match the pushed `image`. `warn` gets warnings before votes are attached.
 ///
-/// It applies the waivers of `policy`, and warns if the policy will not count a vote.
+/// It applies the waivers of `policy`, and in the end marks each vote that the policy does not count.
 /// After a move, the votes get the repository and source that the existing votes name. `load_trusts` returns the trusts of
 /// the policy, which verify these votes.
 pub(crate) async fn sign_new_votes(
@@ -89,8 +85,6 @@ pub(crate) async fn sign_new_votes(
         let check =
             DissentCheck { request, by_digest, dissents: &prepared_votes, existing, policy, signer: &signer };
         Box::pin(check.run(&load_trusts, &warn)).await?;
-    } else if let Some(policy) = policy {
-        warn_about_uncounted_votes(policy, &signer, &prepared_votes, &warn);
     }
 
     let may_sign = AcceptedSigner::from(&signer);
@@ -135,6 +129,10 @@ pub(crate) async fn sign_new_votes(
     for report in join_all(signed).await {
         reports.push(report?);
     }
+
+    if let Some(policy) = policy {
+        mark_uncounted_votes(policy, &request.image.repository, &mut reports, warn);
+    }
     Ok(reports)
 }
 
@@ -156,36 +154,6 @@ async fn report_mismatches(
         }
     }
     mismatches.into_iter().map(AttestOutcome::Differs).collect()
-}
-
-fn warn_about_uncounted_votes(policy: &Policy, signer: &Signer, votes: &[PreparedVote], warn: impl Fn(&str)) {
-    let key = match signer {
-        Signer::Key(key) => Some(key),
-        Signer::Certificate(_) => None,
-    };
-
-    let mut platforms_by_cause: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    for PreparedVote { repository, statement: Statement { build, .. }, .. } in votes {
-        // An unknown signer gets one warning for all votes.
-        if let Some((reason, detail)) = predict_vote_rejection(policy, repository, build, key)
-            && reason != Reason::SignerUnknown
-        {
-            let platforms = platforms_by_cause.entry(format!("({reason}): {detail}")).or_default();
-            platforms.push(build.system.platform().to_string());
-        }
-    }
-    for (cause, platforms) in platforms_by_cause {
-        warn(&format!("the policy will not count this vote on {} {cause}", platforms.join(", ")));
-    }
-
-    if let Some((reason, detail)) = predict_signer_rejection(policy, signer, clock::now()) {
-        let next = if is_revocation(reason) {
-            "\nAttest again with a new key or identity, once the policy lists it"
-        } else {
-            ""
-        };
-        warn(&format!("the policy will not count this vote ({reason}): {detail}{next}"));
-    }
 }
 
 /// Compares a build with the pushed image, and prepares the statement to sign.

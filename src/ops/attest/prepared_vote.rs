@@ -82,5 +82,7 @@ pub(super) fn to_signed_vote_report(
         log_index,
         time: attestation.earliest_time(),
         attached,
+        attestation: Box::new(attestation.clone()),
+        is_rejected: false,
     }
 }

@@ -1132,7 +1132,7 @@ hint: `--builder` is the name in the policy, and a CI job must always give it
 --- stderr
 error: the policy has no builder with this key (signer-unknown)
 
-hint: use the key that the policy lists for your builder, or a newer policy with `--policy`. For a new builder, `quorate policy add-builder` prints the lines for the policy. To vote before they are there, add `--builder NAME`
+hint: use the key that the policy lists for your builder, or a newer policy with `--policy-ref origin/main`. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` prints its lines for the policy (if the policy is already changed, push and fetch it)
 --- exit code 2
 
 "#]]);
@@ -1172,30 +1172,77 @@ fn attest_warns_about_a_vote_that_cannot_count() {
 
     env.attest_platforms(&release, "garnix", &[]).exits(0).fits_screen().shows(snapbox::str![[r#"
 --- stdout
-✓ attested server1.example/acme/app
+! signed, but this policy does not count the vote for server1.example/acme/app
   linux/amd64  sha256:aaaaaaaaaaaa…
   linux/arm64  sha256:bbbbbbbbbbbb…
   builder garnix, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
   signed 0000-00-00T00:00:00Z, log entries 5, 6
 --- stderr
-warning: the policy will not count this vote on linux/amd64, linux/arm64 (source-missing): the vote has no `sourceUri`
+warning: the policy will not count this vote on linux/amd64, linux/arm64 (source-missing): the vote has no `sourceUri`. Attest again with `--source-uri`
 --- exit code 0
 
 "#]]);
     env.write_policy(env.policy_text(2) + "revoked = \"compromised\"\n");
     env.attest_platforms(&release, "basement", &[]).exits(0).fits_screen().shows(snapbox::str![[r#"
 --- stdout
-✓ attested server1.example/acme/app
+! signed, but this policy does not count the vote for server1.example/acme/app
   linux/amd64  sha256:aaaaaaaaaaaa…
   linux/arm64  sha256:bbbbbbbbbbbb…
   builder basement, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
   signed 0000-00-00T00:00:00Z, log entries 7, 8
 --- stderr
-warning: the policy will not count this vote (key-compromised): The policy marks the builder's key or certificate identity as compromised.
+warning: the policy will not count this vote on linux/amd64, linux/arm64 (key-compromised): The policy marks the builder's key or certificate identity as compromised.
 Attest again with a new key or identity, once the policy lists it
 --- exit code 0
 
 "#]]);
+}
+
+#[test]
+fn a_rejected_vote_is_not_shown_as_a_success() {
+    const REJECTED: &str = "! signed, but this policy does not count the ";
+    let env = TestEnv::start().with_one_platform().with_rules("targets = ['app']\nrefs = ['refs/tags/*']");
+    let release = env.assemble_candidate("git-1", "hello");
+    let vote = |options: &str| {
+        env.attest(&release, "github", AMD64.1, &options.split(' ').collect::<Vec<_>>()).exits(0)
+    };
+
+    vote("--ref refs/tags/v1").shows(snapbox::str![""]);
+    assert!(
+        vote("--ref refs/tags/v1").stdout.starts_with("! already signed, but this policy does not count")
+    );
+    assert_eq!(vote("--ref refs/tags/v2 -o json").json()["outcome"], "attested");
+
+    for (options, reason) in [
+        ("--ref refs/heads/main --target app", "(ref-not-allowed)"),
+        ("--ref refs/tags/v3 --target app --transparency none", "(log-missing)"),
+        ("--ref refs/tags/v1 --target debug --no-attach --vote-out vote.json", "(target-not-allowed)"),
+    ] {
+        let run = vote(options).notes(reason);
+        assert!(run.stdout.starts_with(REJECTED), "{}", run.stdout);
+        assert!(!run.stderr.contains("--ref") && !run.stderr.contains("--target"), "{}", run.stderr);
+    }
+    let attached = env.quorate(&["attest", &release.reference, "--votes", "vote.json"]).exits(0);
+    assert!(attached.notes("(target-not-allowed)").stdout.starts_with(REJECTED));
+
+    assert!(vote("--ref refs/tags/v1 --target app").stdout.starts_with("✓ attested"));
+    env.add_rules("min_sequence = 4000000000");
+    assert!(vote("--ref refs/tags/v4 --target app").notes("(sequence-too-low)").stdout.starts_with(REJECTED));
+}
+
+#[test]
+fn a_vote_with_the_address_of_an_ssh_alias_is_told_its_option() {
+    let env = TestEnv::start().with_one_platform();
+    let release = env.assemble_candidate("git-1", "hello");
+    let vote = |builder: &str, source: &str| {
+        env.attest(&release, builder, AMD64.1, &["--source-uri", source]).exits(0)
+    };
+
+    vote("github", "git+https://github.com/acme/app");
+    vote("garnix", "git+https://github-work/acme/app")
+        .notes("attest again with the project's `--source-uri`");
+    vote("garnix", "git+https://github.com/acme/app");
+    env.quorate(&["verify", &release.reference]).exits(0);
 }
 
 #[test]

@@ -194,10 +194,9 @@ fn a_dissent_needs_no_target_and_no_listed_source() {
     configuration sha256:dddddddddddd…
 --- stderr
 warning: other votes for this commit name the source `git+https://github.com/acme/app`, not none, so they do not count together with this vote. Give all builders the same `--source-uri`
-warning: the policy will not count this vote on linux/amd64, linux/arm64 (source-missing): the vote has no `sourceUri`
 error: the build differs from an earlier vote of this builder (equivocation) on linux/arm64
 
-hint: make the build reproducible on this builder; signing both results would block the release. If the earlier result was a mistake, waive it in the policy, and attest with this policy
+hint: make the build reproducible on this builder; signing both results would block the release. If the earlier result was a mistake, waive it in the policy, and attest with this policy (if the policy is already changed, push and fetch it)
 --- exit code 1
 
 "#]]);
