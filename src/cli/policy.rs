@@ -1,5 +1,6 @@
 //! `quorate policy`.
 
+use std::io::IsTerminal as _;
 use std::path::{Path, PathBuf};
 
 use clap::builder::BoolishValueParser;
@@ -224,7 +225,10 @@ impl CliCommand for PolicyArgs {
                 };
                 let repository = image.repository.clone();
                 let reason = reason.clone();
-                Ok(CommandOutput::success(WithdrawReport { repository, digest, version, configs, reason }))
+                let note = "nothing is withdrawn yet: add these lines to the policy with `>> quorate.toml`, and push it";
+                let report = WithdrawReport { repository, digest, version, configs, reason };
+                Ok(CommandOutput::success(report)
+                    .with_notes(std::io::stdout().is_terminal().then(|| note.to_owned())))
             }
             PolicySubcommand::AddBuilder { name, operator, public_key, issuer, san, claims, policy } => {
                 let key = public_key.as_deref().map(read_public_key).transpose()?;
@@ -361,7 +365,7 @@ fn check_policy(
             format_path(file),
             Reason::NoRule
         ))
-        .hint("add an `[[image]]`; without it, every release of this repository is refused"));
+        .hint_policy_change("add an `[[image]]`; without it, every release of this repository is refused"));
     }
 
     let now = clock::now();

@@ -18,8 +18,9 @@ use super::policy_ref::{NoPolicyRef, PolicyRefArg, or_default_policy};
 use super::session::CommandSession;
 use super::trust::TrustArgs;
 use super::unnamed_policy::{NearbyPolicy, to_missing_policy_error, to_unnamed_policy_error};
-use super::value_parsers::{NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_image_name};
-pub(super) use super::value_parsers::{NO_REQUIREMENT, ValueOrAny};
+use super::value_parsers::{
+    NAME_SEPARATORS, NO_REQUIREMENT, SeparatedList, ValueOrAny, flatten_lists, list_parser, parse_image_name,
+};
 
 /// Options of commands that read a policy and votes.
 #[derive(Args)]

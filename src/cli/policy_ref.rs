@@ -23,7 +23,7 @@ pub(super) const DEFAULT_POLICY: &str = "quorate.toml";
 /// The option of commands that read a policy once.
 #[derive(Args)]
 pub(super) struct PolicyRefArg {
-    /// Read the policy from this git branch or commit
+    /// Git branch or commit with the policy
     ///
     /// For example `origin/main`. `--policy` is then its path, by default `quorate.toml`.
     #[arg(long, value_name = "REF", env = "QUORATE_POLICY_REF")]

@@ -16,13 +16,15 @@ use quorate_verify::policy::{Policy, VerdictPurpose};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::HelpPage;
-use super::policy_args::{NO_REQUIREMENT, PolicySourceArgs, ValueOrAny};
+use super::policy_args::PolicySourceArgs;
 use super::promote::acknowledge_interrupt;
 use super::release_records::ReleaseRecordArgs;
 use super::session::CommandSession;
 use super::signing::SigningArgs;
 use super::timeouts;
-use super::value_parsers::{SeparatedList, flatten_lists, parse_duration, parse_image_name};
+use super::value_parsers::{
+    NO_REQUIREMENT, SeparatedList, ValueOrAny, flatten_lists, parse_duration, parse_image_name,
+};
 use crate::ops::publish::{GitSource, PublishRequest, publish_releases};
 
 /// Copy approved releases to the repository from which users pull
@@ -184,7 +186,7 @@ impl PublishArgs {
             names.extend(names.is_empty().then_some(public));
             let names: Vec<_> = names.into_iter().chain([build]).map(|name| format!("\"{name}\"")).collect();
             return Err(Error::invalid_request(format!("`{build}` is not in the `names` of `{public}`"))
-                .hint(format!(
+                .hint_policy_change(&format!(
                     "check the name, or add it to that `[[image]]`:\nnames = [{}]",
                     names.join(", ")
                 )));

@@ -100,7 +100,7 @@ impl<'a> AgreedBlock<'a> {
         }
 
         Err(combine_failures(format!("no endpoint proves the state of the contract {address}"), &failures)
-            .hint(
+            .hint_policy_change(
                 "endpoints must support `eth_getProof` for `safe` blocks, which reth does only with \
                  `--rpc.eth-proof-window 1000`: try others (`rpc` in the policy)",
             ))

@@ -224,9 +224,9 @@ fn describe_statement(bundle: &InspectedBundle, builder: &str) -> String {
             let source =
                 statement.build.source_uri.as_ref().map(|uri| format!(", source {uri}")).unwrap_or_default();
             let target =
-                statement.build.target.as_ref().map(|name| format!(", target {name}")).unwrap_or_default();
+                statement.build.target.as_ref().map(|name| format!("target {name}, ")).unwrap_or_default();
             format!(
-                "{kind} of {builder}, {git_tag}{}{target}{source}",
+                "{kind} of {builder}, {git_tag}{target}{}{source}",
                 format_commit(&statement.build.commit, statement.build.sequence)
             )
         }

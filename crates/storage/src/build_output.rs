@@ -265,7 +265,8 @@ fn advise_on_missing_path(typed: &str) -> String {
 
     let name = quote_for_shell(typed.strip_prefix("docker-daemon:").unwrap_or(typed));
     format!(
-        "check the path. If this is the name of an image in Docker, `docker save -o image.tar {name}` writes it to a file"
+        "check the path. If this is the name of an image in Docker, `docker save -o image.tar {name}` writes it to a file. \
+         For an image that your own build has pushed, `attest` takes its digest file with `--digests`"
     )
 }
 

@@ -233,7 +233,7 @@ impl RebuildScopeArgs {
         let Some(url) = self.source.as_ref().or(self.source_uri.as_ref()) else {
             if allowed.is_empty() {
                 return Err(Error::invalid_request(format!("the policy has no `sources` for `{image}`"))
-                    .hint(
+                    .hint_policy_change(
                         "add `sources = [\"git+https://HOST/OWNER/NAME\"]` to `[[image]]`, or `--source URL`",
                     ));
             }

@@ -106,7 +106,7 @@ impl<'a> SourceOptions<'a> {
             self.platforms.clone()
         };
         let Some((repository, tag)) = self.find_base_tag()?.filter(|_| !required.is_empty()) else {
-            return Err(Error::invalid_request("there are no images for the index").hint(
+            return Err(Error::invalid_request("the command names no images for the index").hint(
                 "name them after TARGET. If they have the tags `TAG-amd64` and so on, give TARGET a tag, and add `--platform` or \
                  a policy",
             ));

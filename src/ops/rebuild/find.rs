@@ -383,7 +383,7 @@ impl RebuildRun<'_> {
                 &Error::invalid_request(format!(
                     "a vote names the target {target:?}, and the policy lists no targets"
                 ))
-                .hint(format!(
+                .hint_policy_change(&format!(
                     "if this is the released package, add `targets = [{target:?}]` to `[[image]]`, or \
                      `--target NAME`"
                 )),

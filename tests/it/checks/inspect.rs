@@ -56,8 +56,7 @@ fn the_tree_shows_platforms_and_verified_votes() {
     assert_eq!(shown[1], release.digest);
     let shown_platform = format!("├─ linux/amd64\n│  {}\n", release.images[0].manifest_digest);
     assert!(run.stdout.contains(&shown_platform), "{}", run.stdout);
-    let vote =
-        format!("signed vote of github, commit {} of 2025-11-21 04:40 UTC, target app\n", &COMMIT[..12]);
+    let vote = format!("signed vote of github, target app, commit {} of 2025-11-21", &COMMIT[..12]);
     assert_eq!(run.stdout.matches(&vote).count(), 2, "{}", run.stdout);
     let shown_sbom = format!("│  └─ application/vnd.cyclonedx+json  {}…", &sbom[..19]);
     assert!(run.stdout.contains(&shown_sbom), "{}", run.stdout);

@@ -656,3 +656,22 @@ fn policy_check_prints_ages_and_tag_rules_in_the_words_of_a_policy() {
         assert!(words.contains(part), "{part}: {check}");
     }
 }
+
+#[test]
+fn an_invalid_revocation_gets_the_valid_forms() {
+    let env = TestEnv::start();
+    env.add_builder_fields("basement", "revoked = true");
+    env.quorate(&["policy", "check"]).exits(2).shows(snapbox::str![[r#"
+--- stderr
+error: the policy `quorate.toml` is refused
+  caused by: TOML parse error at line 20, column 11
+   |
+20 | revoked = true
+   |           ^^^^
+wanted string or table; use `revoked = "compromised"` or `revoked = { from = 0000-00-00T00:00:00Z }`
+
+hint: correct the policy, then check it with `quorate policy check quorate.toml`
+--- exit code 2
+
+"#]]);
+}

@@ -381,7 +381,7 @@ fn assemble_refuses_unsuitable_images() {
         assert_eq!(env.quorate(&arguments).exits(1).json()["reason"], reason);
     }
     assert_refused(&env, &["assemble", &target, &env.reference("absent")], 2, "there is no image");
-    assert_refused(&env, &["assemble", &env.repository()], 2, "there are no images for the index");
+    assert_refused(&env, &["assemble", &env.repository()], 2, "the command names no images for the index");
     assert_eq!(env.tag_digest("git-1"), None);
     let arm64 = env.reference("plain");
     env.quorate(&["assemble", &target, &amd64, &arm64]).exits(0);

@@ -294,10 +294,10 @@ fn a_trusted_root_that_only_the_release_has_is_refused() {
     for path in
         ["root.json", "../clone/root.json", "out", "link", "up/root.json", "module/root.json", "alias"]
     {
-        verify(&format!("--trusted-root {path}")).exits(2).fails_with(CAUSE);
+        verify(&format!("--trusted-root {path}")).exits(2).notes(CAUSE);
     }
     let tuf = format!("--offline --tuf-url http://{} --tuf-root root.json", project.env.bed.registry.host());
-    verify(&tuf).exits(2).fails_with(CAUSE);
+    verify(&tuf).exits(2).notes(CAUSE);
 
     for path in ["download", "../root.json"] {
         verify(&format!("--trusted-root {path}")).exits(0);

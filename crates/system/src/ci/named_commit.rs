@@ -54,11 +54,8 @@ impl NamedCommit {
 
     /// The day of the commit, in UTC.
     pub async fn read_date(&self) -> Result<String, Error> {
-        let list = ["rev-list", "--max-count=1", "--timestamp", self.commit.as_str(), "--"];
-        let line = git::read_offline_text(&list).await.map_err(to_git_error)?;
-
-        let time =
-            line.split(' ').next().and_then(|seconds| Timestamp::from_second(seconds.parse().ok()?).ok());
+        let seconds = git::find_committer_time(&self.commit).await.map_err(to_git_error)?;
+        let time = seconds.and_then(|seconds| Timestamp::from_second(seconds.try_into().ok()?).ok());
         Ok(time.map_or_else(|| "an invalid date".to_owned(), |time| time.strftime("%F").to_string()))
     }
 

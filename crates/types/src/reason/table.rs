@@ -253,7 +253,7 @@ codes! {
                 meaning: "The policy does not accept the source repository of the vote.",
                 cause: "a renamed or transferred git repository, another spelling, or a fork",
                 fix: "if the git repository was renamed, add its new URL to `sources` in the policy, and keep the old one. \
-                    Otherwise, attest with a value from `sources`",
+                    Otherwise, attest with a `--source-uri` from `sources`",
                 see: "runbooks/change-policy.md#rename-the-git-repository";
             TargetMissing = "target-missing",
                 meaning: "The vote names no target, but the policy requires one.",

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
+use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 
@@ -267,7 +268,7 @@ impl<'a> ReleaseLogQuery<'a> {
                 Err(Error::undecided(format!(
                     "`{tag}` may be out of date: the log `{key}` has a newer release, {name}, and {problem}"
                 ))
-                .hint(format!(
+                .hint_policy_change(&format!(
                     "if that release is no longer valid, withdraw it in the policy:\n[[image.withdrawn]]\n\
                      configs = [{}]\nreason = \"…\"",
                     configs.join(", ")
@@ -284,7 +285,9 @@ impl<'a> ReleaseLogQuery<'a> {
             self.log_rule.key()
         ))
         .hint_with_command(
-            "withdraw the newer releases that are no longer valid. This command lists them:\n",
+            &remind_of_changed_policy(
+                "withdraw the newer releases that are no longer valid. This command lists them:\n",
+            ),
             PrintedCommand::new("status", &self.verdict.repository).with_switch("--all"),
         )
     }

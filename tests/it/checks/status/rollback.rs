@@ -60,7 +60,7 @@ if the promotion of 1.5.0 was interrupted, or a client moved `latest` by
 quorate promote server1.example/acme/app:git-20
 
 if you have rolled back `latest`, withdraw 1.5.0. This command prints the lines
-  for the policy:
+  for the policy (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app:1.5.0
 --- exit code 0
 

@@ -198,7 +198,7 @@ version  commit   age  votes         state     tags
   the scheduled job fails: a builder dissents about 1.4.3
 
 to give up this version, withdraw it. This command prints the lines for the
-  policy:
+  policy (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 resolve the dissent. This command shows the dissent:

@@ -171,7 +171,8 @@ linux/arm64  1 (2 needed)  ✓ counted  · missing  · missing
   publishes the release. If they store their votes in another repository, name
   it with `--votes-from REPOSITORY`
 
-to give `1.1.0` up, withdraw it. This command prints the lines for the policy:
+to give `1.1.0` up, withdraw it. This command prints the lines for the policy
+  (if the policy is already changed, push and fetch it):
 quorate policy withdraw server2.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 ✓ promoted  server1.example/acme/public

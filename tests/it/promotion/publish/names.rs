@@ -154,7 +154,7 @@ quorate promote server1.example/acme/public@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaa
   --expect-commit 5f9eb5c22348713f982523fe516b3cd05c8f6ba6 --tag latest
 
 if you have rolled back `latest`, withdraw 1.5.0. This command prints the lines
-  for the policy:
+  for the policy (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/public@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 versions: 2 in git, 2 in server2.example/acme/app

@@ -38,7 +38,8 @@ fn a_version_that_misses_a_raised_quorum_is_withdrawn_and_removed() {
 
 to give `1.1.0` up, first withdraw it, so that no run offers it again. This
   command prints the lines for the policy. They only list the index, so that
-  other releases with its images stay approved:
+  other releases with its images stay approved (if the policy is already
+  changed, push and fetch it):
 printf '\n[[image.withdrawn]]\nconfigs = ["sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"]\nreason = "withdrawn"\n'
 
 if `1.1.0` cannot be approved, remove only this tag, and likewise `1.1`. The
