@@ -242,10 +242,14 @@ fn an_empty_check_of_the_source_is_a_usage_error() {
 fn the_check_of_a_branch_needs_one_source() {
     let project = new_project();
     project.commit_and_tag("v1.0.0");
-    project.env.edit_policy("sources = [", "sources = [\"git+https://git.example/former/app\", ");
+    let former = quorate_bed::Bystander::start();
+    project
+        .env
+        .edit_policy("sources = [", &format!("sources = [\"git+https://{}/former/app\", ", former.host()));
 
     project.rebuild(&["--on-branch", "main"]).exits(2).fails_with("needs one git repository");
     project.rebuild(&["--on-branch", "main", "--source", quorate_support::SOURCE]).exits(0);
+    former.assert_not_contacted();
 }
 
 #[test]
