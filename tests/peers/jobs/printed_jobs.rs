@@ -482,6 +482,11 @@ fn release_on_buildkite(project: &mut PrintedProject<'_>) {
     };
     for (_, system) in [AMD64, ARM64] {
         run("nix build --out-link", system);
+        // The artifact has the file behind the link.
+        let result = env.path("repository/result");
+        let built = fs::read_link(&result).unwrap();
+        fs::remove_file(&result).unwrap();
+        fs::copy(built, result).unwrap();
         run("--builder buildkite", system);
     }
     run("quorate assemble", AMD64.1);
