@@ -75,6 +75,11 @@ const HABITS: &[Habit] = &[
         &["--dry-run"],
         "to compare your build without signing, use: quorate compare ./result IMAGE",
     ),
+    after(
+        "rebuild",
+        &["--policy-ref"],
+        "`rebuild` only reads a file: update your copy, and use `--policy FILE`",
+    ),
     after("push", &["-t"], "name the tag in the target: quorate push SOURCE REPOSITORY:TAG"),
     after("promote", &["-t"], "use `--tag TAG`"),
     after(

@@ -176,7 +176,6 @@ impl RebuildRun<'_> {
         }
         self.forget_old_builds(folder).await?;
         self.note_unbuilt_systems();
-        self.warn_of_revoked_key();
 
         let mut mirrors = BTreeMap::new();
         let mut tasks = Vec::new();
@@ -209,6 +208,9 @@ impl RebuildRun<'_> {
             }
         }
 
+        if rows.iter().all(|row| row.status != RebuildStatus::Invalid) {
+            self.warn_of_revoked_key();
+        }
         Ok((RebuildReport::new(rows, folder.state.identical, clock::now()), unbuilt))
     }
 

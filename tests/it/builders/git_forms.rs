@@ -35,12 +35,13 @@ fn each_object_format_is_rebuilt_under_each_default() {
             &["config", "--global", &format!("url.{}.insteadOf", library.display()), address],
         );
         project.git(&["-c", "protocol.file.allow=always", "submodule", "--quiet", "add", "../library"]);
-        project.env.write("hook", "test -e library/.git; test ! -e .git/reftable");
+        let script = "test -e library/.git && test ! -e .git/reftable && cp $SYSTEM.tar \"$RESULT\"";
 
         for (tag, default) in [("v1.0.0", other), ("v1.1.0", format), ("v1.2.0", other)] {
             set_git_defaults(&project, default);
             let commit = publish_and_vote(&project, tag);
-            project.rebuild(&[]).exits(0);
+            project.build_only(&["--build", script]).exits(0);
+            project.rebuild(&["--sign-only", "builds"]).exits(0);
             assert!(project.is_approved(&commit), "{format}: {tag}");
         }
     }

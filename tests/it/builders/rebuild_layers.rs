@@ -103,6 +103,8 @@ fn a_failed_download_is_no_finding() {
     let registry = &release.project.env.bed.registry;
     let replace = |length| Fault::new(FaultAction::Replace(vec![0; length]));
 
+    // Without the record of a push, `rebuild` does not wait for the layer.
+    std::fs::remove_dir_all(release.project.env.path(".local/state/quorate/new-images")).unwrap();
     registry.clear_requests();
     let length = image.layer.len();
     for fault in [Fault::status(404), Fault::new(FaultAction::Truncate), replace(length), replace(length + 1)]

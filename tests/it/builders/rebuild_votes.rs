@@ -105,4 +105,5 @@ building v1.0.0 for linux/amd64
 "#]]);
     assert_eq!(project.rebuild(&options).exits(0).stderr, "");
     project.rebuild(&["--builder", "newcomer"]).exits(2).fails_with("rebuild --check");
+    project.rebuild(&["--policy-ref", "origin/main"]).exits(2).notes("only reads a file");
 }
