@@ -85,12 +85,12 @@ impl PromotionRun<'_> {
         let mut command = if verdict.digest == promoted && !loses_image_tag {
             request.to_command(&request.tags, &request.adopt.iter().copied().collect())
         } else {
-            let versions = verdict
+            let git_refs = verdict
                 .approval()
                 .and_then(|approval| approval.refs_by_version().get(approval.version_for(tag)?));
             PrintedCommand::new("promote", verdict.repository.at_digest(verdict.digest))
                 .with_options("--expect-commit", verdict.group.as_ref().map(|group| &group.commit))
-                .with_options("--ref", versions.and_then(|refs| refs.first()))
+                .with_options("--ref", git_refs.and_then(|refs| refs.first()))
                 .with_option("--tag", tag)
         };
 

@@ -4,4 +4,7 @@ mod merkle;
 mod monitor;
 mod monitor_search;
 mod release_log;
+mod release_log_copies;
+mod release_log_env;
 mod release_log_proofs;
+mod release_log_tags;

@@ -215,18 +215,25 @@ fn attestations_are_votes(registry: &RealRegistry, services: &SigstoreServices, 
     assert_eq!(verified["ignored"], json!([]));
 }
 
-/// cosign accepts the record of a promotion only for the index, with the key and the type of the record.
+/// cosign accepts the record of a promotion only for the index, with the key and the type of the record. The record
+/// for staging has another key, so it neither passes by itself, nor hides the record of the release.
 fn verify_record_with_cosign(registry: &RealRegistry, services: &SigstoreServices, cosign: &Path) {
     let project = services.project(registry);
     let builds = push_builds(&project, registry);
     let candidate = project.candidate();
     let index = assemble(&project, &candidate)["image"]["digest"].as_str().unwrap().to_owned();
-    for (build, (_, system)) in builds.iter().zip(ARCHITECTURES) {
-        for builder in ["github", "garnix"] {
+    let vote = |builder: &str| {
+        for (build, (_, system)) in builds.iter().zip(ARCHITECTURES) {
             project.attest(0, &candidate, builder, system, build, &[]);
         }
+    };
+    let environments = "environments = { staging = 1, production = 2 }\n\
+        tag = [{ name = '1.*', rule = 'immutable' }, { name = 'staging', rule = 'forward', environment = 'staging' }]";
+    let policy = fs::read_to_string(project.path("quorate.toml")).unwrap();
+    fs::write(project.path("quorate.toml"), policy.replace("quorum = 2", environments)).unwrap();
+    for key in ["gate.key", "staging.key"] {
+        project.run(0, &["key", "generate", key]);
     }
-    project.run(0, &["key", "generate", "gate.key"]);
     let root = services.trusted_root();
     let judged = |key: &str, kind: &str, digest: &str| {
         let image = format!("{}@{digest}", project.repository());
@@ -235,6 +242,14 @@ fn verify_record_with_cosign(registry: &RealRegistry, services: &SigstoreService
             .unwrap()
     };
     assert_cosign_result(&judged("gate", SUMMARY, &index), Err(NO_BUNDLE), "nothing is promoted yet");
+
+    vote("github");
+    project.run_json(0, &["promote", &candidate, "--tag", "staging", "--record", "--key", "staging.key"]);
+    project.run_json(1, &["verify", &candidate]);
+    assert_cosign_result(&judged("staging", SUMMARY, &index), Ok(()), "the key for staging");
+    assert_cosign_result(&judged("gate", SUMMARY, &index), Err(OTHER_ROOT), "only a record for staging");
+
+    vote("garnix");
     let record = ["--record", "--key", "gate.key"];
     let promoted = project.run_json(0, &[&["promote", &candidate, "--tag", "1.0.0"][..], &record].concat());
     assert_eq!(promoted["record"]["action"], "attached");
@@ -244,6 +259,9 @@ fn verify_record_with_cosign(registry: &RealRegistry, services: &SigstoreService
     let payload = STANDARD.decode(envelope["payload"].as_str().unwrap()).unwrap();
     let statement: Value = serde_json::from_slice(&payload).unwrap();
     assert_eq!(statement["predicate"]["verificationResult"], "PASSED");
+    assert!(
+        statement["predicate"]["verifiedLevels"].as_array().unwrap().contains(&json!("QUORATE_QUORUM_2"))
+    );
     assert_eq!(statement["predicate"]["resourceUri"], format!("{}@{index}", project.repository()));
     for (key, kind, digest, cause, why) in [
         ("github", SUMMARY, &index, OTHER_ROOT, "the key of a builder"),
