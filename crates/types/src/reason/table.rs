@@ -823,7 +823,8 @@ codes! {
         {
             Differs = "differs",
                 meaning: "The build of this machine is not the published image. A second build had the same result, unless \
-                    the report states that Nix cannot repeat it.",
+                    the report states that Nix cannot repeat it. Or a published layer fails its check against the \
+                    configuration.",
                 fix: "run the printed `quorate compare`. If an input has changed since the first build, and the version is \
                     not released yet, the project runs all its CI jobs again. Or it makes a new release, and gives up \
                     this one with `quorate policy withdraw`, which ends this failure. If the published image is wrong, \
@@ -837,7 +838,8 @@ codes! {
             Contradiction = "contradiction",
                 meaning: "A vote names a source, tag, sequence or target that git or the policy does not confirm.",
                 fix: "if the git repository was renamed, add its new URL to `sources` in the policy. Otherwise, ask the \
-                    operator of that builder; waive a mistaken vote, or revoke a stolen key";
+                    operator of that builder. A new vote corrects a wrong source or a missing target. Waive any other \
+                    mistaken vote, or revoke a stolen key";
             SourceUnsigned = "source-unsigned",
                 meaning: "The git tag, or the commit of a branch, has no signature by a valid key of `--signed-by`. Or the \
                     tag was signed under another name.",
