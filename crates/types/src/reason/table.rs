@@ -560,15 +560,15 @@ codes! {
                 meaning: "The registry does not have a layer.",
                 fix: "push the image again: the registry lacks a layer";
             LayerMalformed = "layer-malformed",
-                meaning: "A layer has the wrong size, or is not valid gzip or zstd. Or a zstd layer expands to more than \
-                    1 GiB plus 1,100 times its compressed size.",
+                meaning: "A layer has the wrong size, or is not valid gzip or zstd. Or a zstd layer begins with a \
+                    skippable frame, or expands to more than 1 GiB plus 1,100 times its compressed size.",
                 fix: "push the image again, uncompressed or with gzip, or with zstd at a lower level";
             LayerType = "layer-type",
                 meaning: "The type of a layer is not supported.",
                 fix: "push the image again, uncompressed or with gzip or zstd";
             LayerTable = "layer-table",
-                meaning: "A layer has an annotation for lazy pulling (eStargz, zstd:chunked). Containers could get other \
-                    files than the layer contains.",
+                meaning: "A layer has an annotation for lazy pulling (eStargz, zstd:chunked), or for a snapshotter of \
+                    containerd. Containers could get other files than the layer contains.",
                 fix: "push the image again, without eStargz or zstd:chunked";
             LayerUrls = "layer-urls",
                 meaning: "A layer has `urls`, from which clients would download it.",
