@@ -1,5 +1,6 @@
 //! `verify` and the other commands that judge an image, and the policy.
 
+mod agreement;
 mod example_policies;
 mod explain_split;
 mod git_refs;
@@ -17,3 +18,4 @@ mod signed_vectors;
 mod status;
 mod unread_votes;
 mod verify;
+mod witnessed_log;

@@ -3,6 +3,8 @@
 use quorate_support::{ProgramOutput, Release, TestEnv};
 use serde_json::Value;
 
+use super::witnessed_log::require_release_log;
+
 const TAGS: &str = "tag = [{ name = '{version}', rule = 'immutable' }, { name = '{major}.{minor}', rule = 'newest' }, \
                     { name = '{major}', rule = 'newest' }, { name = 'latest', rule = 'newest', refs = ['refs/tags/v*'] }]";
 
@@ -72,9 +74,9 @@ version  commit   age  votes         state       tags
   `1.2.0`, `1.1`, `1.1.0`, `1.0.1`, `1.0` and `1.0.0` name unapproved images:
   the votes of garnix are revoked
 
-`1.5.0` and 15 more have a revoked vote. Have garnix check out and build each
-  release, first those in use, and vote with its new key and today's policy. For
-  `1.5.0`:
+`1.5.0` and 15 more tags have a revoked vote. Vote only for releases that you
+  know, and withdraw the others. Have garnix check out and build each release,
+  first those in use, and vote with its new key and today's policy. For `1.5.0`:
 quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
   --builder garnix --key NEW.key --ref refs/tags/v1.5.0 --result result-amd64 \
   --result result-arm64
@@ -123,15 +125,113 @@ if `latest` and `1` were moved by hand, move them back to the newest approved
 quorate promote server1.example/acme/app:git-1 \
   --adopt sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
-`1.1.0` and 4 more have a revoked vote. Have garnix check out and build each
-  release, first those in use, and vote with its new key and today's policy. For
-  `1.1.0`:
+`1.1.0` and 4 more tags have a revoked vote. Vote only for releases that you
+  know, and withdraw the others. Have garnix check out and build each release,
+  first those in use, and vote with its new key and today's policy. For `1.1.0`:
 quorate attest server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb \
   --builder garnix --key NEW.key --ref refs/tags/v1.1.0 --result result-amd64 \
   --result result-arm64
 --- exit code 0
 
 "#]]);
+}
+
+#[test]
+fn a_revocation_hides_neither_a_disputed_release_nor_a_wrong_tag() {
+    let project = Project::start("");
+    let env = &project.env;
+    env.release_version("1.0.0", "1");
+    env.dissent(&env.release_version("1.1.0", "2"), "garnix", "refs/tags/v1.1.0", "2");
+    env.move_tag_by_hand("1.2.0", &env.approved_ref("refs/heads/main", "3").digest);
+
+    project.replace_key();
+    project.run("status").shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state       tags
+-        4e07408  -    1 (2 needed)  unapproved  1.2.0, git-3
+  1 vote is missing on each platform: basement; rejected: garnix
+    (key-compromised)
+  ✗ `1.2.0` names an unapproved image
+1.1.0    d4735e3  -    1 (2 needed)  unapproved  latest, 1.1, 1.1.0, 1, git-2
+  1 vote is missing on each platform: basement; rejected: garnix
+    (key-compromised)
+  ✗ `latest`, `1.1`, `1.1.0` and `1` name an unapproved image
+1.0.0    6b86b27  -    1 (2 needed)  unapproved  1.0, 1.0.0
+✗ `1.0` and `1.0.0` name unapproved images: the votes of garnix are revoked
+
+if `1.2.0` is no release, or you give it up, remove only this tag. The registry
+  must permit deletions. Other tools may delete the image with all its tags:
+regctl tag delete server1.example/acme/app:1.2.0
+
+`1.0.0` and 6 more tags have a revoked vote. Vote only for releases that you
+  know, and withdraw the others. Have garnix check out and build each release,
+  first those in use, and vote with its new key and today's policy. For `1.0.0`:
+quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
+  --builder garnix --key NEW.key --ref refs/tags/v1.0.0 --result result-amd64 \
+  --result result-arm64
+--- exit code 0
+
+"#]]);
+}
+
+#[test]
+fn a_revocation_does_not_hide_a_release_that_the_log_lacks() {
+    let project = Project::start("");
+    let env = &project.env;
+    let _witness = require_release_log(env);
+    env.promote(&env.approved_version("1.0.0", "1"), &["--release-log-key", "log.key"]).exits(0);
+    env.move_tag_by_hand("1.1.0", &env.approved_version("1.1.0", "2").digest);
+
+    project.replace_key();
+    project.run("status").shows(snapbox::str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state       tags
+1.1.0    d4735e3  -    1 (2 needed)  unapproved  1.1.0, git-2
+  1 vote is missing on each platform: basement; rejected: garnix
+    (key-compromised)
+  ✗ `1.1.0` names an unapproved image
+1.0.0    6b86b27  -    1 (2 needed)  unapproved  latest, 1.0, 1.0.0, 1
+✗ `latest`, `1.0`, `1.0.0` and `1` name unapproved images: the votes of garnix
+  are revoked
+
+if `1.1.0` is no release, or you give it up, remove only this tag. The registry
+  must permit deletions. Other tools may delete the image with all its tags:
+regctl tag delete server1.example/acme/app:1.1.0
+
+`1.0.0` and 4 more tags have a revoked vote. Vote only for releases that you
+  know, and withdraw the others. Have garnix check out and build each release,
+  first those in use, and vote with its new key and today's policy. For `1.0.0`:
+quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
+  --builder garnix --key NEW.key --ref refs/tags/v1.0.0 --result result-amd64 \
+  --result result-arm64
+--- exit code 0
+
+"#]]);
+}
+
+#[test]
+fn after_a_revocation_only_a_newer_candidate_is_awaited() {
+    let project = Project::start("");
+    let env = &project.env;
+    let next = || project.run("status -o json").exits(0).json()["next"].clone();
+    env.vote(&env.assemble_commit("1"), "basement", "refs/tags/v1.1.0", "1");
+    env.release_version("1.1.1", "2");
+    env.write("before.toml", env.read_policy());
+
+    project.replace_key();
+    project
+        .run("status --policy before.toml --new-policy quorate.toml")
+        .exits(1)
+        .notes("push the revocation");
+    assert_eq!(next(), Value::Null);
+
+    let newer = env.candidate_with_one_vote("refs/tags/v1.2.0", "3");
+    assert_eq!(next(), format!("quorate promote {} --wait 1h", newer.reference));
+
+    env.add_builder_fields("github", "revoked = 'compromised'");
+    assert_eq!(next(), Value::Null);
 }
 
 #[test]
@@ -171,9 +271,9 @@ version  commit   age  votes         state       tags
 ✗ `latest`, `1.0`, `1.0.0` and `1` name unapproved images: the votes of garnix
   are revoked
 
-`1.0.0` and 3 more have a revoked vote, and no builder can replace it. Add a new
-  public key to the policy, and run `status` again. The builder's owner creates
-  the key:
+`1.0.0` and 3 more tags have a revoked vote, and no builder can replace it. Add
+  a new public key to the policy, and run `status` again. The builder's owner
+  creates the key:
 quorate key generate ../NEW.key
 --- exit code 0
 

@@ -1,6 +1,5 @@
 //! One image for several commits, and version tags that must name the version of their image.
 
-use quorate_support::webhook_client::pod_with_image;
 use quorate_support::{AMD64, NAR_HASH, OTHER_COMMIT, TestEnv};
 
 use super::steps::tag_result;
@@ -63,44 +62,17 @@ fn each_version_has_its_own_promotion_and_each_line_its_fixes() {
 }
 
 #[test]
-fn every_command_refuses_a_version_tag_on_another_release() {
+fn the_version_before_a_digest_names_the_release_to_pack_or_promote() {
     let env = TestEnv::start().with_one_platform().with_quorum(1);
     let release = env.candidate_with_one_vote("refs/tags/v1.0.0", "10");
-    // This commit states no version, and does not allow other version tags.
     env.vote(&release, "github", "refs/heads/main", "20");
-    env.promote(&release, &["--tag", "1.0.0,1.0,v1.0.0-alpine,1532"]).exits(0);
-    env.promote(&release, &["--tag", "1.1.0"]).exits(1).fails_with("tag-version");
-    assert_eq!(env.tag_digest("1.1.0"), None);
-    env.move_tag_by_hand("1.1.0", &release.digest);
-    env.install_node_settings();
-    env.write("etc/cluster.toml", "version = 1\nnode = \"enforce\"\n");
-    for (tag, code) in [("1.0.0", 0), ("1.0", 0), ("v1.0.0-alpine", 0), ("1532", 0), ("1.1.0", 1)] {
-        let image = env.reference(tag);
-        let pod = serde_json::json!({
-            "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "web" },
-            "spec": { "containers": [{ "name": "app", "image": image }] },
-        });
-        env.write("pod.json", pod.to_string());
-        let pulled = format!("{image}@{}", release.digest);
-        env.write("pinned.json", pod_with_image(&pulled).to_string());
-        for command in [
-            &["verify", &image][..],
-            &["pack", &image, "--out", "app.pack.json"],
-            &["audit", "pod.json"],
-            &["verify", &pulled],
-            &["pack", &pulled, "--out", "app.pack.json"],
-            &["audit", "pinned.json"],
-            &["promote", &pulled, "--dry-run"],
-            &["node", "verify", &pulled, "--settings", "etc", "--keep", "var", "--log", "no-log"],
-        ] {
-            let run = env.quorate(command).exits(code);
+    for (tag, code) in [("1.0.0", 0), ("1.1.0", 1)] {
+        let pinned = &format!("{}@{}", env.reference(tag), release.digest);
+        for command in [["pack", pinned, "--out=app.pack.json"], ["promote", pinned, "--dry-run"]] {
+            let run = env.quorate(&command).exits(code);
             assert_eq!(run.stdout.contains("tag-version"), code == 1, "{command:?}: {}", run.stdout);
         }
     }
-
-    let unversioned = env.candidate_with_one_vote("refs/heads/main", "30");
-    env.promote(&unversioned, &["--tag", "0.9.0"]).exits(0);
-    env.quorate(&["verify", &env.reference("0.9.0")]).exits(0);
 }
 
 #[test]
@@ -139,17 +111,4 @@ fn short_and_calendar_versions_derive_and_restrict_tags() {
         env.promote(&release, &["--tag", fitting]).exits(0);
         env.promote(&release, &["--tag", other]).exits(1).fails_with("tag-version");
     }
-}
-
-#[test]
-fn latest_refuses_a_prerelease_unless_it_is_pinned_or_also_the_build_of_a_branch() {
-    let env = TestEnv::start().with_one_platform().with_quorum(1);
-    let release = env.candidate_with_one_vote("refs/tags/v2.0.0-rc.1", "10");
-    env.move_tag_by_hand("latest", &release.digest);
-    let latest = env.reference("latest");
-
-    env.quorate(&["verify", &latest]).exits(1).fails_with("tag-prerelease");
-    env.quorate(&["verify", &format!("{latest}@{}", release.digest)]).exits(0);
-    env.vote(&release, "github", "refs/heads/main", "10");
-    env.quorate(&["verify", &latest]).exits(0);
 }

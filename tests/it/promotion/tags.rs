@@ -234,35 +234,6 @@ fn git_refs_may_be_written_in_full() {
 }
 
 #[test]
-fn a_version_tag_that_was_moved_by_hand_is_refused() {
-    let env = TestEnv::start().with_rules(LINE_RULES);
-    let (old, new) = (env.approved_version("1.3.0", "10"), env.approved_version("1.4.2", "20"));
-    for release in [&old, &new] {
-        env.promote(release, &[]).exits(0);
-    }
-    env.quorate(&["verify", &env.reference("1.4.2")]).exits(0);
-    env.move_tag_by_hand("1.4.2", "1.3.0");
-    env.quorate(&["verify", &env.reference("1.4.2")]).exits(1).fails_with("tag-version");
-    env.quorate(&["verify", &env.reference("latest")]).exits(0);
-    // By its digest, the release is still approved.
-    env.quorate(&["verify", &format!("{}@{}", env.repository(), old.digest)]).exits(0);
-}
-
-#[test]
-fn promote_and_verify_agree_about_a_tag_that_was_moved_by_hand() {
-    let env = TestEnv::start().with_rules(LINE_RULES);
-    let [main, release] = [("refs/heads/main", "10"), ("refs/tags/v1.4.3", "20")]
-        .map(|(at, sequence)| env.approved_ref(at, sequence));
-    env.promote(&release, &[]).exits(0);
-    env.move_tag_by_hand("1.4.2", "git-10");
-    env.quorate(&["verify", &env.reference("1.4.2")]).exits(1).fails_with("tag-version");
-    let refused = env.promote(&main, &["--tag", "1.4.2"]).exits(1).json();
-    assert_eq!(tag_results(&refused), ["1.4.2 refused tag-version"]);
-    env.quorate(&["verify", &env.reference("1.4.3")]).exits(0);
-    assert_eq!(tag_results(&env.promote(&release, &["--tag", "1.4.3"]).exits(0).json()), ["1.4.3 unchanged"]);
-}
-
-#[test]
 fn promote_and_verify_agree_about_a_tag_whose_rule_changed() {
     let latest = "[[image.tag]]\nname = \"latest\"\nrule = \"newest\"\n";
     let env = TestEnv::start().with_rules(latest);

@@ -12,7 +12,8 @@ const REVOKED: &str =
 
 /// An image with the `counted` votes, and with a vote of the revoked key for each of `revoked`.
 fn new_image(counted: &[&str], revoked: &[&str]) -> SampleImage {
-    let mut stolen = SampleImage::new("app", revoked);
+    let mut stolen =
+        SampleImage::new("app", revoked).change_statements(|vote| vote.build.builder = "stolen".into());
     for vote in &mut stolen.evidence.attestations {
         let signer = sample_key("stolen").into();
         *vote = Attestation::unsigned(
@@ -190,4 +191,28 @@ fn in_a_shared_repository_revoked_votes_only_belong_to_the_tags_of_their_target(
     let results = judge_tags(&policy, &[("latest", image), ("latest-cuda", image)], &[]);
     assert!(results["latest-cuda"].check.only_lacks_revoked_votes());
     assert!(!results["latest"].check.only_lacks_revoked_votes());
+}
+
+#[test]
+fn a_tag_that_was_refused_before_the_revocation_keeps_its_way_out() {
+    let withdrawn = format!("quorum = 2\n{}", withdraw(["app"]));
+    let branch = &new_image(&["5 main"], &["5 main"]);
+    for lines in ["quorum = 2", &withdrawn] {
+        assert_eq!(list_remedies(lines, "1.5.0", branch, |_| ()), "ReplaceVote RemoveTag");
+    }
+
+    let disputed = &new_image(&["5 v1.5.0"], &["5 v1.5.0", "5 !v1.5.0"]);
+    assert_eq!(list_remedies("quorum = 2", "1.5.0", disputed, |_| ()), "ReplaceVote RemoveTag");
+    assert_eq!(list_remedies("quorum = 2", "latest", disputed, add_successor), "MoveBack ReplaceVote");
+}
+
+#[test]
+fn a_tag_that_a_log_refuses_lacks_more_than_revoked_votes() {
+    let policy = sample_policy(&format!("quorum = 2\n{REVOKED}"), "");
+    let image = &new_image(&["5 v1.5.0"], &["5 v1.5.0"]);
+    let mut check = judge_tags(&policy, &[("1.5.0", image)], &[])["1.5.0"].check.clone();
+
+    assert!(check.only_lacks_revoked_votes());
+    check.record_refusal_by_log();
+    assert!(!check.only_lacks_revoked_votes());
 }
