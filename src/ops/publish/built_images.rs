@@ -78,7 +78,7 @@ impl PublishRun<'_> {
 
             let JudgedImage { gathered, verdict, .. } = self.verify_built_tag(image, tag).await?;
             let GatheredImage { candidate, evidence, .. } = &gathered;
-            checks.push(CheckedTag::new(
+            checks.push(CheckedTag::classify(
                 self.request.policy,
                 candidate,
                 evidence,

@@ -123,7 +123,15 @@ impl StatusRun<'_> {
                 if verdicts.is_empty() {
                     found.is_withdrawn_by_digest = is_withdrawn_by_digest(policy, candidate);
                     check = tag.and_then(|tag| Some((&tag.name, tag.kind?))).map(|(tag, kind)| {
-                        CheckedTag::new(policy, candidate, evidence, clock::now(), tag, kind, &judged.verdict)
+                        CheckedTag::classify(
+                            policy,
+                            candidate,
+                            evidence,
+                            clock::now(),
+                            tag,
+                            kind,
+                            &judged.verdict,
+                        )
                     });
                 }
                 verdicts.push(judged.verdict);

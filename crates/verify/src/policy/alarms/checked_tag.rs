@@ -64,7 +64,7 @@ pub(super) struct RefusedImage {
 
 impl CheckedTag {
     /// `verdict` is the result of `verify` for the candidate under this tag.
-    pub fn new(
+    pub fn classify(
         policy: &Policy,
         candidate: &Candidate,
         evidence: &ImageEvidence,

@@ -35,8 +35,15 @@ pub(super) fn judge_tags(
             policy,
             &ReleaseExpectations { tag: Some(tag.clone()), ..ReleaseExpectations::default() },
         );
-        let check =
-            CheckedTag::new(policy, &image.candidate, &image.evidence, sample_time(), &tag, kind, &verdict);
+        let check = CheckedTag::classify(
+            policy,
+            &image.candidate,
+            &image.evidence,
+            sample_time(),
+            &tag,
+            kind,
+            &verdict,
+        );
         checks.push((tag, check, verdict));
     }
 
