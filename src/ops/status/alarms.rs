@@ -9,6 +9,7 @@ use quorate_report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, Reposi
 use quorate_report::style::format_count;
 use quorate_report::vote_command::NextVote;
 use quorate_types::oci::{Repository, Tag};
+use quorate_types::reason::Reason;
 use quorate_verify::policy::alarms::{Alarm, AlarmRemedy, CheckedTag, Successor};
 use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
 
@@ -137,13 +138,13 @@ impl RemedyText<'_, '_> {
                 format!("further votes would not approve {subject}. This command shows the cause and its remedy"),
                 format(verify()),
             ),
-            AlarmRemedy::NextRelease => (
+            AlarmRemedy::NextRelease => self.advise_rollback().unwrap_or_else(|| (
                 format!(
                     "{subject} {has} no approved release to return to. Get the votes for a candidate, and plan its \
                      promotion"
                 ),
                 self.format_planning_command(),
-            ),
+            )),
             AlarmRemedy::StopOffers(withdrawal) => {
                 let lead = format!("to give `{tag}` up, first withdraw it, so that no run offers it again");
                 return Some(Remedy::withdrawal(&lead, withdrawal, &image, &run.user_options));
@@ -216,6 +217,25 @@ impl RemedyText<'_, '_> {
             "if {} {verb} moved by hand, move {pronoun} back to the newest approved release",
             format_tag_list(&tags)
         )
+    }
+
+    /// A refused image can keep its position (invariant 51). The plans of the older releases then skip its tag.
+    fn advise_rollback(&self) -> Option<(String, String)> {
+        let tag = &self.tag.name;
+        let is_older = |plan: &&Promotion| {
+            let planned = plan.tags.iter().find(|planned| planned.name == *tag);
+            planned.is_some_and(|planned| matches!(planned.refusal, Some((Reason::TagNotNewest, _))))
+        };
+        let older = self.status.rows.iter().flat_map(|row| &row.promotion).find(is_older)?;
+
+        let detail = format!(
+            "`{tag}` is refused, but no approved release is newer. Get the votes for it or for a later candidate, or plan a \
+             rollback"
+        );
+        let promote = PrintedCommand::new("promote", &older.image)
+            .with_option("--tag", tag)
+            .with_switch("--allow-rollback");
+        Some((detail, self.run.advisor(&self.status.repository).advise_dry_run(promote).to_string()))
     }
 
     fn advise_keeping_image(&self) -> Option<Remedy> {
