@@ -227,7 +227,7 @@ fn group_platforms(verdict: &Verdict) -> Vec<PlatformGroup<'_>> {
 fn list_due_builders(row: &PlatformRow) -> Vec<DueBuilder<'_>> {
     let is_due = |cell: &&BuilderCell| {
         matches!(cell.status, VoteStatus::Missing | VoteStatus::Waived)
-            || cell.reason == Some(Reason::VersionMissing)
+            || matches!(cell.reason, Some(Reason::VersionMissing | Reason::TagFeed | Reason::TagPrerelease))
             || has_revoked_vote(cell)
     };
     let able = row.cells.iter().filter(|cell| cell.can_vote_now() && is_shell_safe(&cell.builder));

@@ -110,6 +110,9 @@ impl<'a> Project<'a> {
         } else {
             writeln!(text, "quorum = {quorum}")?;
         }
+        if policy.first_commit.0 > 0 {
+            writeln!(text, "min_sequence = {}", policy.first_commit.sequence())?;
+        }
         if has_second_name {
             writeln!(text, "names = {:?}", RepositoryRole::ALL.map(|place| self.repository(place)))?;
         } else if place == RepositoryRole::Mirror {

@@ -617,3 +617,36 @@ fn publish_leaves_latest_where_the_origin_holds_it() {
         playback.transcript.join("\n")
     );
 }
+
+/// The first fix has its own image, or the image of 2.0.0. In the end, a client moves `latest` back to it.
+#[test]
+fn latest_neither_stays_on_a_release_below_min_sequence_nor_waits_for_it() {
+    for (content, has_commit_time) in [('B', false), ('A', false), ('A', true)] {
+        let [bad, fix, next] =
+            [build_of(0, "v2.0.0", 'A'), build_of(1, "v1.9.1", content), build_of(2, "v1.9.2", 'C')];
+        let release = |build| run_jobs(build, [vote_by(0, build), promote_candidate(build)]);
+        let withdrawal = vec![Step::new(fix, Action::EditPolicy(PolicyEdit::WithdrawEarlierCommits))];
+        let rollback = vec![
+            Step::new(fix, Action::EditRegistry(RegistryEdit::MoveTag("latest".to_owned()))),
+            Step::new(fix, Action::Status(AfterStatus::RunNextCommand)),
+        ];
+
+        assert_keeps_all_promises(&History {
+            setup: Setup { has_commit_time, has_release_log: true, ..simple_setup() },
+            steps: [release(bad), withdrawal, release(fix), release(next), rollback].concat(),
+        });
+    }
+}
+
+#[test]
+fn a_builder_that_replaces_its_vote_renames_no_release() {
+    let [old, renamed] = ["v1.3.0", "v1.4.2"].map(|git_tag| build_of(0, git_tag, 'A'));
+    let mut actions = vec![vote_by(0, old), vote_by(1, old), promote_candidate(old)];
+    actions.extend([Action::EditRegistry(RegistryEdit::DeleteVotes(BUILDERS[0])), vote_by(0, renamed)]);
+    actions.extend(Checker::ALL.map(|checker| Action::CheckPinned { checker, tag: "1.4.2".to_owned() }));
+    actions.push(Action::EditRegistry(RegistryEdit::MoveTag("1.4.2".to_owned())));
+    actions.push(Action::Status(AfterStatus::RunNextCommand));
+
+    let setup = Setup { tag_rules: TagRules::Default, quorum: 2, ..simple_setup() };
+    assert_keeps_all_promises(&History { setup, steps: run_jobs(old, actions) });
+}

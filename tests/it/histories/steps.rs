@@ -277,6 +277,8 @@ pub enum PolicyEdit {
     WithdrawImage,
     /// Withdraw the image, and all other images of the commit.
     WithdrawCommit,
+    /// Sets `min_sequence` to the sequence of the commit.
+    WithdrawEarlierCommits,
     Revoke(&'static str),
     /// Requires two votes, also of earlier releases.
     RaiseQuorum,

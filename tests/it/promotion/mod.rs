@@ -8,6 +8,7 @@ mod git_host;
 mod interrupt;
 mod journal;
 mod latest_tag;
+mod mixed_votes;
 mod outdated_policy;
 mod policy_ref;
 mod promote;

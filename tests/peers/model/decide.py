@@ -1200,8 +1200,21 @@ class Commits:
 
         return not (g.accepted_by(tag).states(counts, for_refs) and g.states(counts, g.enough(self.rule, tag)))
 
+    def needs_other_version(self, g: Group, tag: Tag, name: str) -> bool:
+        """policy.md, "A tag must fit its release": without tag rules, votes for another version do not count."""
+
+        def counts(ref: str | None) -> bool:
+            version = version_of(ref, self.rule.git_tags)
+            if version is None or fits_version(name, [version]):
+                return True
+            return not self.promotes and self.rule.git_tags is None and len(version.numbers) != 3
+
+        return tag.name == "a version" and not g.states(counts, g.enough(self.rule, tag))
+
     def refusal(self, g: Group, tag: Tag, name: str) -> str | None:
         """Why a tag of the request does not accept the commit."""
+        if self.needs_other_version(g, tag, name):
+            return "tag-version"
         for_refs = g.enough(self.rule, tag) if self.promotes else min(g.n, self.rule.bar(tag))
         is_early = self.is_early(g, tag) or self.needs_early_vote(g, tag, for_refs)
         return self.mismatch(g, tag, name, for_refs) or ("tag-prerelease" if is_early else None)

@@ -88,7 +88,7 @@ pub enum VerdictPurpose {
     /// list stands for all tags that the policy gives the release.
     Promote(Vec<Tag>),
     /// This tag will move away from the image, and its release order is needed. No age limit applies, because
-    /// an old release is still a release.
+    /// an old release is still a release. An image whose releases are all below `min_sequence` is withdrawn.
     Leave(Tag),
     /// As `Verify`, for an image that is named `IMAGE:TAG@DIGEST`. Only a version or line in the tag is compared.
     #[doc(hidden)]

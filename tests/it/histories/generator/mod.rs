@@ -2,6 +2,7 @@
 
 mod choices;
 mod events;
+mod min_sequence;
 mod mistakes;
 mod moves;
 pub mod publisher;
@@ -102,6 +103,9 @@ pub fn generate_history(seed: u64) -> History {
     generator.add_status_steps();
     generator.add_scheduled_jobs();
     generator.add_publisher();
+    if seed.is_multiple_of(5) {
+        generator.add_min_sequence();
+    }
     History { setup, steps: generator.steps }
 }
 

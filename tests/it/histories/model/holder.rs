@@ -27,6 +27,16 @@ impl Image {
     }
 
     pub fn as_holder(&self, tag: &str) -> Holder {
+        // Under the tag, an image with a later release no longer belongs to the commits below `min_sequence`.
+        let mut image = self.clone();
+        if self.tags.contains(tag) && self.find_last_commit_with_quorum(tag) >= Some(self.first_commit) {
+            image.standing.retain(|vote| vote.commit >= self.first_commit);
+            image.votes.retain(|vote| vote.commit >= self.first_commit);
+        }
+        image.select_holder(tag)
+    }
+
+    fn select_holder(&self, tag: &str) -> Holder {
         let stated = || self.standing.iter().map(|vote| vote.commit);
         let has_owner = stated().any(|commit| self.can_belong_to(commit, tag));
         let counts = |commit: Commit| !has_owner || self.can_belong_to(commit, tag);
@@ -96,7 +106,7 @@ impl Image {
         disputed.any(|commit| {
             let has_tag =
                 commit.list_versions().any(|version| self.version_tags.get(&version) == Some(&true));
-            has_tag && self.fit_as_released(tag, commit) > fit
+            has_tag && commit.commit >= self.first_commit && self.fit_as_released(tag, commit) > fit
         })
     }
 

@@ -22,8 +22,12 @@ pub struct Image {
     pub commits: Vec<ApprovedCommit>,
     /// The commits that are approved for the lowest environment.
     pub staged_commits: Vec<ApprovedCommit>,
-    /// The commits that would be approved without the dissents.
+    /// The commits that would be approved without the dissents and `min_sequence`.
     pub commits_with_quorum: Vec<ApprovedCommit>,
+    /// The same for the lowest environment.
+    pub commits_with_lowest_quorum: Vec<ApprovedCommit>,
+    /// The oldest commit that `min_sequence` allows.
+    pub first_commit: Commit,
     /// The commit whose time the index has.
     pub time: Option<Commit>,
     /// For each stated version that has a tag: whether the tag names this index.
@@ -100,11 +104,15 @@ impl Model {
         votes.retain(|vote| policy.counts(vote));
         let supporting: Vec<Vote> = votes.iter().filter(|vote| !vote.is_dissent).cloned().collect();
 
-        let tally = Tally { votes: &votes, platforms: &platforms, quorum: policy.setup.quorum };
+        let recent: Vec<Vote> =
+            votes.iter().filter(|vote| vote.commit >= policy.first_commit).cloned().collect();
+        let tally = Tally { votes: &recent, platforms: &platforms, quorum: policy.setup.quorum };
         let lowest_quorum = if policy.setup.tag_rules == TagRules::Environments { 1 } else { tally.quorum };
         let commits = tally.approve_all();
         let staged_commits = Tally { quorum: lowest_quorum, ..tally }.approve_all();
         let commits_with_quorum = Tally { votes: &supporting, ..tally }.approve_all();
+        let commits_with_lowest_quorum =
+            Tally { votes: &supporting, quorum: lowest_quorum, ..tally }.approve_all();
         let created = index.json["annotations"]["org.opencontainers.image.created"].as_str();
         let seconds = created.map(|text| text.parse::<jiff::Timestamp>().unwrap().as_second().unsigned_abs());
         let is_approved = |commit: Commit| staged_commits.iter().any(|approved| approved.commit == commit);
@@ -140,6 +148,8 @@ impl Model {
             commits,
             staged_commits,
             commits_with_quorum,
+            commits_with_lowest_quorum,
+            first_commit: policy.first_commit,
             time: seconds.map(Commit::from_sequence),
             version_tags: self.find_version_tags(place, &index.digest, &statements),
             tags: (repository.tags.iter().filter(|(_, digest)| **digest == index.digest))
@@ -219,6 +229,18 @@ impl Image {
     /// Whether the image is complete, and not withdrawn.
     pub fn is_intact(&self) -> bool {
         self.completeness == Completeness::All && !self.is_withdrawn
+    }
+
+    /// Whether a tag may leave the image for any release.
+    pub fn is_withdrawn_for(&self, tag: &str) -> bool {
+        self.is_withdrawn && !self.is_withdrawal_disputed
+            || self.find_last_commit_with_quorum(tag).is_some_and(|commit| commit < self.first_commit)
+    }
+
+    pub(super) fn find_last_commit_with_quorum(&self, tag: &str) -> Option<Commit> {
+        let commits =
+            if tag == "staging" { &self.commits_with_lowest_quorum } else { &self.commits_with_quorum };
+        commits.iter().map(|approved| approved.commit).max()
     }
 
     /// Whether the votes approve the image, whatever the release log contains.

@@ -28,6 +28,8 @@ pub struct Policy {
     /// The digests of the waived statements.
     pub waived: BTreeSet<String>,
     pub withdrawals: Vec<Withdrawal>,
+    /// The oldest commit that `min_sequence` allows.
+    pub first_commit: Commit,
 }
 
 #[derive(Clone, PartialEq)]
@@ -44,6 +46,7 @@ impl Policy {
             revoked: BTreeSet::new(),
             waived: BTreeSet::new(),
             withdrawals: Vec::new(),
+            first_commit: Commit(0),
         }
     }
 

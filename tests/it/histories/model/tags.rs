@@ -1,5 +1,7 @@
 //! The tag rules (invariants 17, 32 and 33).
 
+use std::collections::BTreeSet;
+
 use super::Image;
 use super::image::ApprovedCommit;
 use crate::histories::git::{Commit, GitRef, Version};
@@ -175,15 +177,29 @@ impl Image {
         }
     }
 
+    /// Whether a platform has too few votes that state this version or line, or no version.
+    fn needs_vote_for_other_version(&self, name: &str, commit: Commit) -> bool {
+        let fits = |version: Version| version.to_string() == name || version.is_in_line(name);
+        let votes = || self.votes.iter().filter(|vote| vote.commit == commit);
+        votes().any(|first| {
+            let fitting = votes()
+                .filter(|vote| vote.subject == first.subject && vote.git_ref.version().is_none_or(fits));
+            fitting.map(|vote| &vote.builder).collect::<BTreeSet<_>>().len() < self.quorum
+        })
+    }
+
     /// Without tag rules, a version tag names a version or its line, with an optional `v` and an optional suffix.
     fn fit_default_version_tag(&self, tag: &str, approved: &ApprovedCommit) -> Fit {
         let accepted = Fit::Accepted(Position { version: None, commit: approved.commit });
+        let name = tag.trim_start_matches('v').trim_end_matches("-alpine");
+        if self.needs_vote_for_other_version(name, approved.commit) {
+            return Fit::Refused;
+        }
         if self.commits_with_quorum.iter().all(|commit| commit.list_versions().next().is_none()) {
             let has_pending_version =
                 self.commits_with_quorum.iter().any(|commit| !commit.pending_versions.is_empty());
             return if has_pending_version { Fit::Unspecified } else { accepted };
         }
-        let name = tag.trim_start_matches('v').trim_end_matches("-alpine");
         let fit = |version: Version| match version.to_string() {
             whole if whole == name || version.is_final && version.is_in_line(name) => accepted,
             // `-rc.1` could be a suffix, and a pre-release could belong to its line.

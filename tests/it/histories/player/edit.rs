@@ -25,6 +25,7 @@ impl Player<'_> {
                     commit: (edit == PolicyEdit::WithdrawCommit).then_some(build.commit),
                 });
             }
+            PolicyEdit::WithdrawEarlierCommits => self.policy.first_commit = build.commit,
             PolicyEdit::RaiseQuorum => self.raise_quorum(),
             PolicyEdit::RenameSource => self.policy.source = RENAMED_SOURCE,
             PolicyEdit::RequireLog(is_required) => self.policy.setup.needs_transparency = is_required,

@@ -208,7 +208,9 @@ impl Question<'_> {
         let quorum_of_tag = if tag == "staging" { 1 } else { logged_quorum };
         let is_newer = |entry: &&LogEntry| {
             let version = entry.git_ref.version().filter(|_| kind == TagKind::Newest);
-            entry.quorum >= quorum_of_tag && Position { version, commit: entry.commit } > position
+            entry.quorum >= quorum_of_tag
+                && entry.commit >= model.policy.first_commit
+                && Position { version, commit: entry.commit } > position
         };
         let replaces = |entry: &LogEntry| {
             let is_for_tag = match entry.git_ref {

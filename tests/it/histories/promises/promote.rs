@@ -210,7 +210,7 @@ impl<'a> Request<'a> {
             _ if kind == TagKind::Immutable => Blocked,
             _ if current.completeness == Completeness::Some => Unspecified,
             _ if current.completeness == Completeness::None => NamesTheRelease,
-            _ if current.is_withdrawn && !current.is_withdrawal_disputed => NamesTheRelease,
+            _ if current.is_withdrawn_for(tag) => NamesTheRelease,
             Holder::Stranger | Holder::Former(_) if is_adopted => NamesTheRelease,
             Holder::Former(_) | Holder::Release(_) if may_move_back => NamesTheRelease,
             Holder::Former(held)

@@ -98,7 +98,7 @@ fn check_move(
     let Some(from) = from else { return Ok(()) };
     let is_allowed = if !model.classify(tag).is_mutable() {
         false
-    } else if from.is_withdrawn && !from.is_withdrawal_disputed || from.completeness != Completeness::All {
+    } else if from.is_withdrawn_for(tag) || from.completeness != Completeness::All {
         true
     } else {
         let is_adopted = request.adopted.contains(&from.digest);

@@ -13,6 +13,7 @@ use super::verdict::{BuilderCell, IgnoredStatement, VoteStatus, WaivedStatement}
 use super::vote::{NotAVote, ProvenanceVote, Vote, VoteGroup};
 use crate::attestation::{Attestation, BundleRejection, CommitHash, Provenance, StatementClaim};
 use crate::policy::model::builder::Builder;
+use crate::policy::model::tag::TagRule;
 use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
 use crate::policy::question::{ReleaseExpectations, VerdictPurpose};
@@ -21,14 +22,30 @@ use crate::policy::question::{ReleaseExpectations, VerdictPurpose};
 pub const RECOMPRESSED_HINT: &str = "the same image was pushed with other compression, which changed its \
      digest; to keep its votes, copy it with `skopeo copy --all --preserve-digests` or `quorate promote --to`";
 
+/// The votes that a promotion waits for. No other vote counts.
+#[derive(Clone, Copy)]
+pub(crate) enum AwaitedVotes<'a> {
+    ForVersion(&'a ReleaseVersion),
+    /// Votes that this tag rule accepts, and that state no pre-release.
+    WithoutPrerelease(&'a TagRule),
+}
+
+impl<'a> AwaitedVotes<'a> {
+    pub(super) fn version(self) -> Option<&'a ReleaseVersion> {
+        match self {
+            Self::ForVersion(version) => Some(version),
+            Self::WithoutPrerelease(_) => None,
+        }
+    }
+}
+
 /// Sorts statements about an image under one rule of the policy.
 pub(super) struct CollectedVotes<'a> {
     policy: &'a Policy,
     pub(super) rule: &'a ImageRule,
     candidate: &'a Candidate,
     pub(super) images: &'a BTreeMap<Platform, PlatformImage>,
-    /// The version that a vote must name to count, if there is one.
-    required_version: Option<&'a ReleaseVersion>,
+    awaited: Option<AwaitedVotes<'a>>,
     now: Timestamp,
     pub(super) votes: Vec<Vote<'a>>,
     pub(super) provenances: Vec<ProvenanceVote<'a>>,
@@ -57,7 +74,7 @@ impl<'a> CollectedVotes<'a> {
         rule: &'a ImageRule,
         candidate: &'a Candidate,
         images: &'a BTreeMap<Platform, PlatformImage>,
-        required_version: Option<&'a ReleaseVersion>,
+        awaited: Option<AwaitedVotes<'a>>,
         now: Timestamp,
     ) -> Self {
         Self {
@@ -65,7 +82,7 @@ impl<'a> CollectedVotes<'a> {
             rule,
             candidate,
             images,
-            required_version,
+            awaited,
             now,
             votes: Vec::new(),
             provenances: Vec::new(),
@@ -75,16 +92,28 @@ impl<'a> CollectedVotes<'a> {
         }
     }
 
-    /// Why a vote with this git ref does not count, if votes must name a version.
-    fn find_version_mismatch(&self, git_ref: Option<&str>) -> Option<(Reason, String)> {
-        let version = self.required_version?;
-        let stated_version = git_ref.and_then(|git_ref| self.rule.git_tags.parse_version(git_ref));
-        if stated_version.as_ref() == Some(version) {
-            return None;
-        }
+    /// Why a vote with this git ref does not count, if a promotion waits for other votes.
+    fn find_ref_mismatch(&self, git_ref: Option<&str>) -> Option<(Reason, String)> {
+        let git_tags = &self.rule.git_tags;
+        let (reason, need) = match self.awaited? {
+            AwaitedVotes::ForVersion(version)
+                if git_ref.and_then(|name| git_tags.parse_version(name)).as_ref() != Some(version) =>
+            {
+                (Reason::VersionMissing, format!("the release is {version}"))
+            }
+            AwaitedVotes::WithoutPrerelease(rule) if !rule.feed.accepts_ref(git_ref) => {
+                (Reason::TagFeed, format!("`{}` only takes releases of {}", rule.tags, rule.feed))
+            }
+            AwaitedVotes::WithoutPrerelease(rule)
+                if git_ref.is_some_and(|name| git_tags.is_prerelease(name)) =>
+            {
+                (Reason::TagPrerelease, format!("`{}` does not accept pre-releases", rule.tags))
+            }
+            _ => return None,
+        };
 
-        let detail = format!("it names {}, but the release is {version}", git_ref.unwrap_or("no git ref"));
-        Some((Reason::VersionMissing, truncate_explanation(detail)))
+        let detail = format!("it names {}, but {need}", git_ref.unwrap_or("no git ref"));
+        Some((reason, truncate_explanation(detail)))
     }
 
     pub(super) fn is_in_index(&self, manifest: Digest) -> bool {
@@ -138,7 +167,7 @@ impl<'a> CollectedVotes<'a> {
 
                 vote.rejection = vote
                     .rejection
-                    .or_else(|| self.find_version_mismatch(vote.statement.build.git_ref.as_deref()));
+                    .or_else(|| self.find_ref_mismatch(vote.statement.build.git_ref.as_deref()));
                 self.votes.push(vote);
             }
             Err(not_a_vote) => {
@@ -178,7 +207,7 @@ impl<'a> CollectedVotes<'a> {
 
                 provenance.rejection = provenance
                     .rejection
-                    .or_else(|| self.find_version_mismatch(provenance.statement.git_ref.as_deref()));
+                    .or_else(|| self.find_ref_mismatch(provenance.statement.git_ref.as_deref()));
                 self.provenances.push(provenance);
             }
             Err(not_a_vote) => self.add_non_vote(not_a_vote, attestation, *manifest, None),

@@ -7,6 +7,8 @@ pub mod collected_votes;
 mod commits;
 pub(crate) mod distinct_builders;
 pub mod ended_disputes;
+mod min_sequence;
+mod mixed_versions;
 pub mod new_dissent;
 pub mod ownership;
 mod platforms;
@@ -31,8 +33,9 @@ use quorate_types::reason::Reason;
 
 use self::approval::{Approval, OtherVersion};
 use self::candidate::{Candidate, PlatformImage};
-use self::collected_votes::{CollectedVotes, RowInput};
+use self::collected_votes::{AwaitedVotes, CollectedVotes, RowInput};
 use self::commits::{judge_commits, list_other_dissents};
+use self::min_sequence::apply_min_sequence;
 use self::ownership::limit_to_tagged_versions;
 use self::platforms::PlatformRules;
 use self::refusal::Refusal;
@@ -95,8 +98,8 @@ pub struct DecisionInput<'a> {
 pub(super) struct ExtraRequirements<'a> {
     /// A higher quorum than the tags require.
     pub quorum: Option<&'a RequiredQuorum>,
-    /// The version that a vote must name to count.
-    pub version: Option<&'a ReleaseVersion>,
+    /// The only votes that count.
+    pub awaited: Option<AwaitedVotes<'a>>,
     /// The release that an earlier decision has selected.
     pub group: Option<&'a VoteGroup>,
 }
@@ -140,7 +143,7 @@ impl DecisionInput<'_> {
 
         // Each commit is counted by itself, against the highest required quorum (invariants 2 and 4).
         let required = highest_required_quorum(rule, expected, extra.quorum);
-        let mut collected = self.collect_votes(rule, &images, extra.version);
+        let mut collected = self.collect_votes(rule, &images, extra.awaited);
         let commits =
             judge_commits(&collected, &images, &platforms, required.quorum.get() as usize, expected);
 
@@ -154,11 +157,14 @@ impl DecisionInput<'_> {
         // A withdrawal refuses the image, whichever of its releases the request names.
         let (withdrawals, is_withdrawal_confirmed) =
             find_withdrawal(policy, candidate.digest(), &collected, &releases);
-        let is_withdrawal_disputed = !withdrawals.is_empty() && !is_withdrawal_confirmed;
-        refusals.extend(withdrawals);
+        let (selectable, too_old) = apply_min_sequence(&releases, rule, &expected.purpose, hints);
+        // Without an image, no vote was counted, so no quorum proves a sequence.
+        let too_old = too_old.filter(|_| !requested_images.is_empty());
+        let is_withdrawal_disputed = !withdrawals.is_empty() && !is_withdrawal_confirmed && too_old.is_none();
+        refusals.extend(withdrawals.into_iter().chain(too_old));
 
         // The named release decides. The quorum of another commit does not help it (invariants 32 and 33).
-        let selector = ReleaseSelector::new(rule, candidate, &releases, expected, hints);
+        let selector = ReleaseSelector::resolve_names(rule, candidate, &selectable, expected, hints);
         let Selection { release, also_named, refusal, awaited } = selector.select_release(extra.group);
         // Without an image for the request, no vote was counted, so its tag cannot be judged.
         if refusals.is_empty() || !requested_images.is_empty() {
@@ -167,7 +173,8 @@ impl DecisionInput<'_> {
 
         // Only a met quorum creates an `Approval`, and any refusal discards it (invariant 7).
         let judged = release.as_ref().and_then(|release| commits.get_key_value(&release.group));
-        let version = extra.version.or_else(|| release.as_ref()?.version()).cloned();
+        let version =
+            extra.awaited.and_then(AwaitedVotes::version).or_else(|| release.as_ref()?.version()).cloned();
         let outcome = match release.as_ref().zip(judged) {
             None => VerdictOutcome::Short,
             Some((release, (group, votes))) => match release.outcome {
@@ -237,10 +244,10 @@ impl DecisionInput<'_> {
         &'a self,
         rule: &'a ImageRule,
         images: &'a BTreeMap<Platform, PlatformImage>,
-        version: Option<&'a ReleaseVersion>,
+        awaited: Option<AwaitedVotes<'a>>,
     ) -> CollectedVotes<'a> {
         let Self { policy, candidate, evidence, now, expected } = *self;
-        let mut collected = CollectedVotes::new(policy, rule, candidate, images, version, now);
+        let mut collected = CollectedVotes::new(policy, rule, candidate, images, awaited, now);
 
         for attestation in &evidence.attestations {
             collected.add_attestation(attestation, &expected.purpose);

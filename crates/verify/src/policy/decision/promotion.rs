@@ -1,9 +1,12 @@
 //! The verdict for a promotion: which environment applies, and whether the version of the release has all its votes.
 
+use super::collected_votes::AwaitedVotes;
 pub use super::release_names::parse_commit_in_candidate_tag;
 use super::verdict::Verdict;
+use super::vote::VoteGroup;
 use super::{Decision, DecisionInput, ExtraRequirements};
 pub use crate::policy::question::CommitHints;
+use crate::policy::question::VerdictPurpose;
 
 /// Judges an image for the tags that a promotion moves, or for its entry in a release log.
 ///
@@ -11,16 +14,17 @@ pub use crate::policy::question::CommitHints;
 /// also gets the tags of less strict environments.
 ///
 /// If some counted votes name the version of the release, but too few do, only votes that name it count. The other
-/// builders have yet to vote for the git tag.
+/// builders have yet to vote for the git tag. Likewise, votes for a pre-release do not count if only they keep a tag such
+/// as `latest` from the release. Otherwise a release log would get a release that this tag cannot follow.
 pub fn decide_promotion(input: &DecisionInput<'_>, hints: &CommitHints) -> Verdict {
     let Decision { verdict, awaited } = input.decide(hints, ExtraRequirements::default());
 
-    if let Some(awaited) = &awaited {
-        let extra =
-            ExtraRequirements { group: Some(&awaited.group), version: Some(&awaited.version), quorum: None };
-        let for_version = input.decide(&CommitHints::default(), extra).verdict;
-        if for_version.approval().is_none() {
-            return Verdict { commit_versions: verdict.commit_versions, ..for_version };
+    let for_version = awaited.iter().map(|one| (&one.group, AwaitedVotes::ForVersion(&one.version)));
+    for (group, votes) in for_version.chain(find_missing_regular_quorum(input, &verdict)) {
+        let extra = ExtraRequirements { quorum: None, awaited: Some(votes), group: Some(group) };
+        let waiting = input.decide(&CommitHints::default(), extra).verdict;
+        if waiting.approval().is_none() {
+            return Verdict { commit_versions: verdict.commit_versions.clone(), ..waiting };
         }
     }
 
@@ -28,6 +32,22 @@ pub fn decide_promotion(input: &DecisionInput<'_>, hints: &CommitHints) -> Verdi
         return verdict;
     }
     decide_stricter_environment(input, hints, &verdict).unwrap_or(verdict)
+}
+
+/// The release and the votes that a tag of the promotion waits for, if only invariant 51 refuses that tag.
+fn find_missing_regular_quorum<'a>(
+    input: &DecisionInput<'_>,
+    verdict: &'a Verdict,
+) -> Option<(&'a VoteGroup, AwaitedVotes<'a>)> {
+    let VerdictPurpose::Promote(named) = &input.expected.purpose else { return None };
+    let approval = verdict.approval()?;
+    let tags = if named.is_empty() { approval.release_tags() } else { named.clone() };
+
+    tags.iter().find_map(|tag| {
+        let release = approval.release_for_tag(tag);
+        let rule = release.confirmed.find_rule_without_regular_quorum(tag)?;
+        Some((&release.group, AwaitedVotes::WithoutPrerelease(rule)))
+    })
 }
 
 /// The verdict for the strictest environment that the approved release meets, if that is stricter than `verdict`.
@@ -42,9 +62,12 @@ fn decide_stricter_environment(
 
     for required in stricter {
         let extra =
-            ExtraRequirements { group: verdict.group.as_ref(), version: None, quorum: Some(required) };
+            ExtraRequirements { group: verdict.group.as_ref(), awaited: None, quorum: Some(required) };
         let decision = input.decide(hints, extra);
-        if decision.verdict.approval().is_some() && decision.awaited.is_none() {
+        if decision.verdict.approval().is_some()
+            && decision.awaited.is_none()
+            && find_missing_regular_quorum(input, &decision.verdict).is_none()
+        {
             return Some(decision.verdict);
         }
     }

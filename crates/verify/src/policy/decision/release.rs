@@ -8,6 +8,7 @@ use std::sync::Arc;
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
+use super::mixed_versions::MixedVersions;
 use super::refusal::Refusal;
 use super::tally::GroupOutcome;
 use super::vote::VoteGroup;
@@ -65,6 +66,8 @@ pub(crate) struct TagRuleFacts {
     pub regular_quorum: RegularQuorum,
     /// The versions that a version tag may name if the policy has no tag rules. `None` allows any version.
     pub nameable_versions: Option<Vec<ReleaseVersion>>,
+    /// Set if `nameable_versions` applies, and the votes state several versions. Like [`RegularQuorum`], it changes no position.
+    pub mixed_versions: Option<Arc<MixedVersions>>,
 }
 
 /// Whether a commit is a pre-release.
@@ -149,14 +152,27 @@ impl ReleaseFacts {
         let facts = self.facts_for_tag(tag).ok_or(TagMismatch::NoRule)?;
         let version = facts.find_accepted_version(tag)?;
 
+        if facts.mixed_versions.as_ref().is_some_and(|votes| !votes.has_quorum_for(tag, |_| false)) {
+            return Err(TagMismatch::Version);
+        }
         if facts.regular_quorum != RegularQuorum::Met {
             return Err(TagMismatch::Prerelease);
         }
         Ok(facts.position(version, self.sequence))
     }
 
+    /// The rule of `tag`, if only invariant 51 keeps the release from taking the tag. Further votes can change that.
+    pub(super) fn find_rule_without_regular_quorum(&self, tag: &Tag) -> Option<&TagRule> {
+        let facts = self.facts_for_tag(tag).filter(|facts| facts.regular_quorum != RegularQuorum::Met)?;
+        facts.find_accepted_version(tag).is_ok().then_some(&*facts.rule)
+    }
+
     /// Why a check refuses the release under `tag`.
     pub(crate) fn find_mismatch_in_check(&self, tag: &Tag) -> Option<TagMismatch> {
+        if self.needs_vote_for_other_version(tag) {
+            return Some(TagMismatch::Version);
+        }
+
         let lacks_quorum =
             self.facts_for_tag(tag).is_some_and(|facts| facts.regular_quorum == RegularQuorum::Missing);
         self.position_under_tag(tag).err().or(lacks_quorum.then_some(TagMismatch::Prerelease))
@@ -182,6 +198,20 @@ impl ReleaseFacts {
     /// Whether the release has the version or line in the name of `tag`, if the rule of the tag compares versions.
     pub(super) fn has_version_of_tag(&self, tag: &Tag) -> bool {
         self.facts_for_check(tag).is_none_or(|facts| facts.has_version_of_tag(tag))
+    }
+
+    /// Whether a check accepts the version or line in the name of `tag`.
+    pub(super) fn passes_as_version_of(&self, tag: &Tag) -> bool {
+        self.has_version_of_tag(tag) && !self.needs_vote_for_other_version(tag)
+    }
+
+    /// Whether the quorum needs a vote for a [binding](crate::policy::model::version::GitTagTemplate::is_binding) version
+    /// that does not fit `tag`.
+    fn needs_vote_for_other_version(&self, tag: &Tag) -> bool {
+        let Some(TagRuleFacts { rule, mixed_versions: Some(votes), .. }) = self.facts_for_check(tag) else {
+            return false;
+        };
+        !votes.has_quorum_for(tag, |version| !rule.feed.git_tags.is_binding(version))
     }
 
     /// The position that decides whether `tag` moves. If a commit has both a date and another version, and the two have
@@ -288,6 +318,10 @@ impl ReleaseFacts {
                     format!("`{tag}` only takes releases of {feed}, and too few votes state that{advice}"),
                 )
             }
+            TagMismatch::Version if facts.has_version_of_tag(tag) => (
+                Reason::TagVersion,
+                format!("too few votes state the version of `{tag}`, and the others state another version"),
+            ),
             TagMismatch::Version => (
                 Reason::TagVersion,
                 format!("`{tag}` needs a release of the version in its name, and the votes state {stated}"),

@@ -116,7 +116,8 @@ enum Readiness {
 }
 
 impl<'a> ReleaseSelector<'a> {
-    pub(super) fn new(
+    /// Finds the releases that the options and tags of a request name.
+    pub(super) fn resolve_names(
         rule: &'a ImageRule,
         candidate: &'a Candidate,
         releases: &'a [Release],
@@ -329,7 +330,7 @@ impl<'a> ReleaseSelector<'a> {
             VerdictPurpose::Verify => facts.find_mismatch_in_check(tag),
             VerdictPurpose::Leave(_) => facts.position_under_tag(tag).err(),
             VerdictPurpose::VerifyPinned(_) => {
-                (!facts.has_version_of_tag(tag)).then_some(TagMismatch::Version)
+                (!facts.passes_as_version_of(tag)).then_some(TagMismatch::Version)
             }
         };
         mismatch.filter(|mismatch| *mismatch != TagMismatch::NoRule)
@@ -398,7 +399,7 @@ impl<'a> ReleaseSelector<'a> {
         let facts = &selected.first()?.confirmed;
 
         if let Some(tag) = self.source_version_tag()
-            && !selected.iter().any(|release| release.confirmed.has_version_of_tag(tag))
+            && !selected.iter().any(|release| release.confirmed.passes_as_version_of(tag))
         {
             return facts.explain_mismatch(tag, TagMismatch::Version);
         }
@@ -450,6 +451,12 @@ impl<'a> ReleaseSelector<'a> {
         let unconfirmed_name = named.iter().find(is_unconfirmed);
         if open_tags.iter().any(|tag| stated.position_for_tag(tag).is_ok()) {
             return unconfirmed_name.or(stated.versions.last()).cloned();
+        }
+
+        // The job of a pre-release needs the votes for its git tag. With them, it skips `latest`.
+        let lacks_regular_quorum = |tag: &&Tag| confirmed.find_rule_without_regular_quorum(tag).is_some();
+        if unconfirmed_name.is_some() && open_tags.iter().any(lacks_regular_quorum) {
+            return unconfirmed_name.cloned();
         }
 
         let derives_tags = self.expected.named_tags().is_empty();

@@ -8,6 +8,7 @@ use quorate_types::oci::Platform;
 
 use super::candidate::PlatformImage;
 use super::distinct_builders::count_distinct_builders;
+use super::mixed_versions::MixedVersions;
 use super::release::{Maturity, RegularQuorum, Release, ReleaseFacts, TagRuleFacts};
 use super::tally::{CountedVote, GroupOutcome, JudgedGroup, PlatformTally};
 use super::vote::VoteGroup;
@@ -157,6 +158,12 @@ impl<'a> ReleaseFinder<'a> {
             }
         };
 
+        let has_mixed_versions = nameable_versions.is_some()
+            && votes.outcome == GroupOutcome::Met
+            && counted.stated_versions().len() > 1;
+        let mixed_versions = has_mixed_versions
+            .then(|| Arc::new(MixedVersions::from_votes(self.rule, &counted.by_platform, quorum)));
+
         // In a check, the caller's higher quorum may include votes for git refs that the rule does not accept.
         let has_quorum_without = |is_prerelease: fn(&GitTagTemplate, &str) -> bool| {
             let is_regular = |vote: &CountedVote<'_>| {
@@ -186,6 +193,7 @@ impl<'a> ReleaseFinder<'a> {
             maturity: self.find_maturity(rule, votes),
             regular_quorum,
             nameable_versions,
+            mixed_versions,
         }
     }
 
@@ -207,6 +215,7 @@ impl<'a> ReleaseFinder<'a> {
             versions,
             maturity: Maturity::Regular,
             regular_quorum: RegularQuorum::Met,
+            mixed_versions: None,
         }
     }
 

@@ -24,6 +24,7 @@ struct SearchVectors {
 pub(super) struct SearchCase {
     pub why: String,
     pub withdrawn: Vec<char>,
+    pub min_sequence: u64,
     pub images: BTreeMap<String, Vec<String>>,
     pub now: BTreeMap<String, String>,
     pub all_tags: bool,
@@ -41,7 +42,14 @@ impl SearchCase {
                 "[[image.withdrawn]]\nconfigs = [\"{config}\"]\ncommit = \"{commit}\"\nreason = \"bad\"\n"
             )
         });
-        sample_policy(&format!("quorum = 2\n{}", withdrawals.collect::<Vec<_>>().concat()), "")
+        sample_policy(
+            &format!(
+                "quorum = 2\nmin_sequence = {}\n{}",
+                self.min_sequence,
+                withdrawals.collect::<Vec<_>>().concat()
+            ),
+            "",
+        )
     }
 
     fn build_image(&self, name: &str) -> SampleImage {

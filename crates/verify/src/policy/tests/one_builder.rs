@@ -2,7 +2,7 @@
 //! a tag that does not accept it.
 //!
 //! One image has the commits `a` and `b`, and the quorum is two. The third builder adds one statement: a vote or dissent
-//! for any commit, with any git ref.
+//! for any commit, with any git ref. To rename a release, a builder may also delete or replace its own vote.
 
 use quorate_types::oci::{Digest, Tag};
 
@@ -276,6 +276,74 @@ fn a_release_that_needs_a_vote_for_a_prerelease_keeps_its_position() {
     for (job, takes) in [("a main main", false), ("c main main", true)] {
         let image = SampleImage::new("job", &[job]);
         assert_eq!(takes_tag(&build_policy(""), &image, &parse_tag("latest"), &holder), takes, "{job}");
+    }
+}
+
+/// Whether checks approve `tag` with and without a digest, whether a promotion may write it, and whether a promotion takes it
+/// as its source.
+fn try_version_tag(policy: &Policy, lines: &[&str], tag: &Tag) -> [bool; 4] {
+    let image = SampleImage::new("app", lines);
+    let approve = |purpose, tag, source_tag| {
+        let expected = ReleaseExpectations { purpose, tag, ..ReleaseExpectations::default() };
+        let hints = CommitHints { source_tag, ..CommitHints::default() };
+        judge(policy, &image, &(expected, hints)).approval().cloned()
+    };
+
+    [
+        approve(VerdictPurpose::Verify, Some(tag.clone()), None).is_some(),
+        approve(VerdictPurpose::VerifyPinned(tag.clone()), None, None).is_some(),
+        approve(VerdictPurpose::Promote(vec![tag.clone()]), None, None)
+            .is_some_and(|approval| approval.permitted_tag_kind(tag).is_some()),
+        approve(VerdictPurpose::Promote(vec![parse_tag("latest")]), None, Some(tag.clone())).is_some(),
+    ]
+}
+
+#[test]
+fn one_builder_never_renames_a_release_even_if_it_deletes_or_replaces_its_vote() {
+    // The first builder leaves any two of these statements in the registry. Its honest vote was for 1.3.0.
+    let own = ["a -", "a v1.3.0", "a main", "a v1.4.2", "a v1.4", "a !v1.4.2", "b v1.4.2"];
+    let pairs: Vec<_> =
+        (0..own.len()).flat_map(|one| (0..=one).map(move |other| (own[one], own[other]))).collect();
+
+    for policy in TAG_RULES.map(build_policy) {
+        for tag in ["1.4.2", "v1.4.2", "1.4"].map(parse_tag) {
+            let has_rule = policy.image_rules()[0].find_tag_kind(&tag).is_some();
+            assert_eq!(try_version_tag(&policy, &["a v1.4.2 v1.4.2"], &tag), [true, true, has_rule, true]);
+
+            for honest in ["a - v1.3.0", "a - v1.3.0 v1.3.0", "a - v1.3.0 v1.3.0-rc.1"] {
+                for &(first, second) in &pairs {
+                    let lines = [honest, first, second];
+                    assert_eq!(try_version_tag(&policy, &lines, &tag), [false; 4], "`{tag}` of {lines:?}");
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn a_release_that_needs_a_vote_for_another_version_keeps_its_position() {
+    let SampleImage { candidate, evidence } = SampleImage::new("app", &["b v1.4.2 v1.3.0"]);
+    for tag in ["latest", "1.3.0"].map(parse_tag) {
+        let (target, _) = CurrentTagTarget::judge_tagged_image(
+            &build_policy(""),
+            &candidate,
+            &evidence,
+            sample_time(),
+            &tag,
+        );
+        assert!(matches!(target, CurrentTagTarget::Release { sequence: 11, .. }), "`{tag}`: {target:?}");
+    }
+}
+
+#[test]
+fn one_builder_never_decides_whether_min_sequence_frees_a_tag() {
+    let policy = build_policy("min_sequence = 11");
+    let fix = SampleImage::new("fix", &["c v1.3.1 v1.3.1"]);
+    for (later, is_free) in [("b -", true), ("b v1.5.0 v1.5.0", false)] {
+        let lines = vec!["a v1.4.0 v1.4.0".to_owned(), later.to_owned()];
+        for holder in (World { lines, time: None, released: &["1.4.0"] }).list_successors() {
+            assert_eq!(takes_tag(&policy, &fix, &parse_tag("latest"), &holder), is_free, "{holder:?}");
+        }
     }
 }
 

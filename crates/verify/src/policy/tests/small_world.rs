@@ -14,10 +14,11 @@ use std::num::NonZeroU32;
 use quorate_types::oci::{Digest, Tag};
 
 use super::random::draw_sample;
-use super::samples::{SampleImage, sample_policy};
+use super::samples::{SampleImage, sample_policy, sample_time};
 use super::vectors::sample_commit;
 use crate::attestation::StatementClaim;
 use crate::policy::decision::promotion::{CommitHints, decide_promotion};
+use crate::policy::plan::moves::CurrentTagTarget;
 use crate::policy::{Approval, Policy, ReleaseExpectations, Verdict, VerdictPurpose};
 
 const VERSION_RULES: &str = r#"tag = [
@@ -339,7 +340,32 @@ impl Rules {
         }
     }
 
+    /// An image under a tag is withdrawn if it has quorums, and all are below `min_sequence`. No such quorum gives a position.
+    fn check_min_sequence(&self, world: &[Commit]) {
+        let SampleImage { candidate, evidence } = self.build_image(&list_sample_lines(world), None);
+        let newest = world.iter().filter(|commit| commit.votes >= 2).map(|commit| commit.sequence()).max();
+
+        for (policy, min_sequence) in self.stricter.iter().zip([11, 12]) {
+            let (target, _) = CurrentTagTarget::judge_tagged_image(
+                policy,
+                &candidate,
+                &evidence,
+                sample_time(),
+                &parse_tag("latest"),
+            );
+            assert_eq!(
+                matches!(target, CurrentTagTarget::Withdrawn { .. }),
+                newest.is_some_and(|sequence| sequence < min_sequence),
+                "{min_sequence} in {world:?}"
+            );
+            if let CurrentTagTarget::Release { sequence, .. } = target {
+                assert!(sequence >= min_sequence, "{min_sequence} in {world:?}");
+            }
+        }
+    }
+
     fn check_world(&self, world: &[Commit]) {
+        self.check_min_sequence(world);
         self.check_stricter_inputs(world);
 
         // All commits share one index, or the first commit has its own. Then the other versions may have their tags.

@@ -42,12 +42,12 @@ fn a_prerelease_only_keeps_latest_as_the_build_of_a_branch_or_with_a_version_of_
     }
 }
 
-/// The result of `promote --tag latest` if the tag does not exist yet.
-fn create_latest(image: &SampleImage) -> &'static str {
-    let verdict = promote("", image, "latest");
+/// The result of `promote --tag TAG` if the tag does not exist yet.
+fn create_tag(image: &SampleImage, tag: &str) -> &'static str {
+    let verdict = promote("", image, tag);
     let Some(approval) = verdict.approval() else { return verdict.outcome.as_str() };
 
-    let tag = "latest".parse().unwrap();
+    let tag = tag.parse().unwrap();
     let allowances = MoveAllowances::default();
     plan_tag_move(
         approval,
@@ -65,8 +65,9 @@ fn latest_needs_its_quorum_from_votes_that_state_no_prerelease() {
     const REFUSED: Option<Reason> = Some(Reason::TagPrerelease);
     for (votes, check, promotion) in [
         (&["a v2.0.0 v2.0.0-rc.1"][..], REFUSED, "short"),
-        (&["a v2.0.0-rc.2 v2.0.0-rc.1"], REFUSED, "tag-prerelease"),
-        (&["a main v2.0.0-rc.1"], REFUSED, "tag-prerelease"),
+        (&["a v2.0.0-rc.2 v2.0.0-rc.1"], REFUSED, "short"),
+        (&["a main v2.0.0-rc.1"], REFUSED, "short"),
+        (&["a v2.0.0-rc.1 v2.0.0-rc.1"], REFUSED, "tag-prerelease"),
         (&["a main v2.0.0"], None, "written"),
         // A further vote for a pre-release takes nothing away.
         (&["a main main v2.0.0-rc.1"], None, "written"),
@@ -76,12 +77,84 @@ fn latest_needs_its_quorum_from_votes_that_state_no_prerelease() {
         (&["a v2026.03.16-1 v2026.03.16-1"], None, "tag-prerelease"),
         (&["a v1.5-2 v1.5-2"], None, "tag-prerelease"),
         (&["a viewer-v1.5.0-rc.1 viewer-v1.5.0-rc.1"], None, "tag-prerelease"),
-        (&["a main viewer-v1.5.0-rc.1"], None, "tag-prerelease"),
-        (&["a main v1.5.0rc1"], None, "tag-prerelease"),
+        (&["a main viewer-v1.5.0-rc.1"], None, "short"),
+        (&["a main v1.5.0rc1"], None, "short"),
         (&["a main viewer-v1.5.0"], None, "written"),
     ] {
         assert_eq!(verify("", votes, "latest"), check, "{votes:?}");
-        assert_eq!(create_latest(&SampleImage::new("app", votes)), promotion, "{votes:?}");
+        assert_eq!(create_tag(&SampleImage::new("app", votes), "latest"), promotion, "{votes:?}");
+    }
+}
+
+#[test]
+fn a_promotion_rejects_the_votes_that_keep_it_from_latest() {
+    let only_git_tags = "tag = [{ name = 'latest', rule = 'newest', refs = ['refs/tags/*'] }]";
+    for (rules, votes, tags, reasons) in [
+        ("", "a main v2.0.0-rc.1", "latest", ["", "tag-prerelease", ""]),
+        ("", "a main viewer-v2.0.0-rc.1", "", ["", "tag-prerelease", ""]),
+        ("", "a main v2.0.0-rc.1", "2.0.0-rc.1 latest", ["version-missing", "", ""]),
+        (only_git_tags, "a viewer v2.0.0-rc.1 main", "latest", ["", "tag-prerelease", "tag-feed"]),
+    ] {
+        let verdict = promote(rules, &SampleImage::new("app", &[votes]), tags);
+        let cells = verdict.platforms[0].cells.iter();
+        let found: Vec<_> = cells.map(|cell| cell.reason.map_or("", Reason::code)).collect();
+        assert_eq!(found, reasons, "{tags} of {votes}");
+        assert!(verdict.can_still_reach_quorum(), "{tags} of {votes}");
+    }
+}
+
+#[test]
+fn a_version_tag_needs_its_quorum_from_votes_that_state_a_fitting_version_or_none() {
+    const REFUSED: Option<Reason> = Some(Reason::TagVersion);
+    for (votes, tag, check, promotion) in [
+        (&["a v1.4.2 v1.3.0"][..], "1.4.2", REFUSED, "short"),
+        (&["a v1.4.2 v1.3.0"], "1.3.0", REFUSED, "short"),
+        (&["a v1.4.2 v1.3.0"], "v1.4.2-alpine", REFUSED, "short"),
+        (&["a v1.4.2 v1.3.0"], "1.4", REFUSED, "short"),
+        (&["a v2.0.0 v2.0.0-rc.1"], "2.0.0", REFUSED, "short"),
+        (&["a v1.4.2 v1.3.0"], "1", None, "written"),
+        (&["a v1.4.2 v1.3.0"], "20260105", None, "written"),
+        (&["a v1.4.2 main"], "1.4.2", None, "written"),
+        // A further vote for another version takes nothing away.
+        (&["a v1.4.2 main v1.3.0"], "1.4.2", None, "written"),
+        (&["a v1.4.2 main", "a - v1.3.0"], "1.4.2", None, "written"),
+        // These versions are not binding.
+        (&["a v1.4.2 v1.3"], "1.4.2", None, "short"),
+        (&["a v1.4.2 v1.4.2rc1"], "1.4.2", None, "short"),
+        // The release of a Python pre-release fits each version tag.
+        (&["a v1.5.0rc1 v1.5.0rc2"], "1.4.2", None, "written"),
+    ] {
+        assert_eq!(verify("", votes, tag), check, "{tag} of {votes:?}");
+        assert_eq!(create_tag(&SampleImage::new("app", votes), tag), promotion, "{tag} of {votes:?}");
+    }
+    assert_eq!(verify("git_tags = 'v{version}'", &["a v1.4.2 v1.3"], "1.4.2"), REFUSED);
+}
+
+/// A caller of the library can plan a tag that its request did not name.
+#[test]
+fn no_approval_writes_a_version_tag_whose_quorum_needs_another_version() {
+    let tag = "1.4.2".parse().unwrap();
+    for (other, result) in
+        [("v1.3.0", Some(Reason::TagVersion)), ("v1.3", Some(Reason::TagVersion)), ("main", None)]
+    {
+        let verdict = promote("", &SampleImage::new("app", &[format!("a v1.4.2 {other}")]), "latest");
+        let approval = verdict.approval().unwrap();
+        let (absent, any) = (CurrentTagTarget::Absent, ExpectedTagTarget::Any);
+        let planned =
+            plan_tag_move(approval, &tag, TagKind::Immutable, &absent, any, &MoveAllowances::default());
+        assert_eq!(planned.err().map(|(reason, _)| reason), result, "{other}");
+        assert_eq!(approval.permitted_tag_kind(&tag).is_none(), result.is_some(), "{other}");
+    }
+}
+
+#[test]
+fn a_vote_for_another_version_does_not_complete_a_raised_quorum() {
+    let (tag, quorum) = ("1.4.2".parse().ok(), NonZeroU32::new(3));
+    let expected = ReleaseExpectations { quorum, tag, ..ReleaseExpectations::default() };
+    for (third_vote, refusal) in [("v1.4.2", None), ("main", None), ("v1.3.0", Some(Reason::TagVersion))] {
+        let image = SampleImage::new("app", &[format!("a v1.4.2 v1.4.2 {third_vote}")]);
+        let verdict = image.verdict(&sample_policy("quorum = 2", ""), &expected);
+        assert_eq!(verdict.approval().is_none().then(|| verdict.refusals[0].reason), refusal, "{third_vote}");
     }
 }
 
@@ -90,7 +163,7 @@ fn a_vote_without_a_ref_states_no_prerelease() {
     let image = SampleImage::new("app", &["a main main"])
         .change_statements(|statement| statement.build.git_ref = None)
         .with_statements_of(SampleImage::new("app", &["a - - v2.0.0-rc.1"]));
-    assert_eq!(create_latest(&image), "written");
+    assert_eq!(create_tag(&image, "latest"), "written");
 }
 
 #[test]

@@ -13,10 +13,17 @@ enum State {
     Waiting,
     Disputed,
     Withdrawn,
+    BelowMinSequence,
 }
 
-const STATES: [State; 5] =
-    [State::Untagged, State::Approved, State::Waiting, State::Disputed, State::Withdrawn];
+const STATES: [State; 6] = [
+    State::Untagged,
+    State::Approved,
+    State::Waiting,
+    State::Disputed,
+    State::Withdrawn,
+    State::BelowMinSequence,
+];
 
 /// `promoted` and `under_wrong_tag` are positions in [`VERSIONS`].
 #[derive(Clone, Copy)]
@@ -29,11 +36,12 @@ struct World {
 fn check_world(World { states, promoted, under_wrong_tag }: World) {
     let name_image =
         |position: usize| if position == promoted { "new" } else { VERSIONS[position].1 }.to_owned();
-    let mut case = SearchCase::default();
+    let mut case = SearchCase { min_sequence: 2, ..SearchCase::default() };
     for (position, ((digit, version), state)) in VERSIONS.into_iter().zip(states).enumerate() {
         let votes = match state {
             State::Waiting => format!("{digit} v{version}"),
             State::Disputed => format!("{digit} v{version} v{version} !v{version}"),
+            State::BelowMinSequence => format!("1 v{version} v{version}"),
             State::Untagged | State::Approved | State::Withdrawn => format!("{digit} v{version} v{version}"),
         };
         case.images.insert(name_image(position), vec![votes]);
@@ -46,7 +54,7 @@ fn check_world(World { states, promoted, under_wrong_tag }: World) {
     let is_valid = |position: &usize| match states[*position] {
         State::Approved => true,
         State::Untagged => *position == promoted || Some(*position) == under_wrong_tag,
-        State::Waiting | State::Disputed | State::Withdrawn => false,
+        State::Waiting | State::Disputed | State::Withdrawn | State::BelowMinSequence => false,
     };
     let newest = (0..VERSIONS.len()).filter(is_valid).max_by_key(|position| VERSIONS[*position].1).unwrap();
 
@@ -59,7 +67,7 @@ fn list_worlds() -> Vec<World> {
     let mut worlds = Vec::new();
     for promoted in 0..VERSIONS.len() {
         for number in 0..STATES.len().pow(3) {
-            let mut others = [number % 5, number / 5 % 5, number / 25].into_iter().map(|digit| STATES[digit]);
+            let mut others = [number % 6, number / 6 % 6, number / 36].into_iter().map(|digit| STATES[digit]);
             let states = [0, 1, 2, 3]
                 .map(|position| if position == promoted { State::Untagged } else { others.next().unwrap() });
             for under_wrong_tag in [None, Some(0), Some(1), Some(2), Some(3)] {
