@@ -2,10 +2,10 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate_bed::image::Image;
-use quorate_bed::{Fault, FaultAction};
+use quorate_bed::image::{self, Image};
+use quorate_bed::{Fault, FaultAction, client};
 use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
-use quorate_support::{ProgramOutput, build_image};
+use quorate_support::{ProgramOutput, SOURCE, build_image};
 use serde_json::Value;
 
 use super::fake_nix::{IMAGE, new_project, publish_candidate};
@@ -146,4 +146,27 @@ fn a_notification_of_an_earlier_version_only_covers_one_image() {
     release.publish(gzip_layer("forged again"));
     release.rebuild(&[]).exits(1);
     assert_eq!(release.count_notifications(), 2);
+}
+
+#[test]
+fn a_layer_that_cannot_be_read_does_not_hide_a_forged_one() {
+    let project = new_project();
+    let env = &project.env;
+    env.write(IMAGE, image::layered_archive(&["one", "two"].map(|text| build_image("amd64", text).layer)).0);
+    let tag = format!("git-{}", project.commit_and_tag("v1.0.0"));
+    env.quorate(&["push", IMAGE, &env.reference(&tag)]).exits(0);
+    let manifest = client::get_manifest(&env.host(), "acme/app", &tag).unwrap().body;
+    let mut manifest: Value = serde_json::from_slice(&manifest).unwrap();
+
+    // The layers change places, and the registry withholds the first.
+    manifest["layers"].as_array_mut().unwrap().reverse();
+    let bytes = serde_json::to_vec(&manifest).unwrap();
+    assert_eq!(client::put_manifest(&env.host(), "acme/app", &tag, image::MANIFEST, &bytes).unwrap(), 201);
+    let [withheld, forged] = [0, 1].map(|index| manifest["layers"][index]["digest"].as_str().unwrap());
+    env.bed.registry.add_fault(Fault::status(403).path(withheld));
+
+    let mut rebuild = project.rebuild_command(&[&env.repository(), "--source", SOURCE, "--target", "app"]);
+    let detail =
+        first_build_detail(&ProgramOutput::from_command(rebuild.env_remove("QUORATE_POLICY")).exits(1));
+    assert!(detail.contains(forged) && detail.ends_with("(layer-differs)"), "{detail}");
 }
