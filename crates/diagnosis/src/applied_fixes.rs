@@ -66,9 +66,9 @@ impl KnownLines<'_> {
     fn has_fix(&self, fix: &SuggestedFix) -> bool {
         use FixAction::{
             AddBeforeStep, AddBuildOption, AddBuildahOption, AddBuildkitOption, AddJibOption,
-            AddToBuildStage, AddToDockerignore, AddToGradle, AddToPom, AppendToStep, BeginBuildahWith,
-            BeginCommandWith, BuildWith, PinSnapshotter, PinVersion, RaiseFileTimes, RemoveBeforeCopy,
-            RunBeforeBuild, StartBuildkitWith, UpdateMavenPlugins,
+            AddToBuildStage, AddToDockerignore, AddToGradle, AddToGradleKotlin, AddToPom, AppendToStep,
+            BeginBuildahWith, BeginCommandWith, BuildWith, PinSnapshotter, PinVersion, RaiseFileTimes,
+            RemoveBeforeCopy, RunBeforeBuild, StartBuildkitWith, UpdateMavenPlugins,
         };
 
         let places: &[&str] = match fix.action {
@@ -80,7 +80,8 @@ impl KnownLines<'_> {
             BeginCommandWith => &[self.step, self.stage, self.script, self.other_files],
             UpdateMavenPlugins => return has_maven_plugin(self.other_files, &fix.line),
             PinSnapshotter if contains_words(self.script, "snapshotter=native") => return true,
-            AddToPom | AddToGradle | AddToDockerignore => &[self.other_files],
+            AddToGradle | AddToGradleKotlin => return has_gradle_settings(self.other_files, &fix.line),
+            AddToPom | AddToDockerignore => &[self.other_files],
             AddBuildOption | AddBuildkitOption | AddBuildahOption | StartBuildkitWith | RunBeforeBuild
             | BuildWith | RaiseFileTimes | PinSnapshotter | BeginBuildahWith | AddJibOption => &[self.script],
             _ => &[],
@@ -110,6 +111,12 @@ impl KnownLines<'_> {
     }
 }
 
+/// Whether a build script has each setting in the braces of the `advised` line, in any order.
+fn has_gradle_settings(script: &str, advised: &str) -> bool {
+    let settings = advised.split(['{', '}']).nth(1).unwrap_or(advised);
+    settings.split(';').all(|setting| contains_words(script, setting.trim()))
+}
+
 /// Whether a `pom.xml` has the plugin of the `advised` element, in that version or a later one.
 fn has_maven_plugin(pom: &str, advised: &str) -> bool {
     let Some((name, version)) = parse_maven_plugin(advised) else { return false };
@@ -133,7 +140,6 @@ fn find_essential_part(fix: &SuggestedFix) -> &str {
         FixAction::AddToPom => line.split_inclusive('>').next().unwrap_or(line),
         FixAction::RaiseFileTimes => "touch -h",
         FixAction::BeginBuildahWith => line.rsplit(" build ").next().unwrap_or(line),
-        FixAction::AddToGradle => line.split(['{', '}']).nth(1).unwrap_or(line).trim(),
         _ => ["ARG ", "ENV ", "&& "].iter().find_map(|start| line.strip_prefix(start)).unwrap_or(line),
     }
 }

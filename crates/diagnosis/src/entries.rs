@@ -12,7 +12,8 @@ use crate::groups::CauseFinding;
 use crate::history::copies_files;
 use crate::listing::{EntryType, Fingerprint, LayerListing, ListedEntry, list_folders_above};
 use crate::packages::ChangedPackages;
-use crate::table::{DifferenceCause, FixLine, NO_UV_METADATA, PathMatch, find_path_rule};
+use crate::path_rules::{ProgramFolders, find_path_rule};
+use crate::table::{DifferenceCause, FixLine, UV_FIXES};
 use crate::timeless::TimedFormat;
 
 /// The bits that a umask usually clears.
@@ -155,6 +156,7 @@ pub(super) struct EntryRules<'a> {
     packages: ChangedPackages,
     /// The names and contents of the programs that only one side has, below the paths of the table.
     moved_programs: [HashSet<(&'a str, Digest)>; 2],
+    program_folders: ProgramFolders,
     /// Whether each side has one owner for all entries, and the owners differ.
     has_builder_owners: bool,
     has_other_tools: bool,
@@ -169,11 +171,15 @@ impl<'a> EntryRules<'a> {
             programs.map(|(path, entry)| (file_name_of(path), entry.content)).collect()
         });
 
+        let installed =
+            listings[0].entries().filter(|(path, entry)| entry.is_program && listings[1].get(path).is_some());
+        let program_folders = ProgramFolders::of_programs(installed.map(|(path, _)| path));
+
         let [ours, theirs] = listings.map(find_common_owner);
         let has_builder_owners = ours.zip(theirs).is_some_and(|(ours, theirs)| ours != theirs);
 
         let packages = ChangedPackages::find(listings);
-        Self { listings, packages, moved_programs, has_builder_owners, has_other_tools }
+        Self { listings, packages, moved_programs, program_folders, has_builder_owners, has_other_tools }
     }
 
     /// The causes of all differences between two entries. `None` if a difference has no cause.
@@ -262,16 +268,12 @@ impl<'a> EntryRules<'a> {
             return None;
         }
 
-        let PathMatch { rule, target } = find_path_rule(pair.path)?;
+        let rule = find_path_rule(pair.path)?;
         Some(if rule.cause == DifferenceCause::GitFolder && !runs_command(step) {
             CauseFinding::with_lines(rule.cause, &[(FixAction::AddToDockerignore, "**/.git")])
-        } else if rule.lines.is_empty() {
-            CauseFinding {
-                removal: Some(target.unwrap_or_else(|| "PATH".to_owned())),
-                ..CauseFinding::from_cause(rule.cause)
-            }
         } else {
-            CauseFinding::with_lines(rule.cause, rule.lines)
+            let removal = self.program_folders.choose_removal(pair.path, pair.both().is_some());
+            CauseFinding { removal, ..CauseFinding::with_lines(rule.cause, rule.lines) }
         })
     }
 
@@ -289,7 +291,7 @@ impl<'a> EntryRules<'a> {
             return None;
         }
 
-        Some(CauseFinding::with_lines(DifferenceCause::InstallRecords, &[NO_UV_METADATA]))
+        Some(CauseFinding::with_lines(DifferenceCause::InstallRecords, UV_FIXES))
     }
 
     /// The cause of a data file or folder that only one side has.

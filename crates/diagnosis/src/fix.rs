@@ -82,6 +82,9 @@ actions! {
     TouchFiles = "touch-files", "BuildKit keeps times from before the commit, so end the step that writes these files with";
     BeginBuildahWith = "begin-buildah-with", "with buildah, keep the other arguments, and begin the command with";
     AddJibOption = "add-jib-option", "with Jib, add to the command of Maven or Gradle";
+    AddToGradleKotlin = "add-to-gradle-kotlin", "with Gradle, add to build.gradle.kts";
+    AddToLastStage = "add-to-last-stage", "so that containers install nothing, add to the last stage";
+    StartDirectly = "start-directly", "a container that starts the build tool would download again, so start the built program";
 }
 
 /// Whether text from an image may appear in a line that a user pastes into a shell or a Dockerfile.

@@ -174,7 +174,11 @@ impl GroupCollector {
             // Programs come first.
             group.entries.sort_by_key(|entry| !entry.is_program);
 
+            // The fixes for the container's start are consequences of the others, and so follow them.
             group.fixes.extend(join_removals(&removals));
+            group.fixes.sort_by_key(|fix| {
+                matches!(fix.action, FixAction::AddToLastStage | FixAction::StartDirectly)
+            });
             let fixes = std::mem::take(&mut group.fixes).into_iter();
             group.fixes = fixes.filter_map(|fix| adapt_fix(fix, group.step.as_deref(), self.tool)).collect();
             groups.push(group);

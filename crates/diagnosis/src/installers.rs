@@ -10,7 +10,7 @@ use crate::drift_warning::{DriftContext, DriftWarning};
 use crate::fix::{FixAction, MAX_LINE_BYTES, SuggestedFix, is_plain_argument, is_safe_word};
 
 /// Tools that have no dependencies, so that a version is enough.
-const SELF_CONTAINED_TOOLS: [&str; 7] = ["corepack", "npm", "pip", "pnpm", "setuptools", "uv", "yarn"];
+const SELF_CONTAINED_TOOLS: [&str; 8] = ["bun", "corepack", "npm", "pip", "pnpm", "setuptools", "uv", "yarn"];
 const UPGRADE_VERBS: [&str; 4] = ["upgrade", "dist-upgrade", "full-upgrade", "distro-sync"];
 /// Options of package managers whose value is the next word.
 const OPTIONS_WITH_VALUE: [&str; 22] = [
@@ -119,6 +119,7 @@ impl<'a> InstallCommand<'a> {
             {
                 self.pin_tools().or_else(|| Some(self.lock_for_node()))
             }
+            ("gem", "install") if self.installs_pinned_bundler() => None,
             ("gem", "install" | "update") if !self.has_option(&["--local", "--ignore-dependencies"]) => {
                 Some(self.use_lock_file("Gemfile.lock", "bundle install"))
             }
@@ -166,6 +167,21 @@ impl<'a> InstallCommand<'a> {
 
     fn has_only_pinned_tools(&self) -> bool {
         self.has_only_tools() && self.packages.iter().all(|package| self.has_exact_version(package))
+    }
+
+    /// bundler has no dependencies, so a version is enough.
+    fn installs_pinned_bundler(&self) -> bool {
+        let version = match self.packages[..] {
+            ["bundler"] => {
+                self.words.iter().find_map(|word| word.strip_prefix("--version=").or(word.strip_prefix("-v")))
+            }
+            ["bundler", version] | [version, "bundler"] if self.has_option(&["-v", "--version"]) => {
+                Some(version)
+            }
+            [package] => package.strip_prefix("bundler:"),
+            _ => None,
+        };
+        version.is_some_and(|version| version.starts_with(|c: char| c.is_ascii_digit() || c == '$'))
     }
 
     /// A package manager needs only a version, and does not belong in the lock file of the project.

@@ -42,6 +42,7 @@ mod lower_layers;
 mod nix_fixes;
 mod package_records;
 mod packages;
+mod path_rules;
 pub mod shell;
 mod table;
 #[cfg(test)]

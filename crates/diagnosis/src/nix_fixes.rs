@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fix::FixAction::{
-    AddToDerivation, AddToGradle, AddToPom, AppendToBuildScript, AppendToStep, BeginCommandWith, BuildWith,
-    CheckOutWith, FindImport, SetInNixImage,
+    AddToDerivation, AddToGradle, AddToGradleKotlin, AddToPom, AppendToBuildScript, AppendToStep,
+    BeginCommandWith, BuildWith, CheckOutWith, FindImport, SetInNixImage,
 };
 use crate::fix::SuggestedFix;
 use crate::groups::CauseGroup;
@@ -68,7 +68,7 @@ fn list_nix_fixes(cause: DifferenceCause) -> &'static [FixLine] {
 fn adapt_fix(fix: &SuggestedFix) -> Option<SuggestedFix> {
     match fix.action {
         // The standard environment of nixpkgs sets `SOURCE_DATE_EPOCH`.
-        BeginCommandWith | AddToPom | AddToGradle | CheckOutWith => Some(fix.clone()),
+        BeginCommandWith | AddToPom | AddToGradle | AddToGradleKotlin | CheckOutWith => Some(fix.clone()),
         AppendToStep => {
             let words: Vec<String> = fix.line.trim_start_matches("&& ").split(' ').map(adapt_path).collect();
             Some(SuggestedFix::new(AppendToBuildScript, words.join(" ")))

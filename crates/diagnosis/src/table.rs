@@ -4,18 +4,28 @@ use quorate_types::reason::{CodeExplanation, CodeTopic};
 use serde::{Deserialize, Serialize};
 
 use crate::fix::FixAction::{
-    AddBeforeStep, AddBuildOption, AddBuildkitOption, AddJibOption, AddToGradle, AddToPom, AppendToStep,
-    BeginBuildahWith, BeginCommandWith, BuildWith, CheckOutWith, PinSnapshotter, RaiseFileTimes,
-    RunBeforeBuild, StartBuildkitWith, TouchFiles, UpdateMavenPlugins,
+    AddBeforeStep, AddBuildOption, AddBuildkitOption, AddJibOption, AddToGradle, AddToGradleKotlin,
+    AddToLastStage, AddToPom, AppendToStep, BeginBuildahWith, BeginCommandWith, BuildWith, CheckOutWith,
+    PinSnapshotter, RaiseFileTimes, RunBeforeBuild, StartBuildkitWith, StartDirectly, TouchFiles,
+    UpdateMavenPlugins,
 };
-use crate::fix::{FixAction, SuggestedFix, is_safe_word};
+use crate::fix::{FixAction, SuggestedFix};
 
 /// The place and the text of a fix.
 pub(super) type FixLine = (FixAction, &'static str);
 
 pub(super) const EPOCH_ARGUMENT: FixLine = (AddBeforeStep, "ARG SOURCE_DATE_EPOCH");
 pub(super) const COMMIT_DATE: FixLine = (BeginCommandWith, "date -u -d \"@$SOURCE_DATE_EPOCH\"");
-pub(super) const NO_UV_METADATA: FixLine = (AddBeforeStep, "ENV UV_NO_INSTALLER_METADATA=1");
+/// Without its record, `uv run` would build and install the project in each container.
+pub(super) const UV_FIXES: &[FixLine] =
+    &[(AddBeforeStep, "ENV UV_NO_INSTALLER_METADATA=1"), (AddToLastStage, "ENV UV_NO_SYNC=1")];
+/// Without its records, `pnpm start` would install packages in each container.
+const NO_PNPM_INSTALL: FixLine = (AddToLastStage, "ENV pnpm_config_verify_deps_before_run=false");
+/// Poetry installs the project below `.cache`, with a copy of pip whose `RECORD` has a random order.
+const NO_POETRY_PIP: FixLine = (AddBeforeStep, "ENV POETRY_VIRTUALENVS_OPTIONS_NO_PIP=true");
+/// Without their caches, `mvn spring-boot:run` and `cargo run` would download packages in each container.
+const START_JAR: FixLine = (StartDirectly, r#"CMD ["java", "-jar", "FILE"]"#);
+const START_PROGRAM: FixLine = (StartDirectly, r#"CMD ["PROGRAM"]"#);
 pub(super) const EPOCH_VARIABLE: FixLine =
     (RunBeforeBuild, "export SOURCE_DATE_EPOCH=\"$(git log -1 --format=%ct)\"");
 /// buildah 1.28 needs the option, and 1.43 refuses it while the variable is set.
@@ -54,18 +64,31 @@ impl CauseEvidence {
     }
 }
 
+macro_rules! path_rule {
+    ($cause:ident, $pattern:literal, $scope:ident, $lines:expr) => {
+        PathRule {
+            cause: DifferenceCause::$cause,
+            pattern: $pattern,
+            scope: RemovalScope::$scope,
+            lines: $lines,
+        }
+    };
+}
+
 /// Defines `DifferenceCause`.
 ///
-/// `lines` are the fixes for each entry of a cause. `remove` has the paths that the build should remove, and `paths`
-/// the paths with fixes of their own; the first match in the table applies. A pattern also matches everything below
-/// it. In a pattern, `**` is any folder, `?` is one name, and `*` is a part of a name. A fix only keeps `*`.
+/// `lines` are the fixes for each entry of a cause. The patterns in `paths`, `remove`, `shared` and `files_in` have the four
+/// values of `RemovalScope`, and are tried in this order. A pattern also matches everything below it. In a pattern, `**` is
+/// any folder, `?` is one name, and `*` is a part of a name. A fix only keeps `*`.
 macro_rules! causes {
     ($(
         $variant:ident = $code:literal, $evidence:ident,
             meaning: $meaning:literal,
             fix: $fix:literal
             $(, lines: [$($line:expr),+ $(,)?])?
-            $(, remove: [$($removed:literal),+ $(,)?])?
+            $(, remove: [$($removed:literal $(=> $also:expr)?),+ $(,)?])?
+            $(, shared: [$($shared:literal),+ $(,)?])?
+            $(, files_in: [$($folder:literal),+ $(,)?])?
             $(, paths: [$($path:literal => $path_lines:expr),+ $(,)?])?;
     )+) => {
         /// Why a part of two builds differs.
@@ -105,9 +128,11 @@ macro_rules! causes {
             }
         }
 
-        const PATH_RULES: &[PathRule] = &[$(
-            $($(PathRule { cause: DifferenceCause::$variant, pattern: $path, lines: $path_lines },)+)?
-            $($(PathRule { cause: DifferenceCause::$variant, pattern: $removed, lines: &[] },)+)?
+        pub(super) const PATH_RULES: &[PathRule] = &[$(
+            $($(path_rule!($variant, $path, Nothing, $path_lines),)+)?
+            $($(path_rule!($variant, $removed, Match, &[$($also)?]),)+)?
+            $($(path_rule!($variant, $shared, SharedFolder, &[]),)+)?
+            $($(path_rule!($variant, $folder, DifferingFile, &[]),)+)?
         )+];
     };
 }
@@ -115,7 +140,7 @@ macro_rules! causes {
 causes! {
     Unexplained = "unexplained", None,
         meaning: "No known cause matches. This may be another input, an embedded time or path, or an attack.",
-        fix: "compare the two files with `diffoscope`";
+        fix: "look for your framework in docs/guides/stacks.md of quorate's source, or compare the two files with `diffoscope`";
 
     BaseImage = "base-image", Metadata,
         meaning: "The two builds began with different base images.",
@@ -169,8 +194,8 @@ causes! {
         meaning: "A package manager recorded the time of the installation.",
         fix: "remove the record in the same step; for rpm, add `ARG SOURCE_DATE_EPOCH`",
         remove: [
-            "**/node_modules/.modules.yaml",
-            "**/node_modules/.pnpm-workspace-state*",
+            "**/node_modules/.modules.yaml" => NO_PNPM_INSTALL,
+            "**/node_modules/.pnpm-workspace-state*" => NO_PNPM_INSTALL,
             "**/.yarn/install-state.gz",
             "lib/apk/db/scripts.tar*",
             "usr/lib/apk/db/scripts.tar*",
@@ -182,7 +207,7 @@ causes! {
         paths: [
             "var/lib/rpm/*" => RPM_FIXES,
             "usr/lib/sysimage/rpm/*" => RPM_FIXES,
-            "**/*.dist-info/uv_cache.json" => &[NO_UV_METADATA],
+            "**/*.dist-info/uv_cache.json" => UV_FIXES,
         ];
     LogFiles = "log-files", Path,
         meaning: "Logs contain times, and the cache of ldconfig contains inode numbers.",
@@ -202,27 +227,39 @@ causes! {
         meaning: "Caches and temporary files contain times and random names.",
         fix: "remove them in the step that writes them, use `RUN --mount=type=cache`, or use an option such as pip's `--no-cache-dir`",
         remove: [
-            "**/.cache/?",
-            "**/.cache",
-            "**/.npm",
-            "**/.yarn/berry",
-            "**/.pnpm-store",
-            "**/pnpm/store",
+            "**/.cache/composer",
+            "**/.cache/fontconfig",
+            "**/.cache/gem",
+            "**/.cache/go-build",
+            "**/.cache/node-gyp",
+            "**/.cache/pip",
+            "**/.cache/pip-tools",
+            "**/.cache/pipenv",
+            "**/.cache/pnpm",
+            "**/.cache/pypoetry/artifacts",
+            "**/.cache/pypoetry/cache",
+            "**/.cache/uv",
+            "**/.cache/yarn",
+            "**/node_modules/.cache",
+            "**/.yarn/berry/index",
+            "**/.yarn/berry/metadata",
+            "**/.pnpm-store/?/?",
+            "**/pnpm/store/?/?",
             "**/.local/state/pnpm",
-            "**/.cargo/registry",
-            "**/.cargo/git",
+            "**/.cargo/registry" => START_PROGRAM,
+            "**/.cargo/git" => START_PROGRAM,
             "**/.cargo/.global-cache",
-            "usr/local/cargo/registry",
-            "usr/local/cargo/git",
+            "usr/local/cargo/registry" => START_PROGRAM,
+            "usr/local/cargo/git" => START_PROGRAM,
             "usr/local/cargo/.global-cache",
-            "**/.m2/repository",
-            "**/.gradle",
+            "**/.m2/repository" => START_JAR,
+            "**/.gradle" => START_JAR,
             "**/.gem/specs",
             "**/.local/share/gem/specs",
             "**/.bundle/cache",
             "**/.composer/cache",
             "**/.config/go/telemetry",
-            "**/go/pkg/mod/cache",
+            "**/go/pkg/mod/cache" => START_PROGRAM,
             "**/go/pkg/sumdb",
             "**/.local/share/NuGet",
             "**/.wget-hsts",
@@ -230,10 +267,18 @@ causes! {
             "var/lib/dpkg/*-old",
             "var/cache/apt/*.bin",
             "var/cache/debconf/*-old",
-            "var/cache/?/*",
             "tmp/node-compile-cache",
-            "tmp/*",
-            "var/tmp/*",
+        ],
+        shared: ["**/.npm", "**/.npm/_cacache", "**/.npm/_logs", "var/cache/?/*", "tmp/*", "var/tmp/*"],
+        files_in: ["**/.cache", "**/.yarn/berry", "**/.pnpm-store", "**/pnpm/store"],
+        paths: [
+            "**/.cache/pypoetry/virtualenvs/?/lib/?/site-packages/pip-*" => &[NO_POETRY_PIP],
+            // These folders have the installed packages themselves.
+            "**/.cache/pypoetry/virtualenvs" => &[],
+            "**/.npm/_npx" => &[],
+            "**/.yarn/berry/cache" => &[],
+            "**/.pnpm-store/?/links" => &[],
+            "**/pnpm/store/?/links" => &[],
         ];
 
     LfsPointer = "lfs-pointer", Bytes,
@@ -246,10 +291,11 @@ causes! {
         lines: [EPOCH_ARGUMENT];
     JarTimes = "jar-times", Bytes,
         meaning: "Only the times of the entries differ in Java archives.",
-        fix: "set `project.build.outputTimestamp` in Maven, with current plugins, or `preserveFileTimestamps = false` in Gradle",
+        fix: "set `project.build.outputTimestamp` in Maven, with current plugins, or `preserveFileTimestamps = false` and `reproducibleFileOrder = true` in Gradle",
         lines: [
             MAVEN_TIMESTAMP,
-            (AddToGradle, "tasks.withType(AbstractArchiveTask).configureEach { preserveFileTimestamps = false }"),
+            (AddToGradle, "tasks.withType(AbstractArchiveTask).configureEach { preserveFileTimestamps = false; reproducibleFileOrder = true }"),
+            (AddToGradleKotlin, "tasks.withType<AbstractArchiveTask>().configureEach { isPreserveFileTimestamps = false; isReproducibleFileOrder = true }"),
             (BeginCommandWith, "jar --date=2020-01-01T00:00:00Z"),
         ];
     ZipTimes = "zip-times", Bytes,
@@ -336,57 +382,24 @@ pub(super) fn find_next_fix(cause: DifferenceCause, applied: &SuggestedFix) -> O
     Some(SuggestedFix::new(if *action == usual.0 { applied.action } else { *action }, *line))
 }
 
-/// A pattern of the table. Without `lines`, the fix removes the path.
+/// A pattern of the table.
 #[derive(Debug)]
 pub(super) struct PathRule {
     pub(super) cause: DifferenceCause,
-    pattern: &'static str,
+    pub(super) pattern: &'static str,
+    pub(super) scope: RemovalScope,
+    /// The fixes in addition to the removal.
     pub(super) lines: &'static [FixLine],
 }
 
-/// The rule for a path.
-#[derive(Debug)]
-pub(super) struct PathMatch {
-    pub(super) rule: &'static PathRule,
-    /// The absolute path to remove, for a shell. `None` if it has characters that a shell would interpret.
-    pub(super) target: Option<String>,
-}
-
-/// The first rule whose pattern matches a path without a leading slash.
-pub(super) fn find_path_rule(path: &str) -> Option<PathMatch> {
-    let names: Vec<&str> = path.split('/').collect();
-    PATH_RULES.iter().find_map(|rule| match_path_rule(rule, &names))
-}
-
-fn match_path_rule(rule: &'static PathRule, names: &[&str]) -> Option<PathMatch> {
-    let (pattern, starts) = match rule.pattern.strip_prefix("**/") {
-        Some(pattern) => (pattern, names.len()),
-        None => (rule.pattern, 1),
-    };
-    let start = (0..starts).find(|start| matches_names(pattern, &names[*start..]))?;
-
-    let (above, below) = names.split_at(start);
-    // In a shell, a star does not match the dot at the beginning of a name.
-    let keeps_name = |part: &str, name: &str| part == "?" || part.starts_with('*') && name.starts_with('.');
-    let parts = || pattern.split('/').zip(below.iter().copied());
-    let matched = parts().map(|(part, name)| if keeps_name(part, name) { name } else { part });
-    let target = above.iter().copied().chain(matched).collect::<Vec<_>>().join("/");
-    let stars = parts().filter(|(part, name)| part.contains('*') && !keeps_name(part, name)).count();
-
-    // Only the stars of the pattern may reach a shell.
-    let is_safe = is_safe_word(&target.replace('*', "x"))
-        && target.matches('*').count() == stars
-        && !target.contains("//")
-        && !target.ends_with('/');
-    Some(PathMatch { rule, target: is_safe.then(|| format!("/{target}")) })
-}
-
-fn matches_names(pattern: &str, names: &[&str]) -> bool {
-    let mut names = names.iter();
-    pattern.split('/').all(|part| {
-        names.next().is_some_and(|name| match part.split_once('*') {
-            Some((first, last)) => name.strip_prefix(first).is_some_and(|rest| rest.ends_with(last)),
-            None => part == "?" || part == *name,
-        })
-    })
+/// What the fix of a pattern removes. It must leave the installed programs, and the files that they need.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RemovalScope {
+    Nothing,
+    /// All that the pattern matches.
+    Match,
+    /// All that the pattern matches, unless the layer installs a program there.
+    SharedFolder,
+    /// Only the file that differs, because other tools keep browsers, models or packages in this folder.
+    DifferingFile,
 }

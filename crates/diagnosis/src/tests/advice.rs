@@ -30,6 +30,28 @@ fn list_lines(group: &CauseGroup) -> [Vec<&str>; 2] {
 }
 
 #[test]
+fn the_fix_for_gradle_has_both_settings_in_both_languages() {
+    let groovy = "tasks.withType(AbstractArchiveTask).configureEach { preserveFileTimestamps = false; reproducibleFileOrder = true }";
+    let kotlin = "tasks.withType<AbstractArchiveTask>().configureEach { isPreserveFileTimestamps = false; isReproducibleFileOrder = true }";
+    for (script, expected) in [
+        ("jar { preserveFileTimestamps = false }", &[groovy, kotlin][..]),
+        ("jar {\n  reproducibleFileOrder = true\n  preserveFileTimestamps = false\n}", &[kotlin]),
+        (kotlin, &[groovy]),
+    ] {
+        let group =
+            diagnose_steps(&["COPY a.jar /"], |time| file_entry("a.jar", write_zip(time, b"a", false)));
+        let group = with_sources(
+            group,
+            &BuildSources { other_files: vec![script.to_owned()], ..BuildSources::default() },
+        );
+
+        let [_, mut open] = list_lines(&group);
+        open.retain(|line| line.starts_with("tasks"));
+        assert_eq!(open, expected, "{script}");
+    }
+}
+
+#[test]
 fn a_step_with_the_usual_fix_gets_the_next_one() {
     let with_epoch = "RUN |1 SOURCE_DATE_EPOCH=1 /bin/sh -c pip install . # buildkit";
     for (steps, applied, open) in [

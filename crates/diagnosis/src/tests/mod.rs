@@ -11,6 +11,7 @@ use crate::*;
 
 mod advice;
 mod build_tools;
+mod removals;
 
 pub(crate) fn seeded_config() -> ProptestConfig {
     ProptestConfig {
@@ -467,6 +468,9 @@ fn a_fix_keeps_the_other_arguments_of_a_command() {
         ("npm i -g corepack@latest pnpm@10 npm@11.0.0", "pin-version: corepack@VERSION pnpm@VERSION"),
         ("pip install --upgrade pip", "pin-version: pip==VERSION"),
         ("pnpm add vite", "use-lock-file: pnpm install --frozen-lockfile"),
+        ("npm install -g bun", "pin-version: bun@VERSION"),
+        ("gem install bundler -v '~>2.6'", "use-lock-file: bundle install"),
+        ("gem install bundler:2.6.7 rake", "use-lock-file: bundle install"),
         ("gem install rake", "use-lock-file: bundle install"),
         ("composer update --no-dev", "use-lock-file: composer install"),
         ("cargo install --path . --root /out", "change-command: cargo install --locked --path . --root /out"),
@@ -491,6 +495,19 @@ fn a_fix_keeps_the_other_arguments_of_a_command() {
 
     let copy = "FROM scratch\nCOPY --link --from=a/uv:1 /uv /bin/";
     assert_eq!(list_warnings(copy), ["2 unpinned-base COPY --link --from=a/uv:1@sha256:DIGEST /uv /bin/"]);
+}
+
+#[test]
+fn a_pinned_bun_or_bundler_gets_no_warning() {
+    for command in [
+        "npm install -g bun@1.2.3",
+        "gem install bundler -v 2.6.7",
+        "gem install -N --version $BUNDLER bundler",
+        "gem install bundler --version=2.6.7",
+        "gem install bundler:2.6.7 --no-document",
+    ] {
+        assert_eq!(list_warnings(&format!("FROM scratch\nRUN {command}")), [] as [&str; 0], "{command}");
+    }
 }
 
 #[test]
