@@ -62,6 +62,11 @@ const HABITS: &[Habit] = &[
          for the releases that then need a new vote, use: quorate status\n\
          to withdraw a release, use: quorate policy withdraw IMAGE",
     ),
+    anywhere(
+        &["remove-builder"],
+        "delete its `[[builder]]` from the policy. Its votes and dissents then no longer count\n\
+         to preview that, use: quorate status --policy-ref origin/main --new-policy quorate.toml",
+    ),
     anywhere(&["waive"], "to print a waiver for the policy, use: quorate verify IMAGE --explain-dissent"),
     anywhere(&["--json"], "use `--output json`"),
     after("assemble", &["-t"], "name the index first, and then its images: quorate assemble INDEX IMAGE…"),

@@ -9,6 +9,7 @@ use quorate_report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, Reposi
 use quorate_report::style::format_count;
 use quorate_report::vote_command::NextVote;
 use quorate_types::oci::{Repository, Tag};
+use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
 use quorate_verify::policy::alarms::{Alarm, AlarmRemedy, CheckedTag, Successor};
 use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
@@ -124,10 +125,8 @@ impl RemedyText<'_, '_> {
                 } else {
                     "remove its tags, because an approved release shares its images"
                 };
-                let detail = format!(
-                    "{subject} {has} a dissent. If the dissent is a mistake, waive it. Otherwise, {otherwise}. This \
-                     command shows the dissent"
-                );
+let advice = remind_of_changed_policy(&format!("If the dissent is a mistake, waive it. Otherwise, {otherwise}"));
+let detail = format!("{subject} {has} a dissent. {advice}. This command shows the dissent");
                 (detail, format(verify()))
             }
             AlarmRemedy::CompleteWithdrawal(withdrawal) => {
@@ -194,9 +193,9 @@ impl RemedyText<'_, '_> {
         let revoked = self.tag.check.as_ref().and_then(CheckedTag::revoked_votes);
         let for_tag = revoked.and_then(|revoked| NextVote::find(&revoked.verdict, self.run.context.policy));
         let Some(vote) = for_tag.as_ref().or(self.row.next_vote.as_ref()) else {
+            let advice = remind_of_changed_policy("Add a new public key to the policy");
             let detail = format!(
-                "{problem}, and no builder can replace it. Add a new public key to the policy, and run `status` again. \
-                 The builder's owner creates the key"
+                "{problem}, and no builder can replace it. {advice}, and run `status` again. The builder's owner creates the key"
             );
             return (detail, PrintedCommand::new("key generate", "../NEW.key").to_string());
         };

@@ -272,8 +272,8 @@ version  commit   age  votes         state       tags
   are revoked
 
 `1.0.0` and 3 more tags have a revoked vote, and no builder can replace it. Add
-  a new public key to the policy, and run `status` again. The builder's owner
-  creates the key:
+  a new public key to the policy (if the policy is already changed, push and
+  fetch it), and run `status` again. The builder's owner creates the key:
 quorate key generate ../NEW.key
 --- exit code 0
 
@@ -379,7 +379,7 @@ quorate attest server1.example/acme/app:git-1 \
 --- stderr
 error: 2 votes are missing on each platform: garnix or basement; rejected: github (source-not-allowed)
 
-hint: if the git repository was renamed, add its new URL to `sources` in the policy, and keep the old one. Otherwise, attest with a value from `sources`
+hint: if the git repository was renamed, add its new URL to `sources` in the policy, and keep the old one. Otherwise, attest with a `--source-uri` from `sources` (if the policy is already changed, push and fetch it)
 --- exit code 1
 
 "#]]);

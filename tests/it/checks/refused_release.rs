@@ -217,7 +217,8 @@ version  commit   age  votes         state    tags
   ✗ `latest`, `1.4.2`, `1.4` and `1` name an unapproved image
 
 `1.4.2` and 3 more tags have a dissent. If the dissent is a mistake, waive it.
-  Otherwise, withdraw the release. This command shows the dissent:
+  Otherwise, withdraw the release (if the policy is already changed, push and
+  fetch it). This command shows the dissent:
 quorate verify server1.example/acme/app:1.4.2 --explain-dissent \
   --expect-commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 \
   --policy quorate.toml

@@ -25,7 +25,7 @@ fn a_user_who_begins_with_promote_gets_a_release() {
 #[test]
 fn a_user_who_begins_with_assemble_gets_a_release() {
     let user = NewUser::start();
-    user.follow("quorate assemble APP:1.4.2", "there are no images");
+    user.follow("quorate assemble APP:1.4.2", "names no images");
     user.follow("quorate attest APP:git-v1.4.2", "there is no key");
     user.follow("quorate verify APP:git-v1.4.2", "`--policy FILE` must be given");
 
@@ -63,7 +63,7 @@ fn tags_with_nix_systems_get_their_suffixes() {
     let user = NewUser::start();
     user.env.push("2.0.0-x86_64-linux", "amd64", "two");
     user.env.push("2.0.0-aarch64-linux", "arm64", "two");
-    user.follow("quorate assemble APP:2.0.0", "there are no images");
+    user.follow("quorate assemble APP:2.0.0", "names no images");
     user.create_policy();
     user.follow("quorate assemble APP:git-v2.0.0", "there is no image");
 }
@@ -74,7 +74,7 @@ fn images_of_latest_get_a_candidate_tag() {
     for platform in ["amd64", "arm64"] {
         user.env.push(&format!("latest-{platform}"), platform, "two");
     }
-    user.follow("quorate assemble APP:latest", "there are no images");
+    user.follow("quorate assemble APP:latest", "names no images");
     user.create_policy();
     user.follow("quorate assemble APP:latest", "does not write the tag");
     assert!(user.env.tag_digest("candidate").is_some() && user.env.tag_digest("latest").is_none());

@@ -433,8 +433,8 @@ to give up this version, delete its git tag, and remove only its version tag:
 regctl tag delete server1.example/acme/app:1.5.0
 
 `1.5.0` has a dissent. If the dissent is a mistake, waive it. Otherwise, remove
-  its tags, because an approved release shares its images. This command shows
-  the dissent:
+  its tags, because an approved release shares its images (if the policy is
+  already changed, push and fetch it). This command shows the dissent:
 quorate verify server1.example/acme/app:1.5.0 --explain-dissent \
   --expect-commit f5ca38f748a1d6eaf726b8a42fb575c3c71f1864
 --- exit code 0

@@ -109,6 +109,11 @@ fn release_nix_images(page: &str, is_github_job: bool) -> usize {
 
 fn vote_in_job(page: &str) -> usize {
     let mut reader = Reader::in_checkout();
+    let name = "name = \"github\"\n";
+    let certificate = "issuer = 'https://token.actions.githubusercontent.com'\n\
+        san = 'https://github.com/acme/app/.github/workflows/build.yml@refs/tags/v1.4.2'\n";
+    reader.write("quorate.toml", &reader.read("quorate.toml").replace(name, &format!("{name}{certificate}")));
+
     let commit = reader.add_candidate("1.4.2", &[]);
     reader.enter_github_job(&commit, "refs/tags/v1.4.2");
     reader.follow(&read(page))
