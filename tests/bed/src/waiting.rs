@@ -4,10 +4,16 @@ use std::io::Read as _;
 use std::process::Child;
 use std::time::{Duration, Instant, SystemTime};
 
+use crate::Registry;
+
 /// After this, an event is not going to come.
 pub const MAX_WAIT: Duration = Duration::from_secs(300);
 /// The pause between two checks that each take a request or a process.
 pub const POLL_INTERVAL: Duration = Duration::from_millis(250);
+/// How often a step is tried on a machine that stalls.
+pub const ATTEMPTS_WITH_STALLS: usize = 5;
+/// A pause of this length is a stall, unless the test has caused it.
+const MIN_STALL: Duration = Duration::from_millis(500);
 
 /// Waits until a condition holds.
 #[track_caller]
@@ -51,6 +57,35 @@ pub fn wait_for_message(child: &mut Child, text: &str) {
 #[track_caller]
 pub fn with_rising_timeout(mut test: impl FnMut(u64) -> bool) {
     assert!([1, 4, 16, 64].into_iter().any(&mut test), "the step was not reached in time");
+}
+
+/// Runs a step that depends on a fixed time limit of the program. The step returns the program's output as an error if
+/// it is wrong. It is only repeated if the machine [has stalled](has_stalled).
+#[track_caller]
+pub fn repeat_after_stall(registry: &Registry, delay: Duration, step: impl Fn() -> Result<(), String>) {
+    for attempt in 1..=ATTEMPTS_WITH_STALLS {
+        registry.clear_requests();
+        let begun = Instant::now();
+        let Err(output) = step() else { return };
+        assert!(
+            attempt < ATTEMPTS_WITH_STALLS && has_stalled(registry, delay, begun),
+            "attempt {attempt}: {output}"
+        );
+    }
+}
+
+/// Whether the records of a registry show a stall since `begun`: a pause without any request, or a request that took
+/// much longer than the `delay` that the test has caused.
+pub fn has_stalled(registry: &Registry, delay: Duration, begun: Instant) -> bool {
+    let mut idle_since = begun;
+    for request in registry.requests().iter().filter(|request| request.started >= begun) {
+        let ended = request.ended.unwrap_or_else(Instant::now);
+        if request.started > idle_since + MIN_STALL || ended > request.started + delay + MIN_STALL {
+            return true;
+        }
+        idle_since = idle_since.max(ended);
+    }
+    idle_since.elapsed() > MIN_STALL
 }
 
 /// Repeats a test with higher latency of the servers until it returns no errors. On a busy machine,

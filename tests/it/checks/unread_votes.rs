@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use quorate_bed::waiting::repeat_after_stall;
 use quorate_bed::{Auth, CannedResponse, Fault, FaultAction, Registry, RegistryOptions, client};
-use quorate_support::{AMD64, NAR_HASH, ProgramOutput, Release, TestEnv};
+use quorate_support::{AMD64, OTHER_NAR_HASH, ProgramOutput, Release, TestEnv};
 
 /// One answer is well within the limit of five seconds, but three in a row are not.
 const SLOW_ANSWER: Duration = Duration::from_secs(2);
+/// A `--timeout` that ends before a silent registry counts as down.
+const SHORT_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// A release with a quorum, which `promote --to` has copied from the registry of the test environment to a mirror.
 struct MirroredRelease {
@@ -62,8 +65,7 @@ impl MirroredRelease {
 }
 
 fn dissent(env: &TestEnv, release: &Release) -> ProgramOutput {
-    let other = NAR_HASH.replace("pQpa", "aaaa");
-    env.attest(release, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0)
+    env.attest(release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"]).exits(0)
 }
 
 #[test]
@@ -98,20 +100,34 @@ fn is_origin_unread(verified: &ProgramOutput) -> bool {
     verified.json()["notes"][0]["code"] == "origin-unread"
 }
 
+fn reports_dissent(run: &ProgramOutput) -> bool {
+    run.stderr.starts_with("error: ") && run.stderr.contains("a builder dissents")
+}
+
+fn check_output(run: &ProgramOutput, code: i32, is_right: bool) -> Result<(), String> {
+    if run.code == code && is_right {
+        return Ok(());
+    }
+    Err(format!("exit code {}\n{}{}", run.code, run.stdout, run.stderr))
+}
+
 #[test]
 fn an_origin_that_answers_slowly_hides_no_dissent() {
     let mirrored = MirroredRelease::new();
     let origin = &mirrored.env.bed.registry;
     origin.add_fault(Fault::new(FaultAction::Delay(SLOW_ANSWER)));
-    assert!(!is_origin_unread(&mirrored.verify_within("5m").exits(0)));
+    repeat_after_stall(origin, SLOW_ANSWER, || {
+        let run = mirrored.verify_within("5m");
+        check_output(&run, 0, !is_origin_unread(&run))
+    });
 
     origin.clear_faults();
     dissent(&mirrored.env, &mirrored.release);
     origin.add_fault(Fault::new(FaultAction::Delay(SLOW_ANSWER)));
-    mirrored
-        .run(&["verify", &format!("{}:1.0.0", mirrored.repository())])
-        .exits(1)
-        .fails_with("a builder dissents");
+    repeat_after_stall(origin, SLOW_ANSWER, || {
+        let run = mirrored.run(&["verify", &format!("{}:1.0.0", mirrored.repository())]);
+        check_output(&run, 1, reports_dissent(&run))
+    });
 }
 
 #[test]
@@ -134,8 +150,11 @@ fn the_challenge_and_the_token_of_a_login_are_requests_of_their_own() {
     ] {
         other.clear_faults();
         other.add_fault(fault);
-        let verified = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(0);
-        assert_eq!(is_origin_unread(&verified), is_unread);
+        repeat_after_stall(&other, SLOW_ANSWER, || {
+            let run = env.quorate(&["verify", &release.reference, "-o", "json"]);
+            let has_asked_for_token = other.requests().iter().any(|request| request.path == "/token");
+            check_output(&run, 0, has_asked_for_token && is_origin_unread(&run) == is_unread)
+        });
     }
 }
 
@@ -158,8 +177,12 @@ fn one_request_with_its_retries_gets_five_seconds() {
 #[test]
 fn a_timeout_before_the_origin_counts_as_down_approves_nothing() {
     let mirrored = MirroredRelease::new();
-    mirrored.env.bed.registry.add_fault(Fault::new(FaultAction::Hang));
-    assert!(mirrored.verify_within("4s").exits(3).stdout.contains("a longer `--timeout`"));
+    let origin = &mirrored.env.bed.registry;
+    origin.add_fault(Fault::new(FaultAction::Hang));
+    repeat_after_stall(origin, SHORT_TIMEOUT, || {
+        let run = mirrored.verify_within(&SHORT_TIMEOUT.as_secs().to_string());
+        check_output(&run, 3, !origin.requests().is_empty() && run.stdout.contains("a longer `--timeout`"))
+    });
     assert!(is_origin_unread(&mirrored.verify_within("5m").exits(0)));
 }
 
@@ -171,7 +194,11 @@ fn a_refusal_stands_if_the_timeout_ends_in_another_repository() {
     env.write_policy(env.policy_text(2).replacen("quorum = 2", &names, 1));
 
     mirror.add_fault(Fault::new(FaultAction::Hang));
-    env.quorate(&["verify", &release.reference, "--timeout", "4s"]).exits(1).fails_with("a builder dissents");
+    repeat_after_stall(&mirror, SHORT_TIMEOUT, || {
+        let run =
+            env.quorate(&["verify", &release.reference, "--timeout", &SHORT_TIMEOUT.as_secs().to_string()]);
+        check_output(&run, 1, !mirror.requests().is_empty() && reports_dissent(&run))
+    });
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! A tag names a release whose images the registry refuses to serve.
 
 use quorate_bed::Fault;
+use quorate_bed::waiting::with_rising_timeout;
 use quorate_support::{Release, TestEnv};
 
 use super::steps::follow_hint;
@@ -69,13 +70,17 @@ fn an_outage_moves_nothing_even_with_adopt() {
     let env = TestEnv::start().with_one_platform().with_quorum(1);
     let newer = env.release_with_one_vote("refs/tags/v2.0.0", "10");
     let older = env.candidate_with_one_vote("refs/tags/v1.0.1", "20");
-    let options = ["--tag", "latest", "--adopt", &newer.digest, "--timeout", "3"];
+    let options = ["--tag", "latest", "--adopt", &newer.digest];
 
     let image = env.tag_digest("git-10-amd64").unwrap();
     env.bed.registry.add_fault(Fault::status(412).path(&format!("manifests/{image}")).times(1));
     env.promote(&older, &options).exits(1).notes("tag-not-newest");
 
     refuse_image(&env, &newer, 503);
-    env.promote(&older, &options).exits(3);
-    assert_eq!(env.tag_digest("latest"), Some(newer.digest));
+    with_rising_timeout(|seconds| {
+        let failed =
+            env.promote(&older, &[&options[..], &["--timeout", &seconds.to_string()]].concat()).exits(3);
+        assert_eq!(env.tag_digest("latest").as_ref(), Some(&newer.digest));
+        failed.stderr.contains("(registry-server-error)")
+    });
 }

@@ -1,7 +1,9 @@
 //! The tags of votes, in registries without the referrers API: tags that appear late, and floods of tags.
 
 use std::ops::Range;
+use std::time::Duration;
 
+use quorate_bed::waiting::with_rising_timeout;
 use quorate_bed::{Fault, RegistryOptions, client, image};
 use quorate_support::{AMD64, COMMIT, OTHER_COMMIT, ProgramOutput, Release, TestEnv, build_image};
 use serde_json::Value;
@@ -77,13 +79,25 @@ fn an_invisible_vote_is_neither_repeated_nor_overwritten() {
 
 #[test]
 fn without_a_folder_for_state_an_invisible_vote_is_an_error() {
-    let env = start_env();
-    let release = env.assemble_candidate("git-1", "hello");
-    std::fs::remove_dir_all(env.path(".local")).unwrap();
-    env.write(".local", "a file instead of a folder");
-    hide_tags(&env);
-    env.attest(&release, "github", AMD64.1, &["--timeout", "5"]).exits(3);
-    assert!(written_tags(&env, ".q-").len() <= 1);
+    with_rising_timeout(|seconds| {
+        let env = start_env();
+        let release = env.assemble_candidate("git-1", "hello");
+        std::fs::remove_dir_all(env.path(".local")).unwrap();
+        env.write(".local", "a file instead of a folder");
+        hide_tags(&env);
+        env.attest(&release, "github", AMD64.1, &["--timeout", &seconds.to_string()]).exits(3);
+
+        let (tag, written) = (vote_tag(&release, "github", 0), written_tags(&env, ".q-"));
+        assert!(written.is_empty() || written == [tag.as_str()], "{written:?}");
+
+        // With a folder for state, at most one read would follow after a third of the time.
+        let requests = env.bed.registry.requests().into_iter().filter(|request| request.path.ends_with(&tag));
+        let mut reads = requests.skip_while(|request| !request.is_write()).skip(1).map(|read| read.started);
+        // The wait begins between the first read and the second.
+        reads.nth(1).is_some_and(|begun| {
+            reads.filter(|read| *read > begun + Duration::from_secs(seconds) / 3).count() > 1
+        })
+    });
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! A mirror and its origin, while one of them fails or lacks an image.
 
+use quorate_bed::waiting::{ATTEMPTS_WITH_STALLS, has_stalled};
 use quorate_cluster::ClusterSettings;
 use quorate_cluster::namespaces::ModeSet;
 use quorate_terminal::{ColorChoice, Printer};
@@ -301,21 +302,32 @@ async fn a_silent_repository_in_names_is_skipped_until_it_answers_a_probe() {
 
 #[tokio::test]
 async fn the_refresh_finds_the_dissent_at_a_slow_origin_for_which_no_pod_waits() {
-    let fixture = MirroredRegistry::start().await;
-    assert_eq!(fixture.decide(&fixture.release).await.unwrap(), Approved);
-    assert!(!fixture.refresh_if_due().await);
-
     // The dissent takes at least two requests in a row.
-    fixture.release.attach_vote(DISSENTER, 2).await;
-    fixture.origin().add_fault(Fault::new(FaultAction::Delay(Duration::from_millis(2_600))));
-    skip_time(APPROVAL_MAX_AGE);
-    assert_eq!(fixture.decide(&fixture.release).await.unwrap(), Approved);
+    let delay = Duration::from_millis(2_600);
+    for attempt in 1..=ATTEMPTS_WITH_STALLS {
+        let fixture = MirroredRegistry::start().await;
+        let begun = std::time::Instant::now();
+        let before = (fixture.decide(&fixture.release).await.unwrap(), fixture.refresh_if_due().await);
 
-    assert!(fixture.refresh_if_due().await);
-    assert!(!fixture.refresh_if_due().await);
-    fixture.origin().clear_faults();
-    fixture.origin().add_fault(Fault::status(501));
-    assert_eq!(fixture.decide(&fixture.release).await.unwrap(), Refused);
+        fixture.release.attach_vote(DISSENTER, 2).await;
+        fixture.origin().add_fault(Fault::new(FaultAction::Delay(delay)));
+        skip_time(APPROVAL_MAX_AGE);
+        let while_slow = (fixture.decide(&fixture.release).await.unwrap(), fixture.refresh_if_due().await);
+
+        let is_due_again = fixture.refresh_if_due().await;
+        fixture.origin().clear_faults();
+        fixture.origin().add_fault(Fault::status(501));
+        let after = (fixture.decide(&fixture.release).await.unwrap(), is_due_again);
+
+        let outcomes = [before, while_slow, after];
+        if outcomes == [(Approved, false), (Approved, true), (Refused, false)] {
+            return;
+        }
+        assert!(
+            attempt < ATTEMPTS_WITH_STALLS && has_stalled(fixture.origin(), delay, begun),
+            "attempt {attempt}: {outcomes:?}"
+        );
+    }
 }
 
 #[tokio::test]
