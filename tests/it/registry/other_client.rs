@@ -18,6 +18,8 @@ fn another_client_reads_the_index_and_finds_the_votes() {
         // This client runs in the process of the tests, which has the developer's proxy variables.
         let config = ClientConfig {
             protocol: ClientProtocol::Http,
+            // No TLS is used. Without this, the client does not start on a system without certificate authorities.
+            accept_invalid_certificates: true,
             http_proxy: Some(format!("http://{}", closed.host())),
             no_proxy: Some("127.0.0.1".to_owned()),
             ..Default::default()
