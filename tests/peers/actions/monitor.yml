@@ -8,3 +8,7 @@ jobs:
     with:
       trusted-root: trusted_root.json
       runs-on: ubuntu-latest
+      registry: ${{ vars.LOGIN_HOST }}
+    secrets:
+      REGISTRY_USERNAME: ${{ secrets.REGISTRY_USERNAME }}
+      REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}

@@ -11,7 +11,9 @@ use std::process::Command;
 
 use libtest_mimic::Trial;
 use quorate_bed::issuer::github_job;
-use quorate_bed::{Auth, Fulcio, Issuer, RegistryOptions, keyless_root};
+use quorate_bed::{
+    Auth, CannedResponse, ClosedPort, Fault, FaultAction, Fulcio, Issuer, RegistryOptions, keyless_root,
+};
 use quorate_support::peers::project::{combined_output, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::source_tree::{list_files_below, list_folder};
@@ -829,6 +831,22 @@ fn resume_monitoring(act: &Path) {
     checkout.env.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
     checkout.run("monitor.yml").exits(1).logs("unknown: garnix (Garnix)").logs("1 new log entries");
     checkout.run("monitor.yml").exits(1).logs("unknown: garnix (Garnix)").logs("0 new log entries");
+
+    // Only the host in the input `registry` gets the login. The new vote makes each run ask the registry.
+    checkout.env.attest(&release, "basement", AMD64.1, &[]).exits(0);
+    checkout.secrets = vec![("REGISTRY_USERNAME", "robot".into()), ("REGISTRY_PASSWORD", "read-only".into())];
+    let challenge = CannedResponse::registry_error(401, "UNAUTHORIZED")
+        .header("WWW-Authenticate", "Basic realm=\"test\"");
+    checkout.env.bed.registry.add_fault(Fault::new(FaultAction::Status(challenge)));
+    let other = ClosedPort::reserve();
+    for (host, gets_login) in [(other.host(), false), (checkout.env.host(), true)] {
+        checkout.variables = vec![("LOGIN_HOST", host)];
+        checkout.env.bed.registry.clear_requests();
+        checkout.run("monitor.yml").exits(1);
+        let requests = checkout.env.bed.registry.requests();
+        assert!(!requests.is_empty());
+        assert_eq!(requests.iter().any(|request| request.authorization), gets_login);
+    }
 }
 
 /// The build runs in the verified digest of its seed image, and never in a refused image.
