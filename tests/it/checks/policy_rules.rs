@@ -5,7 +5,7 @@ use std::process::Stdio;
 
 use quorate_bed::{Fault, image};
 use quorate_support::waiting::wait_for_message;
-use quorate_support::{AMD64, ARM64, NAR_HASH, TestEnv, describe_cell};
+use quorate_support::{AMD64, ARM64, NAR_HASH, OTHER_NAR_HASH, TestEnv, describe_cell};
 use serde_json::{Value, json};
 
 const LINUX_AMD64: &str = "linux/amd64";
@@ -594,18 +594,17 @@ fn one_command_adds_a_builder() {
 fn if_only_the_image_counts_its_packaging_is_no_dissent() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
-    let packed = NAR_HASH.replace("pQpa", "aaaa");
     let attest = |builder, hash: &str, system| env.attest(&release, builder, system, &["--nar-hash", hash]);
     for (_, system) in [AMD64, ARM64] {
         attest("github", NAR_HASH, system).exits(0);
-        attest("garnix", &packed, system).exits(0);
+        attest("garnix", OTHER_NAR_HASH, system).exits(0);
     }
     assert_eq!(verify(&env, &release.reference, 1)["verdict"], "dissent");
     // A second packaging is a contradiction or, if only the image counts, an equal vote.
-    attest("github", &packed, AMD64.1).exits(1).fails_with("equivocation");
+    attest("github", OTHER_NAR_HASH, AMD64.1).exits(1).fails_with("equivocation");
     env.set_rules("agree = \"image\"");
     assert_eq!(verify(&env, &release.reference, 0)["verdict"], "met");
-    let again = env.attest(&release, "github", AMD64.1, &["--nar-hash", &packed, "-o", "json"]);
+    let again = env.attest(&release, "github", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "-o", "json"]);
     assert_eq!(again.exits(0).json()["outcome"], "already");
     // A different image is still a dissent.
     let (other, more) = (&release.images[1].config_digest, ["--record-dissent"]);

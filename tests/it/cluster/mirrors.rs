@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use quorate_bed::{CannedResponse, Fault, FaultAction};
-use quorate_support::{AMD64, NAR_HASH, ProgramOutput, Release, TestEnv};
+use quorate_support::{AMD64, OTHER_NAR_HASH, ProgramOutput, Release, TestEnv};
 
 /// A project, and a second registry with a copy of its release below the path `cache`.
 struct MirroredRelease {
@@ -52,8 +52,7 @@ impl MirroredRelease {
     }
 
     fn dissent_at_origin(&self) {
-        let other = NAR_HASH.replace("pQpa", "aaaa");
-        self.env.attest(&self.release, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
+        self.env.attest(&self.release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
     }
 
     fn audit(&self, more: &[&str]) -> ProgramOutput {

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use quorate::cluster::kept::KeptVotes;
 use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, client};
 use quorate_support::waiting::wait_for_expiry;
-use quorate_support::{AMD64, ARM64, NAR_HASH, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, ARM64, OTHER_NAR_HASH, ProgramOutput, TestEnv};
 use quorate_types::oci::media_type;
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
@@ -161,8 +161,7 @@ fn a_node_remembers_a_dissent() {
     let good = node.env.approved_candidate("git-1", "1");
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
     let before = client::get(&node.env.host(), &referrers, None).unwrap().body;
-    let other = NAR_HASH.replace("pQpa", "aaaa");
-    node.env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
+    node.env.attest(&good, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"]).exits(0);
     node.assert_pull(&good.reference, &good.digest, false, "a builder dissents: basement");
     node.env.bed.registry.add_fault(Fault::new(FaultAction::Replace(before)).path(&referrers));
     node.assert_pull(&good.reference, &good.digest, false, "a builder dissents: basement");
@@ -215,8 +214,7 @@ fn a_node_behind_a_cache_reads_new_dissents() {
     // A dissent counts, even if the votes of the other platform cannot be read.
     node.write("cluster.toml", ENFORCE);
     env.bed.registry.clear_faults();
-    let other = NAR_HASH.replace("pQpa", "aaaa");
-    env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
+    env.attest(&good, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"]).exits(0);
     env.bed.registry.add_fault(Fault::status(503).path(&good.images[1].manifest_digest));
     let last_complete_read = node.last_fetch_time();
     pull(false, "a builder dissents: basement");

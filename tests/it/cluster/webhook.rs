@@ -16,7 +16,7 @@ use quorate_bed::{Fault, FaultAction, client};
 use quorate_support::waiting::{poll_until, wait_for_expiry};
 use quorate_support::webhook_client::{WEBHOOK_SERVICE_NAME, WebhookClient, client_trusting, pod_with_image};
 use quorate_support::webhook_process::WebhookProcess;
-use quorate_support::{AMD64, NAR_HASH, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, OTHER_NAR_HASH, ProgramOutput, TestEnv};
 use serde_json::{Value, json};
 use tokio::sync::Semaphore;
 
@@ -253,8 +253,7 @@ fn the_webhook_remembers_a_dissent() {
     let whole = pod_with_image(&format!("{}@{}", good.reference, good.digest));
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
     let before = client::get(&env.host(), &referrers, None).unwrap().body;
-    let other = NAR_HASH.replace("pQpa", "aaaa");
-    env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
+    env.attest(&good, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
     let ask = |hook: &WebhookClient| {
         let mut output = Value::Null;
         block_on(async { output = hook.review("/validate", "shop", &whole).await });
@@ -283,8 +282,7 @@ fn a_new_replica_copies_a_dissent_if_its_certificate_is_by_the_same_authority() 
     env.attest_all(&good, &TWO_BUILDERS);
     let referrers = format!("/v2/acme/app/referrers/{}", good.images[0].manifest_digest);
     let before = client::get(&env.host(), &referrers, None).unwrap().body;
-    let other = NAR_HASH.replace("pQpa", "aaaa");
-    env.attest(&good, "basement", AMD64.1, &["--nar-hash", &other]).exits(0);
+    env.attest(&good, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
     let whole = pod_with_image(&format!("{}@{}", good.reference, good.digest));
     let allowed = |hook: &WebhookClient| {
         let mut output = Value::Null;

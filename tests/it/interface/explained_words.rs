@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use quorate_support::{AMD64, NAR_HASH, TestEnv};
+use quorate_support::{AMD64, OTHER_NAR_HASH, TestEnv};
 use serde_json::Value;
 
 use super::texts::read;
@@ -34,7 +34,7 @@ fn explain_knows_each_word_of_a_refusal() {
     // For conflicting votes, text and JSON have different words.
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "1");
-    let other = ["--nar-hash", &NAR_HASH.replace("pQ", "AA"), "--no-attach", "--vote-out", "vote.json"];
+    let other = ["--nar-hash", OTHER_NAR_HASH, "--no-attach", "--vote-out", "vote.json"];
     env.attest(&release, "github", AMD64.1, &other).exits(0);
     env.attest(&release, "github", AMD64.1, &[]).exits(0);
     let refusal = env.quorate(&["verify", &release.reference, "--votes", "vote.json"]).exits(1).stdout;

@@ -1,6 +1,6 @@
 //! The stops of a new user. Each prints a command or a line that works.
 
-use quorate_support::{AMD64, ARM64, NAR_HASH, ProgramOutput, TestEnv, build_image, run_git};
+use quorate_support::{AMD64, ARM64, OTHER_NAR_HASH, ProgramOutput, TestEnv, build_image, run_git};
 
 fn run_line(env: &TestEnv, line: &str) -> ProgramOutput {
     ProgramOutput::from_command(&mut env.example_command(line))
@@ -158,7 +158,7 @@ fn equal_images_with_different_nar_hashes_get_the_line_for_the_policy() {
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github"]);
     for (_, system) in [AMD64, ARM64] {
-        env.attest(&release, "garnix", system, &["--nar-hash", &NAR_HASH.replace("pQ", "AA")]).exits(0);
+        env.attest(&release, "garnix", system, &["--nar-hash", OTHER_NAR_HASH]).exits(0);
     }
 
     let refused = env.quorate(&["promote", &release.reference]).exits(1).notes("the images are equal");

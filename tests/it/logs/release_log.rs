@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use std::process::Stdio;
 
-use quorate_bed::{Bystander, Fault, FaultAction, Witness, client, image};
+use quorate_bed::{Bystander, Fault, FaultAction, Witness, client};
 use quorate_support::waiting::with_rising_timeout;
 use quorate_support::{AMD64, ARM64, ProgramOutput, Release, TestEnv, commit_at};
 use serde_json::Value;
@@ -260,8 +260,7 @@ fn only_a_withdrawal_lets_a_tag_stay_behind_a_disputed_release() {
     log_env.promote(&newest, &[]).exits(0);
 
     log_env.env.move_tag_by_hand("latest", "1.0.0");
-    let dissent = ["--record-dissent", "--sequence", "20", "--commit", &commit_at("20")];
-    env.attest_as(&newest.reference, "github", AMD64.1, &image::digest(b"other"), &dissent).exits(0);
+    env.dissent(&newest, "github", "", "20");
     let refused =
         env.quorate(&["verify", &env.reference("latest")]).exits(3).fails_with("a builder disputes it");
 

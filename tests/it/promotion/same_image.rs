@@ -1,6 +1,6 @@
 //! One image for several commits, and version tags that must name the version of their image.
 
-use quorate_support::{AMD64, NAR_HASH, OTHER_COMMIT, TestEnv};
+use quorate_support::{AMD64, OTHER_COMMIT, OTHER_NAR_HASH, TestEnv};
 
 use super::steps::tag_result;
 
@@ -80,9 +80,8 @@ fn a_disputed_version_gets_no_tag_and_each_report_lists_the_dissent() {
     let env = TestEnv::start().with_one_platform().with_quorum(1);
     let release = env.candidate_with_one_vote("refs/heads/main", "10");
     let disputed = ["--commit", OTHER_COMMIT, "--sequence", "20", "--ref", "refs/tags/v1.0.1"];
-    let other_result = NAR_HASH.replace("pQpa", "aaaa");
     env.attest(&release, "github", AMD64.1, &disputed).exits(0);
-    env.attest(&release, "garnix", AMD64.1, &[&disputed[..], &["--nar-hash", &other_result]].concat())
+    env.attest(&release, "garnix", AMD64.1, &[&disputed[..], &["--nar-hash", OTHER_NAR_HASH]].concat())
         .exits(0);
 
     let report = env.promote(&release, &["--tag", "1.0.1,latest"]).exits(1).json();

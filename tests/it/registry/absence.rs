@@ -4,7 +4,7 @@ use std::process::Stdio;
 
 use quorate_bed::{CannedResponse, Fault, FaultAction, Registry, RegistryOptions};
 use quorate_support::waiting::wait_for_message;
-use quorate_support::{AMD64, NAR_HASH, ProgramOutput, Release, TestEnv};
+use quorate_support::{AMD64, OTHER_NAR_HASH, ProgramOutput, Release, TestEnv};
 
 use super::support::{anonymous_client, error_reason, push_subject, start_registry, tag_reference};
 
@@ -25,8 +25,7 @@ impl DisputedRelease {
         let release = env.approved_candidate("git-1", "1");
         let disputed = Self { env, release, home: Registry::start(RegistryOptions::default()) };
 
-        let other_hash = NAR_HASH.replace("pQpa", "aaaa");
-        let options = ["--nar-hash", &other_hash, "--sequence", "1", "--votes-to", &disputed.votes()];
+        let options = ["--nar-hash", OTHER_NAR_HASH, "--sequence", "1", "--votes-to", &disputed.votes()];
         disputed.env.attest(&disputed.release, "basement", AMD64.1, &options).exits(0);
         disputed
     }

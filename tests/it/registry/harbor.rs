@@ -320,7 +320,7 @@ fn a_blocked_origin_is_no_outage() {
 #[test]
 fn a_block_hides_no_dissent_from_the_webhook() {
     use quorate_support::webhook_replica::WebhookReplica;
-    use quorate_support::{AMD64, NAR_HASH};
+    use quorate_support::{AMD64, OTHER_NAR_HASH};
 
     let project = start_harbor("acme", HarborProject::default());
     let env = &project.env;
@@ -335,9 +335,8 @@ fn a_block_hides_no_dissent_from_the_webhook() {
     };
     assert_eq!(ask_after_restart(), ["met", "met"]);
 
-    let other_result = NAR_HASH.replace("pQpa", "aaaa");
     let dissent = |build: &[&str]| {
-        env.attest(&releases[1], "basement", AMD64.1, &[build, &["--nar-hash", &other_result]].concat())
+        env.attest(&releases[1], "basement", AMD64.1, &[build, &["--nar-hash", OTHER_NAR_HASH]].concat())
     };
     project.with_build_options(dissent).exits(0);
     let vulnerable = releases.iter().map(|release| release.images[0].manifest_digest.clone()).collect();

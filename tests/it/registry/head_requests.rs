@@ -1,7 +1,7 @@
 //! A registry that answers HEAD with 404 for manifests that GET finds.
 
 use quorate_bed::{Fault, RegistryOptions, client};
-use quorate_support::{AMD64, NAR_HASH, Release, TestEnv};
+use quorate_support::{AMD64, OTHER_NAR_HASH, Release, TestEnv};
 use serde_json::Value;
 
 fn start_with_release(referrers: bool) -> (TestEnv, Release) {
@@ -97,7 +97,7 @@ fn the_webhook_finds_tags_votes_and_dissents_with_one_request_for_each_absent_vo
             assert_eq!(requests.iter().filter(|request| request.path.ends_with(&absent_vote)).count(), 1);
         }
 
-        let dissent = ["--nar-hash", &NAR_HASH.replace("pQpa", "aaaa"), "--sequence", "1"];
+        let dissent = ["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"];
         env.attest(&release, "basement", AMD64.1, &dissent).exits(0);
         assert_eq!(ask_new_replica("later", &by_digest), "refused");
     }

@@ -1,6 +1,6 @@
 //! A dissent needs only its signature, and one builder cannot end it.
 
-use quorate_support::{AMD64, ARM64, COMMIT, NAR_HASH, OTHER_COMMIT, Release, TestEnv, describe_cell};
+use quorate_support::{AMD64, ARM64, COMMIT, OTHER_COMMIT, OTHER_NAR_HASH, Release, TestEnv, describe_cell};
 use serde_json::Value;
 
 /// A release with two logged votes, under a policy that requires a log. `basement` signs without a log.
@@ -42,8 +42,7 @@ fn a_dissent_needs_no_log() {
     assert_eq!(describe_basement(&verify(&env, &release.reference, 1)), "dissent signed-dissent");
     env.quorate(&["promote", &release.reference]).exits(1);
 
-    let other_result = NAR_HASH.replace("pQpa", "aaaa");
-    let (env, release) = release_with_unlogged_statement(&["--nar-hash", &other_result], None);
+    let (env, release) = release_with_unlogged_statement(&["--nar-hash", OTHER_NAR_HASH], None);
     assert_eq!(describe_basement(&verify(&env, &release.reference, 1)), "dissent content-differs");
 }
 

@@ -6,7 +6,7 @@ use quorate::edge::{files, registry};
 use quorate::error::ErrorKind;
 use quorate::ops::verify::{self, VerifyRequest, VerifySource};
 use quorate_bed::Fault;
-use quorate_support::{AMD64, NAR_HASH, Release, TestEnv};
+use quorate_support::{AMD64, OTHER_NAR_HASH, Release, TestEnv};
 
 use crate::runtime::block_on;
 
@@ -22,8 +22,7 @@ fn released_version() -> (TestEnv, Release) {
 }
 
 fn dissent(env: &TestEnv, release: &Release, more: &[&str]) {
-    let other_result = NAR_HASH.replace("pQpa", "aaaa");
-    env.attest(release, "basement", AMD64.1, &[&["--nar-hash", &other_result], more].concat()).exits(0);
+    env.attest(release, "basement", AMD64.1, &[&["--nar-hash", OTHER_NAR_HASH], more].concat()).exits(0);
 }
 
 fn to_exit_code<T>(result: &Result<T, quorate::error::Error>) -> i32 {

@@ -14,7 +14,7 @@ use quorate_support::peers::process::path_with_programs;
 use quorate_support::peers::project::{combined_output, run_successfully};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::waiting::poll_until;
-use quorate_support::{NAR_HASH, ProgramOutput, TestEnv, clean_command, quorate_program};
+use quorate_support::{OTHER_NAR_HASH, ProgramOutput, TestEnv, clean_command, quorate_program};
 use serde_json::{Value, json};
 
 use crate::builds::reproducible::architecture;
@@ -167,7 +167,7 @@ impl Cluster {
 
     /// Attests another result for a release as the third builder.
     pub(crate) fn dissent(&self, release: &Release) {
-        let options = ["--ca-file", &self.authority, "--nar-hash", &NAR_HASH.replace("pQpa", "aaaa")];
+        let options = ["--ca-file", &self.authority, "--nar-hash", OTHER_NAR_HASH];
         self.env
             .attest_as(&release.reference, "basement", architecture().1, &release.config_digest, &options)
             .exits(0);

@@ -7,7 +7,7 @@ use quorate_bed::{Fault, RegistryOptions};
 use quorate_support::peers::registries::RealRegistry;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::webhook_replica::WebhookReplica;
-use quorate_support::{AMD64, NAR_HASH, Release, TestEnv};
+use quorate_support::{AMD64, OTHER_NAR_HASH, Release, TestEnv};
 use tempfile::TempDir;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
@@ -50,8 +50,7 @@ fn start_origin() -> TestEnv {
 
 /// Attests another result for the commit of the release with the sequence 1.
 fn dissent(env: &TestEnv, release: &Release) {
-    let other = NAR_HASH.replace("pQpa", "aaaa");
-    env.attest(release, "basement", AMD64.1, &["--nar-hash", &other, "--sequence", "1"]).exits(0);
+    env.attest(release, "basement", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "--sequence", "1"]).exits(0);
 }
 
 fn verify_through_cache(program: &Path) {

@@ -31,9 +31,7 @@ fn each_release_has_its_state_and_the_next_commands_work() {
     let ready = env.approved_version("1.2.0", "30");
     env.candidate_with_one_vote("refs/tags/v1.3.0", "40");
     let disputed = env.approved_version("1.4.0", "50");
-    let commit = &commit_at("50");
-    let dissent = ["--record-dissent", "--commit", commit, "--sequence", "50"];
-    env.attest_as(&disputed.reference, "basement", AMD64.1, &image::digest(b"other"), &dissent).exits(0);
+    env.dissent(&disputed, "basement", "", "50");
 
     env.bed.registry.clear_requests();
     let report = run_status(&env, 0, &[]);

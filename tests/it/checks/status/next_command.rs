@@ -1,7 +1,7 @@
 //! The plan of `promote` in each row, and the commands that advance or restore a release.
 
-use quorate_bed::{Fault, image};
-use quorate_support::{AMD64, TestEnv, commit_at};
+use quorate_bed::Fault;
+use quorate_support::TestEnv;
 use serde_json::{Value, json};
 
 use super::steps::{
@@ -141,8 +141,7 @@ fn a_lost_vote_is_named_although_its_manifest_is_in_the_cache() {
 fn a_waiver_is_named_before_it_ends() {
     let env = TestEnv::start().with_one_platform();
     let release = env.release_version("1.0.0", "10");
-    let options = ["--record-dissent", "--commit", &commit_at("10"), "--sequence", "10"];
-    env.attest_as(&release.reference, "basement", AMD64.1, &image::digest(b"other"), &options).exits(0);
+    env.dissent(&release, "basement", "", "10");
     let verdict = env.quorate(&["verify", &release.reference, "-o", "json"]).exits(1).json();
     let statement = &verdict["platforms"][0]["cells"][2]["statements"][0];
 

@@ -2,7 +2,7 @@
 
 use quorate_bed::client;
 use quorate_bed::image::{self, INDEX, MANIFEST};
-use quorate_support::{AMD64, ProgramOutput, Release, TestEnv, commit_at};
+use quorate_support::{ProgramOutput, Release, TestEnv};
 use serde_json::{Value, json};
 
 pub(crate) const LINES: &str = "tag = [{ name = '{version}', rule = 'immutable' }, { name = '{major}.{minor}', rule = 'newest' }, \
@@ -71,9 +71,7 @@ pub(super) fn list_votes(env: &TestEnv, release: &Release) -> Vec<String> {
 }
 
 pub(super) fn dissent(env: &TestEnv, release: &Release, version: &str, sequence: &str) {
-    let (commit, git_ref) = (&commit_at(sequence), format!("refs/tags/v{version}"));
-    let options = ["--record-dissent", "--commit", commit, "--sequence", sequence, "--ref", &git_ref];
-    env.attest_as(&release.reference, "basement", AMD64.1, &image::digest(b"other"), &options).exits(0);
+    env.dissent(release, "basement", &format!("refs/tags/v{version}"), sequence);
 }
 
 #[track_caller]

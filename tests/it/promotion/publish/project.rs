@@ -98,8 +98,7 @@ impl Project {
 
     /// The third builder signs another result.
     pub(super) fn dissent(&self, build: &Build) {
-        let hash = quorate_support::NAR_HASH.replace("pQpa", "aaaa");
-        let options = [&build.list_options()[..], &["--nar-hash", &hash]].concat();
+        let options = [&build.list_options()[..], &["--nar-hash", quorate_support::OTHER_NAR_HASH]].concat();
         self.env.attest(&build.release, "basement", quorate_support::AMD64.1, &options).exits(0);
     }
 
