@@ -103,10 +103,11 @@ pub fn explain_rejected_vote(
     // The rule for the vote's own target has the cause that matters.
     rules.sort_by_key(|rule| !rule.allows_target(build.target.as_deref()));
 
-    let find_rejection = |rule: &ImageRule| match Vote::new(vote, policy, rule, repository, now, None) {
-        Ok(vote) => vote.rejection,
-        Err(rejection) => Some((rejection.reason, rejection.detail)),
-    };
+    let find_rejection =
+        |rule: &ImageRule| match Vote::judge_attestation(vote, policy, rule, repository, now, None) {
+            Ok(vote) => vote.rejection,
+            Err(rejection) => Some((rejection.reason, rejection.detail)),
+        };
     let rejections: Vec<_> = rules.into_iter().map(find_rejection).collect::<Option<_>>()?;
 
     let key = match vote.signer() {

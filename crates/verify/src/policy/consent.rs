@@ -53,8 +53,9 @@ fn is_confirmed_under_rule(
     is_other_operator: &dyn Fn(&Builder) -> bool,
 ) -> bool {
     let attestations = evidence.attestations.iter();
-    let all_votes: Vec<Vote<'_>> =
-        attestations.filter_map(|one| Vote::new(one, policy, rule, repository, now, None).ok()).collect();
+    let all_votes: Vec<Vote<'_>> = attestations
+        .filter_map(|one| Vote::judge_attestation(one, policy, rule, repository, now, None).ok())
+        .collect();
     let mut votes =
         all_votes.iter().filter(|vote| vote.rejection.is_none() && is_other_operator(vote.builder));
 
@@ -90,8 +91,8 @@ fn is_confirmed_under_rule(
         .all(|other| (&other.name, &other.commit) != (&group.name, &group.commit) || other == group);
 
     let others = evidence.provenances.iter();
-    let mut others =
-        others.filter_map(|one| ProvenanceVote::new(one, policy, rule, repository, now, None).ok());
+    let mut others = others
+        .filter_map(|one| ProvenanceVote::judge_attestation(one, policy, rule, repository, now, None).ok());
     is_only_build
         && !is_dissent(own)
         && others.any(|other| {

@@ -189,7 +189,7 @@ impl<'a> RebuildPlanner<'a> {
             let earlier_count = votes.len();
             let mut refusal = None;
             for rule in &rules {
-                match Vote::new(attestation, policy, rule, candidate.repository(), now, None) {
+                match Vote::judge_attestation(attestation, policy, rule, candidate.repository(), now, None) {
                     Ok(vote) => votes.push((vote, *rule)),
                     Err(no_vote) => refusal = Some((attestation, no_vote)),
                 }
@@ -297,7 +297,7 @@ impl<'a> RebuildPlanner<'a> {
         let pairs =
             evidence.provenances.iter().flat_map(|one| self.rules.iter().map(move |rule| (one, rule)));
         let votes = pairs.filter_map(|(one, rule)| {
-            ProvenanceVote::new(one, self.policy, rule, repository, self.now, None).ok()
+            ProvenanceVote::judge_attestation(one, self.policy, rule, repository, self.now, None).ok()
         });
 
         let confirming = votes.filter(|vote| {

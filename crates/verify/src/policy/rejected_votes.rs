@@ -107,13 +107,12 @@ fn find_rejection(
     candidate: &Candidate,
     now: Timestamp,
 ) -> Option<(Reason, String)> {
-    let faults =
-        policy.rules_for_repository(candidate.repository()).into_iter().map(|rule| {
-            match Vote::new(attestation, policy, rule, candidate.repository(), now, None) {
-                Ok(vote) => vote.rejection,
-                Err(no_vote) => Some((no_vote.reason, no_vote.detail)),
-            }
-        });
+    let faults = policy.rules_for_repository(candidate.repository()).into_iter().map(|rule| {
+        match Vote::judge_attestation(attestation, policy, rule, candidate.repository(), now, None) {
+            Ok(vote) => vote.rejection,
+            Err(no_vote) => Some((no_vote.reason, no_vote.detail)),
+        }
+    });
     // One rule that counts the vote is enough.
     faults.collect::<Option<Vec<_>>>()?.into_iter().next()
 }

@@ -53,13 +53,17 @@ pub(super) fn list_voted_releases(
     let tag_rule = rule.find_tag_rule(tag);
 
     let votes = (evidence.attestations.iter())
-        .filter_map(|attestation| Vote::new(attestation, policy, rule, repository, now, None).ok())
+        .filter_map(|attestation| {
+            Vote::judge_attestation(attestation, policy, rule, repository, now, None).ok()
+        })
         .filter(|vote| vote.rejection.is_none());
     let votes = ReleaseVotes(votes.map(|vote| (vote.builder.operator.as_str(), vote.statement)).collect())
         .without_dissents()
         .filter(|vote| tag_rule.is_none_or(|rule| rule.feed.accepts_target(vote.build.target.as_deref())));
     let provenances: Vec<_> = (evidence.provenances.iter())
-        .filter_map(|attestation| ProvenanceVote::new(attestation, policy, rule, repository, now, None).ok())
+        .filter_map(|attestation| {
+            ProvenanceVote::judge_attestation(attestation, policy, rule, repository, now, None).ok()
+        })
         .filter(|provenance| provenance.rejection.is_none())
         .collect();
 

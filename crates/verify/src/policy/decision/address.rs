@@ -153,7 +153,7 @@ impl<'a> NewVote<'a> {
         let mut found = Vec::new();
 
         for attestation in &evidence.attestations {
-            if let Ok(vote) = Vote::new(attestation, policy, rule, &statement.name, now, None)
+            if let Ok(vote) = Vote::judge_attestation(attestation, policy, rule, &statement.name, now, None)
                 && vote.rejection.is_none()
                 && vote.statement.claim == StatementClaim::Build
                 && group.is_same_release(vote.statement)
@@ -167,7 +167,8 @@ impl<'a> NewVote<'a> {
         }
 
         for attestation in &evidence.provenances {
-            if let Ok(vote) = ProvenanceVote::new(attestation, policy, rule, &statement.name, now, None)
+            if let Ok(vote) =
+                ProvenanceVote::judge_attestation(attestation, policy, rule, &statement.name, now, None)
                 && vote.rejection.is_none()
                 && vote.statement.commit == group.commit
             {

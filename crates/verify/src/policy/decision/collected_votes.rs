@@ -145,7 +145,8 @@ impl<'a> CollectedVotes<'a> {
 
     pub(super) fn add_attestation(&mut self, attestation: &'a Attestation, purpose: &VerdictPurpose) {
         let repository = self.candidate.repository();
-        let vote = Vote::new(attestation, self.policy, self.rule, repository, self.now, Some(purpose));
+        let vote =
+            Vote::judge_attestation(attestation, self.policy, self.rule, repository, self.now, Some(purpose));
         match vote {
             Ok(mut vote) => {
                 // A vote with the wrong system does not count, but it can still be a dissent.
@@ -191,7 +192,14 @@ impl<'a> CollectedVotes<'a> {
     ) {
         let repository = self.candidate.repository();
         let Provenance { manifest, system, .. } = attestation.statement();
-        match ProvenanceVote::new(attestation, self.policy, self.rule, repository, self.now, Some(purpose)) {
+        match ProvenanceVote::judge_attestation(
+            attestation,
+            self.policy,
+            self.rule,
+            repository,
+            self.now,
+            Some(purpose),
+        ) {
             Ok(mut provenance) => {
                 if let Some(detail) = self.describe_system_mismatch(*manifest, *system) {
                     let reason = Reason::SystemMismatch;

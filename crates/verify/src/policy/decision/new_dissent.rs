@@ -55,7 +55,9 @@ impl NewDissent<'_> {
         }
 
         let votes = evidence.attestations.iter().filter_map(|attestation| {
-            rules.iter().find_map(|rule| Vote::new(attestation, policy, rule, repository, now, None).ok())
+            rules.iter().find_map(|rule| {
+                Vote::judge_attestation(attestation, policy, rule, repository, now, None).ok()
+            })
         });
         let votes = votes.map(|vote| (vote.builder.operator.as_str(), vote.statement));
         let quorum = rules.iter().map(|rule| rule.run.quorum.get() as usize).min()?;

@@ -268,7 +268,8 @@ impl<'a, S> BuilderStatement<'a, S>
 where
     StatedFields<'a>: From<&'a S>,
 {
-    pub(crate) fn new(
+    /// Decides whether an attestation is the statement of a builder, and whether it counts.
+    pub(crate) fn judge_attestation(
         attestation: &'a Attestation<S>,
         policy: &'a Policy,
         rule: &ImageRule,
