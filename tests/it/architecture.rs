@@ -200,6 +200,34 @@ fn the_functions_that_the_invariants_and_threats_name_exist() {
     }
 }
 
+#[test]
+fn the_threats_name_a_test_for_each_role_and_each_step() {
+    let mut promises = read_table("docs/concepts/security.md", "| role |");
+    promises.extend(read_table("README.md", "| step |"));
+    let tested = read_table("tests/threats.md", "| role or step |");
+
+    // A role that can do everything has no promise. The name of a step is the text of its first link.
+    let names = promises.iter().filter(|(_, promise)| !promise.is_empty());
+    let expected: BTreeSet<_> =
+        names.map(|(name, _)| name.split("](").next().unwrap().replace('[', "")).collect();
+    let found: BTreeSet<_> =
+        tested.into_iter().filter(|(_, tests)| tests.contains("`](")).map(|(name, _)| name).collect();
+    assert_eq!(found, expected);
+}
+
+/// The first and the last cell of each row, in the table that begins with `header`.
+fn read_table(page: &str, header: &str) -> Vec<(String, String)> {
+    let text = read(page);
+    let lines = text.lines().skip_while(|line| !line.starts_with(header)).skip(2);
+    let mut rows = Vec::new();
+    for line in lines.map_while(|line| line.trim_end().strip_prefix('|')) {
+        let cells: Vec<_> = line.split_terminator('|').map(str::trim).collect();
+        rows.push((cells[0].to_owned(), cells[cells.len() - 1].to_owned()));
+    }
+    assert!(!rows.is_empty(), "{page} has no table `{header}`");
+    rows
+}
+
 /// Messages, templates and comments name a page by its whole path.
 #[test]
 fn each_page_that_the_program_names_exists() {

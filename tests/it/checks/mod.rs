@@ -14,6 +14,7 @@ mod policy_rules;
 mod project_changes;
 mod refused_release;
 mod retired_builders;
+mod roles;
 mod signed_vectors;
 mod status;
 mod unread_votes;

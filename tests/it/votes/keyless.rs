@@ -1112,3 +1112,28 @@ fn monitor_only_skips_a_certificate_whose_repository_cannot_vote() {
         fs::remove_file(env.path("state.json")).unwrap();
     }
 }
+
+#[test]
+fn an_authority_cannot_vote_for_a_builder_with_a_key_or_another_trusted_root() {
+    let keyless = KeylessEnv::new(RegistryOptions::default());
+    let env = &keyless.env;
+    keyless.trust_keyless_builders(1);
+    let release = env.assemble_candidate("git-1", "hello");
+    keyless.attest(LogVersion::V2, &release, "own", &keyless.own_token(), &[]).exits(0);
+    let verify = || env.quorate(&["verify", &release.reference, "-o", "json"]);
+    verify().exits(0);
+
+    // The two roots only differ in their certificate authority.
+    let authority = Fulcio::start(&[&keyless.github]);
+    let root = keyless_root(&[&env.bed.log], &[&keyless.rekor], &[&env.bed.tsa], &[&authority]);
+    env.write("private.json", root.to_string());
+    env.add_builder_fields("own", "trust = 'private'");
+    env.append_to_policy("[trust.private]\ntrusted_root = 'private.json'\n");
+    assert_eq!(verify().exits(1).json()["ignored"][0]["reason"], "certificate-untrusted");
+
+    // The other builders still use the authority that has certified the vote.
+    keyless.trust_keyless_builders(1);
+    let san = format!("https://github.com/acme/app/.github/workflows/build.yml@{MAIN_REF}");
+    env.edit_policy(&format!("issuer = {GITHUB_ISSUER:?}\nsan = {san:?}"), "key = 'github.key.pub'");
+    assert_eq!(verify().exits(1).json()["ignored"][0]["reason"], "signer-unknown");
+}
