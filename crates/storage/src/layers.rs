@@ -295,6 +295,10 @@ async fn check_layer(
             return Ok(LayerCheck::Matches(ProgramsByMachine::new()));
         }
         Ok(compression) => compression,
+        // Other content can get a dissent. Only the blob shows whether it is the built layer under a wrong type.
+        Err(mismatch) if mismatch.reason == BuildMismatchCode::LayerDiffers.code() => {
+            CompressionFormat::Uncompressed
+        }
         Err(mismatch) => return Ok(LayerCheck::Differs(mismatch)),
     };
 
@@ -309,8 +313,11 @@ async fn check_layer(
     let _permit =
         if compression == CompressionFormat::Zstd { Some(acquire_zstd_permit().await?) } else { None };
     let new_writer = move || {
-        let programs = ProgramScanner(Ok((depth == LayerCheckDepth::Read).then(ElfMachineScanner::default)));
-        Ok(Decompressor::for_layer(compression, HashingWriter::new(programs)))
+        let programs = Ok((depth == LayerCheckDepth::Read).then(ElfMachineScanner::default));
+        Ok(Decompressor::for_layer(
+            compression,
+            HashingWriter::new(LayerScanner { head: Vec::new(), programs }),
+        ))
     };
     let Some(streamed) = images::stream_blob_into(registry, store, layer, new_writer).await? else {
         return differs(BuildMismatchCode::LayerAbsent, "is absent".to_owned());
@@ -339,7 +346,15 @@ async fn check_layer(
             format!("is not valid {}: {error}", compression.name()),
         ),
         Ok(content) if content.digest() != diff_id => {
-            differs(BuildMismatchCode::LayerDiffers, format!("contains {}", content.digest()))
+            let digest = content.digest();
+            let found = CompressionFormat::detect(&content.into_inner().head);
+            if compression == CompressionFormat::Uncompressed && found != compression {
+                return differs(
+                    BuildMismatchCode::LayerMalformed,
+                    format!("is {}, but its type states no compression", found.name()),
+                );
+            }
+            differs(BuildMismatchCode::LayerDiffers, format!("contains {digest}"))
         }
         Ok(content) => {
             cache.record_checked(layer, compression, diff_id, content.length());
@@ -351,21 +366,27 @@ async fn check_layer(
     }
 }
 
-/// Looks for programs in a layer, if that is wanted. A malformed archive does not stop the hashing.
-struct ProgramScanner(Result<Option<ElfMachineScanner>, TarError>);
+/// Keeps the first bytes of a layer, and looks for programs if that is wanted. A malformed archive does not stop the hashing.
+struct LayerScanner {
+    head: Vec<u8>,
+    programs: Result<Option<ElfMachineScanner>, TarError>,
+}
 
-impl ProgramScanner {
+impl LayerScanner {
     fn finish(self) -> Result<ProgramsByMachine, TarError> {
-        self.0?.map_or_else(|| Ok(ProgramsByMachine::new()), ElfMachineScanner::finish)
+        self.programs?.map_or_else(|| Ok(ProgramsByMachine::new()), ElfMachineScanner::finish)
     }
 }
 
-impl Write for ProgramScanner {
+impl Write for LayerScanner {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        if let Ok(Some(programs)) = &mut self.0
+        let missing = CompressionFormat::MAGIC_BYTES - self.head.len();
+        self.head.extend(bytes.iter().take(missing));
+
+        if let Ok(Some(programs)) = &mut self.programs
             && let Err(error) = programs.feed(bytes)
         {
-            self.0 = Err(error);
+            self.programs = Err(error);
         }
         Ok(bytes.len())
     }

@@ -37,9 +37,12 @@ impl ForgedRelease {
 
     /// Publishes `blob` as the gzip layer of the candidate, with the first vote.
     fn publish(&self, blob: Vec<u8>) -> Image {
+        self.publish_as(blob, "application/vnd.oci.image.layer.v1.tar+gzip")
+    }
+
+    fn publish_as(&self, blob: Vec<u8>, media_type: &'static str) -> Image {
         let env = &self.project.env;
-        let image =
-            build_image("amd64", "one").with_layer(blob, "application/vnd.oci.image.layer.v1.tar+gzip");
+        let image = build_image("amd64", "one").with_layer(blob, media_type);
         image.push(&env.host(), "acme/app", &format!("git-{}", self.commit)).unwrap();
 
         let predicate = (self.statement["predicateType"].as_str().unwrap(), &self.statement["predicate"]);
@@ -94,6 +97,21 @@ fn each_refused_packing_is_notified_and_gets_no_dissent() {
         assert_eq!(release.count_notifications(), count);
         assert!(release.is_approved());
     }
+}
+
+#[test]
+fn a_layer_of_the_plain_type_only_gets_a_dissent_for_other_content() {
+    let plain = "application/vnd.oci.image.layer.v1.tar";
+    let release = ForgedRelease::new();
+
+    release.publish_as(gzip_layer("one"), plain);
+    let run = release.rebuild(DISSENT).exits(1).notes("quorate explain layer-malformed");
+    assert_eq!(list_build_statuses(&run), ["v1.0.0 differs"]);
+    assert!(release.is_approved());
+
+    release.publish_as(build_image("amd64", "forged").layer, plain);
+    assert_eq!(list_build_statuses(&release.rebuild(DISSENT).exits(0)), ["v1.0.0 dissented"]);
+    assert!(!release.is_approved());
 }
 
 #[test]
