@@ -5,7 +5,7 @@ use crate::fix::{FixAction, SuggestedFix};
 use crate::groups::CauseGroup;
 use crate::history::copies_files;
 use crate::shell::join_lines;
-use crate::table::find_next_fix;
+use crate::table::{EPOCH_VARIABLE, find_next_fix};
 
 /// The files of a project that can have a fix. The history of an image only shows the steps of its last stage.
 #[derive(Debug, Default)]
@@ -139,6 +139,7 @@ fn find_essential_part(fix: &SuggestedFix) -> &str {
         // The value is free.
         FixAction::AddToPom => line.split_inclusive('>').next().unwrap_or(line),
         FixAction::RaiseFileTimes => "touch -h",
+        _ if line == EPOCH_VARIABLE.1 => line.split(" --").next().unwrap_or(line),
         FixAction::BeginBuildahWith => line.rsplit(" build ").next().unwrap_or(line),
         _ => ["ARG ", "ENV ", "&& "].iter().find_map(|start| line.strip_prefix(start)).unwrap_or(line),
     }

@@ -27,7 +27,7 @@ const NO_POETRY_PIP: FixLine = (AddBeforeStep, "ENV POETRY_VIRTUALENVS_OPTIONS_N
 const START_JAR: FixLine = (StartDirectly, r#"CMD ["java", "-jar", "FILE"]"#);
 const START_PROGRAM: FixLine = (StartDirectly, r#"CMD ["PROGRAM"]"#);
 pub(super) const EPOCH_VARIABLE: FixLine =
-    (RunBeforeBuild, "export SOURCE_DATE_EPOCH=\"$(git log -1 --format=%ct)\"");
+    (RunBeforeBuild, "export SOURCE_DATE_EPOCH=\"$(git log -1 --no-show-signature --format=%ct)\"");
 /// buildah 1.28 needs the option, and 1.43 refuses it while the variable is set.
 const BUILDAH_TIMESTAMP: FixLine =
     (BeginBuildahWith, "env -u SOURCE_DATE_EPOCH buildah build --timestamp \"$SOURCE_DATE_EPOCH\"");

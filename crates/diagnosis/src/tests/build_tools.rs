@@ -45,7 +45,10 @@ fn only_jib_gets_its_options_for_times() {
         list_fixes("Jib"),
         ["-Djib.container.filesModificationTime=EPOCH_PLUS_SECOND", "-Djib.container.creationTime=EPOCH"]
     );
-    assert_eq!(list_fixes("ko"), ["export SOURCE_DATE_EPOCH=\"$(git log -1 --format=%ct)\""]);
+    assert_eq!(
+        list_fixes("ko"),
+        ["export SOURCE_DATE_EPOCH=\"$(git log -1 --no-show-signature --format=%ct)\""]
+    );
     let unknown = list_fixes("").join("\n");
     assert!(unknown.contains("buildah") && !unknown.contains("jib"), "{unknown}");
 }
