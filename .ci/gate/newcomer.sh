@@ -98,13 +98,30 @@ as_a_contributor() {
     printf '[commit]\ngpgsign = true\n[tag]\ngpgsign = true\n' >"$scratch/home/.config/git/config"
     (
         export GIT_DIR=$repository XDG_CONFIG_HOME=$scratch/home/.config
-        export SSL_CERT_FILE=/no-cert-file.crt
-        unset no_proxy NO_PROXY SSL_CERT_DIR
+        hide_system_certificates
+        unset no_proxy NO_PROXY
         # Nothing listens on this port.
         for name in http_proxy https_proxy HTTP_PROXY HTTPS_PROXY; do export "$name=http://127.0.0.1:1"; done
         as_a_newcomer "$1"
     )
     diff <(echo "$before") <(hash_folder "$repository")
+}
+
+# The variables only reach the tests themselves. For the programs that they start, the files must be hidden too.
+hide_system_certificates() {
+    local hide
+    hide="$(type -P mount) -t tmpfs none /etc/ssl/certs"
+    export SSL_CERT_FILE=/no-cert-file.crt
+    unset SSL_CERT_DIR
+    if ! unshare --mount sh -c "$hide" 2>/dev/null; then
+        echo "note: without root and a mount namespace, the programs that tests start still see the system's certificates"
+        return
+    fi
+    cat >"$scratch/bare-runner" <<RUNNER
+#!/bin/sh
+exec $(type -P unshare) --mount sh -c '$hide && exec "\$@"' sh "$scratch/runner" "\$@"
+RUNNER
+    set_runner "$scratch/bare-runner"
 }
 
 hash_folder() {

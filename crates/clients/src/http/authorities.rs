@@ -32,7 +32,7 @@ pub(crate) fn verifier_for_authorities(
 }
 
 /// The verifier of the system. A system without authorities, such as a scratch or Nix image, gets the bundled roots.
-pub(super) fn system_verifier(provider: &Arc<CryptoProvider>) -> Option<Arc<dyn ServerCertVerifier>> {
+pub(crate) fn system_verifier(provider: &Arc<CryptoProvider>) -> Option<Arc<dyn ServerCertVerifier>> {
     match rustls_platform_verifier::Verifier::new(provider.clone()) {
         Ok(verifier) => Some(Arc::new(verifier)),
         Err(_) => verifier_for_authorities(read_system_authorities(), provider).or_else(|| {

@@ -13,7 +13,7 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName, UnixTime};
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use url::Url;
 
-use crate::http::authorities::{read_authorities_from_variables, verifier_for_authorities};
+use crate::http::authorities::{read_authorities_from_variables, system_verifier, verifier_for_authorities};
 use crate::verify_handshakes_with_provider;
 
 /// The folder in which a Pod has the token of its service account.
@@ -140,8 +140,7 @@ impl KubernetesLogin {
             None => read_authorities_from_variables(),
         };
         let Some(authorities) = authorities else {
-            let system = rustls_platform_verifier::Verifier::new(provider.clone());
-            return Ok(Arc::new(system.map_err(|error| failed().caused_by(error))?));
+            return system_verifier(provider).ok_or_else(failed);
         };
 
         verifier_for_authorities(authorities, provider)
