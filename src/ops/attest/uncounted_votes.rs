@@ -67,6 +67,7 @@ fn add_advice(
         Reason::SourceNotAllowed if matches!(vote.signer, Signer::Key(_)) => {
             format!("{detail}. {SOURCE_URI_ADVICE}")
         }
+        Reason::BeforeEpoch | Reason::TooOld => format!("{detail}. `--again` signs a new vote"),
         Reason::SignerUnknown => remind_of_changed_policy(&detail),
         _ if is_revocation(reason) => {
             format!("{detail}\nAttest again with a new key or identity, once the policy lists it")

@@ -111,7 +111,7 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 note: using the policy `quorate.toml`
 error: no tag moved, because `1.4` cannot move (tag-immutable)
 
-hint: without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, add these rules (`image.tag`) to the `[[image]]` table of the policy:
+hint: without tag rules, a version tag never moves. If `1.4` and `1` should follow the newest release, add these rules (`image.tag`) to the `[[image]]` table of the policy (if the policy is already changed, push and fetch it):
 tag = [
   { name = "{version}", rule = "immutable" },
   { name = "{major}.{minor}", rule = "newest" },
@@ -124,7 +124,7 @@ tag = [
     assert_eq!(env.tag_digest("1.4.3"), None);
     assert_eq!(tag_results(&env.promote(&next, &[]).exits(0).json()), ["1.4.3 created", "latest moved"]);
 
-    let (_, rules) = refused.stderr.split_once("of the policy:\n").unwrap();
+    let (_, rules) = refused.stderr.split_once("fetch it):\n").unwrap();
     env.add_rules(rules);
     env.promote(&next, &[]).exits(0);
     assert_eq!(env.tag_digest("1.4"), Some(next.digest));

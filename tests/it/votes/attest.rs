@@ -1201,13 +1201,23 @@ Attest again with a new key or identity, once the policy lists it
 #[test]
 fn a_rejected_vote_is_not_shown_as_a_success() {
     const REJECTED: &str = "! signed, but this policy does not count the ";
-    let env = TestEnv::start().with_one_platform().with_rules("targets = ['app']\nrefs = ['refs/tags/*']");
+    let env = TestEnv::start().with_rules("targets = ['app']\nrefs = ['refs/tags/*']");
     let release = env.assemble_candidate("git-1", "hello");
     let vote = |options: &str| {
         env.attest(&release, "github", AMD64.1, &options.split(' ').collect::<Vec<_>>()).exits(0)
     };
 
-    vote("--ref refs/tags/v1").shows(snapbox::str![""]);
+    vote("--ref refs/tags/v1").shows(snapbox::str![[r#"
+--- stdout
+! signed, but this policy does not count the vote for server1.example/acme/app
+  linux/amd64  sha256:aaaaaaaaaaaa…
+  builder github, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
+  signed 0000-00-00T00:00:00Z, log entry 0
+--- stderr
+warning: the policy will not count this vote on linux/amd64 (target-missing): the vote has no `target`. Attest again with `--target app`, if you have built that target
+--- exit code 0
+
+"#]]);
     assert!(
         vote("--ref refs/tags/v1").stdout.starts_with("! already signed, but this policy does not count")
     );
@@ -1232,10 +1242,10 @@ fn a_rejected_vote_is_not_shown_as_a_success() {
 
 #[test]
 fn a_vote_with_the_address_of_an_ssh_alias_is_told_its_option() {
-    let env = TestEnv::start().with_one_platform();
+    let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
     let vote = |builder: &str, source: &str| {
-        env.attest(&release, builder, AMD64.1, &["--source-uri", source]).exits(0)
+        env.attest_platforms(&release, builder, &["--source-uri", source]).exits(0)
     };
 
     vote("github", "git+https://github.com/acme/app");

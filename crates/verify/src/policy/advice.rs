@@ -11,6 +11,7 @@ use super::decision::vote::{Vote, predict_signer_rejection, predict_vote_rejecti
 use super::model::git_refs::explain_former_branch;
 use super::model::tag::{TagKind, TagPattern, TagRule};
 use super::model::{ImageRule, Policy};
+use super::question::VerdictPurpose;
 use crate::attestation::{Attestation, Signer};
 
 /// The warnings of each command that loads the policy.
@@ -103,11 +104,17 @@ pub fn explain_rejected_vote(
     // The rule for the vote's own target has the cause that matters.
     rules.sort_by_key(|rule| !rule.allows_target(build.target.as_deref()));
 
-    let find_rejection =
-        |rule: &ImageRule| match Vote::judge_attestation(vote, policy, rule, repository, now, None) {
-            Ok(vote) => vote.rejection,
-            Err(rejection) => Some((rejection.reason, rejection.detail)),
-        };
+    let find_rejection = |rule: &ImageRule| match Vote::judge_attestation(
+        vote,
+        policy,
+        rule,
+        repository,
+        now,
+        Some(&VerdictPurpose::Verify),
+    ) {
+        Ok(vote) => vote.rejection,
+        Err(rejection) => Some((rejection.reason, rejection.detail)),
+    };
     let rejections: Vec<_> = rules.into_iter().map(find_rejection).collect::<Option<_>>()?;
 
     let key = match vote.signer() {
