@@ -174,10 +174,10 @@ impl<'a> LoggedPromotion<'a> {
             match (protection, keys) {
                 (None | Some(TagProtection::Logged), _) => {}
                 (Some(TagProtection::NoFittingRef), _) => {
-                    self.record_gap(moving, anchor, ProtectionGap::NoFittingRef)
+                    self.record_gap(moving, anchor, ProtectionGap::NoFittingRef);
                 }
                 (Some(TagProtection::NeedsEntry(_)), None) => {
-                    self.record_gap(moving, anchor, ProtectionGap::NoKey)
+                    self.record_gap(moving, anchor, ProtectionGap::NoKey);
                 }
                 (Some(TagProtection::NeedsEntry(release)), Some(_)) if request.dry_run => {
                     add_release(&mut log, &release, anchor, agreement)?;

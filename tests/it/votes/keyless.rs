@@ -1066,7 +1066,7 @@ fn the_dissent_of_a_job_outlasts_a_stricter_trust() {
     env.quorate(&["verify", &release.reference]).exits(0);
 
     // The job logs another result in a Rekor v1, which the policy then excludes.
-    let other_result = NAR_HASH.replace("pQpa", "aaaa");
+    let other_result = quorate_support::OTHER_NAR_HASH;
     let line = format!(
         "attest {} --builder own --identity-token env:JOB_TOKEN --platform {} --config-digest {} --nar-hash {other_result} \
          --commit {COMMIT} --sequence 1763700000 --source-uri {SOURCE} --ref {MAIN_REF}",

@@ -42,11 +42,11 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("handed_over::on_github_and_forgejo", [Peer::Bash], |[bash]| take_with_action(bash)),
         peers.trial("handed_over::push_images_limits_a_taken_build", [Peer::Bash], |[bash]| {
-            find_store_root(bash)
+            find_store_root(bash);
         }),
         peers.trial("handed_over::on_gitlab", [Peer::Bash], |[bash]| take_with_component(bash)),
         peers.trial("handed_over::gitlab_starts_no_default_service_beside_the_key", [], |[]| {
-            inherit_no_services()
+            inherit_no_services();
         }),
     ]
 }

@@ -47,7 +47,7 @@ impl Situation {
             }
             ["approve", number, git_ref] => self.vote(number, number, &["github", "garnix"], git_ref),
             ["approve", number, git_ref, "as", commit] => {
-                self.vote(number, commit, &["github", "garnix"], git_ref)
+                self.vote(number, commit, &["github", "garnix"], git_ref);
             }
             ["dissent", number, builder, git_ref] => {
                 env.dissent(&self.candidates[number], builder, &expand_ref(git_ref), number);
