@@ -194,8 +194,11 @@ pub async fn find_origin_url() -> Result<Option<String>, String> {
 
 /// If `origin` has several URLs, git fetches from the first.
 async fn find_origin_url_in(folder: &str) -> Result<Option<String>, String> {
-    let urls = run_git(&["-C", folder, "config", "--get-all", "remote.origin.url"]).await?;
-    Ok(urls.stdout.lines().find(|url| !url.is_empty()).map(str::to_owned))
+    let urls = run_git(&["-C", folder, "config", "--null", "--get-all", "remote.origin.url"]).await?;
+    match urls.stdout.split('\0').find(|url| !url.is_empty()) {
+        Some(url) if url.contains('\n') => Err("the URL of `origin` has several lines".to_owned()),
+        first => Ok(first.map(str::to_owned)),
+    }
 }
 
 /// The default branch of `origin`, if `git clone` has recorded it.
