@@ -69,6 +69,9 @@ pub struct SignedVoteReport {
     /// The verified statement, which a policy can judge.
     #[doc(hidden)]
     pub attestation: Box<Attestation>,
+    /// The bundle, which the trust of a policy can verify.
+    #[doc(hidden)]
+    pub bundle_bytes: Vec<u8>,
     /// Whether the policy of this run rejects the vote.
     #[doc(hidden)]
     pub is_rejected: bool,

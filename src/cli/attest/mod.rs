@@ -35,7 +35,7 @@ use super::vote_signer::VoteSignerOptions;
 use crate::ops::attest::own_builds::AttestOptions;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::signed_bundle::{SignedVoteRequest, attach_signed_vote, list_accepted_signers};
-use crate::ops::attest::uncounted_votes::mark_uncounted_votes;
+use crate::ops::attest::uncounted_votes::{mark_uncounted_votes, mark_unproven_votes};
 use crate::ops::attest::{VoteContext, VoteOptions, attest_own_builds};
 
 /// Vote for an image: sign the result of your own build
@@ -266,6 +266,12 @@ impl AttestArgs {
         for vote in reports.iter_mut().filter_map(AttestOutcome::as_vote_mut) {
             // An earlier run may have logged the same vote.
             vote.is_rejected |= missing_proof.is_some() && vote.log_index.is_none();
+        }
+        if let Some(policy) = policy {
+            // The vote is complete, so no further service may delay its report.
+            let offline = self.trust.to_offline();
+            let trusts = Box::pin(offline.load_policy_trusts(policy, registry, session));
+            mark_unproven_votes(policy, &signer.trust, &mut reports, trusts, warn).await;
         }
 
         if !reports.iter().any(has_failed)

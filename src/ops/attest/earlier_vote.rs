@@ -54,7 +54,7 @@ pub(super) fn find_earlier_vote(
         let earlier_statement = attestation.statement();
 
         if comparable(earlier_statement) == comparable(statement) {
-            let same = to_signed_vote_report(&attestation, bundle.log_index(), None);
+            let same = to_signed_vote_report(&attestation, bytes, bundle.log_index(), None);
             return EarlierVote::Same(Box::new(same), bytes.clone());
         }
         // A conflict blocks the release, and that is the purpose of a dissent.

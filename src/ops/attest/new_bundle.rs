@@ -72,7 +72,12 @@ pub(super) async fn sign_and_store_vote(
             pending.remove();
         }
         written?;
-        Ok::<_, Error>(AttestOutcome::Attested(to_signed_vote_report(&attestation, log_index, attached)))
+        Ok::<_, Error>(AttestOutcome::Attested(to_signed_vote_report(
+            &attestation,
+            &json,
+            log_index,
+            attached,
+        )))
     };
 
     let report_unfinished = |error: Error| {

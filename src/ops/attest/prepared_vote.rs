@@ -70,6 +70,7 @@ impl PreparedVote {
 
 pub(super) fn to_signed_vote_report(
     attestation: &Attestation,
+    bundle_bytes: &[u8],
     log_index: Option<u64>,
     attached: Option<AttachedBundleReport>,
 ) -> SignedVoteReport {
@@ -83,6 +84,7 @@ pub(super) fn to_signed_vote_report(
         time: attestation.earliest_time(),
         attached,
         attestation: Box::new(attestation.clone()),
+        bundle_bytes: bundle_bytes.to_vec(),
         is_rejected: false,
     }
 }

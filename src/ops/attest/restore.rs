@@ -72,7 +72,7 @@ fn to_outcome(vote: &VerifiedBundle, place: Option<AttachedBundleReport>) -> Opt
     let AnyAttestation::Statement(attestation) = &vote.attestation else { return None };
     let log_index = Bundle::parse(&vote.bundle_bytes).ok()?.log_index();
 
-    let report = to_signed_vote_report(attestation, log_index, place);
+    let report = to_signed_vote_report(attestation, &vote.bundle_bytes, log_index, place);
     Some(if report.attached.is_some() {
         AttestOutcome::Attested(report)
     } else {

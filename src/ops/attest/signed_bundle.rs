@@ -141,7 +141,12 @@ pub(crate) async fn attach_signed_vote(
         .await?;
     let attached =
         prepared.attach_vote(registry, &attestation, vote_repository, &slot, &request.bundle).await?;
-    Ok(AttestOutcome::Attested(to_signed_vote_report(&attestation, bundle.log_index(), Some(attached))))
+    Ok(AttestOutcome::Attested(to_signed_vote_report(
+        &attestation,
+        &request.bundle,
+        bundle.log_index(),
+        Some(attached),
+    )))
 }
 
 /// The error if a statement is for another manifest than the pushed image has.

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_report::attest::{AttestOutcome, SignedVoteReport};
 use quorate_report::style::quote_for_shell;
 use quorate_system::clock;
+use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
-use quorate_verify::attestation::Signer;
+use quorate_verify::attestation::{NamedTrusts, Signer, SigstoreTrust};
+use quorate_verify::gathered_image::verify_any_bundle;
 use quorate_verify::policy::Policy;
 use quorate_verify::policy::advice::explain_rejected_vote;
 use quorate_verify::policy::alarms::is_revocation;
@@ -43,6 +45,45 @@ pub(crate) fn mark_uncounted_votes(
         warn(&format!(
             "the policy will not count this vote on {} {cause}",
             Vec::from_iter(platforms).join(", ")
+        ));
+    }
+}
+
+/// Marks each vote that lacks a proof which only the policy requires, such as a second log or a witness. `signing_trust` has
+/// verified the votes, so the policy's trusts are only loaded if they require more.
+pub(crate) async fn mark_unproven_votes(
+    policy: &Policy,
+    signing_trust: &SigstoreTrust,
+    outcomes: &mut [AttestOutcome],
+    load_trusts: impl Future<Output = Result<NamedTrusts, Error>>,
+    warn: impl Fn(&str),
+) {
+    let mut votes: Vec<_> = outcomes.iter_mut().filter_map(AttestOutcome::as_vote_mut).collect();
+    votes.retain(|vote| {
+        let rule = policy.find_builder(&vote.signer).and_then(|builder| policy.trusts().get(&builder.trust));
+        !vote.is_rejected && rule.is_some_and(|rule| rule.find_weakness(Some(signing_trust)).is_some())
+    });
+    if votes.is_empty() {
+        return;
+    }
+
+    let trusts = match load_trusts.await {
+        Ok(trusts) => trusts,
+        Err(error) => {
+            return warn(&format!(
+                "the vote is not compared with the policy's trust: {}",
+                error.to_string_with_causes()
+            ));
+        }
+    };
+    for vote in votes {
+        let Err(rejection) = verify_any_bundle(&vote.bundle_bytes, policy, &trusts) else { continue };
+        vote.is_rejected = true;
+        warn(&format!(
+            "the policy will not count this vote on {} ({}): {}. Attest with the services that the policy requires, and add `--again`",
+            vote.statement.build.system.platform(),
+            rejection.reason,
+            rejection.detail.trim_end_matches('.')
         ));
     }
 }

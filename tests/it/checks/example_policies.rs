@@ -456,6 +456,19 @@ fn suspicious_believes_no_log_alone() {
 }
 
 #[test]
+fn a_vote_in_too_few_logs_is_not_shown_as_a_success() {
+    let example = Example::new("tier-suspicious.toml");
+    let release = example.new_candidate("git-1");
+    let vote = |more: &[&str]| example.vote_with(&release, "garnix", &Key("garnix"), more);
+
+    let rejected = vote(&[]).notes("(log-too-few)").stdout;
+    assert!(rejected.starts_with("! signed, but this policy does not count"), "{rejected}");
+
+    let counted = vote(&[&example.sign_in_both_logs()[..], &["--again"]].concat()).stdout;
+    assert!(counted.starts_with("✓ attested"), "{counted}");
+}
+
+#[test]
 fn a_log_must_be_witnessed() {
     let example = Example::new("witnessed.toml");
     let check = ["policy", "check", "quorate.toml"];

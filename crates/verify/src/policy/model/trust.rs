@@ -33,7 +33,8 @@ impl TrustRule {
     }
 
     /// Why a trust that a caller has created does not do for this rule, if it does not.
-    pub(super) fn find_weakness(&self, trust: Option<&SigstoreTrust>) -> Option<&'static str> {
+    #[doc(hidden)]
+    pub fn find_weakness(&self, trust: Option<&SigstoreTrust>) -> Option<&'static str> {
         let Some(trust) = trust else { return Some("was not loaded") };
 
         let has_named_root = match &self.source {
