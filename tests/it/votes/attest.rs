@@ -544,7 +544,7 @@ fn symlinks_are_followed_up_to_the_store_path() {
     env.write(&image, "of some kind");
     env.write("image", "elsewhere");
     for (target, link) in [
-        ("../../image", &*link),
+        (image.trim_start_matches("nix/store/"), &*link),
         (&link, "result"),
         // A folder that is named like a store path, but is in no store.
         (&image.replace("nix/store", "."), "nix/store/result"),
@@ -664,7 +664,7 @@ fn attest_does_not_repeat_its_questions_to_git() {
     assert_eq!(list_git_commands(COMMIT), ["rev-parse --is-inside-work-tree", "rev-parse --git-dir"]);
 
     let in_checkout = list_git_commands(&create_checkout(&env));
-    let searches_for_tags = in_checkout.iter().filter(|command| command.contains("--points-at"));
+    let searches_for_tags = in_checkout.iter().filter(|command| command.contains("--decorate-refs"));
     assert_eq!(searches_for_tags.count(), 1, "{in_checkout:#?}");
 }
 

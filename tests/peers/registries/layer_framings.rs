@@ -74,9 +74,6 @@ fn unpack_framings(buildah: &Path) {
     // buildah 1.28 unpacks the foreign program from this layer.
     let refused = attest("skippable-first", LAYER_ZSTD, [skippable, to_frame(tar)].concat());
     refused.exits(1).fails_with("(layer-malformed)");
-    if let Ok(files) = unpack(buildah, &env, "skippable-first") {
-        println!("without a vote: {files:?}");
-    }
 }
 
 /// The name and content of each file. Each image gets its own storage, because they all have the same ID.
