@@ -140,7 +140,7 @@ macro_rules! causes {
 causes! {
     Unexplained = "unexplained", None,
         meaning: "No known cause matches. This may be another input, an embedded time or path, or an attack.",
-        fix: "look for your framework in docs/guides/stacks.md of quorate's source, or compare the two files with `diffoscope`";
+        fix: "compare the two files with `diffoscope`";
 
     BaseImage = "base-image", Metadata,
         meaning: "The two builds began with different base images.",
