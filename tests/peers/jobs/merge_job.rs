@@ -178,7 +178,7 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
         assert_eq!(project.tag_digest(tag), newest, "{tag}");
     }
 
-    let branch_settings = read_printed_block("guides/promote.md", "refs/heads/main");
+    let branch_settings = read_printed_block("guides/promote.md", r#"["refs/heads/main"]"#);
     let rule = &branch_settings[branch_settings.find("[[image.tag]]").unwrap()..];
     project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), rule);
     add_to_image_rule(&project, "sources = ");

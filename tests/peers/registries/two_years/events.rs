@@ -64,10 +64,11 @@ fn rotate_key(project: &mut Project<'_>) {
 
     let hint = project.verify("latest").exits(1).stderr;
     let line = hint.lines().last().unwrap().replace("OLD", "garnix.key").replace("NEW", "garnix-2.key");
-    project
-        .env
-        .edit_policy(r#"key = "garnix-2.key.pub""#, &line.replace("TIME", &Timestamp::now().to_string()));
-    project.vote(project.newest(), "garnix").notes("key-outside-window");
+    let until = Timestamp::now();
+    project.env.edit_policy(r#"key = "garnix-2.key.pub""#, &line.replace("TIME", &until.to_string()));
+    // The earlier vote of the old key still counts. Verified times have whole seconds.
+    quorate_bed::waiting::poll_until("the next second", || Timestamp::now().as_second() > until.as_second());
+    project.vote_with(project.newest(), "garnix", &["--again"]).notes("key-outside-window");
 }
 
 fn revoke_stolen_key(project: &mut Project<'_>) {

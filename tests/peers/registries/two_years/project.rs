@@ -171,9 +171,14 @@ impl<'a> Project<'a> {
     }
 
     pub(super) fn vote(&self, build: &Build, key: &str) -> ProgramOutput {
-        let results: Vec<_> =
+        self.vote_with(build, key, &[])
+    }
+
+    pub(super) fn vote_with(&self, build: &Build, key: &str, options: &[&str]) -> ProgramOutput {
+        let mut words: Vec<_> =
             build.architectures.iter().map(|name| format!("--result {}", build.archive(name))).collect();
-        self.attest(build, key, &results.join(" "))
+        words.extend(options.iter().map(|option| (*option).to_owned()));
+        self.attest(build, key, &words.join(" "))
     }
 
     /// Votes for all earlier releases, including the disputed releases. So only the dissents can cause their refusal.
