@@ -4,26 +4,37 @@ use oci_client::client::{ClientConfig, ClientProtocol};
 use oci_client::secrets::RegistryAuth;
 use oci_client::{Client, Reference};
 use quorate_bed::RegistryOptions;
-use quorate_support::{AMD64, TestEnv};
+use quorate_support::{AMD64, ProgramOutput, TestEnv, clean_command, quorate_program};
 
+const IS_CHILD: &str = "OTHER_CLIENT_TEST_IS_CHILD";
+
+/// The client uses the proxy variables of its process, and panics without a certificate authority, even for plain HTTP. So the
+/// test starts itself again, with its own variables.
 #[test]
 fn another_client_reads_the_index_and_finds_the_votes() {
+    if std::env::var_os(IS_CHILD).is_some() {
+        return read_index_and_votes();
+    }
+
+    let authority = tempfile::NamedTempFile::new().unwrap();
+    let generated = rcgen::generate_simple_self_signed(["unused.test".to_owned()]).unwrap();
+    std::fs::write(authority.path(), generated.cert.pem()).unwrap();
+
+    let mut child = clean_command(std::env::current_exe().unwrap());
+    child.arg("another_client_reads_the_index_and_finds_the_votes").env(IS_CHILD, "true");
+    child.env("SSL_CERT_FILE", authority.path()).env("QUORATE_BED_PROGRAM", quorate_program());
+    let output = ProgramOutput::from_command(&mut child).exits(0).stdout;
+    assert!(output.contains("ok. 1 passed"), "{output}");
+}
+
+fn read_index_and_votes() {
     quorate::init().unwrap();
     for referrers in [true, false] {
         let env = TestEnv::new(RegistryOptions { referrers, ..Default::default() });
         let release = env.assemble_candidate("git-1", "hello");
         env.attest(&release, "github", AMD64.1, &[]).exits(0);
         env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
-        let closed = quorate_bed::ClosedPort::reserve();
-        // This client runs in the process of the tests, which has the developer's proxy variables.
-        let config = ClientConfig {
-            protocol: ClientProtocol::Http,
-            // No TLS is used. Without this, the client does not start on a system without certificate authorities.
-            accept_invalid_certificates: true,
-            http_proxy: Some(format!("http://{}", closed.host())),
-            no_proxy: Some("127.0.0.1".to_owned()),
-            ..Default::default()
-        };
+        let config = ClientConfig { protocol: ClientProtocol::Http, ..Default::default() };
         let client = Client::try_from(config).unwrap();
         let runtime = tokio::runtime::Runtime::new().unwrap();
         let index: Reference = release.reference.parse().unwrap();
