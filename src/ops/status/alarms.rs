@@ -125,8 +125,9 @@ impl RemedyText<'_, '_> {
                 } else {
                     "remove its tags, because an approved release shares its images"
                 };
-let advice = remind_of_changed_policy(&format!("If the dissent is a mistake, waive it. Otherwise, {otherwise}"));
-let detail = format!("{subject} {has} a dissent. {advice}. This command shows the dissent");
+                let advice = format!("If the dissent is a mistake, waive it. Otherwise, {otherwise}");
+                let advice = remind_of_changed_policy(&advice);
+                let detail = format!("{subject} {has} a dissent. {advice}. This command shows the dissent");
                 (detail, format(verify()))
             }
             AlarmRemedy::CompleteWithdrawal(withdrawal) => {
