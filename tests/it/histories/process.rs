@@ -180,6 +180,13 @@ impl Process {
         }
     }
 
+    /// Ends the process. [`Self::finish`] then returns its output so far.
+    pub fn kill(&mut self) {
+        if let Some(child) = &mut self.child {
+            let _ = child.kill();
+        }
+    }
+
     /// How often the registry has answered this request before.
     pub fn count_earlier(&self, request: &Exchange) -> usize {
         self.reads.get(&(request.method.clone(), request.path.clone())).copied().unwrap_or_default()

@@ -10,8 +10,8 @@ use super::model::TagRules;
 use super::player::play_history;
 use super::promises::Promise;
 use super::steps::{
-    Action, AfterStatus, BUILDERS, Build, Checker, Content, History, PLATFORMS, PolicyEdit, PromoteOption,
-    Promotion, PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
+    Action, AfterStatus, BUILDERS, Build, Checker, ConcurrentEvent, Content, History, PLATFORMS, PolicyEdit,
+    PromoteOption, Promotion, PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
 };
 
 fn build_of(commit: u64, git_ref: &str, content: Content) -> Build {
@@ -68,6 +68,23 @@ fn a_program_that_moves_tags_back_is_found() {
     let mut fixtures = Fixtures::new();
     fixtures.variables.push(("QUORATE_ALLOW_ROLLBACK", "true"));
     assert!(play_history(&fixtures, &history).breaks(Promise::OnlyAllowedMoves));
+}
+
+/// With a quorum that the model does not know, the program waits for a release that is decided.
+#[test]
+fn a_program_that_waits_without_a_cause_is_found_with_its_output() {
+    let build = build_of(0, "refs/tags/v1.5.0", 'A');
+    let meanwhile = ConcurrentEvent::LateSteps { steps: Vec::new(), are_slow: false };
+    let promotion = Action::Promote(Promotion { meanwhile, ..Promotion::of_candidate(build) });
+    let history = History { setup: simple_setup(), steps: run_jobs(build, [vote_by(0, build), promotion]) };
+    assert_keeps_all_promises(&history);
+
+    let mut fixtures = Fixtures::new();
+    fixtures.variables.push(("QUORATE_QUORUM", "2"));
+    let playback = play_history(&fixtures, &history);
+    let transcript = playback.transcript.join("\n");
+    assert!(playback.breaks(Promise::WaitingWorks), "{transcript}");
+    assert!(transcript.contains("| waiting: 1 vote is missing on linux/amd64"), "{transcript}");
 }
 
 /// The promotion of the fix gives `latest` back to 1.5.0, which was rolled back without a withdrawal.

@@ -50,8 +50,11 @@ impl Player<'_> {
         });
         let checked = check_waiting(before, request, process, is_waiting);
         if is_waiting {
-            self.record_violation(checked);
-            return self.end_wait(before, request, promotion, late);
+            if checked.is_ok() {
+                return self.end_wait(before, request, promotion, late);
+            }
+            // A promotion also repeats its requests if an attempt reaches `--timeout`. Only its output shows that.
+            process.kill();
         }
         let outcome = self.finish(promotion.process);
         self.has_timed_out |= promotion.start.elapsed() >= promotion.wait;
