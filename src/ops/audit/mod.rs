@@ -345,6 +345,11 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
         running: Option<&RunningImageId>,
         current_tags: &BTreeMap<ImageName, TagState>,
     ) -> TagState {
+        // The check of a digest shows nothing about a tag, even if one precedes it.
+        if !matches!(image.reference.target, TagOrDigest::Tag(_)) {
+            return TagState::NoKnownChange;
+        }
+
         match (self.results.get(image), running) {
             (Some(Ok(named)), Some(RunningImageId::Image(digest))) if !named.holds.contains_key(digest) => {
                 TagState::At(named.verdict.digest)

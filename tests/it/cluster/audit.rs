@@ -144,6 +144,20 @@ fn the_running_image_is_judged_and_not_the_current_tag() {
 }
 
 #[test]
+fn a_digest_in_the_spec_gets_no_note_about_a_tag() {
+    let env = TestEnv::start().with_one_platform();
+    let running = format!("{}@{}", env.repository(), env.release_version("1.0.0", "1").digest);
+    let unvoted = env.assemble_commit("2").digest;
+
+    for name in [env.repository(), env.reference("latest")] {
+        let pod = printed_pod(&format!("{name}@{unvoted}"), &running);
+        let report = audit_stdin(&env, &pod.to_string(), &["-o", "json"]).exits(1).json();
+        assert_eq!(list_answers(&report), ["refused"], "{name}");
+        assert_eq!(report["images"][0]["notes"], json!([]), "{name}");
+    }
+}
+
+#[test]
 fn the_image_of_one_platform_is_judged_by_its_release_wherever_the_tag_is() {
     let env = TestEnv::start();
     let (old, new) = (env.approved_candidate("git-1", "1"), env.approved_candidate("git-2", "2"));
