@@ -103,6 +103,21 @@ fn a_promotion_rejects_the_votes_that_keep_it_from_latest() {
     }
 }
 
+/// Otherwise the report would ask for one further vote, although the promoted version needs two.
+#[test]
+fn a_commit_without_its_quorum_only_counts_the_votes_for_the_version_of_the_job() {
+    let (policy, image) = (sample_policy("quorum = 2", ""), SampleImage::new("app", &["a v1.43.0"]));
+    let purpose = VerdictPurpose::Promote(Vec::new());
+    let expected = ReleaseExpectations { purpose, ..ReleaseExpectations::default() };
+
+    for (git_tag, counted, reason) in [("v1.43.0", 1, None), ("v1.4.3", 0, Some(Reason::VersionMissing))] {
+        let hints = CommitHints { git_ref: Some(format!("refs/tags/{git_tag}")), ..CommitHints::default() };
+        let verdict = decide_promotion(&image.to_decision_input(&policy, &expected), &hints);
+        let row = &verdict.platforms[0];
+        assert_eq!((row.have, row.cells[0].reason), (counted, reason), "{git_tag}");
+    }
+}
+
 #[test]
 fn a_version_tag_needs_its_quorum_from_votes_that_state_a_fitting_version_or_none() {
     const REFUSED: Option<Reason> = Some(Reason::TagVersion);
