@@ -288,8 +288,7 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
             return None;
         };
 
-        let is_judged_tag = matches!(image.reference.target, TagOrDigest::Tag(_))
-            && self.select_image_to_judge(check).is_some();
+        let is_judged_tag = image.resolved_tag().is_some() && self.select_image_to_judge(check).is_some();
         let is_needed = match self.results.get(image) {
             None => is_judged_tag,
             // The error does not tell whether the tag is absent (invariant 30).
@@ -345,8 +344,8 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
         running: Option<&RunningImageId>,
         current_tags: &BTreeMap<ImageName, TagState>,
     ) -> TagState {
-        // The check of a digest shows nothing about a tag, even if one precedes it.
-        if !matches!(image.reference.target, TagOrDigest::Tag(_)) {
+        // The result for `IMAGE:TAG@DIGEST` does not show where the tag points.
+        if image.resolved_tag().is_none() {
             return TagState::NoKnownChange;
         }
 

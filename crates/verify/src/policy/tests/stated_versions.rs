@@ -103,7 +103,7 @@ fn a_promotion_rejects_the_votes_that_keep_it_from_latest() {
     }
 }
 
-/// Otherwise the report would ask for one further vote, although the promoted version needs two.
+/// If the vote for 1.43.0 counted for 1.4.3, the report would show one missing vote instead of two.
 #[test]
 fn a_commit_without_its_quorum_only_counts_the_votes_for_the_version_of_the_job() {
     let (policy, image) = (sample_policy("quorum = 2", ""), SampleImage::new("app", &["a v1.43.0"]));
