@@ -240,7 +240,7 @@ install_node_modules() {
 install_peer() {
     case $1 in
     olareg | regctl | oras | manifest-tool | nix2container | cosign | fulcio | timestamp-server | ct-log | image-spec | \
-        log-entries | trillian | containerd | containerd-shim-runc-v2)
+        tar-entries | log-entries | trillian | containerd | containerd-shim-runc-v2)
         install_go_peer "$1" "$1"
         ;;
     rekor-server) install_go_peer "$1" posix ;;

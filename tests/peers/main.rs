@@ -64,6 +64,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             registries::push::trials,
             registries::layer_framings::trials,
             registries::image_spec::trials,
+            registries::tar_entries::trials,
             signing::other_verifiers::trials,
             signing::keyless::trials,
             signing::mutations::trials,

@@ -22,9 +22,9 @@ impl Contents {
     /// The files of the archive. All pieces must have been read.
     ///
     /// # Errors
-    /// The errors of [`TarReader::finish`].
+    /// The errors of [`TarReader::finish`], or if a container runtime may unpack other files.
     pub fn finish(self) -> Result<Files, TarError> {
-        self.0.finish()
+        self.0.finish_exactly()
     }
 }
 

@@ -150,7 +150,7 @@ impl LayerFileLister {
             self.archive.unwrap_or_else(|| Ok(Decompressor::Uncompressed(TarFileLister::default())));
         archive
             .and_then(Decompressor::finish)
-            .and_then(|archive| archive.contents.finish().map_err(io::Error::other))
+            .and_then(|archive| archive.contents.finish_exactly().map_err(io::Error::other))
     }
 }
 

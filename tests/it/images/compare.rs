@@ -44,6 +44,39 @@ fn equal_images_are_equal_in_every_location() {
 }
 
 #[test]
+fn a_layer_that_a_runtime_reads_differently_is_never_harmless() {
+    const END_BYTES: usize = 1024;
+
+    let env = TestEnv::start();
+    let without_end = |files| {
+        let mut archive = build_archive(files);
+        archive.truncate(archive.len() - END_BYTES);
+        archive
+    };
+    let notes = without_end(&[("notes", b"text", 0o644)]);
+    let program = without_end(&[("app", b"other", 0o755)]);
+    let compare_with = |parts: &[&[u8]]| {
+        env.write("built.tar", layered_archive(&[[&notes[..], &[0; END_BYTES]].concat()]).0);
+        env.write("other.tar", layered_archive(&[parts.concat()]).0);
+        env.quorate(&["compare", "built.tar", "other.tar"])
+    };
+
+    // Go also reads a last file that lacks its padding.
+    let unpadded = compare_with(&[&notes, &program[..512 + "other".len()]]).exits(1);
+    assert!(
+        unpadded.stdout.contains("unexplained") && unpadded.stdout.contains("app"),
+        "{}",
+        unpadded.stdout
+    );
+
+    let hidden = compare_with(&[&notes, &[0; 512], &program]).exits(3);
+    hidden.fails_with("the layer 1 cannot be compared").notes("data follows a single block of zeros");
+
+    let longer = compare_with(&[&notes, &[0; 4 * END_BYTES]]).exits(1);
+    assert!(!longer.stdout.contains("unexplained"), "{}", longer.stdout);
+}
+
+#[test]
 fn a_forged_layer_is_not_another_compression() {
     let env = TestEnv::start();
     let (image, other) = (build_image("amd64", "hello"), build_image("amd64", "forged").gzip(6));

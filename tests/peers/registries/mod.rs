@@ -11,5 +11,6 @@ pub(crate) mod pull_through_cache;
 pub(crate) mod push;
 pub(crate) mod registry_login;
 pub(crate) mod release;
+pub(crate) mod tar_entries;
 pub(crate) mod two_years;
 pub(crate) mod votes_at_once;

@@ -168,8 +168,8 @@ mod tests {
         let mut body = String::new();
         for (key, value) in records {
             let rest = format!(" {key}={value}\n");
-            // The length counts its own digits, of which there are two or three here.
-            let length = [2, 3].map(|digits| digits + rest.len());
+            // The length counts its own digits.
+            let length = [1, 2, 3].map(|digits| digits + rest.len());
             let length = length.iter().find(|n| n.to_string().len() + rest.len() == **n).unwrap();
             body = [body, length.to_string(), rest].concat();
         }
@@ -229,9 +229,45 @@ mod tests {
             ("half a file", good[..TAR_BLOCK_BYTES + 10].to_vec()),
             ("a pax record without end", tar_entry("pax", b'x', 0, b"99 path=x\n")),
             ("a pax record of nothing", tar_entry("pax", b'x', 0, b"0 \n")),
-            ("a pax size that is none", pax_header(&[("size", "-1")])),
+            ("a pax size that is none", [pax_header(&[("size", "-1")]), good.clone()].concat()),
         ] {
             assert!(scan_machines(&bad, 100).is_err(), "{what}");
+        }
+    }
+
+    #[test]
+    fn the_programs_that_go_finds_are_found() {
+        let program = tar_entry("app", b'0', 0o755, &elf_program("arm64"));
+        let notes = tar_entry("notes", b'0', 0o644, &[0; 2 * TAR_BLOCK_BYTES]);
+        let mut sparse = tar_entry("holes", b'S', 0o644, &[]);
+        sparse[257..265].copy_from_slice(b"ustar  \0");
+        sparse[482] = 1;
+        write_checksum(&mut sparse);
+
+        let unpadded = program[..TAR_BLOCK_BYTES + elf_program("arm64").len()].to_vec();
+        let short_size = pax_header(&[("size", "0000000005")]);
+        let two_pax_headers =
+            [short_size.clone(), pax_header(&[("mtime", "1")]), notes.clone(), program.clone()];
+        let global_header = [short_size, tar_entry("global", b'g', 0, &[]), notes, program.clone()];
+        let further_holes = [sparse, vec![0; TAR_BLOCK_BYTES], program.clone()];
+        let gnu_name =
+            [tar_entry("@LongLink", b'L', 0, b"app\0"), pax_header(&[("path", "other")]), program.clone()];
+        let empty_path = [pax_header(&[("path", "other"), ("path", "")]), program];
+
+        for (tar, doubt) in [
+            (unpadded, None),
+            (gnu_name.concat(), None),
+            (empty_path.concat(), None),
+            (two_pax_headers.concat(), Some("two extended headers of one type for one entry")),
+            (global_header.concat(), Some("a global pax header")),
+            (further_holes.concat(), Some("a sparse file")),
+        ] {
+            assert_eq!(scan_machines(&tar, 100), Ok(vec![(AARCH64, "app".to_owned())]), "{doubt:?}");
+
+            let mut reader = TarReader::new(ElfMachineVisitor::default());
+            reader.feed(&tar).unwrap();
+            let error = reader.finish_exactly().err().map(|error| error.to_string());
+            assert_eq!(error.as_deref().and_then(|error| error.rsplit(": ").next()), doubt);
         }
     }
 

@@ -84,6 +84,8 @@ pub enum Peer {
     AicsTlog,
     /// The schemas of the image specification, from `tools/image-spec`.
     ImageSpec,
+    /// Prints the entries that Go finds in tar archives, from `tools/tar-entries`.
+    TarEntries,
     /// Reads a log with Sigstore's own libraries, from `tools/log-entries`.
     LogEntries,
     /// A Python that has the packages of `sigstore/requirements.txt`.
@@ -208,6 +210,7 @@ impl Peer {
         Self::AicsWitness,
         Self::AicsTlog,
         Self::ImageSpec,
+        Self::TarEntries,
         Self::LogEntries,
         Self::PythonSigstore,
         Self::NodeSigstore,
@@ -294,6 +297,7 @@ impl Peer {
             Self::AicsWitness => "aics-witness",
             Self::AicsTlog => "aics-tlog",
             Self::ImageSpec => "image-spec",
+            Self::TarEntries => "tar-entries",
             Self::LogEntries => "log-entries",
             Self::PythonSigstore => "python-sigstore",
             Self::NodeSigstore => "node-sigstore",
