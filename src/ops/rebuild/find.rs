@@ -406,7 +406,7 @@ impl RebuildRun<'_> {
                     config_digest: order.config_digest,
                     nar_hashes,
                     may_dissent: order.is_build_of_ref,
-renews_vote: order.renews_vote,
+                    renews_vote: order.renews_vote,
                 });
             }
         })

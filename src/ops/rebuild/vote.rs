@@ -139,9 +139,17 @@ impl RebuildRun<'_> {
         }
 
         let detail = row.detail.clone();
-        if !job.may_dissent {
-            let detail = format!("{detail}; no dissent is signed, because no statement names this ref");
-            return row.with_status(RebuildStatus::Differs, detail);
+        let obstacle = if job.renews_vote {
+            // Two results of one builder are conflicting votes, which would block an approved release.
+            Some("this builder has voted for the image before")
+        } else {
+            (!job.may_dissent).then_some("no statement names this ref")
+        };
+        if let Some(obstacle) = obstacle {
+            return row.with_status(
+                RebuildStatus::Differs,
+                format!("{detail}; no dissent is signed, because {obstacle}"),
+            );
         }
 
         match self.sign_different_result(job, build).await {

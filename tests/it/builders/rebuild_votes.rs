@@ -84,6 +84,35 @@ fn an_expired_vote_is_renewed_once_with_a_new_build() {
 }
 
 #[test]
+fn a_renewal_that_differs_is_notified_and_gets_no_dissent() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    project.rebuild(&[]).exits(0);
+
+    let epoch = Timestamp::from_second(Timestamp::now().as_second() + 1).unwrap();
+    poll_until("the epoch", || Timestamp::now() > epoch);
+    let rule = format!("epoch = {epoch}\ntargets");
+    project.env.edit_policy("targets", &rule);
+    project.vote(&commit, V1, IMAGE, &["--again"]);
+
+    project.env.write("hook", "cp ~/other.tar \"$RESULT\"");
+    project.install_script("notify", "echo >>notifications");
+    project.env.bed.registry.clear_requests();
+    for _ in 0..2 {
+        let run = project.rebuild(&["--record-dissent", "--notify-program", "bin/notify"]).exits(1);
+        assert_eq!(
+            first_build_detail(&run),
+            "differs in layer 1 of 1: message; no dissent is signed, because this builder has voted for the image before"
+        );
+    }
+    assert!(project.env.bed.registry.writes().is_empty());
+    assert_eq!(project.read("notifications"), "\n");
+
+    project.env.edit_policy(&rule, "targets");
+    assert!(project.is_approved(&commit));
+}
+
+#[test]
 fn a_run_warns_if_it_signs_without_the_policy() {
     let project = new_project();
     publish_and_vote(&project, "v1.0.0");
