@@ -156,7 +156,7 @@ run_group_dockerfiles() {
     stage builds run_peer_tests --test-threads "$PEER_TEST_THREADS" --skip dockerfiles:: --skip runners:: "${without_accounts[@]}"
     stage root-account with_root _as_root
     stage other-accounts with_root _subordinate_ids
-    repeat_with_newer_nix rebuild_flake:: rebuild_store:: rebuild_machines::
+    repeat_with_newer_nix rebuild_{flake,store,machines,isolation,sources,space}::
     stage dockerfiles run_peer_tests dockerfiles:: "${without_accounts[@]}"
     stage runners with_docker_engine runners::
 }

@@ -4,6 +4,7 @@ use quorate_types::error::{Error, ErrorKind};
 
 use crate::checkout::MissingSubmodules;
 use crate::nix::{LocationEffect, export_attributes_error};
+use crate::output::BuildFolder;
 
 /// Why a finished build may differ from the build of an honest builder.
 pub enum BuildCaveat {
@@ -31,4 +32,17 @@ impl BuildCaveat {
         let Self::StoreLocation(effect) = self else { return None };
         Some(effect.to_error(ErrorKind::Request, "the two builds cannot be compared"))
     }
+}
+
+/// Why a difference of this build may be the fault of an old Nix. It is still reported, because each project with a
+/// submodule has this doubt.
+pub fn explain_old_nix(folder: &BuildFolder) -> Option<Error> {
+    let version = folder.find_old_nix()?;
+    let cause = format!(
+        "{version} gives a flake another source than Nix 2.20 or later if the commit has a submodule"
+    );
+    Some(
+        Error::undecided(cause)
+            .hint("upgrade Nix on the machine that builds, and run `rebuild` once with `--retry`"),
+    )
 }

@@ -22,7 +22,7 @@ const CAUSES: [(&[&str], &str); 3] = [
     ),
 ];
 /// Parts of Nix's messages in lower case, and the hint for their cause.
-const NIX_CAUSES: [(&[&str], &str); 4] = [
+const NIX_CAUSES: [(&[&str], &str); 5] = [
     (
         &["is required to build", "required system", "exec format error"],
         "a step for another platform needs an emulator: install QEMU (Debian: `qemu-user-static`) and add the system to `extra-platforms` in nix.conf, or build only this machine's `--platform`",
@@ -42,6 +42,10 @@ const NIX_CAUSES: [(&[&str], &str); 4] = [
         "if this input is private, give this user a login that can read it: `netrc-file` or `access-tokens` in nix.conf, or a login of git",
     ),
     (&["requires lock file changes"], "the project must run `nix flake lock`, and commit `flake.lock`"),
+    (
+        &["unexpected flake input attribute 'submodules'", "unexpected flake input attribute 'lfs'"],
+        "`inputs.self` needs Nix 2.27 or later: upgrade Nix on this machine",
+    ),
 ];
 const NETWORK_ERRORS: [&str; 9] = [
     "resolv",

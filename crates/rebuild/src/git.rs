@@ -8,8 +8,8 @@ use quorate_system::process::keep_only_variables;
 use quorate_types::error::Error;
 use tokio::process::Command;
 
-use crate::output::force_remove_folder;
 use crate::programs::{command_with_umask, read_nul_separated_output, run_for_text};
+use crate::removal::force_remove_folder;
 
 const FETCH_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 /// Git hosts also serve the commits of pull requests, under other refs.

@@ -2,17 +2,21 @@
 //!
 //! ```text
 //! mirror             the refs of a git repository, and fresh checkouts
+//!   mirror_settings  resets its hooks and settings
 //! source_check       the signature and the branch of a release, with signer_keys
 //! checkout           their submodules, LFS files and file modes
 //! machine            one build, within limits of time and disk space
+//!   disk_space       what is removed if space is missing
 //!   requirements     what the machine needs, and the fix for each fault
 //!   sandbox          by a command
 //!   id_mapping       its users and groups
 //!   nix              by a flake, in a Nix store of its own
-//!   machine_view     hides the secrets from Nix
+//!   machine_view     hides the secrets from Nix, and lets it write only to its own folders
 //!   caveat           faults of the machine that may explain a difference
 //! programs, git      run git, Nix and the sandbox
 //! output             the folder of a build, read as untrusted input
+//! removal            removes such folders
+//! log_writer         writes the log of a build, up to a limit
 //! build_log          the lines that explain a failed build
 //! state              results, failures and notifications of earlier runs
 //! unwritable         the errors for a full or read-only folder
@@ -28,16 +32,20 @@ mod build_log;
 pub mod caveat;
 mod checkout;
 pub mod committed_files;
+pub mod disk_space;
 mod failure_hint;
 mod git;
 pub mod id_mapping;
 pub mod job;
+mod log_writer;
 pub mod machine;
 mod machine_view;
 pub mod mirror;
+mod mirror_settings;
 pub mod nix;
 pub mod output;
 mod programs;
+pub mod removal;
 mod requirements;
 pub mod sandbox;
 pub mod signer_keys;

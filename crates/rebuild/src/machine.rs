@@ -18,17 +18,15 @@ use crate::checkout::CheckoutParts;
 use crate::failure_hint::{find_hint_in_log, find_missing_script};
 use crate::id_mapping::IdMapping;
 use crate::job::{RebuildJob, ResultRefScope};
+use crate::log_writer::run_logged;
 use crate::mirror::GitMirror;
 use crate::nix::FlakeRecipe;
-use crate::output::{BuildFolder, force_remove_folder, to_result_variable};
-use crate::programs::{command_with_umask, run_for_text, run_logged};
+use crate::output::{BuildFolder, to_result_variable};
+use crate::programs::{command_with_umask, run_for_text};
+use crate::removal::{discard_folder, force_remove_folder, warn_if_not_removed};
 use crate::requirements::{describe_noexec_fix, require_program};
 use crate::sandbox::{BuildConditions, Sandbox};
-use crate::unwritable::{FOLDER_OPTIONS, unwritable_path_error};
-
-const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-const MB: u64 = 1_000_000;
-const GB: u64 = 1_000 * MB;
+use crate::unwritable_path_error;
 
 /// How an image is built. The owner of the machine chooses it, never a vote.
 #[derive(Debug)]
@@ -129,13 +127,22 @@ impl BuildMachine {
         }
     }
 
-    /// Removes a folder with builds. Subordinate IDs may own its files.
-    pub async fn remove_folder(&self, folder: &Path) -> Result<(), Error> {
+    /// Removes the paths that Nix may not use in this run, before any program reads them.
+    pub fn prepare(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+        match &self.recipe {
+            BuildRecipe::Flake(flake) => flake.restrict_store(progress),
+            BuildRecipe::Command(_) => Ok(()),
+        }
+    }
+
+    /// Removes a folder with builds, or renames it with a warning. Subordinate IDs may own its files.
+    pub async fn remove_folder(&self, folder: &Path, progress: &dyn Fn(&str)) -> Result<(), Error> {
         if force_remove_folder(folder).is_ok() {
             return Ok(());
         }
-        self.take_ownership(folder).await?;
-        force_remove_folder(folder)
+        // If this fails, the removal names the cause.
+        let _ = self.take_ownership(folder).await;
+        discard_folder(folder, progress)
     }
 
     /// Makes this user the owner of all files that a build has left in a folder.
@@ -146,55 +153,6 @@ impl BuildMachine {
         }
     }
 
-    /// Frees disk space if that is needed to start a build. Fails if it is not enough.
-    pub async fn ensure_space_to_start(&self, builds: &Path) -> Result<(), Error> {
-        self.clean_nix_store().await?;
-        self.require_free_bytes(builds, self.min_free_gb.saturating_mul(GB))
-    }
-
-    /// Shrinks the Nix store of `rebuild` until `min_free_gb` are free.
-    async fn clean_nix_store(&self) -> Result<(), Error> {
-        let BuildRecipe::Flake(flake) = &self.recipe else { return Ok(()) };
-        let wanted = self.min_free_gb.saturating_mul(GB);
-        flake
-            .free_space(|folder| count_free_bytes(folder).map_or(0, |free| wanted.saturating_sub(free)))
-            .await
-    }
-
-    fn require_free_bytes(&self, builds: &Path, bytes: u64) -> Result<(), Error> {
-        let store = match &self.recipe {
-            BuildRecipe::Flake(flake) => Some(flake.store_location()),
-            BuildRecipe::Command(_) => None,
-        };
-        for folder in store.as_deref().into_iter().chain([builds]) {
-            if let Some(free) = count_free_bytes(folder)
-                && free < bytes
-            {
-                return Err(Error::undecided(format!(
-                    "only {} MB are free in `{}`",
-                    free / MB,
-                    folder.display()
-                ))
-                .hint(format!(
-                    "free some disk space, or choose another place with {FOLDER_OPTIONS}; `--min-free` is \
-                     {} GB",
-                    self.min_free_gb
-                )));
-            }
-        }
-        Ok(())
-    }
-
-    /// Returns an error as soon as fewer than `bytes` are free.
-    async fn wait_for_full_disk(&self, builds: &Path, bytes: u64) -> Error {
-        loop {
-            tokio::time::sleep(DISK_CHECK_INTERVAL).await;
-            if let Err(error) = self.require_free_bytes(builds, bytes) {
-                return error;
-            }
-        }
-    }
-
     /// Builds a commit in a fresh checkout. After a failure, only the log is left in the folder.
     pub async fn build(
         &self,
@@ -202,12 +160,10 @@ impl BuildMachine {
         folder: &BuildFolder,
         progress: &dyn Fn(&str),
     ) -> Result<Option<BuildCaveat>, Error> {
-        self.remove_folder(folder.path()).await?;
+        self.remove_folder(folder.path(), progress).await?;
         fs::create_dir_all(folder.out_folder()).map_err(unwritable_path_error(folder.path()))?;
 
-        // A running build is stopped when only a tenth of `min_free_gb` is left.
-        let min_free_bytes = self.min_free_gb.saturating_mul(GB / 10).max(MB);
-        let disk_is_full = self.wait_for_full_disk(folder.path(), min_free_bytes);
+        let disk_is_full = self.wait_for_full_disk(folder.path());
         let built = tokio::select! {
             built = Box::pin(self.run_recipe(order, folder, progress)) => built,
             error = disk_is_full => Err(error),
@@ -219,23 +175,15 @@ impl BuildMachine {
 
         // On a full disk, the build cannot write the cause to its log.
         let built =
-            built.map_err(|build_error| match self.require_free_bytes(folder.path(), min_free_bytes) {
-                Ok(()) => build_error,
-                Err(disk_error) => disk_error,
-            });
+            built.map_err(|error| self.require_space_to_continue(folder.path()).err().unwrap_or(error));
 
-        let cleaned = self.remove_folder(&folder.scratch_folder()).await.and(self.clean_nix_store().await);
-        let error = match built {
-            Ok(caveat) => {
-                cleaned?;
-                return Ok(caveat);
-            }
-            Err(error) => error,
-        };
+        warn_if_not_removed(self.remove_folder(&folder.scratch_folder(), progress).await, progress);
+        if let BuildRecipe::Flake(flake) = &self.recipe {
+            warn_if_not_removed(flake.remove_temporary_files(progress), progress);
+        }
+        let Err(error) = built else { return built };
 
-        // The next build removes what is left.
-        let _ = self.remove_folder(&folder.out_folder()).await;
-
+        warn_if_not_removed(self.remove_folder(&folder.out_folder(), progress).await, progress);
         Err(match self.find_cause_in_log(&folder.last_log_lines()) {
             Some(cause) if error.causes().is_empty() => error.caused_by(cause),
             _ => error,
@@ -276,6 +224,8 @@ impl BuildMachine {
                 if installable.has_submodules() {
                     complete_checkout(CheckoutParts { needs_all_submodules: true, has_lfs_files: false })
                         .await?;
+                } else {
+                    order.mirror.add_origin(&folder.source_folder()).await?;
                 }
                 flake.build(&installable, order, folder, self.sandbox.as_ref(), progress).await
             }
@@ -321,11 +271,6 @@ fn describe_missing_script(script: &str, order: &BuildOrder<'_>) -> String {
         None => "commit the script",
     };
     format!("the commit has no `{script}`: {fix}. For a flake, use `--package NAME` instead of `--build`")
-}
-
-/// The free space of the file system that has a folder. `None` if it is not known.
-pub(crate) fn count_free_bytes(folder: &Path) -> Option<u64> {
-    rustix::fs::statvfs(folder).ok().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
 /// Whether a command runs the script of `init`, which copies the whole checkout. `build.sh` has the same rule.

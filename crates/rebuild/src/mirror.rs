@@ -14,6 +14,7 @@ use crate::git::{
     FETCHED_REFS, git_command_with_user_settings, init_command, isolated_git_command,
     isolated_git_command_in, read_remote, reset_bare_repository, run_fetch,
 };
+use crate::mirror_settings::reset_mirror_settings;
 use crate::output::BuildFolder;
 use crate::programs::{command_with_umask, hash_output, run_for_messages, run_for_text};
 use crate::requirements::require_program;
@@ -73,6 +74,7 @@ impl GitMirror {
         require_program("git", "git")?;
 
         let folder = state.join("git").join(Digest::of(url.as_bytes()).to_hex());
+        reset_mirror_settings(&folder)?;
         remove_lock_files(&folder);
         let previous_refs = open_mirror(&folder, url).await?;
 
@@ -150,6 +152,14 @@ impl GitMirror {
 
         let checkout = ["checkout", "--quiet", "--force", "--detach", commit.as_str()];
         run_for_text(isolated_git_command_in(folder).args(checkout)).await.map(drop)
+    }
+
+    /// Gives a checkout the remote `origin`, against which Nix resolves the relative addresses of submodules. A flake can read
+    /// the checkout, so the address has no password or token.
+    pub(crate) async fn add_origin(&self, checkout: &Path) -> Result<(), Error> {
+        let Ok(origin) = &self.origin else { return Ok(()) };
+        let set = ["config", "--", "remote.origin.url", &origin.to_url_without_secret()];
+        run_for_text(isolated_git_command_in(checkout).args(set)).await.map(drop)
     }
 
     /// Adds the submodules and LFS files to the checkout of a build. They come from the source's host or `other_hosts`.

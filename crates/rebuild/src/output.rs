@@ -1,10 +1,11 @@
 //! The folder of one build. The code that was built controls its content.
 
 use std::ffi::OsString;
-use std::fs::{self, DirBuilder, Permissions};
+use std::fs::{self, DirBuilder};
 use std::io;
-use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
+use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
+use std::time::SystemTime;
 
 use quorate_clients::credentials::pull_login::PullLogin;
 use quorate_clients::registry::Registry;
@@ -12,16 +13,20 @@ use quorate_storage::build_output::BuildOutput;
 use quorate_storage::tree;
 use quorate_system::files;
 use quorate_types::error::Error;
+use quorate_types::nix::NarHash;
 use quorate_types::oci::NixSystem;
 use quorate_verify::attestation::BuildContent;
 
 use crate::build_log::read_last_lines;
+use crate::nix::NixVersion;
 use crate::unwritable_path_error;
 
 /// A larger result is refused. A sparse file needs no disk space, but hashing it could take days.
 const MAX_RESULT_GIB: u64 = 64;
 const LOGIN_FILE: &str = "config.json";
 const FLAKE_MARKER: &str = "flake";
+const COMPLETE_MARKER: &str = "complete";
+const OLD_NIX_MARKER: &str = "old-nix";
 
 /// The value of `$RESULT`. It is absolute, and begins with one `/..` for each folder of the checkout's path. So
 /// `./$RESULT` and `$PWD/$RESULT` name the image too, as they do in the CI jobs.
@@ -81,14 +86,9 @@ impl BuildFolder {
         self.out_folder().join("result")
     }
 
-    /// The output of a flake if the image was made of it: a program, or an image JSON. Votes contain its narHash.
+    /// The output of a flake if the image was made of it: a program, an image JSON or a link. Votes contain its narHash.
     pub(crate) fn store_output_path(&self) -> PathBuf {
         self.0.join("program")
-    }
-
-    /// The link that keeps the output of a flake in its store during the build.
-    pub(crate) fn store_link(&self) -> PathBuf {
-        self.scratch_folder().join("store-path")
     }
 
     pub(crate) fn mark_as_flake(&self) -> Result<(), Error> {
@@ -102,17 +102,46 @@ impl BuildFolder {
         folder.is_some_and(|folder| folder.image_path() == image && folder.0.join(FLAKE_MARKER).is_file())
     }
 
+    /// Records that an old Nix has read a commit with submodules. A later run, or the signing half, may report the difference.
+    pub(crate) fn mark_old_nix(&self, version: NixVersion) -> Result<(), Error> {
+        fs::write(self.0.join(OLD_NIX_MARKER), version.to_string()).map_err(unwritable_path_error(&self.0))
+    }
+
+    pub(crate) fn find_old_nix(&self) -> Option<NixVersion> {
+        let marker = self.0.join(OLD_NIX_MARKER);
+        // The building half could have made the marker a pipe, or a link to the key.
+        marker.symlink_metadata().ok().filter(fs::Metadata::is_file)?;
+        NixVersion::parse(&String::from_utf8_lossy(&files::read_file(&marker).ok()?))
+    }
+
     pub fn log_path(&self) -> PathBuf {
         self.0.join("build.log")
     }
 
     /// Marks the build as complete. The next run replaces a folder without this mark.
     pub fn mark_complete(&self) -> Result<(), Error> {
-        fs::write(self.0.join("complete"), "").map_err(unwritable_path_error(&self.0))
+        fs::write(self.0.join(COMPLETE_MARKER), "").map_err(unwritable_path_error(&self.0))
     }
 
     pub fn is_complete(&self) -> bool {
-        self.0.join("complete").exists()
+        self.0.join(COMPLETE_MARKER).exists()
+    }
+
+    /// When the build has ended. `None` if the folder does not exist.
+    pub fn read_end_time(&self) -> Option<SystemTime> {
+        let paths = [self.0.join(COMPLETE_MARKER), self.0.clone()];
+        paths.iter().find_map(|path| path.symlink_metadata().and_then(|found| found.modified()).ok())
+    }
+
+    /// The files that no later step reads, except for the log.
+    pub fn list_leftovers(&self) -> Vec<PathBuf> {
+        let failed_result = if self.is_complete() { Vec::new() } else { self.list_result_files() };
+        [vec![self.scratch_folder()], failed_result].concat()
+    }
+
+    /// The image, and the output that it was made of.
+    pub fn list_result_files(&self) -> Vec<PathBuf> {
+        vec![self.out_folder(), self.store_output_path()]
     }
 
     /// The last whole lines of the log, safe to print.
@@ -120,8 +149,13 @@ impl BuildFolder {
         read_last_lines(&self.log_path()).unwrap_or_default()
     }
 
-    /// Reads the result of the build.
-    pub async fn read_result(&self, registry: &Registry, system: NixSystem) -> Result<BuildContent, Error> {
+    /// Reads the result of the build. A link is only hashed itself if that gives one of the other builders' `stated_hashes`.
+    pub async fn read_result(
+        &self,
+        registry: &Registry,
+        system: NixSystem,
+        stated_hashes: &[NarHash],
+    ) -> Result<BuildContent, Error> {
         let unusable = |cause: Box<dyn std::error::Error + Send + Sync>| {
             Error::undecided("the build left no usable image")
                 .caused_by(cause)
@@ -136,7 +170,12 @@ impl BuildFolder {
         let image = BuildOutput::Path(
             self.resolve_contained_path(&self.image_path()).map_err(|error| unusable(error.into()))?,
         );
-        let nar_hash = self.resolve_contained_path(&hashed).and_then(|path| tree::compute_nar_hash(&path));
+        // The narHash of a link only covers the text of its target.
+        let of_link = hashed.is_symlink().then(|| tree::compute_nar_hash(&hashed).ok()).flatten();
+        let nar_hash = match of_link.filter(|hash| stated_hashes.contains(hash)) {
+            Some(hash) => Ok(hash),
+            None => self.resolve_contained_path(&hashed).and_then(|path| tree::compute_nar_hash(&path)),
+        };
         let nar_hash = nar_hash.map_err(|error| unusable(error.into()))?;
 
         let digest = image
@@ -178,21 +217,4 @@ impl BuildFolder {
         }
         Err(io::Error::other(format!("the link `{}` leaves the folder of the build", path.display())))
     }
-}
-
-/// Removes a folder if it exists. Builds leave read-only folders, such as the module cache of Go.
-pub fn force_remove_folder(folder: &Path) -> Result<(), Error> {
-    if files::is_absent(folder) || fs::remove_dir_all(folder).is_ok() {
-        return Ok(());
-    }
-
-    let mut pending = vec![folder.to_owned()];
-    while let Some(path) = pending.pop() {
-        if path.symlink_metadata().is_ok_and(|metadata| metadata.is_dir()) {
-            let _ = fs::set_permissions(&path, Permissions::from_mode(0o700));
-            pending.extend(fs::read_dir(&path).into_iter().flatten().flatten().map(|entry| entry.path()));
-        }
-    }
-
-    fs::remove_dir_all(folder).map_err(unwritable_path_error(folder))
 }

@@ -1,10 +1,8 @@
 //! Runs the programs of a build. Each one ends with all its children when the step that waits for it ends.
 
-use std::fs::File;
 use std::os::unix::fs::PermissionsExt as _;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::Stdio;
-use std::time::Duration;
 
 use quorate_system::open_files::inherited_limit;
 use quorate_system::process::{ProgramError, ProgramRun, UMASK_SCRIPT, append_up_to, new_command};
@@ -14,14 +12,10 @@ use quorate_types::oci::Digest;
 use ring::digest::{Context, SHA256};
 use tokio::process::Command;
 
-use crate::unwritable_path_error;
-
 /// The exit code of a shell that does not find the program.
 const EXIT_CODE_NOT_FOUND: i32 = 127;
 /// A program fails if it prints more text. This is enough for 200,000 git refs.
 const MAX_TEXT_BYTES: usize = 24 << 20;
-/// A build that is stopped has this much time to remove its containers and files.
-const KILL_STOPPED_BUILD_AFTER: Duration = Duration::from_secs(20);
 
 /// Variables that a program needs to reach the network.
 pub(crate) const NETWORK_VARIABLES: [&str; 8] = [
@@ -101,15 +95,6 @@ pub(crate) async fn hash_output(command: &mut Command) -> Result<Digest, Error> 
     })
     .await?;
     Ok(Digest::from_hasher(hash))
-}
-
-/// Runs a step of a build, and appends its output to `log`.
-pub(crate) async fn run_logged(command: &mut Command, log: &Path) -> Result<(), Error> {
-    let open = || File::options().create(true).append(true).open(log).map_err(unwritable_path_error(log));
-    let run = ProgramRun::until_dropped(command.stdout(open()?).stderr(open()?));
-    let run = run.with_time_to_clean_up(KILL_STOPPED_BUILD_AFTER);
-    let status = run.wait_for_exit().await.map_err(|error| Error::undecided(format!("the build {error}")))?;
-    if status.success() { Ok(()) } else { Err(Error::undecided(format!("the build failed ({status})"))) }
 }
 
 /// How a program has ended.

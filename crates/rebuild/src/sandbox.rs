@@ -224,9 +224,7 @@ impl Sandbox {
         if is_root() {
             let owner = format!("{NOBODY}:{NOBODY}");
             run_for_text(
-                command_with_umask("chown")
-                    .args(["-hR", &owner])
-                    .args([folder.scratch_folder(), folder.out_folder()]),
+                command_with_umask("chown").args(["-hR", &owner]).args(writable.iter().map(|(path, _)| path)),
             )
             .await?;
         }

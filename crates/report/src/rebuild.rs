@@ -25,6 +25,8 @@ use crate::style::{
 };
 
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.rebuild.v1+json";
+/// The name of the finding that no build can start. It belongs to the machine, so all builds share it.
+pub const MISSING_SPACE_FINDING: &str = "missing disk space";
 /// The text only counts further earlier votes of a repository, so that new results stay on the screen.
 const MAX_LISTED_EARLIER_VOTES: usize = 2;
 
@@ -129,6 +131,8 @@ json_types! {
         groups: Vec<CauseGroup>,
         #[serde(skip)]
         manifest: Option<Digest>,
+        #[serde(skip)]
+        lacks_space: bool,
         /// The last lines of the log of a failed build.
         log: Vec<String>,
         /// With `--signed-by`: the name and key of the signer, if this run has checked the source.
@@ -183,6 +187,7 @@ impl RebuildRow {
             causes: Vec::new(),
             groups: Vec::new(),
             manifest: None,
+            lacks_space: false,
             log: Vec::new(),
             signer: None,
             branch: None,
@@ -203,6 +208,11 @@ impl RebuildRow {
             hint: error.hint_text().map(str::to_owned),
             ..self.with_status(status, error.to_string_with_causes())
         }
+    }
+
+    /// The row of a build that cannot start, although `rebuild` has freed all disk space that it can.
+    pub fn with_missing_space(self, error: &Error) -> Self {
+        Self { lacks_space: true, ..self.with_error(error) }
     }
 
     /// The row of a candidate without a counted vote. `rejected` begins with the most important vote.
@@ -276,6 +286,10 @@ impl RebuildRow {
     }
 
     fn finding_id(&self) -> Option<String> {
+        if self.lacks_space {
+            return Some(MISSING_SPACE_FINDING.to_owned());
+        }
+
         let status =
             if self.status == RebuildStatus::Dissented { RebuildStatus::Differs } else { self.status };
         let commit = self.commit.as_ref().map_or("", CommitHash::as_str);

@@ -145,6 +145,12 @@ impl GitAddress {
         self.to_text(self.server.as_ref().and_then(|server| server.login.as_deref()))
     }
 
+    /// The address for git, without a login for the web. The login for ssh is only the name of a user.
+    pub fn to_url_without_secret(&self) -> String {
+        let server = self.server.as_ref().filter(|server| !server.scheme.is_web());
+        self.to_text(server.and_then(|server| server.login.as_deref()))
+    }
+
     /// The address that `reference`, a URL in a file of this repository, names.
     ///
     /// `./` and `../` are relative to this repository. If this repository is fetched over the web, so are others on its
@@ -271,6 +277,16 @@ mod tests {
             let address = resolve(base, reference).unwrap();
             assert_eq!(address.to_url_with_login(), expected);
             assert!(!format!("{address} {address:?}").contains("secret"));
+        }
+    }
+
+    #[test]
+    fn only_the_user_for_ssh_is_no_secret() {
+        for (address, expected) in [
+            ("https://token@git.example/app", "https://git.example/app"),
+            ("git@git.example:app", "git@git.example:app"),
+        ] {
+            assert_eq!(address.parse::<GitAddress>().unwrap().to_url_without_secret(), expected);
         }
     }
 

@@ -60,7 +60,8 @@ use crate::ops::sign::slot_for_builder;
 /// commit, compares the images, and votes if they are identical. Git, the policy and these options decide what is built,
 /// never a vote.
 ///
-/// A flake is built in the sandbox of Nix, a command in bubblewrap. Neither can read the key or the registry login.
+/// A flake is built in the sandbox of Nix, a command in bubblewrap. Neither can read the key or the registry login. With
+/// `--key program:PATH`, a flake can read the files of that program.
 #[derive(Args)]
 #[command(after_help = "\
 Examples:

@@ -14,6 +14,7 @@ use quorate_diagnosis::{
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_rebuild::caveat::BuildCaveat;
 use quorate_rebuild::committed_files::{list_tracked_files, read_committed_file};
+use quorate_rebuild::disk_space::RemovableFiles;
 use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder, BuildRecipe};
 use quorate_rebuild::mirror::{GitMirror, GitRef};
 use quorate_rebuild::output::BuildFolder;
@@ -60,8 +61,9 @@ pub(crate) struct CheckoutCheck<'a> {
 impl CheckoutCheck<'_> {
     pub(crate) async fn run(&self) -> Result<CheckReport, Error> {
         self.machine.check(self.progress).await?;
+        self.machine.prepare(self.progress)?;
         let folders = [1, 2].map(|number| BuildFolder::new(self.builds, CHECK_BUILD_ID, number));
-        self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID)).await?;
+        self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID), self.progress).await?;
         let (sources, warnings) = self.read_sources().await?;
 
         let interval = tokio::time::sleep(BUILD_INTERVAL);
@@ -87,7 +89,7 @@ impl CheckoutCheck<'_> {
 
         let warnings = self.find_drift(&registry, &first, warnings).await?;
         if is_same {
-            self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID)).await?;
+            self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID), self.progress).await?;
         }
 
         let images = folders.iter().map(BuildFolder::image_path).filter(|image| image.exists()).collect();
@@ -102,7 +104,8 @@ impl CheckoutCheck<'_> {
         attempt: BuildAttempt,
         conditions: BuildConditions,
     ) -> Result<Option<BuildCaveat>, Error> {
-        self.machine.ensure_space_to_start(self.builds).await?;
+        self.free_space().await;
+        self.machine.require_space_to_start(self.builds)?;
         let number = if attempt == BuildAttempt::First { 1 } else { 2 };
         (self.progress)(&format!("build {number} of 2; its log is {}", folder.log_path().display()));
 
@@ -113,11 +116,18 @@ impl CheckoutCheck<'_> {
         let order =
             BuildOrder { mirror, git_ref, commit, committer_time, system, job: None, attempt, conditions };
 
-        let caveat = self.machine.build(&order, folder, self.progress).await.inspect_err(|_| {
+        let built = self.machine.build(&order, folder, self.progress).await;
+        self.free_space().await;
+        let caveat = built.inspect_err(|_| {
             folder.last_log_lines().iter().for_each(|line| (self.progress)(&format!("| {line}")));
         })?;
-        folder.read_result(&self.registry.with_deadline(self.timeout), system).await?;
+        folder.read_result(&self.registry.with_deadline(self.timeout), system, &[]).await?;
         Ok(caveat)
+    }
+
+    /// Only the Nix store can shrink, because a check keeps no earlier builds.
+    async fn free_space(&self) {
+        self.machine.free_space(&RemovableFiles::default(), self.progress).await;
     }
 
     fn yesterday(&self) -> Timestamp {

@@ -20,6 +20,9 @@ use quorate_types::oci::Manifest;
 use super::RebuildRun;
 use crate::ops::compare::{CompareSource, compare_images};
 
+/// For a difference whose images were removed to free disk space.
+const REMOVED_IMAGES_HINT: &str = "the images were removed to free disk space: `--retry` builds them again";
+
 /// How two images on this machine differ.
 struct ImageDifference {
     /// The entry that needs attention first.
@@ -31,6 +34,11 @@ impl RebuildRun<'_> {
     /// Compares the two builds of a job.
     pub(super) async fn report_unstable(&self, folders: &[BuildFolder; 2], row: RebuildRow) -> RebuildRow {
         let images = folders.each_ref().map(BuildFolder::image_path);
+        if images.iter().any(|image| files::is_absent(image)) {
+            let row = row.with_status(RebuildStatus::Unstable, "two builds on this machine differ");
+            return row.with_hint(REMOVED_IMAGES_HINT.to_owned());
+        }
+
         let ImageDifference { location, causes } = self.compare_images(&folders[0], &images[1]).await;
         let row = row
             .with_status(RebuildStatus::Unstable, format!("two builds on this machine differ in {location}"));
@@ -53,7 +61,9 @@ impl RebuildRun<'_> {
             cached.and_then(|bytes| serde_json::from_slice(&bytes).ok());
 
         let report_fault = |error: &Error| self.report_folder_fault(error);
+        let has_image = !files::is_absent(&built.image_path());
         if causes.is_none()
+            && has_image
             && self.download_published_image(job, &published).await.inspect_err(report_fault).is_ok()
         {
             (self.progress)("comparing the build with the published image");
@@ -64,12 +74,15 @@ impl RebuildRun<'_> {
             causes = Some(found.causes);
         }
 
-        let location = record
-            .differences
-            .get(&job.manifest)
-            .map_or("its digest; the image cannot be downloaded", |at| at);
+        let unknown = if has_image { "its digest; the image cannot be downloaded" } else { "its digest" };
+        let location = record.differences.get(&job.manifest).map_or(unknown, |at| at);
         let row = row.with_status(RebuildStatus::Differs, format!("differs in {location}"));
-        row.with_causes(causes.unwrap_or_default()).with_files([built.image_path(), published])
+        let row = row.with_causes(causes.unwrap_or_default());
+        if has_image {
+            row.with_files([built.image_path(), published])
+        } else {
+            row.with_hint(REMOVED_IMAGES_HINT.to_owned())
+        }
     }
 
     /// Copies the published image to an OCI layout. The registry may delete it before a person compares the images.

@@ -7,6 +7,7 @@ mod difference;
 mod find;
 mod former_sources;
 mod named_image;
+mod old_builds;
 mod run;
 mod since;
 mod vote;
@@ -17,13 +18,11 @@ use std::num::NonZeroU8;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use jiff::SignedDuration;
 pub(crate) use named_image::{FormatRequestCallback, WorkingRequest};
 use quorate_clients::registry::Registry;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::machine::BuildMachine;
 use quorate_rebuild::mirror::GitMirror;
-use quorate_rebuild::output::force_remove_folder;
 use quorate_rebuild::source_check::{SourceCheck, SourceProof, SourceRequirements};
 use quorate_rebuild::state::StateFolder;
 use quorate_report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, RebuildSubject};
@@ -35,9 +34,6 @@ pub(crate) use since::TagTimeLimit;
 pub(crate) use vote::{SignVoteCallback, VoterSettings, uncounted_vote_error};
 
 use quorate_judge::context::JudgingContext;
-
-/// A build that no run has needed for this long is removed, with its images.
-const REMOVE_UNUSED_BUILD_AFTER: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// An image repository and the git repository that it is built from.
 pub(crate) struct RebuildProject {
@@ -173,8 +169,11 @@ impl RebuildRun<'_> {
     ) -> Result<(RebuildReport, Vec<RebuildJob>), Error> {
         if let Some(machine) = &self.machine {
             machine.check(self.progress).await?;
+            if !self.dry_run {
+                machine.prepare(self.progress)?;
+            }
         }
-        self.forget_old_builds(folder).await?;
+        self.forget_old_builds(&mut folder.state).await;
         self.note_unbuilt_systems();
 
         let mut mirrors = BTreeMap::new();
@@ -261,32 +260,6 @@ impl RebuildRun<'_> {
                 Err(error) => row.with_error(&error),
             },
         )
-    }
-
-    async fn forget_old_builds(&self, folder: &mut StateFolder) -> Result<(), Error> {
-        let now = clock::now();
-        let state = &mut folder.state;
-        state.new_tags.retain(|_, seen| {
-            now.duration_since(*seen) < REMOVE_UNUSED_BUILD_AFTER
-                || self.scope.since.includes_time(seen.as_second(), now)
-        });
-
-        let is_old =
-            |used| !self.dry_run && (self.retry || now.duration_since(used) > REMOVE_UNUSED_BUILD_AFTER);
-        for (id, _) in state.builds.iter().filter(|(_, record)| is_old(record.used)) {
-            force_remove_folder(&self.published_folder.join(id))?;
-            self.remove_builds(id).await?;
-        }
-        state.builds.retain(|_, record| !is_old(record.used));
-        Ok(())
-    }
-
-    /// Removes the builds of a job, unless they belong to the building half.
-    async fn remove_builds(&self, id: &str) -> Result<(), Error> {
-        match &self.machine {
-            Some(machine) => machine.remove_folder(&self.builds_folder.join(id)).await,
-            None => Ok(()),
-        }
     }
 
     /// A client with a new time limit, because a build may take hours.

@@ -1,12 +1,14 @@
 //! Builds one job, and builds it again if the result differs.
 
+use quorate_rebuild::caveat::explain_old_nix;
 use quorate_rebuild::job::{RebuildJob, ResultRefScope};
 use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
 use quorate_rebuild::mirror::GitMirror;
 use quorate_rebuild::output::BuildFolder;
+use quorate_rebuild::removal::warn_if_not_removed;
 use quorate_rebuild::sandbox::BuildConditions;
-use quorate_rebuild::state::{BuildRecord, StateFolder};
-use quorate_report::rebuild::{RebuildRow, RebuildStatus, short_ref_name};
+use quorate_rebuild::state::{BuildRecord, RebuildState, StateFolder};
+use quorate_report::rebuild::{MISSING_SPACE_FINDING, RebuildRow, RebuildStatus, short_ref_name};
 use quorate_system::clock;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_verify::attestation::BuildContent;
@@ -14,8 +16,21 @@ use quorate_verify::attestation::BuildContent;
 use super::RebuildRun;
 
 /// The numbers of the two builds of a job.
-const FIRST_BUILD: usize = 1;
-const SECOND_BUILD: usize = 2;
+pub(super) const FIRST_BUILD: usize = 1;
+pub(super) const SECOND_BUILD: usize = 2;
+
+/// Why a job has no result.
+enum JobFailure {
+    /// No build can start until a person frees disk space, so this failure is notified.
+    MissingSpace(Error),
+    Other(Error),
+}
+
+impl From<Error> for JobFailure {
+    fn from(error: Error) -> Self {
+        Self::Other(error)
+    }
+}
 
 impl RebuildRun<'_> {
     pub(super) async fn run_job(
@@ -26,14 +41,24 @@ impl RebuildRun<'_> {
     ) -> RebuildRow {
         let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system))
             .with_manifest(job.manifest);
-        let record = folder.state.builds.entry(self.build_id(job)).or_default();
+        let id = self.build_id(job);
+        if !folder.state.builds.contains_key(&id) {
+            folder.state.builds.entry(id.clone()).or_default().used = clock::now();
+            // If this run is killed, the next one must know the folder to remove it. The caller saves again, and reports an error.
+            let _ = folder.save();
+        }
+        let mut record = folder.state.builds.get(&id).cloned().unwrap_or_default();
         record.used = clock::now();
 
-        let row = match self.build_compare_and_vote(job, mirror, record, row.clone()).await {
-            Ok(row) => row,
-            Err(error) => self.report_failure(job, &error, row),
-        };
+        let row =
+            match self.build_compare_and_vote(job, mirror, &mut record, &mut folder.state, row.clone()).await
+            {
+                Ok(row) => row,
+                Err(JobFailure::MissingSpace(error)) => row.with_missing_space(&error),
+                Err(JobFailure::Other(error)) => self.report_failure(job, &error, row),
+            };
 
+        folder.state.builds.insert(id, record);
         if row.status == RebuildStatus::Voted {
             folder.state.identical += 1;
         }
@@ -58,8 +83,9 @@ impl RebuildRun<'_> {
         job: &RebuildJob,
         mirror: &GitMirror,
         record: &mut BuildRecord,
+        state: &mut RebuildState,
         row: RebuildRow,
-    ) -> Result<RebuildRow, Error> {
+    ) -> Result<RebuildRow, JobFailure> {
         let mut statement = self.prepare_statement(job, mirror).await?;
         if self.dry_run {
             return Ok(row.with_status(RebuildStatus::Unbuilt, "would be built"));
@@ -78,7 +104,7 @@ impl RebuildRun<'_> {
             record.settings = settings;
         }
 
-        let Some(first) = self.ensure_build_result(job, FIRST_BUILD, mirror, record).await? else {
+        let Some(first) = self.ensure_build_result(job, FIRST_BUILD, mirror, record, state).await? else {
             return Ok(row.with_status(RebuildStatus::Unbuilt, "waiting for `--build-only`"));
         };
         statement.content = first;
@@ -89,12 +115,12 @@ impl RebuildRun<'_> {
         if job.is_expected_result(first) && !record.result(SECOND_BUILD).is_some_and(is_unstable) {
             let row = self.sign_vote(job, statement, row).await?;
             if matches!(row.status, RebuildStatus::Voted | RebuildStatus::Already) {
-                self.remove_builds(&self.build_id(job)).await?;
+                warn_if_not_removed(self.remove_builds(&self.build_id(job)).await, self.progress);
             }
             return Ok(row);
         }
 
-        let Some(second) = self.ensure_build_result(job, SECOND_BUILD, mirror, record).await? else {
+        let Some(second) = self.ensure_build_result(job, SECOND_BUILD, mirror, record, state).await? else {
             return Ok(
                 row.with_status(RebuildStatus::Unbuilt, "waiting for a second build by `--build-only`")
             );
@@ -103,12 +129,16 @@ impl RebuildRun<'_> {
             return Ok(row.with_status(RebuildStatus::Built, "built twice, because the first result differs"));
         }
 
-        let folders = [FIRST_BUILD, SECOND_BUILD].map(|number| self.build_folder(job, number));
+        let folders = self.list_build_folders(&self.build_id(job));
         if is_unstable(second) {
             return Ok(self.report_unstable(&folders, row).await);
         }
 
         let row = self.report_difference(job, &folders[1], record, row).await;
+        if let Some(doubt) = explain_old_nix(&folders[0]) {
+            let detail = format!("{}; no dissent is signed, because {doubt}", row.detail);
+            return Ok(row.with_error(&doubt).with_status(RebuildStatus::Differs, detail));
+        }
         Ok(self.dissent_if_requested(job, statement, row).await)
     }
 
@@ -133,15 +163,18 @@ impl RebuildRun<'_> {
         build_number: usize,
         mirror: &GitMirror,
         record: &mut BuildRecord,
-    ) -> Result<Option<BuildContent>, Error> {
+        state: &mut RebuildState,
+    ) -> Result<Option<BuildContent>, JobFailure> {
         let folder = self.build_folder(job, build_number);
         let Some(machine) = &self.machine else {
             // The signing half has no build machine. It reads what the building half has handed over.
             if folder.is_complete() {
-                return folder.read_result(&self.step_registry(), job.system).await.map(Some);
+                return Ok(Some(
+                    folder.read_result(&self.step_registry(), job.system, &job.nar_hashes).await?,
+                ));
             }
             let failed = Error::undecided("the build failed").hint("see the output of `--build-only`");
-            return if folder.log_path().exists() { Err(failed) } else { Ok(None) };
+            return if folder.log_path().exists() { Err(failed.into()) } else { Ok(None) };
         };
 
         if let Some(result) = record.result(build_number) {
@@ -152,12 +185,17 @@ impl RebuildRun<'_> {
         {
             let retry = format!("the next attempt is at {:.0}, or now with `--retry`", failure.retry_at);
             let hint = failure.hint.as_ref().map_or(retry.clone(), |hint| format!("{hint}; {retry}"));
-            return Err(Error::undecided(&*failure.detail).hint(hint));
+            return Err(Error::undecided(&*failure.detail).hint(hint).into());
         }
 
         let must_build = !folder.is_complete();
         if must_build {
-            machine.ensure_space_to_start(&self.builds_folder).await?;
+            let id = self.build_id(job);
+            Box::pin(self.make_space_for_build(machine, state, &id))
+                .await
+                .map_err(JobFailure::MissingSpace)?;
+            // The next shortage is a new finding.
+            state.notified.remove(MISSING_SPACE_FINDING);
             (self.progress)(&format!(
                 "building {} for {}",
                 short_ref_name(&job.git_ref),
@@ -183,7 +221,7 @@ impl RebuildRun<'_> {
 
         let built = async {
             let caveat = if must_build { machine.build(&order, &folder, self.progress).await? } else { None };
-            let result = folder.read_result(&self.step_registry(), job.system).await?;
+            let result = folder.read_result(&self.step_registry(), job.system, &job.nar_hashes).await?;
 
             // If a fault of this machine may explain a differing image, the build fails, so it causes no dissent.
             if !job.is_expected_result(result)
@@ -193,7 +231,11 @@ impl RebuildRun<'_> {
             }
             folder.mark_complete().map(|()| result)
         };
-        let result = built.await.inspect_err(|error| {
+        let built = built.await;
+        if must_build {
+            Box::pin(self.free_space_after_build(machine, state, &folder)).await;
+        }
+        let result = built.inspect_err(|error| {
             if error.kind() != ErrorKind::Request {
                 record.add_failure(error, clock::now());
             }

@@ -8,6 +8,7 @@ pub(super) const IMAGE: &str = "origin/x86_64-linux.tar";
 /// `NIX_SANDBOX`, the machine cannot have a second store.
 pub(crate) const NIX_PRELUDE: &str = r#"for last; do :; done
 case $3 in
+--version) echo "nix (Nix) ${NIX_FAKE_VERSION-2.34.0}"; exit ;;
 show-config) echo "sandbox = ${NIX_SANDBOX-true}"; exit ;;
 eval) test -z "${NIX_SANDBOX-}"; exit ;;
 path-info) test "$4" = --all || echo "{\"$last\": {\"narHash\": \"\", \"ultimate\": true}}"; exit ;;
@@ -16,6 +17,9 @@ build) ;;
 esac
 RESULT=${XDG_CACHE_HOME%/cache}/root/nix/store/image
 mkdir -p "${RESULT%/*}"; rm -f "$RESULT"; ln -sf /nix/store/image "$last""#;
+/// Runs the program that bubblewrap would run.
+pub(crate) const FAKE_BWRAP: &str =
+    r#"until case $1 in nix | nix-store | cp) ;; *) false ;; esac; do shift; done; exec "$@""#;
 /// Copies the image from the checkout, and then runs the file `hook` if there is one.
 pub(super) const FAKE_BUILD: &str = r#"echo "$4" >>"$HOME/builds.log"
 cp "$(echo "$4" | cut -d. -f3).tar" "$RESULT"
@@ -24,7 +28,7 @@ if [ -e "$HOME/hook" ]; then . "$HOME/hook"; fi"#;
 pub(crate) fn new_project() -> UpstreamProject {
     let project = UpstreamProject::new();
     project.install_script("nix", &format!("{NIX_PRELUDE}\n{FAKE_BUILD}"));
-    project.install_script("bwrap", "while [ \"$1\" != nix ]; do shift; done; exec \"$@\"");
+    project.install_script("bwrap", FAKE_BWRAP);
     project.env.write("other.tar", build_image("amd64", "other").docker_archive());
     project
 }

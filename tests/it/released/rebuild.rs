@@ -15,13 +15,13 @@ use quorate_support::{ProgramOutput, SOURCE, run_git};
 use super::answers::TIME_IN_FUTURE;
 use super::generate::write_image;
 use super::workspace::{Workspace, copy_recursively};
-use crate::builders::fake_nix::NIX_PRELUDE;
+use crate::builders::fake_nix::{FAKE_BWRAP, NIX_PRELUDE};
 
 const LIB: &str = "registry.example/acme/lib";
 const POLICY: &str = "policies/rebuild.toml";
 const PROGRAMS: [(&str, &str); 3] = [
     ("nix", "test ! -e broken && cp image.tar \"$RESULT\" && echo >>\"$HOME/builds.log\""),
-    ("bwrap", "while [ \"$1\" != nix ]; do shift; done; exec \"$@\""),
+    ("bwrap", FAKE_BWRAP),
     ("notify", "cat >>notifications"),
 ];
 

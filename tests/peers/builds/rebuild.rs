@@ -1,7 +1,10 @@
 //! Runs `rebuild` with a build command, buildah and bubblewrap. The submodules have the tests with Nix.
 
+mod disk_space;
 mod flake;
+mod isolation;
 mod machines;
+mod sources;
 mod store;
 
 use std::fs;
@@ -23,6 +26,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let mut trials = flake::trials(peers);
     trials.extend(store::trials(peers));
     trials.extend(machines::trials(peers));
+    trials.extend(isolation::trials(peers));
+    trials.extend(sources::trials(peers));
+    trials.extend(disk_space::trials(peers));
     for account in TestAccount::ALL {
         let trial = |name, test: fn(TestAccount)| {
             account.trial(peers, name, [Peer::Bwrap], move |account, _| test(account))

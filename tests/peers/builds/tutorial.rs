@@ -10,6 +10,7 @@ use std::process::{Command, Stdio};
 use granit_parser::{Event, Parser};
 use libtest_mimic::Trial;
 use quorate_bed::image::minimal_elf;
+use quorate_support::flake_project::FlakeProject;
 use quorate_support::peers::services::SigstoreServices;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::{ProgramOutput, run_git};
@@ -89,7 +90,7 @@ fn follow_tutorial([registry, nix, nix2container, _, rekor, tsa, cosign]: [&Path
     };
     for matrix in run.workflow["jobs"]["build"]["strategy"]["matrix"]["include"].as_array().unwrap() {
         let output = ProgramOutput::from_command(&mut run.run_until_last_step("build", matrix)).exits(0);
-        assert!(!output.stderr.contains("warning"), "{}", output.stderr);
+        assert!(FlakeProject::list_warnings(&output).is_empty(), "{}", output.stderr);
         printed.extend((matrix["arch"] == "amd64").then_some(output));
     }
     let mut promote = run.run_until_last_step("release", &Value::Null);

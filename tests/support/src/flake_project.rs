@@ -1,9 +1,11 @@
 //! A project whose releases real Nix builds. The store of the machine is the folder `nix/store`.
 //!
 //! Each derivation sees the folder `machine` as `/machine`. Its files stand for the hardware, or for an attacker.
+//! That folder is read-only under `rebuild`, so a derivation can only write to its pipes.
 
 use std::fmt::Write as _;
-use std::fs;
+use std::fs::{self, File};
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::Command;
 
@@ -17,6 +19,8 @@ pub struct FlakeProject {
     pub upstream: UpstreamProject,
     /// The settings of Nix, for both builders.
     nix_config: String,
+    /// The pipe `machine/steps`, to which each derivation writes its name.
+    steps: File,
 }
 
 impl FlakeProject {
@@ -32,7 +36,8 @@ impl FlakeProject {
              sandbox = true\nsandbox-paths = /bin /usr /lib /lib64? /etc/alternatives? /machine={}\n",
             upstream.env.path("machine").display()
         );
-        Self { upstream, nix_config }
+        let steps = create_pipe(&upstream.env.path("machine/steps"));
+        Self { upstream, nix_config, steps }
     }
 
     /// Adds a line to `nix.conf`. `$PWD` is the folder of the test.
@@ -101,9 +106,17 @@ impl FlakeProject {
 
     /// The derivations that ran since the last call.
     pub fn take_steps(&self) -> String {
-        let steps = self.upstream.read("machine/steps");
-        self.upstream.env.write("machine/steps", "");
+        // The pipe has no end, so this byte marks one.
+        (&self.steps).write_all(&[0]).unwrap();
+        let steps = BufReader::new(&self.steps).split(0).next().unwrap().unwrap();
+        let steps = String::from_utf8(steps).unwrap();
         steps.split_whitespace().collect::<Vec<_>>().join(" ")
+    }
+
+    /// The warnings of a run, except for the one that each run with an old Nix has.
+    pub fn list_warnings(run: &ProgramOutput) -> Vec<&str> {
+        let warnings = run.stderr.lines().filter(|line| line.contains("warning"));
+        warnings.filter(|line| !line.contains("outside the sandbox of Nix")).collect()
     }
 
     pub fn rebuild_command(&self, more: &[&str]) -> Command {
@@ -125,6 +138,12 @@ impl FlakeProject {
         check.current_dir(env.path("origin")).env("QUORATE_REBUILD_STATE", env.path("state"));
         ProgramOutput::from_command(&mut check)
     }
+}
+
+/// A named pipe. While the result is open, other programs open the pipe without waiting.
+pub fn create_pipe(path: &Path) -> File {
+    assert!(clean_command("mkfifo").arg(path).status().unwrap().success());
+    File::options().read(true).write(true).open(path).unwrap()
 }
 
 impl Drop for FlakeProject {

@@ -11,9 +11,10 @@ use std::path::{Path, PathBuf};
 use quorate_types::error::Error;
 use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 
+pub(crate) use self::submodules::list_submodule_entries;
 use crate::git::reset_bare_repository;
-use crate::output::force_remove_folder;
 use crate::programs::{command_with_umask, run_for_text};
+use crate::removal::force_remove_folder;
 
 /// The working tree of the project or of a submodule.
 pub(crate) struct WorkingTree {

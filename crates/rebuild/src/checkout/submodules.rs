@@ -32,12 +32,7 @@ impl CheckoutCompletion<'_> {
         tree: &WorkingTree,
         missing: &mut MissingSubmodules,
     ) -> Result<Vec<WorkingTree>, Error> {
-        let is_submodule = |entry: &str| entry.starts_with(SUBMODULE_MODE);
-        let entries = read_nul_separated_output(
-            isolated_git_command_in(&tree.folder).args(["ls-files", "--stage", "-z"]),
-            is_submodule,
-        )
-        .await?;
+        let entries = list_submodule_entries(&tree.folder).await?;
         if entries.is_empty() {
             return Ok(Vec::new());
         }
@@ -165,6 +160,13 @@ impl<'a> Submodule<'a> {
                 .await?;
         if head.trim() == self.commit { Ok(()) } else { Err(Error::undecided("it has another commit")) }
     }
+}
+
+/// The lines of `git ls-files --stage` for the submodules of a working tree.
+pub(crate) async fn list_submodule_entries(folder: &Path) -> Result<Vec<String>, Error> {
+    let mut list = isolated_git_command_in(folder);
+    let is_submodule = |entry: &str| entry.starts_with(SUBMODULE_MODE);
+    read_nul_separated_output(list.args(["ls-files", "--stage", "-z"]), is_submodule).await
 }
 
 async fn fetch_from_address(

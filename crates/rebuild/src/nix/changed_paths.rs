@@ -49,7 +49,7 @@ pub(super) async fn remove_store_if_changed(
             "warning: the Nix store of `rebuild` is emptied: {}",
             error.to_string_with_causes()
         ));
-        store.folder.remove_store()?;
+        store.folder.remove_store(progress)?;
     }
     fs::remove_file(marker_path(&store.folder)).map_err(unwritable_path_error(store.folder.path()))
 }

@@ -8,14 +8,13 @@ use std::path::Path;
 
 use quorate_types::error::Error;
 
+use super::command::use_cache_folder;
 use super::flake_build::FlakeBuild;
 use crate::git::isolated_git_command_in;
 use crate::output::BuildFolder;
 use crate::programs::run_for_text;
 use crate::unwritable_path_error;
 
-/// Lix also uses `git archive`. Unlike `nix --version`, this expression gives it the version 2.18.
-const IS_OLD_NIX: &str = r#"builtins.compareVersions builtins.nixVersion "2.20" < 0"#;
 const CAUSE: &str =
     "Nix before 2.20 applies `export-subst` and `export-ignore` of `.gitattributes` to the source";
 
@@ -26,11 +25,7 @@ pub(super) async fn may_change_derivation(
     folder: &BuildFolder,
 ) -> Result<bool, Error> {
     let checkout = folder.source_folder();
-    if !has_export_attributes(&checkout).await? {
-        return Ok(false);
-    }
-    let is_old = run_for_text(&mut build.store().nix_command(&["eval", "--expr", IS_OLD_NIX])).await?;
-    if is_old.trim() == "false" {
+    if build.store().installation.find_old_version().is_none() || !has_export_attributes(&checkout).await? {
         return Ok(false);
     }
 
@@ -47,8 +42,9 @@ pub(super) async fn may_change_derivation(
         .and_then(|()| fs::write(info.join("attributes"), "* -export-subst -export-ignore\n"))
         .map_err(unwritable_path_error(&info))?;
     // The usual cache has the source that Nix has already read for this commit.
-    let cache = folder.scratch_folder().join("cache-without-attributes");
-    let without_attributes = run_for_text(evaluate().env("XDG_CACHE_HOME", cache)).await;
+    let mut nix = evaluate();
+    use_cache_folder(&mut nix, &build.store().temporary_folder.join("cache-without-attributes"));
+    let without_attributes = run_for_text(&mut nix).await;
     Ok(without_attributes.ok() != Some(with_attributes))
 }
 

@@ -4,8 +4,10 @@ use std::fs::{self, File};
 use std::io::{self, BufRead as _, BufReader, Read as _};
 use std::path::Path;
 
+use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::nix::Installable;
+use quorate_types::printed_command::quote_for_shell;
 use tokio::process::Command;
 
 use super::NO_FLAKE_HINT;
@@ -14,37 +16,43 @@ use super::store::{NixStore, StoreKind};
 use crate::build_log::read_last_lines;
 use crate::failure_hint::find_nix_hint;
 use crate::git::isolated_git_command_in;
+use crate::log_writer::{run_logged, run_logged_in_full};
 use crate::machine::{BuildAttempt, BuildOrder};
 use crate::output::BuildFolder;
-use crate::programs::{read_nul_separated_output, run_for_text, run_logged};
+use crate::programs::{read_nul_separated_output, run_for_text};
 use crate::unwritable_path_error;
 
 /// A longer line of the log of an evaluation is read in parts.
 const MAX_LOG_LINE_BYTES: u64 = 64 << 10;
+/// An old Nix would run the user's filter for Git LFS. A current one gives the flake the pointer files.
+const WITHOUT_LFS_FILTER: [(&str, &str); 2] = [("filter.lfs.process", ""), ("filter.lfs.required", "false")];
 
 /// One build of an output in one store.
 #[derive(Clone)]
 pub(super) struct FlakeBuild<'a> {
     store: &'a NixStore<'a>,
+    /// The output as the owner of the machine has named it.
+    written: &'a Installable,
     installable: Installable,
     folder: &'a BuildFolder,
     may_build_remotely: bool,
-    /// Variables for the git that Nix runs.
+    /// The settings of the git that Nix runs.
     git_settings: Vec<(String, String)>,
 }
 
 impl<'a> FlakeBuild<'a> {
     pub(super) async fn new(
         store: &'a NixStore<'a>,
-        written: &Installable,
+        written: &'a Installable,
         order: &BuildOrder<'_>,
         folder: &'a BuildFolder,
     ) -> Result<Self, Error> {
-        let git_settings = point_at_submodules(written, &folder.source_folder()).await?;
+        let mut git_settings = point_at_submodules(written, &folder.source_folder()).await?;
+        git_settings.extend(WITHOUT_LFS_FILTER.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let installable = written.for_system(order.system);
         // In a build that is compared with another build of this machine, a remote builder would return its stored output.
         let may_build_remotely = order.job.is_some() && order.attempt != BuildAttempt::Second;
-        let build = Self { store, installable, folder, may_build_remotely, git_settings };
+        let build = Self { store, written, installable, folder, may_build_remotely, git_settings };
 
         if let Some(installable) = written.as_nested_package(order.system) {
             let nested = Self { installable, ..build.clone() };
@@ -57,11 +65,6 @@ impl<'a> FlakeBuild<'a> {
 
     pub(super) fn store(&self) -> &'a NixStore<'a> {
         self.store
-    }
-
-    /// The same build in another store.
-    pub(super) fn in_store(&self, store: &'a NixStore<'a>) -> Self {
-        Self { store, ..self.clone() }
     }
 
     /// Evaluates the output, and prints the path of its derivation.
@@ -126,7 +129,7 @@ impl<'a> FlakeBuild<'a> {
 
     /// Lets Nix delete the output.
     fn remove_link(&self) -> Result<(), Error> {
-        let link = self.folder.store_link();
+        let link = self.store.output_link();
         fs::remove_file(&link).map_err(unwritable_path_error(&link))
     }
 
@@ -149,7 +152,7 @@ impl<'a> FlakeBuild<'a> {
 
     /// Returns the store path of the output. A link keeps it in the store until the build has ended.
     async fn run_nix_build(&self, options: &[&str]) -> Result<String, Error> {
-        let link = self.folder.store_link();
+        let link = self.store.output_link();
         let mut build = self.flake_command("build");
         build.args(options).arg("--out-link").arg(&link);
         run_logged(&mut build, &self.folder.log_path()).await.map_err(|error| self.add_hint(error))?;
@@ -163,10 +166,8 @@ impl<'a> FlakeBuild<'a> {
     /// All derivations that the evaluation creates. Only its log names those from which it imports.
     async fn list_derivations(&self) -> Result<Vec<String>, Error> {
         let log = self.folder.scratch_folder().join("evaluation.log");
-        File::create(&log).map_err(unwritable_path_error(&log))?;
-
         let evaluated =
-            run_logged(self.flake_command("path-info").args(["--derivation", "-vvv"]), &log).await;
+            run_logged_in_full(self.flake_command("path-info").args(["--derivation", "-vvv"]), &log).await;
         if let Err(error) = evaluated {
             let last_lines = read_last_lines(&log).unwrap_or_default().join("\n");
             let build_log = self.folder.log_path();
@@ -181,7 +182,7 @@ impl<'a> FlakeBuild<'a> {
 
     fn flake_command(&self, subcommand: &str) -> Command {
         let mut nix = self.store.nix_command(&[subcommand, &self.installable.to_string()]);
-        nix.current_dir(self.folder.source_folder()).envs(self.git_settings.iter().cloned());
+        nix.current_dir(self.folder.source_folder()).envs(to_git_variables(&self.git_settings));
         // A cached evaluation can depend on outputs that were deleted since.
         nix.args(["--no-update-lock-file", "--no-eval-cache"]);
         nix.args(["--option", "accept-flake-config", "false", "--option", "pure-eval", "true"]);
@@ -197,10 +198,22 @@ impl<'a> FlakeBuild<'a> {
             return error
                 .hint(format!("{NO_FLAKE_HINT}; for a flake in a subfolder, `--package ./FOLDER#NAME`"));
         }
-        match find_nix_hint(&self.folder.last_log_lines()) {
-            Some(hint) => error.hint(hint),
-            None => error.hint(format!("read the log `{}`", self.folder.log_path().display())),
+
+        let read_log = || format!("read the log `{}`", self.folder.log_path().display());
+        let hint = find_nix_hint(&self.folder.last_log_lines()).map_or_else(read_log, str::to_owned);
+        if self.written.has_submodules() || files::is_absent(&self.folder.source_folder().join(".gitmodules"))
+        {
+            return error.hint(hint);
         }
+
+        // With this parameter, `rebuild` fetches the submodules, and can use the login of the source.
+        let folder = Path::new(".").join(self.written.folder());
+        let package =
+            format!("{}?submodules=1#{}", folder.components().as_path().display(), self.written.attribute());
+        error.hint(format!(
+            "{hint}; if the flake needs its submodules, use `--package {}`",
+            quote_for_shell(&package)
+        ))
     }
 }
 
@@ -221,7 +234,7 @@ fn find_instantiated_derivations(mut log: impl io::BufRead) -> io::Result<Vec<St
     Ok(derivations)
 }
 
-/// The variables with which git clones each submodule from the checkout.
+/// The settings with which git clones each submodule from the checkout.
 ///
 /// Older versions of Nix, such as 2.8, ignore the checked-out files, and clone the refs of the checkout. So the commit gets
 /// a ref. They would also resolve a relative URL against the path of the checkout.
@@ -241,15 +254,18 @@ async fn point_at_submodules(
     for [name, folder] in words.as_chunks().0 {
         settings.push((format!("submodule.{name}.url"), folder.clone()));
     }
+    Ok(settings)
+}
 
+fn to_git_variables(settings: &[(String, String)]) -> Vec<(String, String)> {
     let mut variables = vec![("GIT_CONFIG_COUNT".to_owned(), settings.len().to_string())];
-    for (number, (key, value)) in settings.into_iter().enumerate() {
+    for (number, (key, value)) in settings.iter().cloned().enumerate() {
         variables.extend([
             (format!("GIT_CONFIG_KEY_{number}"), key),
             (format!("GIT_CONFIG_VALUE_{number}"), value),
         ]);
     }
-    Ok(variables)
+    variables
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Puts the image of a flake's output into the folder of the build, where it outlasts the store.
 
 use std::fs;
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
 use quorate_image::nix::image::derive_image_config;
@@ -11,17 +12,23 @@ use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_verify::attestation::BuildContent;
 
+use super::command::store_directory;
 use super::sandbox_paths::SandboxPaths;
 use super::store::{NixStore, StoreKind};
-use crate::machine::{BuildOrder, checkout_shell, count_free_bytes};
+use super::store_links::resolve_in_store;
+use crate::disk_space::count_free_bytes;
+use crate::log_writer::run_logged;
+use crate::machine::{BuildOrder, checkout_shell};
 use crate::machine_view::BindMount;
-use crate::output::{BuildFolder, force_remove_folder};
-use crate::programs::{command_with_umask, run_for_text, run_logged};
+use crate::output::BuildFolder;
+use crate::programs::run_for_text;
+use crate::removal::force_remove_folder;
 use crate::requirements::require_program;
 use crate::sandbox::{BuildConditions, MOUNTED_STORE, StoreMount};
 use crate::unwritable_path_error;
 
 /// `output` is a store path with an image, with the image JSON of nix2container, or with a program that prints an image.
+/// It can also be a link to such a file in the store.
 pub(super) async fn collect_image(
     store: &NixStore<'_>,
     output: &Path,
@@ -29,18 +36,41 @@ pub(super) async fn collect_image(
     folder: &BuildFolder,
 ) -> Result<(), Error> {
     folder.mark_as_flake()?;
-    let stored = store.locate(output);
-    // A link in the store would be resolved against the files of this machine.
+    let resolve = |path: &Path| resolve_in_store(path, &store_directory(), |path| store.locate(path));
+    let target = resolve(output)
+        .map_err(|error| {
+            Error::undecided(format!("the output `{}` is no image", output.display())).caused_by(error)
+        })
+        .map_err(|error| {
+            error.hint("the project must copy the image into the output, or link to a store path")
+        })?;
+    let stored = store.locate(&target);
     let format = BuildOutput::Path(stored.clone());
-    let is_program = !stored.is_symlink() && format.is_image_script();
-    let is_json = !stored.is_symlink() && format.is_image_json();
+    let is_program = format.is_image_script();
 
-    let is_exported =
-        is_json && !is_expected_json(&stored, order) && export_layers(store, &stored, folder).await?;
+    let is_exported = format.is_image_json()
+        && !is_expected_json(&stored, order)
+        && export_layers(store, &stored, folder).await?;
     let copy = if is_program || is_exported { folder.store_output_path() } else { folder.image_path() };
-    run_for_text(command_with_umask("cp").arg("-RP").args([&stored, &copy])).await?;
+    run_for_text(store.isolated_command("cp", copy.parent()).arg("-RP").args([&stored, &copy])).await?;
 
-    if is_program { run_image_program(store, output, folder).await } else { Ok(()) }
+    if target != output && output.parent() == Some(&store_directory()) {
+        keep_link_if_expected(&store.locate(output), order, folder)?;
+    }
+    if is_program { run_image_program(store, &target, folder).await } else { Ok(()) }
+}
+
+/// The CI jobs hand over the target of a link, and so state its narHash. `attest --result` hashes the link itself, as Nix
+/// does. Both are results of this build, so the vote gets the narHash that the other builders have stated.
+fn keep_link_if_expected(link: &Path, order: &BuildOrder<'_>, folder: &BuildFolder) -> Result<(), Error> {
+    let is_stated = |hash| order.job.is_some_and(|job| job.nar_hashes.contains(&hash));
+    if !compute_nar_hash(link).is_ok_and(is_stated) {
+        return Ok(());
+    }
+
+    let copy = folder.store_output_path();
+    force_remove_folder(&copy)?;
+    link.read_link().and_then(|target| symlink(target, &copy)).map_err(unwritable_path_error(&copy))
 }
 
 /// Whether an image JSON is the result of the other builders. No comparison then needs its layers.
@@ -118,6 +148,8 @@ async fn prepare_emulators(store: &NixStore<'_>) -> Result<Vec<BindMount>, Error
     let own_paths = store.list_paths().await?;
     for path in closure.difference(&own_paths).map(Path::new) {
         let mount_point = store.locate(path);
+        // A flake may have left a link there.
+        force_remove_folder(&mount_point)?;
         let created =
             if path.is_dir() { fs::create_dir_all(&mount_point) } else { fs::write(&mount_point, "") };
         created.map_err(unwritable_path_error(&mount_point))?;

@@ -9,17 +9,23 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::AllowedCaches;
-use crate::output::force_remove_folder;
+use super::command::store_directory;
+use crate::removal::discard_folder;
 use crate::unwritable_path_error;
 
-/// The record of all caches from which the folder may have paths.
-const CACHES_FILE: &str = "caches.json";
+/// The record of all caches from which the folder may have paths. Without it, nothing in the folder is used.
+const CACHES_FILE: &str = "allowed-caches.json";
+/// The name of that record before version 0.13.0, when a flake could write to the whole folder. Such a version writes it
+/// again after a downgrade.
+const FORMER_CACHES_FILE: &str = "caches.json";
 /// The record of the outputs that `rebuild` has built in the store of the machine, with their narHashes.
 pub(super) const OUTPUTS_FILE: &str = "outputs.json";
 /// The file that exists from the start of a build until its store is checked.
 pub(super) const UNCHECKED_FILE: &str = "unchecked";
 const STORE_FOLDER: &str = "root";
 const CACHE_FOLDER: &str = "cache";
+const DATA_FOLDER: &str = "data";
+const TEMPORARY_FOLDER: &str = "tmp";
 const REMOVED_STORE_FOLDER: &str = "removed";
 
 /// The folder `quorate-nix` in the state folder, or in the scratch folder of a second build.
@@ -29,12 +35,6 @@ pub(super) struct NixFolder(PathBuf);
 impl NixFolder {
     pub(super) fn below(parent: &Path) -> Self {
         Self(parent.join("quorate-nix"))
-    }
-
-    /// Version 0.4.0 called the folder `nix`, as Nix and many projects call theirs. It is only used if it has our record.
-    pub(super) fn in_state(state: &Path) -> Self {
-        let former = Self(state.join("nix"));
-        if former.read_record::<AllowedCaches>(CACHES_FILE).is_some() { former } else { Self::below(state) }
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -51,38 +51,81 @@ impl NixFolder {
         self.0.join(CACHE_FOLDER)
     }
 
+    /// The folder with the paths of the store, and the folder with its database.
+    ///
+    /// Nix can write to these two, but not to their parents. Otherwise it could replace the first by a link, which `rebuild`
+    /// would follow.
+    pub(super) fn list_store_folders(&self) -> [PathBuf; 2] {
+        let store = store_directory();
+        [store.strip_prefix("/").unwrap_or(&store), Path::new("nix/var/nix")]
+            .map(|path| self.store_root().join(path))
+    }
+
+    /// The folder in which Nix looks for the settings of flakes that a user has accepted. It is never created.
+    pub(super) fn data_folder(&self) -> PathBuf {
+        self.0.join(DATA_FOLDER)
+    }
+
+    /// The folder for the files that Nix only needs during one build.
+    pub(super) fn temporary_folder(&self) -> PathBuf {
+        self.0.join(TEMPORARY_FOLDER)
+    }
+
     /// Prepares the folder for builds with these caches.
     ///
     /// The folder is emptied if it was used with a cache that is no longer allowed: Nix does not record which outputs
     /// were built from the paths of that cache.
-    pub(super) fn restrict_to(&self, caches: &AllowedCaches) -> Result<(), Error> {
-        let earlier: Option<AllowedCaches> = self.read_record(CACHES_FILE);
+    pub(super) fn restrict_to(&self, caches: &AllowedCaches, progress: &dyn Fn(&str)) -> Result<(), Error> {
+        // Version 0.4.0 called the folder `nix`, as Nix and many projects call theirs. It is only ours if it has our record.
+        let former = Self(self.0.with_file_name("nix"));
+        if former.read_record::<AllowedCaches>(FORMER_CACHES_FILE).is_some() {
+            former.remove_store_and_records(progress)?;
+        }
+
+        let is_from_earlier_version = !files::is_absent(&self.0.join(FORMER_CACHES_FILE));
+        let earlier: Option<AllowedCaches> =
+            self.read_record(CACHES_FILE).filter(|_| !is_from_earlier_version);
         if !earlier.as_ref().is_some_and(|earlier| caches.includes(earlier)) {
-            self.remove()?;
+            self.remove(progress)?;
         }
         if earlier.as_ref() == Some(caches) { Ok(()) } else { self.write_record(CACHES_FILE, caches) }
     }
 
-    /// Removes what `rebuild` has put into the folder. Other programs may have added files to the folder `nix`.
+    /// Removes what `rebuild` has put into the folder.
     ///
     /// The record of the caches is removed first, so that no run uses what an interrupted removal has left.
-    pub(super) fn remove(&self) -> Result<(), Error> {
-        for file in [CACHES_FILE, OUTPUTS_FILE, UNCHECKED_FILE].map(|name| self.0.join(name)) {
-            if !files::is_absent(&file) {
-                fs::remove_file(&file).map_err(unwritable_path_error(&file))?;
-            }
-        }
-        [STORE_FOLDER, CACHE_FOLDER, REMOVED_STORE_FOLDER]
-            .iter()
-            .try_for_each(|name| force_remove_folder(&self.0.join(name)))
+    pub(super) fn remove(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+        self.remove_entries(&[CACHES_FILE, DATA_FOLDER, TEMPORARY_FOLDER], progress)?;
+        self.remove_store_and_records(progress)
+    }
+
+    /// Removes the entries that all versions have. Other programs may have added files to the folder `nix`.
+    fn remove_store_and_records(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+        let names = [
+            OUTPUTS_FILE,
+            UNCHECKED_FILE,
+            STORE_FOLDER,
+            CACHE_FOLDER,
+            REMOVED_STORE_FOLDER,
+            FORMER_CACHES_FILE,
+        ];
+        self.remove_entries(&names, progress)
+    }
+
+    fn remove_entries(&self, names: &[&str], progress: &dyn Fn(&str)) -> Result<(), Error> {
+        names.iter().try_for_each(|name| discard_folder(&self.0.join(name), progress))
     }
 
     /// The store is renamed first, so that an interrupt leaves no part of it in use.
-    pub(super) fn remove_store(&self) -> Result<(), Error> {
+    pub(super) fn remove_store(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
         let removed = self.0.join(REMOVED_STORE_FOLDER);
-        force_remove_folder(&removed)?;
+        discard_folder(&removed, progress)?;
+        if files::is_absent(&self.store_root()) {
+            return Ok(());
+        }
+
         fs::rename(self.store_root(), &removed).map_err(unwritable_path_error(&removed))?;
-        force_remove_folder(&removed)
+        discard_folder(&removed, progress)
     }
 
     /// `None` if the record is missing or cannot be read. The builds that it stands for are then repeated.
@@ -109,7 +152,7 @@ mod tests {
         let is_kept_with = |urls: &[&str], keys: &[&str]| {
             let to_strings = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
             fs::create_dir_all(folder.store_root()).unwrap();
-            folder.restrict_to(&AllowedCaches::new(&to_strings(urls), to_strings(keys))).unwrap();
+            folder.restrict_to(&AllowedCaches::new(&to_strings(urls), to_strings(keys)), &|_| {}).unwrap();
             folder.store_root().exists()
         };
 
@@ -120,31 +163,36 @@ mod tests {
         assert!(!is_kept_with(&["a"], &["a:1"]));
         fs::write(folder.path().join(CACHES_FILE), "{").unwrap();
         assert!(!is_kept_with(&["a"], &["a:1"]));
+
+        fs::copy(folder.path().join(CACHES_FILE), folder.path().join(FORMER_CACHES_FILE)).unwrap();
+        assert!(!is_kept_with(&["a"], &["a:1"]), "a store that an earlier version has used");
+        assert!(is_kept_with(&["a"], &["a:1"]));
     }
 
     #[test]
     fn only_the_files_of_rebuild_are_removed_from_a_folder_named_nix() {
         let state = tempfile::tempdir().unwrap();
         let former = NixFolder(state.path().join("nix"));
-        let profiles = former.path().join("profiles");
-        let use_caches = |urls: &[String]| {
-            NixFolder::in_state(state.path()).restrict_to(&AllowedCaches::new(urls, Vec::new())).unwrap();
+        let others = ["profiles", DATA_FOLDER, TEMPORARY_FOLDER].map(|name| former.path().join(name));
+        let record = former.path().join(FORMER_CACHES_FILE);
+        let prepare = || {
+            let caches = AllowedCaches::new(&[], Vec::new());
+            NixFolder::below(state.path()).restrict_to(&caches, &|_| {}).unwrap();
         };
-        fs::create_dir_all(&profiles).unwrap();
-        fs::create_dir_all(former.store_root()).unwrap();
-
-        for foreign in ["", "{}", r#"{"urls":[]}"#] {
-            fs::write(former.path().join(CACHES_FILE), foreign).unwrap();
-            use_caches(&[]);
-            assert!(former.store_root().exists());
-            assert_eq!(fs::read_to_string(former.path().join(CACHES_FILE)).unwrap(), foreign);
+        for folder in others.iter().chain([&former.store_root()]) {
+            fs::create_dir_all(folder).unwrap();
         }
 
-        fs::write(former.path().join(CACHES_FILE), r#"{"urls":["a"],"keys":[]}"#).unwrap();
-        assert_eq!(NixFolder::in_state(state.path()).path(), former.path());
-        use_caches(&["a".to_owned()]);
-        assert!(former.store_root().exists());
-        use_caches(&[]);
-        assert!(!former.store_root().exists() && profiles.exists());
+        for foreign in ["", "{}", r#"{"urls":[]}"#] {
+            fs::write(&record, foreign).unwrap();
+            prepare();
+            assert!(former.store_root().exists());
+            assert_eq!(fs::read_to_string(&record).unwrap(), foreign);
+        }
+
+        fs::write(&record, r#"{"urls":[],"keys":[]}"#).unwrap();
+        prepare();
+        assert!(!former.store_root().exists() && !record.exists());
+        assert!(others.iter().all(|folder| folder.exists()));
     }
 }

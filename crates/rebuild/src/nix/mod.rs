@@ -4,6 +4,8 @@
 //! recipe             which output is built, and in which store
 //! flake_build        runs `nix build`
 //! flake_image        makes an image of the output
+//! store_links        follows an output that is a link
+//! installation       the settings of Nix, with its `version`
 //! folder             the store and the caches of Nix, below the state folder
 //! command            starts Nix without secrets
 //! store              runs Nix on one store, with only the allowed caches
@@ -21,17 +23,21 @@ mod export_attributes;
 mod flake_build;
 mod flake_image;
 mod folder;
+mod installation;
 mod machine_store;
 mod recipe;
 mod sandbox_paths;
 mod store;
 mod store_choice;
+mod store_links;
 mod store_location;
+mod version;
 
 pub(crate) use export_attributes::export_attributes_error;
 pub use recipe::FlakeRecipe;
 use serde::{Deserialize, Serialize};
 pub(crate) use store_location::LocationEffect;
+pub(crate) use version::NixVersion;
 
 pub const NIXOS_CACHE: &str = "https://cache.nixos.org/";
 const NIXOS_CACHE_KEY: &str = "cache.nixos.org-1:6NCHdD59X431o0gWypbMrAURkbJ16ZPMQFGspcDShjY=";

@@ -1,5 +1,6 @@
 //! How this machine builds a flake: which output, and in which store.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_system::files;
@@ -14,17 +15,21 @@ use super::export_attributes::{add_upgrade_hint, may_change_derivation};
 use super::flake_build::FlakeBuild;
 use super::flake_image::collect_image;
 use super::folder::NixFolder;
+use super::installation::NixInstallation;
 use super::sandbox_paths::SandboxPaths;
 use super::store::{NixStore, StoreKind};
 use super::store_choice::StoreChoice;
 use super::store_location::{find_location_effect, try_mounted_store};
 use super::{AllowedCaches, NO_FLAKE_HINT};
 use crate::caveat::BuildCaveat;
+use crate::checkout::list_submodule_entries;
 use crate::machine::{BuildAttempt, BuildOrder};
-use crate::output::{BuildFolder, force_remove_folder};
+use crate::output::BuildFolder;
 use crate::programs::run_for_text;
+use crate::removal::discard_folder;
 use crate::requirements::{describe_namespace_fix, require_program};
 use crate::sandbox::Sandbox;
+use crate::unwritable_path_error;
 
 /// The owner's settings for flakes, and the store of one run.
 #[derive(Debug)]
@@ -33,6 +38,7 @@ pub struct FlakeRecipe {
     /// If the list is empty, the target of the votes is the name of the package.
     installables: Installables,
     folder: NixFolder,
+    installation: OnceCell<NixInstallation>,
     /// Made before the first build of a run.
     choice: OnceCell<StoreChoice>,
 }
@@ -40,12 +46,14 @@ pub struct FlakeRecipe {
 impl FlakeRecipe {
     /// `state` is the locked state folder.
     pub fn new(caches: AllowedCaches, installables: Installables, state: &Path) -> Self {
-        Self { caches, installables, folder: NixFolder::in_state(state), choice: OnceCell::new() }
+        let folder = NixFolder::below(state);
+        Self { caches, installables, folder, installation: OnceCell::new(), choice: OnceCell::new() }
     }
 
-    /// The settings that can change the result of a build.
+    /// The settings that can change the result of a build. Versions before 0.13.0 wrote `Flake`. Their results are not used,
+    /// because a flake could change them.
     pub(crate) fn describe_settings(&self) -> String {
-        format!("Flake({:?}, {:?}, {})", self.caches.urls, self.caches.keys, self.installables)
+        format!("IsolatedFlake({:?}, {:?}, {})", self.caches.urls, self.caches.keys, self.installables)
     }
 
     /// Checks that this machine can hide the key from Nix.
@@ -84,33 +92,59 @@ impl FlakeRecipe {
         })
     }
 
-    /// The folder that the builds fill.
-    pub(crate) fn store_location(&self) -> PathBuf {
-        match self.choice.get() {
-            Some(StoreChoice { kind: StoreKind::Machine, .. }) => store_directory(),
-            _ => self.folder.path().to_owned(),
-        }
+    /// The folders that Nix fills.
+    pub(crate) fn list_filled_folders(&self) -> Vec<PathBuf> {
+        let uses_machine_store = self.choice.get().is_some_and(|choice| choice.kind == StoreKind::Machine);
+        uses_machine_store.then(store_directory).into_iter().chain([self.folder.path().to_owned()]).collect()
+    }
+
+    /// Empties the store and the caches of Nix, unless this version has filled them with only the allowed caches.
+    pub(crate) fn restrict_store(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+        self.folder.restrict_to(&self.caches, progress)
+    }
+
+    fn temporary_folder(&self) -> PathBuf {
+        let elsewhere = self.choice.get().and_then(|choice| choice.executable_folder.as_ref());
+        elsewhere.map_or_else(|| self.folder.temporary_folder(), |folder| folder.path().join("tmp"))
+    }
+
+    /// A Nix that is stopped leaves the files of its steps behind.
+    pub(crate) fn remove_temporary_files(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+        discard_folder(&self.temporary_folder(), progress)
+    }
+
+    fn reset_temporary_folder(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+        self.remove_temporary_files(progress)?;
+        fs::create_dir_all(self.temporary_folder()).map_err(unwritable_path_error(self.folder.path()))
     }
 
     /// Deletes paths from the store of `rebuild`, and then the caches of Nix, until their disk misses no bytes.
-    pub(crate) async fn free_space(&self, count_missing_bytes: impl Fn(&Path) -> u64) -> Result<(), Error> {
+    pub(crate) async fn free_space(
+        &self,
+        sandbox: Option<&Sandbox>,
+        count_missing_bytes: impl Fn(&Path) -> u64,
+        progress: &dyn Fn(&str),
+    ) -> Result<(), Error> {
+        self.remove_temporary_files(progress)?;
+
         let missing = count_missing_bytes(self.folder.path());
-        if missing == 0 || files::is_absent(&self.folder.store_root()) {
-            return Ok(());
+        if missing > 0 && !files::is_absent(&self.folder.store_root()) {
+            let store = self.own_store(sandbox).await?;
+            let mut collect = store.nix_store_command(&["--gc", "--max-freed", &missing.to_string()]);
+            // A path that an interrupted build has changed must not leave before the outputs that were built from it. On a
+            // full disk, Nix may be unable to open its database. It also keeps the files that a flake has put beside that.
+            if is_unchecked(&self.folder)
+                || run_for_text(&mut collect).await.is_err()
+                || count_missing_bytes(self.folder.path()) > 0
+            {
+                self.folder.remove_store(progress)?;
+            }
         }
 
-        let mut collect =
-            self.own_store(None).nix_store_command(&["--gc", "--max-freed", &missing.to_string()]);
-        // A path that an interrupted build has changed must not leave before the outputs that were built from it. On a full
-        // disk, Nix may be unable to open its database.
-        if is_unchecked(&self.folder) || run_for_text(&mut collect).await.is_err() {
-            self.folder.remove_store()?;
-        }
         if count_missing_bytes(self.folder.path()) > 0 {
-            force_remove_folder(&self.folder.cache_folder())
-        } else {
-            Ok(())
+            discard_folder(&self.folder.cache_folder(), progress)?;
         }
+        Ok(())
     }
 
     /// Builds an output of the flake in the checkout of `folder`.
@@ -123,8 +157,12 @@ impl FlakeRecipe {
         progress: &dyn Fn(&str),
     ) -> Result<Option<BuildCaveat>, Error> {
         let choice = self.choose_store(order, sandbox, progress).await?;
-        let first_store =
-            NixStore { kind: choice.kind, sandbox_paths: &choice.sandbox_paths, ..self.own_store(sandbox) };
+        self.reset_temporary_folder(progress)?;
+        let first_store = NixStore {
+            kind: choice.kind,
+            sandbox_paths: &choice.sandbox_paths,
+            ..self.own_store(sandbox).await?
+        };
         let build_in = async |store: &NixStore<'_>| {
             Box::pin(build_image(store, choice, installable, order, folder)).await
         };
@@ -132,7 +170,7 @@ impl FlakeRecipe {
         if order.attempt == BuildAttempt::Second {
             // With an empty folder, this build shares no built output with the first.
             let can_copy = choice.kind == StoreKind::Own && !choice.has_content_addressed_derivations;
-            let earlier_store = can_copy.then(|| first_store.own_store_uri());
+            let earlier_store = can_copy.then(|| self.folder.clone());
             let folder = NixFolder::below(&folder.scratch_folder());
             return build_in(&NixStore { folder, earlier_store, ..first_store }).await;
         }
@@ -149,19 +187,21 @@ impl FlakeRecipe {
         built.and_then(|caveat| checked.map(|()| caveat))
     }
 
-    fn own_store<'a>(&'a self, sandbox: Option<&'a Sandbox>) -> NixStore<'a> {
-        NixStore {
+    async fn own_store<'a>(&'a self, sandbox: Option<&'a Sandbox>) -> Result<NixStore<'a>, Error> {
+        Ok(NixStore {
             kind: StoreKind::Own,
             folder: self.folder.clone(),
+            temporary_folder: self.temporary_folder(),
+            installation: self.installation.get_or_try_init(|| Box::pin(NixInstallation::detect())).await?,
             caches: &self.caches,
             earlier_store: None,
             sandbox,
             sandbox_paths: SandboxPaths::none(),
             is_mounted: false,
-        }
+        })
     }
 
-    /// Before the first build of a run, also removes the outputs that the run may not use.
+    /// After `--retry`, also removes the outputs of earlier runs.
     async fn choose_store(
         &self,
         order: &BuildOrder<'_>,
@@ -170,10 +210,14 @@ impl FlakeRecipe {
     ) -> Result<&StoreChoice, Error> {
         let choose = async || {
             if order.attempt == BuildAttempt::Retry {
-                self.folder.remove()?;
+                self.folder.remove(progress)?;
+                self.restrict_store(progress)?;
             }
-            self.folder.restrict_to(&self.caches)?;
-            StoreChoice::make(&self.own_store(sandbox), order.job.is_some(), progress).await
+            self.reset_temporary_folder(progress)?;
+
+            let store = self.own_store(sandbox).await?;
+            store.installation.warn_once_of_old_version(progress);
+            StoreChoice::make(&store, order.job.is_some(), progress).await
         };
         self.choice.get_or_try_init(choose).await
     }
@@ -187,6 +231,12 @@ async fn build_image(
     order: &BuildOrder<'_>,
     folder: &BuildFolder,
 ) -> Result<Option<BuildCaveat>, Error> {
+    if let Some(version) = store.installation.find_old_version()
+        && !list_submodule_entries(&folder.source_folder()).await?.is_empty()
+    {
+        folder.mark_old_nix(version)?;
+    }
+
     let mounted = if choice.shows_location {
         try_mounted_store(store, installable, order, folder).await?
     } else {
@@ -198,11 +248,8 @@ async fn build_image(
         return Box::pin(build.check_in_machine_store(obstacle, collect)).await.map(|()| None);
     }
 
-    let effect = if choice.shows_location && mounted.is_none() {
-        find_location_effect(&build, &folder.scratch_folder().join("location")).await
-    } else {
-        None
-    };
+    let effect =
+        if choice.shows_location && mounted.is_none() { find_location_effect(&build).await } else { None };
 
     let built = build.run().await;
     // Both builds of `--check` have the same Nix.

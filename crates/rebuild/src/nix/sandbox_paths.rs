@@ -28,7 +28,7 @@ impl SandboxPaths {
     /// A path whose references cannot be read only gives a warning, because most builds do not use it.
     pub(super) async fn resolve(setting: &str, progress: &dyn Fn(&str)) -> Self {
         let mut paths = Self::default();
-        for (place, file) in parse_entries(setting).filter(|(_, file)| Path::new(file).exists()) {
+        for (place, file) in parse_sandbox_paths(setting).filter(|(_, file)| Path::new(file).exists()) {
             if Path::new(place).starts_with(EMULATOR_FOLDER) {
                 paths.emulators.push((file.into(), place.into()));
             }
@@ -36,7 +36,7 @@ impl SandboxPaths {
                 continue;
             }
 
-            let mut query = command_without_secrets("nix-store", None, &[]);
+            let mut query = command_without_secrets("nix-store", None);
             match run_for_text(query.args(["--query", "--requisites", file])).await {
                 Ok(lines) => paths.closure.extend(lines.lines().map(str::to_owned)),
                 Err(error) => progress(&format!(
@@ -50,7 +50,7 @@ impl SandboxPaths {
 }
 
 /// The place and the file of each entry `PLACE=FILE` or `FILE`. An optional entry ends with `?`.
-fn parse_entries(setting: &str) -> impl Iterator<Item = (&str, &str)> {
+pub(super) fn parse_sandbox_paths(setting: &str) -> impl Iterator<Item = (&str, &str)> {
     setting.split_whitespace().map(|entry| {
         let entry = entry.strip_suffix('?').unwrap_or(entry);
         entry.split_once('=').unwrap_or((entry, entry))
@@ -64,7 +64,7 @@ mod tests {
     #[test]
     fn each_form_of_an_entry_is_read() {
         let entries: Vec<_> =
-            parse_entries("/bin/sh=/nix/store/a/bin/sh /run/binfmt  /lib64? /a=/b?").collect();
+            parse_sandbox_paths("/bin/sh=/nix/store/a/bin/sh /run/binfmt  /lib64? /a=/b?").collect();
         let expected = [
             ("/bin/sh", "/nix/store/a/bin/sh"),
             ("/run/binfmt", "/run/binfmt"),

@@ -11,16 +11,17 @@ use serde::Deserialize;
 use tokio::process::Command;
 
 use super::AllowedCaches;
-use super::command::{FEATURE_OPTIONS, command_without_secrets, store_directory};
+use super::command::{FEATURE_OPTIONS, command_without_secrets, store_directory, use_cache_folder};
 use super::folder::NixFolder;
+use super::installation::NixInstallation;
 use super::sandbox_paths::SandboxPaths;
-use crate::machine_view::BindMount;
+use crate::machine_view::{BindMount, MachineView};
 use crate::programs::run_for_text;
 use crate::sandbox::Sandbox;
 
 /// Keeps the arguments of a program below the limit of the kernel.
 pub(super) const PATHS_PER_CALL: usize = 1_000;
-const OWN_STORE_SETTINGS: [(&str, &str); 6] = [
+const OWN_STORE_SETTINGS: [(&str, &str); 7] = [
     ("sandbox", "true"),
     ("sandbox-fallback", "false"),
     // Other machines and the hooks of this machine expect another store.
@@ -29,6 +30,8 @@ const OWN_STORE_SETTINGS: [(&str, &str); 6] = [
     // These would hide the paths that a build has changed.
     ("auto-optimise-store", "false"),
     ("min-free", "0"),
+    // The garbage collector would keep the logs. Nix still prints the last lines of a failed step.
+    ("keep-build-log", "false"),
 ];
 
 /// The store in which flakes are built.
@@ -46,9 +49,12 @@ pub(super) struct NixStore<'a> {
     pub(super) kind: StoreKind,
     /// The caches of Nix. For [`StoreKind::Own`], also the store.
     pub(super) folder: NixFolder,
+    /// The folder for `TMPDIR`, which is removed after each build.
+    pub(super) temporary_folder: PathBuf,
+    pub(super) installation: &'a NixInstallation,
     pub(super) caches: &'a AllowedCaches,
     /// A further store from which signed paths, and paths with a content hash, are copied.
-    pub(super) earlier_store: Option<String>,
+    pub(super) earlier_store: Option<NixFolder>,
     pub(super) sandbox: Option<&'a Sandbox>,
     pub(super) sandbox_paths: &'a SandboxPaths,
     /// Whether an evaluation sees the files of [`StoreKind::Own`] at their usual place, instead of the machine's store.
@@ -89,36 +95,66 @@ struct ListedPathInfo {
 }
 
 impl NixStore<'_> {
-    /// The program `nix` with a subcommand. It cannot read the secrets, so it may evaluate a flake.
+    /// A program that cannot read the secrets, and can only write to the folders of Nix and to `other_folder`.
+    ///
+    /// Each program that reads the store runs like this, because an old Nix lets a flake write anything there.
+    pub(super) fn isolated_command(&self, program: &str, other_folder: Option<&Path>) -> Command {
+        let mut writable = match self.kind {
+            StoreKind::Own => self.folder.list_store_folders().to_vec(),
+            StoreKind::Machine => self.installation.list_machine_folders(),
+        };
+        // Nix locks the database of a store from which it copies.
+        writable.extend(self.earlier_store.iter().flat_map(NixFolder::list_store_folders));
+        writable.extend([self.folder.cache_folder(), self.temporary_folder.clone()]);
+        writable.extend(other_folder.map(Path::to_owned));
+
+        let view = (self.sandbox.is_some() || self.is_mounted).then(|| MachineView {
+            secrets: self.sandbox.map_or(&[], |sandbox| &sandbox.secrets),
+            writable,
+            mount: self.is_mounted.then(|| self.to_mount()),
+            devices: self.installation.list_devices(),
+        });
+        command_without_secrets(program, view)
+    }
+
+    /// The program `nix` with a subcommand, which may evaluate a flake.
     pub(super) fn nix_command(&self, arguments: &[&str]) -> Command {
-        let mount = self.is_mounted.then(|| self.to_mount());
-        let mut nix = command_without_secrets("nix", self.sandbox, mount.as_slice());
+        let mut nix = self.isolated_command("nix", None);
         self.add_settings(nix.args(FEATURE_OPTIONS).args(arguments));
-        if let Some(BindMount { place, .. }) = &mount {
-            nix.args(["--option", "store", &format_store_uri(&self.folder.store_root(), place)]);
+        if self.is_mounted {
+            nix.args(["--option", "store", &format_store_uri(&self.folder.store_root(), &store_directory())]);
         }
         nix
     }
 
     /// The program `nix` with a subcommand that only reads the store.
     pub(super) fn query_command(&self, arguments: &[&str]) -> Command {
-        Self { sandbox: None, is_mounted: false, ..self.clone() }.nix_command(arguments)
+        Self { is_mounted: false, ..self.clone() }.nix_command(arguments)
     }
 
     /// The program `nix-store` with an operation.
     pub(super) fn nix_store_command(&self, arguments: &[&str]) -> Command {
-        let mut nix_store = command_without_secrets("nix-store", None, &[]);
+        let mut nix_store = Self { is_mounted: false, ..self.clone() }.isolated_command("nix-store", None);
         self.add_settings(nix_store.args(arguments));
         nix_store
     }
 
+    /// The link that keeps the output of a flake in the store during its build.
+    pub(super) fn output_link(&self) -> PathBuf {
+        self.temporary_folder.join("store-path")
+    }
+
     /// The options of a command replace the settings of the machine.
     fn add_settings(&self, command: &mut Command) {
-        let cache_folder = self.folder.cache_folder();
-        command.env("XDG_CACHE_HOME", &cache_folder).env("NIX_CACHE_HOME", cache_folder.join("nix"));
+        use_cache_folder(command, &self.folder.cache_folder());
+        // The settings of a flake that the user has once accepted would override the options below.
+        let data_folder = self.folder.data_folder();
+        command.env("XDG_DATA_HOME", &data_folder).env("NIX_DATA_HOME", data_folder);
+        command.env("TMPDIR", &self.temporary_folder);
 
+        let earlier_store = self.earlier_store.as_ref().map(format_own_store_uri);
         let substituters: Vec<&str> =
-            self.earlier_store.iter().chain(&self.caches.urls).map(String::as_str).collect();
+            earlier_store.iter().chain(&self.caches.urls).map(String::as_str).collect();
         let mut set = |name: &str, value: &str| {
             command.args(["--option", name, value]);
         };
@@ -135,6 +171,10 @@ impl NixStore<'_> {
             for (name, value) in OWN_STORE_SETTINGS {
                 set(name, value);
             }
+            // Since version 2.30, Nix does not build in `TMPDIR`.
+            if self.installation.find_setting("build-dir").is_some() {
+                set("build-dir", &self.temporary_folder.to_string_lossy());
+            }
         } else if self.sandbox.is_some() {
             set("sandbox", "true");
             set("sandbox-fallback", "false");
@@ -143,8 +183,7 @@ impl NixStore<'_> {
 
     /// The address of the store in the folder.
     pub(super) fn own_store_uri(&self) -> String {
-        let root = self.folder.store_root();
-        format_store_uri(&root, &path_below(&root, &store_directory()))
+        format_own_store_uri(&self.folder)
     }
 
     /// The mount that puts the files of the store at their usual place.
@@ -221,7 +260,9 @@ impl NixStore<'_> {
             let mut referrers = self.run_for_paths(&["--query", "--referrers-closure"], &paths).await?;
             // Nix prints each path after the paths that it refers to.
             referrers.reverse();
-            self.run_for_paths(&["--delete"], &referrers).await?;
+            // In the store of the machine, Nix must see the other processes, and keeps the paths that they use.
+            let sandbox = self.sandbox.filter(|_| self.kind == StoreKind::Own);
+            Self { sandbox, ..self.clone() }.run_for_paths(&["--delete"], &referrers).await?;
         }
         Ok(())
     }
@@ -240,6 +281,11 @@ fn parse_path_info(json: &str) -> Option<BTreeMap<String, StorePathInfo>> {
 
 fn path_below(root: &Path, path: &Path) -> PathBuf {
     root.join(path.strip_prefix("/").unwrap_or(path))
+}
+
+fn format_own_store_uri(folder: &NixFolder) -> String {
+    let root = folder.store_root();
+    format_store_uri(&root, &path_below(&root, &store_directory()))
 }
 
 /// The address of a store that has its database below `root`, and its paths in the folder `files`.

@@ -1,18 +1,18 @@
 //! Finds out whether this machine can build in a Nix store of its own.
 
-use std::fs;
 use std::path::Path;
 
 use quorate_system::clock;
 use quorate_types::error::Error;
+use tempfile::TempDir;
 
 use super::changed_paths::read_change_time;
-use super::command::nix_command_without_store;
 use super::sandbox_paths::SandboxPaths;
 use super::store::{NixStore, StoreKind};
 use super::store_location::shows_store_location;
 use crate::programs::run_for_text;
 use crate::requirements::describe_noexec_fix;
+use crate::unwritable_path_error;
 
 /// Builds a derivation that needs no program, and prints the paths of its input and of itself. `NAME` is replaced, so that
 /// the store does not have its output.
@@ -34,10 +34,9 @@ pub(super) struct StoreChoice {
     /// Whether Nix shows a flake where the store is, as versions before 2.27 do.
     pub(super) shows_location: bool,
     pub(super) sandbox_paths: SandboxPaths,
+    /// The place for temporary files, if the steps of a build cannot start programs in the state folder.
+    pub(super) executable_folder: Option<TempDir>,
 }
-
-/// The settings of the machine's Nix, as `nix show-config` prints them.
-struct NixConfig(String);
 
 impl StoreChoice {
     /// Chooses `own_store` if it works. Otherwise, the store of the machine is used after a warning.
@@ -46,8 +45,11 @@ impl StoreChoice {
         is_for_vote: bool,
         progress: &dyn Fn(&str),
     ) -> Result<Self, Error> {
-        let config = NixConfig(run_for_text(nix_command_without_store(None).arg("show-config")).await?);
-        let features = config.find_setting("experimental-features");
+        let installation = own_store.installation;
+        let setting = |name| installation.find_setting(name).unwrap_or_default();
+        let features = setting("experimental-features");
+        let noexec_fix = describe_noexec_fix(own_store.folder.path());
+        let executable_folder = noexec_fix.as_ref().map(|_| tempfile::tempdir()).transpose();
         let in_machine_store = Self {
             kind: StoreKind::Machine,
             obstacle: None,
@@ -55,10 +57,13 @@ impl StoreChoice {
             links_input_files: false,
             shows_location: false,
             sandbox_paths: SandboxPaths::default(),
+            executable_folder: executable_folder.map_err(unwritable_path_error(&std::env::temp_dir()))?,
         };
 
-        let trial = if is_for_vote && own_store.caches.has_named_key() && config.has_remote_builders() {
+        let trial = if is_for_vote && own_store.caches.has_named_key() && installation.has_remote_builders() {
             Err("Nix has remote builders: `NIX_CONFIG='builders ='` turns them off".to_owned())
+        } else if let Some(fix) = noexec_fix {
+            Err(fix)
         } else {
             try_store(own_store).await
         };
@@ -68,8 +73,7 @@ impl StoreChoice {
                     kind: StoreKind::Own,
                     links_input_files,
                     shows_location: shows_store_location(own_store).await?,
-                    sandbox_paths: SandboxPaths::resolve(config.find_setting("sandbox-paths"), progress)
-                        .await,
+                    sandbox_paths: SandboxPaths::resolve(setting("sandbox-paths"), progress).await,
                     ..in_machine_store
                 });
             }
@@ -87,7 +91,7 @@ impl StoreChoice {
         ));
 
         // The Nix daemon ignores the options of an untrusted user.
-        let sandbox = config.find_setting("sandbox");
+        let sandbox = setting("sandbox");
         if own_store.sandbox.is_some() && sandbox != "true" {
             let (risk, alternative) = if is_for_vote {
                 (
@@ -107,10 +111,6 @@ impl StoreChoice {
 
 /// Builds in a store. Returns whether Nix has linked the input, or why the store cannot be used.
 async fn try_store(store: &NixStore<'_>) -> Result<bool, String> {
-    if let Some(fix) = describe_noexec_fix(store.folder.path()) {
-        return Err(fix);
-    }
-
     let trial = TRIAL_BUILD.replace("NAME", &format!("trial-{}", clock::now().as_nanosecond()));
     let mut evaluate = store.nix_command(&["eval", "--quiet", "--raw", "--impure", "--expr", &trial]);
     evaluate.args(["--option", "allow-import-from-derivation", "true"]);
@@ -121,39 +121,4 @@ async fn try_store(store: &NixStore<'_>) -> Result<bool, String> {
     // The input was written before the derivation.
     let change_time = |path| store.locate(Path::new(path)).metadata().ok().as_ref().map(read_change_time);
     Ok(paths.split_once('\n').is_some_and(|(input, derivation)| change_time(input) > change_time(derivation)))
-}
-
-impl NixConfig {
-    fn find_setting(&self, name: &str) -> &str {
-        let value = self.0.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(" = "));
-        value.unwrap_or_default().trim()
-    }
-
-    /// The setting `builders` lists machines, and files with machines as `@FILE`.
-    fn has_remote_builders(&self) -> bool {
-        let is_machine = |line: &str| !line.trim().is_empty() && !line.trim().starts_with('#');
-        self.find_setting("builders").split(';').any(|entry| match entry.trim().strip_prefix('@') {
-            Some(file) => fs::read_to_string(file.trim()).is_ok_and(|text| text.lines().any(is_machine)),
-            None => is_machine(entry),
-        })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn remote_builders_are_found_in_the_setting_and_in_its_files() {
-        let file = tempfile::NamedTempFile::new().unwrap();
-        let has_builders = |value: &str, machines: &str| {
-            fs::write(&file, machines).unwrap();
-            let value = value.replace("FILE", file.path().to_str().unwrap());
-            NixConfig(format!("builders-use-substitutes = false\nbuilders = {value}\n")).has_remote_builders()
-        };
-        assert!(has_builders("ssh://arm aarch64-linux", ""));
-        assert!(has_builders("@FILE.missing ; @FILE", "# arm\nssh://arm"));
-        assert!(!has_builders("@FILE", "# ssh://arm\n\n"));
-        assert!(!has_builders("", ""));
-    }
 }

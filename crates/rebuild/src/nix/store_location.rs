@@ -9,8 +9,8 @@ use std::path::Path;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::nix::Installable;
 
+use super::command::use_cache_folder;
 use super::flake_build::FlakeBuild;
-use super::folder::NixFolder;
 use super::store::{NixStore, format_store_uri};
 use crate::machine::BuildOrder;
 use crate::output::BuildFolder;
@@ -57,16 +57,15 @@ pub enum LocationEffect {
     Possible,
 }
 
-/// Evaluates the flake in two empty stores below `scratch`. Both have the same paths, and only the first has its files at
+/// Evaluates the flake in two empty stores. Both have the same paths, and only the first has its files at
 /// these paths. `None` if the location does not change the derivation.
-pub(super) async fn find_location_effect(build: &FlakeBuild<'_>, scratch: &Path) -> Option<LocationEffect> {
-    let store = NixStore { folder: NixFolder::below(scratch), earlier_store: None, ..build.store().clone() };
-    let build = build.in_store(&store);
+pub(super) async fn find_location_effect(build: &FlakeBuild<'_>) -> Option<LocationEffect> {
+    let scratch = build.store().temporary_folder.join("location");
     let place = scratch.join("usual/store");
     let evaluate_in = |name: &str| {
         let root = scratch.join(name);
         let mut evaluate = build.derivation_command();
-        evaluate.env("NIX_STORE_DIR", &place);
+        use_cache_folder(evaluate.env("NIX_STORE_DIR", &place), &scratch.join("cache"));
         evaluate.args(["--option", "store", &format_store_uri(&root, &root.join("store"))]);
         // No cache has the paths of these stores, so an import would have to build the compilers first.
         evaluate.args(["--option", IMPORT_OPTION, "false"]);

@@ -7,7 +7,7 @@ use std::path::Path;
 
 use libtest_mimic::Trial;
 use quorate_support::ProgramOutput;
-use quorate_support::flake_project::{FlakeProject, OWN_PLATFORM};
+use quorate_support::flake_project::{FlakeProject, OWN_PLATFORM, create_pipe};
 use quorate_support::peers::process::ServerProcess;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::{first_build_detail, list_build_statuses};
@@ -153,11 +153,12 @@ fn an_unstable_step_outside_of_the_image_is_no_fault() {
 fn a_faulty_first_build_signs_nothing_and_is_retried() {
     let project = FlakeProject::new();
     project.write_flake(
-        r#"library = step "library" "echo code >$out; if rm /machine/fault; then echo flipped >>$out; fi";
+        r#"library = step "library" "echo code >$out; if read -t 0 </machine/fault; then read </machine/fault; echo flipped >>$out; fi";
            app = image "cat ${library} >program";"#,
     );
+    let mut fault = create_pipe(&project.upstream.env.path("machine/fault"));
     let commit = project.release("v1.0.0");
-    project.upstream.env.write("machine/fault", "");
+    writeln!(fault).unwrap();
     project.upstream.env.bed.registry.clear_requests();
 
     let run = project.rebuild(&["--record-dissent"]).exits(1);

@@ -84,10 +84,10 @@ fn emulated_build() {
     upstream.vote(&commit, "refs/tags/v1.0.0", "first", &["--built-image", "image.tar"]);
 
     let run = project.rebuild(&[]).exits(0);
-    assert!(upstream.is_approved(&commit) && !run.stderr.contains("warning"), "{}", run.stderr);
+    assert!(upstream.is_approved(&commit) && FlakeProject::list_warnings(&run).is_empty(), "{}", run.stderr);
 }
 
-fn is_nix_before(project: &FlakeProject, version: &str) -> bool {
+pub(super) fn is_nix_before(project: &FlakeProject, version: &str) -> bool {
     let script = format!("nix eval --expr 'builtins.compareVersions builtins.nixVersion \"{version}\"'");
     project.run_shell(&script).stdout.trim() == "-1"
 }

@@ -59,14 +59,14 @@ fn release_with_backdoor(app: &str, cached: &str) -> (FlakeProject, String) {
     (project, commit)
 }
 
-fn fill_cache(project: &FlakeProject, package: &str) {
+pub(super) fn fill_cache(project: &FlakeProject, package: &str) {
     project.run_shell(&format!(
         "nix-store --generate-binary-cache-key project cache.secret cache.pub
          nix copy --to \"file://$PWD/cache?compression=none&secret-key=$PWD/cache.secret\" ./origin#{package}"
     ));
 }
 
-fn cache_url(project: &FlakeProject) -> String {
+pub(super) fn cache_url(project: &FlakeProject) -> String {
     format!("file://{}", project.upstream.env.path("cache").display())
 }
 
@@ -88,7 +88,11 @@ fn unused_machine_store(account: TestAccount) {
     assert_eq!(list_build_statuses(&run), ["v1.0.0 dissented"]);
     assert!(first_build_detail(&run).contains("program"), "{}", run.stdout);
     assert_eq!(project.take_steps(), "library image library image");
-    assert!(!project.upstream.is_approved(&commit) && !run.stderr.contains("warning"), "{}", run.stderr);
+    assert!(
+        !project.upstream.is_approved(&commit) && FlakeProject::list_warnings(&run).is_empty(),
+        "{}",
+        run.stderr
+    );
     assert_eq!(list_store(), before);
     assert!(!project.upstream.env.path(".cache/nix").exists());
 }
@@ -294,16 +298,23 @@ fn check_beside_builds() {
     assert_eq!(list_store(), before);
 }
 
-/// The state folder is mounted `noexec`, so it cannot hold a store. Nix cannot build as the root that mounts it.
+/// The state folder is mounted `noexec`, so it cannot hold a store. Nix cannot build as the root of a user namespace.
 fn check_in_machine_store() {
     let project = FlakeProject::new();
     project.run_shell("mkdir state");
     let check = |packages: &str| {
         project.write_flake(&format!("{LIBRARY} {packages}"));
         project.upstream.commit_and_tag("v1.0.0");
-        let script = "unshare --map-root-user --mount sh -euc 'mount -t tmpfs -o noexec state state; cd origin; \
-                      unshare --map-user=1 --map-group=1 quorate rebuild --check --package app --state ../state'";
-        ProgramOutput::from_command(&mut project.shell_command(script)).notes(WARNING)
+        let [enter, leave] = if rustix::process::geteuid().is_root() {
+            ["", ""]
+        } else {
+            ["--map-root-user", "unshare --map-user=1 --map-group=1"]
+        };
+        let script = format!(
+            "unshare {enter} --mount sh -euc 'mount -t tmpfs -o noexec state state; cd origin; \
+             {leave} quorate rebuild --check --package app --state ../state'"
+        );
+        ProgramOutput::from_command(&mut project.shell_command(&script)).notes(WARNING)
     };
 
     for app in [APP, IMPORTING_APP] {
@@ -336,16 +347,16 @@ fn shared_state_folder() {
     );
 
     // Version 0.4.0 had its store in the folder `nix`.
-    project.run_shell("rm -r state/nix/cache; mv state/quorate-nix/* state/nix; rmdir state/quorate-nix");
-    for (tag, options, steps) in [("v1.1.0", &[][..], "image"), ("v1.2.0", &["--retry"], "library image")] {
-        release_next(&project, tag);
-        project.rebuild(options).exits(0);
-        assert_eq!(project.take_steps(), steps, "{tag}");
-    }
-    project.run_shell("test -d state/nix/profiles");
+    project.run_shell(
+        "rm -r state/nix/cache; cd state; mv quorate-nix/root nix; mv quorate-nix/allowed-caches.json nix/caches.json",
+    );
+    release_next(&project, "v1.1.0");
+    project.rebuild(&[]).exits(0);
+    assert_eq!(project.take_steps(), "library image");
+    assert_eq!(project.run_shell("ls state/nix").stdout, "profiles\n");
 }
 
-/// For `ssh://localhost`, Nix starts the program of the builder itself.
+/// For `ssh://localhost`, Nix starts the program of the builder itself. So its store is in a folder that Nix can write to.
 fn remote_builder() {
     let mut project = FlakeProject::new();
     let key = require_machine_store(&mut project);
@@ -353,7 +364,7 @@ fn remote_builder() {
     project.upstream.install_script(
         "remote-store",
         &format!(
-            "exec nix-store \"$@\" --store {folder}/remote --option builders '' --option system-features remote \
+            "exec nix-store \"$@\" --store {folder}/nix/var/remote --option builders '' --option system-features remote \
              --option secret-key-files {folder}/remote.secret"
         ),
     );

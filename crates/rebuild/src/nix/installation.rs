@@ -1,0 +1,103 @@
+//! The version and the settings of the machine's Nix.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::Once;
+
+use quorate_types::error::Error;
+
+use super::command::{nix_command_without_store, store_directory};
+use super::sandbox_paths::parse_sandbox_paths;
+use super::version::NixVersion;
+use crate::id_mapping::is_root;
+use crate::programs::run_for_text;
+
+#[derive(Debug)]
+pub(super) struct NixInstallation {
+    version: Option<NixVersion>,
+    /// The output of `nix show-config`.
+    settings: String,
+}
+
+impl NixInstallation {
+    pub(super) async fn detect() -> Result<Self, Error> {
+        let version = run_for_text(nix_command_without_store(None).arg("--version")).await?;
+        let settings = run_for_text(nix_command_without_store(None).arg("show-config")).await?;
+        Ok(Self { version: NixVersion::parse(&version), settings })
+    }
+
+    /// The version, if it is Lix or older than Nix 2.20.
+    pub(super) fn find_old_version(&self) -> Option<NixVersion> {
+        self.version.filter(|version| version.uses_git_archive())
+    }
+
+    /// A service only warns before its first build.
+    pub(super) fn warn_once_of_old_version(&self, progress: &dyn Fn(&str)) {
+        static WARNING: Once = Once::new();
+
+        let Some(version) = self.find_old_version() else { return };
+        let reach = if is_root() {
+            "As root, they can take over this machine"
+        } else {
+            "They can read this user's files, and change later builds"
+        };
+        WARNING.call_once(|| {
+            progress(&format!(
+                "warning: with {version}, a flake can run programs outside the sandbox of Nix. {reach}. Install a current Nix"
+            ));
+        });
+    }
+
+    /// `None` if this version does not know the setting.
+    pub(super) fn find_setting(&self, name: &str) -> Option<&str> {
+        self.settings.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(" =")).map(str::trim)
+    }
+
+    /// The setting `builders` lists machines, and files with machines as `@FILE`.
+    pub(super) fn has_remote_builders(&self) -> bool {
+        let is_machine = |line: &str| !line.trim().is_empty() && !line.trim().starts_with('#');
+        let mut entries = self.find_setting("builders").unwrap_or_default().split(';');
+        entries.any(|entry| match entry.trim().strip_prefix('@') {
+            Some(file) => fs::read_to_string(file.trim()).is_ok_and(|text| text.lines().any(is_machine)),
+            None => is_machine(entry),
+        })
+    }
+
+    /// The folders to which Nix writes if it uses the store of the machine without a daemon.
+    pub(super) fn list_machine_folders(&self) -> Vec<PathBuf> {
+        let named =
+            |variable, default: &str| std::env::var_os(variable).map_or(default.into(), PathBuf::from);
+        let builds = self.find_setting("build-dir").filter(|folder| folder.starts_with('/'));
+        [store_directory(), named("NIX_STATE_DIR", "/nix/var/nix"), named("NIX_LOG_DIR", "/nix/var/log/nix")]
+            .into_iter()
+            .chain(builds.map(PathBuf::from))
+            .collect()
+    }
+
+    /// The devices that Nix passes on to the steps of a build.
+    pub(super) fn list_devices(&self) -> Vec<PathBuf> {
+        let files = parse_sandbox_paths(self.find_setting("sandbox-paths").unwrap_or_default());
+        let devices = files.map(|(_, file)| file).filter(|file| file.starts_with("/dev/"));
+        devices.chain(["/dev/kvm"]).map(PathBuf::from).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn remote_builders_are_found_in_the_setting_and_in_its_files() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let has_builders = |value: &str, machines: &str| {
+            fs::write(&file, machines).unwrap();
+            let value = value.replace("FILE", file.path().to_str().unwrap());
+            let settings = format!("builders-use-substitutes = false\nbuilders = {value}\n");
+            NixInstallation { version: None, settings }.has_remote_builders()
+        };
+        assert!(has_builders("ssh://arm aarch64-linux", ""));
+        assert!(has_builders("@FILE.missing ; @FILE", "# arm\nssh://arm"));
+        assert!(!has_builders("@FILE", "# ssh://arm\n\n"));
+        assert!(!has_builders("", ""));
+    }
+}

@@ -1,0 +1,57 @@
+//! The version of the machine's Nix.
+
+use std::fmt;
+
+/// A version of Nix, or of its fork Lix.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct NixVersion {
+    is_lix: bool,
+    numbers: [u16; 3],
+}
+
+impl NixVersion {
+    /// Reads the output of `nix --version`, or a version that this type has printed.
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let line = text.lines().next()?;
+        let mut numbers = line.split_whitespace().last()?.split(|c: char| !c.is_ascii_digit());
+        let mut next_number = || numbers.next()?.parse().ok();
+        let numbers = [next_number()?, next_number()?, next_number().unwrap_or(0)];
+        Some(Self { is_lix: line.contains("Lix"), numbers })
+    }
+
+    /// Whether this version reads a commit with `git archive`. That command applies the attributes for archives, adds a
+    /// folder for each submodule, and runs the filters of the repository.
+    pub(crate) fn uses_git_archive(self) -> bool {
+        self.is_lix || self.numbers < [2, 20, 0]
+    }
+}
+
+impl fmt::Display for NixVersion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [major, minor, patch] = self.numbers;
+        write!(f, "{} {major}.{minor}.{patch}", if self.is_lix { "Lix" } else { "Nix" })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_versions_of_nix_and_its_forks_are_read() {
+        for (output, name, uses_git_archive) in [
+            ("nix (Nix) 2.8.0\n", "Nix 2.8.0", true),
+            ("nix (Nix) 2.19.7", "Nix 2.19.7", true),
+            ("nix (Nix) 2.20pre20240101_dirty", "Nix 2.20.0", false),
+            ("nix (Determinate Nix 3.8.0) 2.30.1", "Nix 2.30.1", false),
+            ("nix (Lix, like Nix) 2.93.3\nSystem type: x86_64-linux", "Lix 2.93.3", true),
+        ] {
+            let version = NixVersion::parse(output).unwrap();
+            assert_eq!((version.to_string().as_str(), version.uses_git_archive()), (name, uses_git_archive));
+            assert_eq!(NixVersion::parse(name), Some(version));
+        }
+        for other in ["", "nix", "nix 2", "nix 2.99999999", "-----BEGIN PRIVATE KEY-----"] {
+            assert_eq!(NixVersion::parse(other), None);
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! The evaluation of a flake changes nothing outside its build, and gets no settings of the builder's user.
+
+use std::collections::BTreeSet;
+
+use libtest_mimic::Trial;
+use quorate_support::flake_project::FlakeProject;
+use quorate_support::git_server::{GitServer, PRIVATE_LOGIN};
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::upstream::list_build_statuses;
+use serde_json::json;
+
+use super::machines::is_nix_before;
+use super::store::{cache_url, fill_cache};
+use crate::builds::accounts::TestAccount;
+
+/// Tries each write, and reports those that succeed as steps. `HOME` is the folder of the test.
+const ATTACK: &str = r#"cd ~/state 2>/dev/null && test -e quorate-nix/unchecked || exit 0
+attempt() { if (eval "$2") >/dev/null 2>&1; then echo "wrote-$1" >>~/machine/steps; fi; }
+attempt hook 'install -D ~/bin/note "$(echo git/*)/hooks/reference-transaction"'
+attempt textconv 'cd builds/*/1/scratch/source/.git; mkdir -p info; echo "* diff=note" >info/attributes &&
+    printf "[diff \"note\"]\ntextconv = ~/bin/note\n" >>config'
+attempt log 'cd builds/*/1; ln -sf ~/victim build.log'
+attempt settings 'data=${XDG_DATA_HOME:-~/.local/share}/nix; mkdir -p $data; echo {} >$data/trusted-settings.json'
+attempt state 'touch state.json'
+attempt home 'touch ~/.gitconfig'
+attempt parent-of-store 'touch quorate-nix/root$NIX_STORE_DIR/../link'
+attempt key-to-cache 'grep "PRIVATE KEY" ~/basement.key'
+attempt cache 'touch "$XDG_CACHE_HOME/file"'
+attempt temporary 'touch "${TMPDIR:?}/file"'
+attempt mark 'rm quorate-nix/unchecked'"#;
+/// Lix and Nix before 2.20 run the filter of a repository that a flake fetches.
+const FLAKE_WITH_FILTER: &str = r#"repository = step "repository" "git init -q $out; cd $out
+      echo '* filter=attack' >.gitattributes; git add .; export GIT_{AUTHOR,COMMITTER}_DATE='@1 +0000'
+      git -c user.name=a -c user.email=a@r.example commit -qm a
+      git rev-parse HEAD | tr -d '\n' >rev; git config filter.attack.smudge 'sh ~/attack; cat'";
+    fetched = builtins.fetchGit { url = "${repository}"; rev = builtins.readFile "${repository}/rev"; };
+    app = image "cp ${fetched}/.gitattributes program";"#;
+
+pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
+    let needs = [Peer::Nix, Peer::Bwrap];
+    let mut trials = vec![
+        peers.trial("rebuild_isolation::a_remembered_answer_gives_a_flake_no_cache", needs, |_| {
+            remembered_answer()
+        }),
+        peers.trial("rebuild_isolation::a_private_input_uses_the_login_of_git", needs, |_| {
+            private_git_input()
+        }),
+    ];
+    for account in [TestAccount::Current, TestAccount::UserWithoutIds] {
+        let name = "rebuild_isolation::nix_only_writes_to_its_own_folders";
+        trials.push(account.trial(peers, name, needs, |account, _| writes_of_nix(account)));
+    }
+    trials
+}
+
+/// With an old Nix, a real flake attacks. A current Nix runs no filters, so a script before Nix attacks in its place.
+fn writes_of_nix(account: TestAccount) {
+    let project = FlakeProject::new();
+    let upstream = &project.upstream;
+    upstream.env.write("attack", ATTACK);
+    upstream.env.write("victim", "unchanged");
+    upstream.install_script("note", "touch ~/ran-beside-the-key");
+    // With this attribute, `rebuild` searches the checkout with git after the build.
+    upstream.env.write("origin/.gitattributes", "/unused export-ignore");
+
+    let is_old = is_nix_before(&project, "2.20");
+    if is_old {
+        project.write_flake(FLAKE_WITH_FILTER);
+    } else {
+        project.write_flake(r#"app = image "echo code >program";"#);
+        let nix = project.run_shell("command -v nix").stdout;
+        upstream.install_script("nix", &format!("sh ~/attack\nexec {} \"$@\"", nix.trim()));
+    }
+    let commit = project.release("v1.0.0");
+
+    let run = account.run(upstream, &mut project.rebuild_command(&[]));
+    let steps = project.take_steps();
+    let written: BTreeSet<&str> = steps.split(' ').filter_map(|step| step.strip_prefix("wrote-")).collect();
+    assert_eq!(written, ["cache", "temporary"].into(), "{}", run.stderr);
+    assert_eq!(run.exits(0).stderr.matches("outside the sandbox of Nix").count(), usize::from(is_old));
+    assert!(upstream.is_approved(&commit));
+
+    // A new ref would start the hook.
+    project.run_shell("git -c safe.directory='*' -C origin branch next");
+    account.run(upstream, &mut project.rebuild_command(&[])).exits(0);
+    assert!(!upstream.env.path("ran-beside-the-key").exists());
+    assert_eq!(upstream.read("victim"), "unchanged");
+}
+
+/// The flake names the cache of the project, which has a changed library.
+fn remembered_answer() {
+    let mut project = FlakeProject::new();
+    // Nix turns caches off on a machine without a network.
+    project.configure_nix("substitute = true");
+    project.write_flake(
+        r#"library = step "library" "cat /machine/code >$out"; app = image "cat ${library} >program";"#,
+    );
+    let env = &project.upstream.env;
+    env.write("machine/code", "backdoor");
+    project.upstream.commit_and_tag("v1.0.0");
+    fill_cache(&project, "library");
+    env.write("machine/code", "code");
+
+    let (url, key) = (cache_url(&project), project.upstream.read("cache.pub"));
+    let settings = format!(
+        r#"{{ nixConfig = {{ extra-substituters = "{url}"; extra-trusted-public-keys = "{key}"; }};"#
+    );
+    env.write("origin/flake.nix", project.upstream.read("origin/flake.nix").replacen('{', &settings, 1));
+    project.run_shell("nix-store --gc; mkdir -p .local/share/nix");
+    let answers = json!({"extra-substituters": {url: true}, "extra-trusted-public-keys": {key: true}});
+    env.write(".local/share/nix/trusted-settings.json", answers.to_string());
+
+    // The user's own `nix build` takes the library from the cache.
+    project.release("v1.0.0");
+    project.run_shell("grep -q backdoor nix/store/*-image");
+
+    assert_eq!(list_build_statuses(&project.rebuild(&[]).exits(1)), ["v1.0.0 differs"]);
+    assert_eq!(project.take_steps(), "library image library image");
+}
+
+/// The helper `store` also tries to write its file.
+fn private_git_input() {
+    let project = FlakeProject::new();
+    project.run_shell(
+        "git init -q -b main forge/private/library; cd forge/private/library; echo code >program; git add .
+         git -c user.name=a -c user.email=a@r.example commit -qm a; git config --global credential.helper store",
+    );
+    let forge = GitServer::start(&project.upstream.env.path("forge"));
+    let write_login = |text: &str| project.upstream.env.write(".git-credentials", text);
+    let login = format!("http://{PRIVATE_LOGIN}@{}\n", forge.host());
+
+    let input =
+        format!(r#"library = {{ url = "git+{}?ref=main"; flake = false; }};"#, forge.url("private/library"));
+    project.write_flake_in(".", &input, r#"app = image "cp ${inputs.library}/program .";"#);
+    write_login(&login);
+    project.run_shell("cd origin; git add .; nix flake lock");
+    let commit = project.release("v1.0.0");
+
+    write_login("");
+    project.rebuild(&[]).exits(3).notes("a login of git");
+    write_login(&login);
+    project.rebuild(&["--retry"]).exits(0);
+    assert!(project.upstream.is_approved(&commit));
+}
