@@ -65,12 +65,21 @@ impl NixInstallation {
 
     /// The folders to which Nix writes if it uses the store of the machine without a daemon.
     pub(super) fn list_machine_folders(&self) -> Vec<PathBuf> {
-        let named =
-            |variable, default: &str| std::env::var_os(variable).map_or(default.into(), PathBuf::from);
         let builds = self.find_setting("build-dir").filter(|folder| folder.starts_with('/'));
-        [store_directory(), named("NIX_STATE_DIR", "/nix/var/nix"), named("NIX_LOG_DIR", "/nix/var/log/nix")]
+        [store_directory(), state_directory(), folder_from_variable("NIX_LOG_DIR", "/nix/var/log/nix")]
             .into_iter()
             .chain(builds.map(PathBuf::from))
+            .collect()
+    }
+
+    /// As root, Nix reserves a build user with a lock in the folders of the machine, whichever store it builds in.
+    pub(super) fn list_user_lock_folders(&self) -> Vec<PathBuf> {
+        let has_group = self.find_setting("build-users-group").is_some_and(|group| !group.is_empty());
+        let allocates_ids = self.find_setting("auto-allocate-uids") == Some("true");
+        let folders = [("userpool", has_group), ("userpool2", allocates_ids)].into_iter();
+        folders
+            .filter(|(_, is_used)| *is_used && is_root())
+            .map(|(name, _)| state_directory().join(name))
             .collect()
     }
 
@@ -80,6 +89,14 @@ impl NixInstallation {
         let devices = files.map(|(_, file)| file).filter(|file| file.starts_with("/dev/"));
         devices.chain(["/dev/kvm"]).map(PathBuf::from).collect()
     }
+}
+
+fn state_directory() -> PathBuf {
+    folder_from_variable("NIX_STATE_DIR", "/nix/var/nix")
+}
+
+fn folder_from_variable(variable: &str, default: &str) -> PathBuf {
+    std::env::var_os(variable).map_or(default.into(), PathBuf::from)
 }
 
 #[cfg(test)]

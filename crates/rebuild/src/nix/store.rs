@@ -15,6 +15,7 @@ use super::command::{FEATURE_OPTIONS, command_without_secrets, store_directory, 
 use super::folder::NixFolder;
 use super::installation::NixInstallation;
 use super::sandbox_paths::SandboxPaths;
+use crate::id_mapping::is_root;
 use crate::machine_view::{BindMount, MachineView};
 use crate::programs::run_for_text;
 use crate::sandbox::Sandbox;
@@ -100,7 +101,9 @@ impl NixStore<'_> {
     /// Each program that reads the store runs like this, because an old Nix lets a flake write anything there.
     pub(super) fn isolated_command(&self, program: &str, other_folder: Option<&Path>) -> Command {
         let mut writable = match self.kind {
-            StoreKind::Own => self.folder.list_store_folders().to_vec(),
+            StoreKind::Own => {
+                [&self.folder.list_store_folders()[..], &self.installation.list_user_lock_folders()].concat()
+            }
             StoreKind::Machine => self.installation.list_machine_folders(),
         };
         // Nix locks the database of a store from which it copies.
@@ -163,6 +166,10 @@ impl NixStore<'_> {
         set("require-sigs", "true");
         // Nix also trusts the keys with which the machine signs.
         set("secret-key-files", "");
+        // The control groups of the machine are read-only for Nix.
+        if is_root() && self.installation.find_setting("use-cgroups") == Some("true") {
+            set("use-cgroups", "false");
+        }
 
         if self.kind == StoreKind::Own {
             set("store", &self.own_store_uri());

@@ -1,6 +1,7 @@
 //! The Nix store of `rebuild`: which paths enter it, when they leave it, and a machine that cannot have one.
 
 use std::fs;
+use std::path::Path;
 
 use libtest_mimic::Trial;
 use quorate_support::ProgramOutput;
@@ -45,7 +46,26 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
         let name = "rebuild_store::the_store_and_the_cache_of_the_machine_are_not_used";
         trials.push(account.trial(peers, name, needs, |account, _| unused_machine_store(account)));
     }
+    let name = "rebuild_store::the_own_store_works_with_build_users";
+    trials.push(TestAccount::Root.trial(peers, name, needs, |root, [nix, _]| build_users(root, nix)));
     trials
+}
+
+fn build_users(root: TestAccount, nix: &Path) {
+    let mut project = FlakeProject::new();
+    project.write_flake(&format!("{LIBRARY}\n{APP}"));
+    let commit = project.release("v1.0.0");
+
+    project.configure_nix("build-users-group = builders");
+    let add_group = format!(
+        "{{ cat /etc/group; echo builders:x:4242:home; }} >etc/group; mount --bind etc/group /etc/group
+         chmod o+w machine/steps; PATH={}:$PATH",
+        nix.parent().unwrap().display()
+    );
+    let run = root.run_with(&project.upstream, &project.rebuild_command(&[]), &[], &add_group).exits(0);
+    assert_eq!(FlakeProject::list_warnings(&run), [""; 0]);
+    assert_eq!(project.take_steps(), "library image");
+    assert!(project.upstream.is_approved(&commit));
 }
 
 /// A compromised first builder releases `app`. It copies the package `cached` to its signed cache, the folder `cache`.
