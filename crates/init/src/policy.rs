@@ -8,7 +8,8 @@ use crate::{Forge, POLICY_PATH, ProjectSettings};
 
 /// The comment below a `san` with `*`. Older webhooks refuse the setting, so `init` does not make it.
 const MONITOR_COMMENT: &str = "# `quorate monitor` cannot search the public Rekor v1 for a `san` with `*`. To monitor this builder, \
-    sign in a Rekor v2:\n# set `transparency = \"rekor-v2\"` in `[trust.default]`.\n";
+    sign in a Rekor v2:\n# set `transparency = \"rekor-v2\"` in `[trust.default]`. Do that before the first release,\n\
+    # because earlier votes in a Rekor v1 then stop counting.\n";
 
 const KEY_COMMENT: &str = "# A key can state any ref. So everyone who can run a job with this secret can vote for any image: on Gitea,\n\
     # Forgejo and GitHub, everyone who can push a branch. Only a second builder removes this limit.\n";

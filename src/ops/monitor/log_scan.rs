@@ -64,6 +64,17 @@ struct ScannedBatch {
     signatures: Vec<(u64, BuilderSignature)>,
 }
 
+/// Whether a log is frozen and read to its end.
+fn is_frozen_and_fully_read(log: &MonitoredLog<'_>, state: &MonitorState) -> bool {
+    let id = log.id();
+    let mut known =
+        state.trees.iter().filter(|tree| tree.log == id && log.is_possible_origin(&tree.origin)).peekable();
+    let is_read = |tree: &TreeProgress| {
+        tree.checkpoint_size_and_root().is_some_and(|(size, _)| size == tree.frontier.size())
+    };
+    known.peek().is_some() && known.all(|tree| is_frozen_checkpoint(&tree.checkpoint) && is_read(tree))
+}
+
 impl TransparencyLogScan<'_> {
     /// Reads each tree of the log that is new or not yet read to its end. `None` if the log is taken for a Rekor v1,
     /// and the policy accepts only a Rekor v2.
@@ -73,10 +84,14 @@ impl TransparencyLogScan<'_> {
         state: &mut MonitorState,
     ) -> Result<Option<Vec<LogScanReport>>, Error> {
         let name = self.log.name();
+        // A frozen log is switched off later. But its key stays valid, so its answers are still checked.
+        let may_be_switched_off = is_frozen_and_fully_read(self.log, state);
+        let excuse_failed_read = |error| if may_be_switched_off { Ok(Some(Vec::new())) } else { Err(error) };
+
         let given_address = self.request.addresses.get(name);
-        let address = match given_address {
-            Some(address) => address.clone(),
-            None => self.address_in_trusted_root()?,
+        let address = match given_address.cloned().map_or_else(|| self.address_in_trusted_root(), Ok) {
+            Ok(address) => address,
+            Err(error) => return excuse_failed_read(error),
         };
 
         let may_be_tiles_url = given_address.is_some();
@@ -93,7 +108,10 @@ impl TransparencyLogScan<'_> {
                 return Ok(None);
             }
         }
-        let reader = reader?;
+        let reader = match reader {
+            Ok(reader) => reader,
+            Err(error) => return excuse_failed_read(error),
+        };
 
         let mut tries = 0;
         loop {
@@ -101,7 +119,12 @@ impl TransparencyLogScan<'_> {
             let mut logs = Vec::new();
             let mut origins = Vec::new();
             let mut last_checkpoint = String::new();
-            for shard in reader.fetch_tree_heads().await? {
+            let shards = match reader.fetch_tree_heads().await {
+                Ok(shards) => shards,
+                Err(error) if tries == 1 => return excuse_failed_read(error),
+                Err(error) => return Err(error),
+            };
+            for shard in shards {
                 // Witnesses do not cosign the last checkpoint of a frozen log. It is accepted if it has no new entries, or
                 // if the key of the log has ended.
                 let is_final_head = |head: &TreeHead| {

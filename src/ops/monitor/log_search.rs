@@ -121,7 +121,8 @@ async fn list_entries_of_builders(
 
 fn unsearchable_log_error(why: &str) -> Error {
     Error::undecided(format!("the log has too many new entries to read, and cannot be searched in full: {why}")).hint_policy_change(
-        "sign in a Rekor v2, and accept only that in the policy: `transparency = \"rekor-v2\"` in `[trust.default]`",
+        "sign in a Rekor v2, and accept only that in the policy: `transparency = \"rekor-v2\"` in `[trust.default]`. \
+         Earlier votes in a Rekor v1 then stop counting, so preview that with `quorate status --new-policy FILE`",
     )
 }
 

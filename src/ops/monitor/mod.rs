@@ -17,10 +17,9 @@ use quorate_report::monitor::{LogScanOutcome, LogScanReport, MonitorReport};
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
-use quorate_verify::attestation::observed::is_frozen_checkpoint;
-use quorate_verify::attestation::{AcceptedSigner, MonitoredLog, NamedTrusts};
+use quorate_verify::attestation::{AcceptedSigner, NamedTrusts};
 use quorate_verify::monitor::state::MAX_OPEN_SIGNATURES;
-use quorate_verify::monitor::{BuilderWatchList, MonitorState, OpenSignature, SignatureRecord, TreeProgress};
+use quorate_verify::monitor::{BuilderWatchList, MonitorState, OpenSignature, SignatureRecord};
 use quorate_verify::policy::Policy;
 use quorate_verify::policy::model::builder::Revocation;
 use url::Url;
@@ -95,7 +94,7 @@ pub async fn monitor_logs(
     for log in &monitored_logs {
         let is_key_expired = log.valid_until().is_some_and(|until| until < start);
         // Entries after the key's expiry do not count, and earlier entries were already read.
-        if log.valid_until().is_some_and(|until| until < last_run) || is_frozen_and_fully_read(log, &state) {
+        if log.valid_until().is_some_and(|until| until < last_run) {
             continue;
         }
 
@@ -177,17 +176,6 @@ pub async fn monitor_logs(
         trouble: errors,
     };
     (state, report)
-}
-
-/// Whether a log is frozen and read to its end.
-fn is_frozen_and_fully_read(log: &MonitoredLog<'_>, state: &MonitorState) -> bool {
-    let id = log.id();
-    let mut known =
-        state.trees.iter().filter(|tree| tree.log == id && log.is_possible_origin(&tree.origin)).peekable();
-    let is_read = |tree: &TreeProgress| {
-        tree.checkpoint_size_and_root().is_some_and(|(size, _)| size == tree.frontier.size())
-    };
-    known.peek().is_some() && known.all(|tree| is_frozen_checkpoint(&tree.checkpoint) && is_read(tree))
 }
 
 /// Removes the signatures that are accounted for from `signatures`. Returns their number, and the errors of the

@@ -91,6 +91,11 @@ impl RekorV2 {
         self.state.frozen.store(true, Ordering::Relaxed);
     }
 
+    /// Accepts entries again after [`Self::freeze`], as only a dishonest log does.
+    pub fn thaw(&self) {
+        self.state.frozen.store(false, Ordering::Relaxed);
+    }
+
     /// Removes all entries after the first `size`, like an attacker.
     pub fn roll_back(&self, size: u64) {
         let mut tree = self.state.tree();

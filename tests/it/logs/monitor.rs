@@ -734,6 +734,23 @@ fn frozen_logs_are_read_to_their_end_and_then_skipped() {
 }
 
 #[test]
+fn a_frozen_log_is_still_asked_and_only_its_silence_is_excused() {
+    let env = start_monitored_env();
+    let log = &env.bed.log;
+    log.freeze();
+    monitor(&env, &[]).exits(0);
+
+    log.add_fault(Fault::status(404));
+    assert_eq!(monitor(&env, &[]).exits(0).json()["logs"], json!([]));
+    log.clear_faults();
+
+    log.thaw();
+    let release = env.assemble_candidate("git-late", "late");
+    env.attest(&release, "garnix", AMD64.1, &["--no-attach", "--vote-out", "bundle.json"]).exits(0);
+    assert_eq!(list_findings(&monitor(&env, &[]).exits(1).json()), [("unknown", "garnix")]);
+}
+
+#[test]
 fn a_log_that_cannot_be_read_is_an_error_only_while_its_key_is_valid() {
     const P384: &str = "MHYwEAYHKoZIzj0CAQYFK4EEACIDYgAEreeUXNRm/AkELvGdkyXyRaUGL7utEkj0rJ3jGyuqX9tefop/\
                         uHJzm+28HZKiFjvzsMvtvM790yEPH+nxARrc4GWnN097jwUifSYiyiiUN297UPEn6+7Rn9O/Rs1yC/hQ";

@@ -2,14 +2,14 @@
 
 use jiff::Timestamp;
 use rustls_pki_types::{CertificateDer, TrustAnchor, UnixTime};
-use sigstore_trust_root::{TimeRange, TrustedRoot};
+use sigstore_trust_root::TrustedRoot;
 use webpki::{ALL_VERIFICATION_ALGS, EndEntityCert, KeyUsage, anchor_from_trusted_cert};
 
 /// `id-kp-codeSigning` (RFC 5280, section 4.2.1.12).
 const CODE_SIGNING_OID: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 3];
 
-/// The certificate authorities of a trusted root, each with its validity.
-pub(super) struct CertificateAuthorities(Vec<(TrustAnchor<'static>, Option<TimeRange>)>);
+/// The certificate authorities of a trusted root.
+pub(super) struct CertificateAuthorities(Vec<TrustAnchor<'static>>);
 
 impl CertificateAuthorities {
     /// Reads the authorities. `root` must have been validated.
@@ -19,7 +19,7 @@ impl CertificateAuthorities {
             for certificate in &authority.cert_chain.certificates {
                 let der = CertificateDer::from(certificate.raw_bytes.as_bytes());
                 if let Ok(anchor) = anchor_from_trusted_cert(&der) {
-                    anchors.push((anchor.to_owned(), authority.valid_for));
+                    anchors.push(anchor.to_owned());
                 }
             }
         }
@@ -27,16 +27,14 @@ impl CertificateAuthorities {
     }
 
     /// Whether a trusted authority issued `certificate`, which is valid since `not_before`.
+    ///
+    /// The period of the authority is ignored: it chooses `not_before`, and a vote is checked at the time of its signature.
     pub(super) fn has_issued(&self, certificate: &[u8], not_before: Timestamp) -> bool {
         let der = CertificateDer::from(certificate);
         let Ok(certificate) = EndEntityCert::try_from(&der) else { return false };
 
-        let valid =
-            self.0.iter().filter(|(_, validity)| validity.is_none_or(|range| range.contains(not_before)));
-        let anchors: Vec<TrustAnchor<'_>> = valid.map(|(anchor, _)| anchor.clone()).collect();
-
         let time = UnixTime::since_unix_epoch(not_before.as_duration().unsigned_abs());
         let usage = KeyUsage::required(CODE_SIGNING_OID);
-        certificate.verify_for_usage(ALL_VERIFICATION_ALGS, &anchors, &[], time, usage, None, None).is_ok()
+        certificate.verify_for_usage(ALL_VERIFICATION_ALGS, &self.0, &[], time, usage, None, None).is_ok()
     }
 }

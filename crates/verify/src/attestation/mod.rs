@@ -8,6 +8,7 @@ pub mod bundle;
 pub mod envelope;
 pub mod identity;
 pub mod key;
+pub mod log_entry;
 pub mod observed;
 pub mod operators;
 mod p256_curve;

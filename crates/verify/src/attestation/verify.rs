@@ -19,6 +19,7 @@ use sigstore_verify::{
 
 use super::bundle::ClaimedSigner;
 use super::envelope::pre_auth_encoding;
+use super::log_entry::{LogEntrySigner, SignedDigest, parse_log_entry};
 use super::signer::CertificateMatch;
 use super::trust::{TransparencyRequirement, TrustedLog};
 use super::{
@@ -663,6 +664,12 @@ fn verify_entry_in_log(
         return Err((Reason::LogEntry, "the entry has both a key and a certificate".to_owned()));
     }
 
+    // The verifier ignores some fields of the entry, such as its kind.
+    if !is_visible_to_monitor(entry.canonicalized_body.as_bytes(), raw_bundle, signer) {
+        let detail = "a monitor would not find this signer and statement in the entry";
+        return Err((Reason::LogEntry, detail.to_owned()));
+    }
+
     // A defence against a later `sigstore-verify` that succeeds without this check.
     if !result.tlog_verified() {
         return Err((Reason::LogProof, "the log entry was not verified".to_owned()));
@@ -795,12 +802,38 @@ fn is_signer_in_entry(
     let pem = signature[verifier_field]
         .as_str()
         .and_then(|text| String::from_utf8(STANDARD.decode(text).ok()?).ok());
-    pem.is_some_and(|pem| match signer {
+    pem.filter(|pem| is_one_pem_block(pem)).is_some_and(|pem| match signer {
         Signer::Key(key) => PublicKey::from_pem(&pem).as_ref() == Ok(key),
         Signer::Certificate(_) => {
             certificate.is_some() && DerCertificate::from_pem(&pem).ok().as_ref() == certificate
         }
     })
+}
+
+/// Parsers choose different blocks of a longer text, so Rekor could index an entry under another signer.
+fn is_one_pem_block(text: &str) -> bool {
+    let parts: Vec<&str> = text.trim().split("-----").collect();
+    matches!(parts[..], ["", begin, _, end, ""] if begin.starts_with("BEGIN ") && end.starts_with("END "))
+}
+
+/// Whether the parser of `monitor` returns exactly the signer and the digest of a bundle.
+pub(super) fn is_visible_to_monitor(entry: &[u8], raw_bundle: &RawBundle, signer: &Signer) -> bool {
+    let expected_signer = match signer {
+        Signer::Key(key) => Some(LogEntrySigner::Key(key.to_der())),
+        Signer::Certificate(_) => raw_bundle
+            .inner
+            .signing_certificate()
+            .map(|der| LogEntrySigner::Certificate(der.as_bytes().to_vec())),
+    };
+    let Some(((signed, signers), expected_signer)) = parse_log_entry(entry).zip(expected_signer) else {
+        return false;
+    };
+
+    let has_digest = match signed {
+        SignedDigest::Message(digest) => digest == Digest::of(&pre_auth_encoding(raw_bundle.payload())),
+        SignedDigest::Statement(digest) => digest == Digest::of(raw_bundle.payload()),
+    };
+    has_digest && signers == [expected_signer]
 }
 
 /// Whether an entry of Rekor v2 names its signer both by a key and by a certificate.

@@ -6,14 +6,14 @@
 //! state                         progress, and signatures that are not accounted for
 //! ```
 
-pub mod entry;
 pub mod gossip;
 pub mod record;
 pub mod repositories;
 pub mod state;
 pub mod watch;
 
-pub use entry::SignedDigest;
 pub use record::SignatureRecord;
 pub use state::{MonitorState, OpenSignature, TreeProgress};
 pub use watch::BuilderWatchList;
+
+pub use crate::attestation::log_entry::{self as entry, SignedDigest};

@@ -10,7 +10,8 @@ use super::edits::{ENTRY, with_field, with_flipped_bit, without_field};
 use super::recorded_bundles::{Mismatches, load_trust, verify_bundle};
 use super::samples::payload;
 use super::signing::{KeyPair, certificate_to_pem};
-use crate::attestation::{AcceptedSigner, TransparencyRequirement};
+use crate::attestation::verify::is_visible_to_monitor;
+use crate::attestation::{AcceptedSigner, RawBundle, Signer, TransparencyRequirement};
 
 #[test]
 fn entries_of_rekor_v1_must_be_valid() {
@@ -207,6 +208,14 @@ fn an_intoto_entry_must_have_the_signer_of_the_bundle() {
     let found = verify_bundle(&hidden, &[(&github_signer(), &trust)]);
     table.compare("under the bare key of its certificate", found, Err(Reason::LogEntry));
 
+    // Rekor would skip the first of two blocks if its line begins with other text, and index the key.
+    let pem = certificate_to_pem(&certificate);
+    for text in [format!("x {pem}{bare}"), format!("{pem}{bare}")] {
+        let found =
+            verify_bundle(&fixture.with_intoto_entry(&certified, &text), &[(&github_signer(), &trust)]);
+        table.compare("in a text with two blocks", found, Err(Reason::LogEntry));
+    }
+
     let keyed = fixture.bundle(&pair, None, &payload(b"two"), Services::Nowhere);
     let key = pair.accepted();
     let good = fixture.with_intoto_entry(&keyed, &bare);
@@ -224,4 +233,31 @@ fn an_intoto_entry_must_have_the_signer_of_the_bundle() {
     let key = ed25519.accepted();
     let good = fixture.with_intoto_entry(&keyed, &ed25519.public().to_pem());
     table.compare("under an Ed25519 key", verify_bundle(&good, &[(&key, &trust)]), Ok(()));
+}
+
+/// A dishonest log chooses the bytes of an entry.
+#[test]
+fn an_entry_only_counts_if_a_monitor_finds_its_signer_and_statement() {
+    let fixture = CertificateFixture::new();
+    let [pair, other_pair] = [(); 2].map(|()| KeyPair::generate());
+    let signer = Signer::from(pair.public().clone());
+
+    for services in [Services::Old, Services::New] {
+        let sign = |pair: &KeyPair, text: &[u8]| fixture.bundle(pair, None, &payload(text), services);
+        let entry_of = |bundle: &Value| {
+            let body = bundle.pointer(ENTRY).unwrap()["canonicalizedBody"].as_str().unwrap();
+            String::from_utf8(STANDARD.decode(body).unwrap()).unwrap()
+        };
+        let bundle = sign(&pair, b"one");
+        let raw = RawBundle::parse(bundle.to_string().as_bytes()).unwrap();
+
+        for (what, entry, is_visible) in [
+            ("its own entry", entry_of(&bundle), true),
+            ("another kind", entry_of(&bundle).replace(r#""kind":""#, r#""kind":"other-"#), false),
+            ("another statement", entry_of(&sign(&pair, b"two")), false),
+            ("another signer", entry_of(&sign(&other_pair, b"one")), false),
+        ] {
+            assert_eq!(is_visible_to_monitor(entry.as_bytes(), &raw, &signer), is_visible, "{what}");
+        }
+    }
 }

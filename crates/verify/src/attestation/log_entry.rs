@@ -1,4 +1,6 @@
 //! Extracts the signed digest and the signers from a log entry.
+//!
+//! `monitor` finds signatures with this parser, so the verifier only counts a vote whose entry it reads correctly.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
