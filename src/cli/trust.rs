@@ -14,7 +14,7 @@ use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::{LogOperators, NamedTrusts, SigstoreTrust, TransparencyRequirement};
-use quorate_verify::policy::{Policy, TransparencyLevel, TrustedRootSource};
+use quorate_verify::policy::{Policy, TransparencyLevel, TrustRule, TrustedRootSource};
 use tokio::sync::OnceCell;
 use url::Url;
 
@@ -116,9 +116,8 @@ impl TrustArgs {
         }
     }
 
-    /// These options for signing a vote: a policy may accept only Rekor v2.
-    pub(super) fn for_signing_under(&self, policy: Option<&Policy>) -> Self {
-        let rule = policy.and_then(|policy| policy.trusts().get(NamedTrusts::DEFAULT));
+    /// These options for signing a vote: the builder's trust may accept only Rekor v2.
+    pub(super) fn for_signing_under(&self, rule: Option<&TrustRule>) -> Self {
         Self { only_v2: rule.is_some_and(|rule| rule.only_v2), ..self.clone() }
     }
 

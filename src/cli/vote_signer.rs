@@ -8,7 +8,7 @@ use quorate_clients::sigstore::trust::BuiltInInstance;
 use quorate_types::error::Error;
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::{NamedTrusts, PublicKey, SigstoreTrust};
-use quorate_verify::policy::{Policy, TransparencyLevel};
+use quorate_verify::policy::{Policy, TransparencyLevel, TrustRule};
 
 use super::session::CommandSession;
 use super::signing::SigningArgs;
@@ -42,9 +42,10 @@ impl VoteSignerOptions<'_> {
         session: &CommandSession,
     ) -> Result<VoteSigner, Error> {
         let key = self.signing.load_key(self.key, "QUORATE_KEY", self.passphrase_variable).await?;
-        let required = self.find_required_level(key.as_ref().and_then(SigningMethod::public_key));
+        let rule = self.find_trust_rule(key.as_ref().and_then(SigningMethod::public_key));
+        let required = rule.map(TransparencyLevel::required_by);
 
-        let trust = self.trust.for_signing_under(self.policy);
+        let trust = self.trust.for_signing_under(rule);
         let (trust, services) = trust
             .load_trust_and_services(self.signing, required.unwrap_or_default(), registry, session)
             .await?;
@@ -52,7 +53,7 @@ impl VoteSignerOptions<'_> {
         Ok(VoteSigner { method, trust, services, chosen: self.signing.transparency, required })
     }
 
-    fn find_required_level(&self, key: Option<&PublicKey>) -> Option<TransparencyLevel> {
+    fn find_trust_rule(&self, key: Option<&PublicKey>) -> Option<&TrustRule> {
         let policy = self.policy?;
         let builder = match key {
             Some(key) => policy.find_builder(&key.clone().into()),
@@ -62,7 +63,7 @@ impl VoteSignerOptions<'_> {
                 .find(|builder| self.builder.is_some_and(|name| builder.has_name_or_id(name))),
         };
         let trust_name = builder.map_or(NamedTrusts::DEFAULT, |builder| &builder.trust);
-        policy.trusts().get(trust_name).map(TransparencyLevel::required_by)
+        policy.trusts().get(trust_name)
     }
 }
 

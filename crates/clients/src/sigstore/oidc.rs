@@ -7,6 +7,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use jiff::Timestamp;
+use percent_encoding::percent_decode_str;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::reference::is_loopback_host;
@@ -177,18 +178,27 @@ impl IdentityToken {
         let name_matches = match (&identity.san, &claims.email) {
             (SubjectAlternativeName::Email(name), Some(email)) => name == email,
             (SubjectAlternativeName::Uri(name), None) => {
-                if let Some(workflow) = &claims.job_workflow_ref {
-                    name.strip_suffix(workflow.as_str()).is_some_and(|before| before.ends_with('/'))
-                } else if let Some(pipeline) = &claims.ci_config_ref_uri {
-                    name.strip_prefix("https://") == Some(pipeline)
-                } else {
-                    true
-                }
+                // Fulcio writes the name as a URL, so a space becomes `%20`.
+                let decoded = percent_decode_str(name).decode_utf8_lossy();
+                claims.has_job_uri(name) || claims.has_job_uri(&decoded)
             }
             _ => false,
         };
 
         issuer_matches && name_matches
+    }
+}
+
+impl TokenClaims {
+    /// Whether `uri` names the workflow of GitHub, or the pipeline of GitLab. True for the tokens of other issuers.
+    fn has_job_uri(&self, uri: &str) -> bool {
+        match (&self.job_workflow_ref, &self.ci_config_ref_uri) {
+            (Some(workflow), _) => {
+                uri.strip_suffix(workflow.as_str()).is_some_and(|before| before.ends_with('/'))
+            }
+            (None, Some(pipeline)) => uri.strip_prefix("https://") == Some(pipeline),
+            (None, None) => true,
+        }
     }
 }
 
@@ -315,6 +325,19 @@ mod tests {
         let now: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
         let text = format!("e30.{}.c2ln", URL_SAFE_NO_PAD.encode(claims));
         IdentityToken::parse(Secret::new(text), now, audience)
+    }
+
+    #[test]
+    fn a_certificate_may_escape_the_name_of_its_workflow() {
+        let claims = r#"{"iss":"https://i","sub":"s","aud":"sigstore","exp":1767225700,"job_workflow_ref":"a/My Image.yml@ü"}"#;
+        let token = parse_claims(claims).ok().unwrap();
+        for (name, matches) in
+            [("My%20Image.yml@%C3%BC", true), ("My Image.yml@ü", true), ("My+Image.yml@ü", false)]
+        {
+            let san = SubjectAlternativeName::Uri(format!("https://git.example/a/{name}"));
+            let identity = CertificateIdentity { issuer: "https://i".to_owned(), san, claims: [].into() };
+            assert_eq!(token.matches_identity(&identity), matches, "{name}");
+        }
     }
 
     #[test]

@@ -160,7 +160,7 @@ fn list_sibling_subtrees(index: u64, size: u64) -> Vec<Vec<TileSubtree>> {
     let mut to = size;
     let mut path = Vec::new();
     while index < to && to - from > 1 {
-        let middle = from + (to - from).next_power_of_two() / 2;
+        let middle = from + (1 << (to - from - 1).ilog2());
         if index < middle {
             path.push(list_complete_subtrees(middle, to, size));
             to = middle;
@@ -314,6 +314,13 @@ mod tests {
         let [tile] = list_inclusion_proof_tiles(0, 2)[..] else { panic!("two hashes are in one tile") };
         assert_eq!(inclusion_proof_from_tiles(0, 2, &[(tile, vec![0; 63])]), None);
         assert_eq!(inclusion_proof_from_tiles(0, 2, &[]), None);
+    }
+
+    #[test]
+    fn the_largest_tree_has_a_proof_of_bounded_length() {
+        for (size, siblings) in [(1 << 63, 63), ((1 << 63) + 1, 64), (u64::MAX, 64)] {
+            assert_eq!(list_sibling_subtrees(0, size).len(), siblings);
+        }
     }
 
     #[test]
