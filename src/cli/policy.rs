@@ -16,7 +16,8 @@ use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Reference, Repository, TagOrDigest};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::advice::{
-    count_active_operators, warn_of_excluded_prereleases, warn_of_unconfirmed_versions,
+    count_active_operators, warn_of_builders_that_stay_silent, warn_of_excluded_prereleases,
+    warn_of_future_epoch, warn_of_types_with_targets, warn_of_unconfirmed_versions,
     warn_of_unreachable_quorum,
 };
 use quorate_verify::policy::model::version::ReleaseVersion;
@@ -375,9 +376,16 @@ fn check_policy(
     });
     let report = PolicyCheckReport { policy, image: image.cloned(), cluster, now };
     for rule in report.shown_rules() {
-        let warnings =
-            [warn_of_unconfirmed_versions(rule), warn_of_unreachable_quorum(&report.policy, rule, now)];
-        for warning in warnings.into_iter().flatten().chain(warn_of_excluded_prereleases(rule)) {
+        let warnings = [
+            warn_of_unconfirmed_versions(rule),
+            warn_of_unreachable_quorum(&report.policy, rule, now),
+            warn_of_types_with_targets(rule),
+            warn_of_future_epoch(rule, now),
+        ];
+        let silent_builders = warn_of_builders_that_stay_silent(&report.policy, rule, now);
+        for warning in
+            warnings.into_iter().flatten().chain(silent_builders).chain(warn_of_excluded_prereleases(rule))
+        {
             session.warn(&warning);
         }
     }

@@ -26,7 +26,8 @@ pub fn build_requirements(
         if requested < least {
             return Err(quorum_too_low_error(requested, least, repository));
         }
-        if requested.get() as usize > operators {
+        // After a revocation, the quorum of the policy itself can be out of reach. The verdict explains that.
+        if requested > least && requested.get() as usize > operators {
             return Err(Error::invalid_request(format!(
                 "`--quorum {requested}` can never be met: the builders in the policy have {operators} \
                  operators"

@@ -40,7 +40,7 @@ pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule], now: Timestamp)
 
     text.push_str("\nbuilders\n");
     for builder in policy.builders() {
-        push_wrapped_line(&mut text, "  ", 4, &to_printable_line(&describe_builder(builder)));
+        render_builder(&mut text, builder);
     }
 
     render_custom_trusts(&mut text, policy);
@@ -155,15 +155,11 @@ fn list_rule_settings(rule: &ImageRule, active_operators: usize) -> Vec<(&'stati
 
     let environments = rule.environments.iter().map(|(name, quorum)| format!("{name} {quorum}")).collect();
 
-    // Unrestricted targets and refs only get advice in this list. Reporting them as weak spots would make
-    // `--strict` refuse policies that it has accepted.
+    // Unrestricted refs only get advice in this list. Reporting them as a weak spot would make `--strict` refuse policies that
+    // it has accepted. `targets` gets no advice, because it would reject each vote that states no target.
     let allows_any_target =
         rule.targets.is_empty() && rule.tag_rules().iter().any(|tag| tag.feed.targets.is_empty());
-    let targets = if allows_any_target {
-        "any, so a debug image can be released; set `targets`".to_owned()
-    } else {
-        join_set(&rule.targets)
-    };
+    let targets = if allows_any_target { "any".to_owned() } else { join_set(&rule.targets) };
     let refs = if rule.refs.is_empty() {
         "any, so the image of a branch can be approved; set `refs`".to_owned()
     } else {
@@ -277,9 +273,13 @@ fn describe_tag_rules(rule: &ImageRule) -> String {
     groups.collect::<Vec<_>>().join("; ")
 }
 
-fn describe_builder(builder: &Builder) -> String {
-    let known_by: Vec<String> = builder.credentials.iter().map(describe_credential).collect();
-    format!("{} ({}): {}", builder.name, builder.operator, known_by.join(", "))
+/// Each key has its own line, which begins with its state. A reader must not take a new key for the stolen one.
+fn render_builder(text: &mut String, builder: &Builder) {
+    push_wrapped_line(text, "  ", 4, &to_printable_line(&format!("{} ({})", builder.name, builder.operator)));
+    for credential in &builder.credentials {
+        // A wrapped line could separate a state from its key.
+        let _ = writeln!(text, "    {}", to_printable_line(&describe_credential(credential)));
+    }
 }
 
 /// The trusted root of a trust, and what a signature needs.
@@ -329,27 +329,22 @@ fn describe_trust_source(source: &TrustedRootSource) -> String {
 }
 
 fn describe_credential(credential: &BuilderCredential) -> String {
-    let mut text = match &credential.may_sign {
+    let states = [
+        match credential.revoked {
+            Revocation::Compromised => Some("compromised".to_owned()),
+            Revocation::From(from) => Some(format!("revoked from {from}")),
+            Revocation::Never => None,
+        },
+        credential.window.from.map(|from| format!("valid from {from}")),
+        credential.window.until.map(|until| format!("valid until {until}")),
+    ];
+    let states = states.into_iter().flatten().collect::<Vec<_>>().join(", ");
+
+    let signer = match &credential.may_sign {
         AcceptedSigner::Key(key) => format!("{key:?}"),
         AcceptedSigner::Certificate(matcher) => format!("certificates of {matcher}"),
     };
-
-    if let Some(from) = credential.window.from {
-        let _ = write!(text, " from {from}");
-    }
-    if let Some(until) = credential.window.until {
-        let _ = write!(text, " until {until}");
-    }
-
-    match credential.revoked {
-        Revocation::Compromised => text.push_str(" compromised"),
-        Revocation::From(from) => {
-            let _ = write!(text, " revoked from {from}");
-        }
-        Revocation::Never => {}
-    }
-
-    text
+    if states.is_empty() { signer } else { format!("{states}: {signer}") }
 }
 
 pub fn render_cluster_text(cluster: &ClusterSettings, spots: &[WeakSpot]) -> String {

@@ -91,7 +91,7 @@ impl AttestOptions {
         let repository = &self.image.repository;
         let pushed = PushedBuilds::read(registry, folder, repository).await?;
 
-        match policy.map(|policy| policy.agreement(repository)) {
+        match policy.map(|policy| policy.agreement_for_target(repository, self.build.target.as_deref())) {
             Some(AgreementLevel::Image) => {}
             Some(AgreementLevel::Build) => warn(&remind_of_changed_policy(
                 "the policy compares the narHashes of build results, and `--digests` only shows the image. So the vote of a \
@@ -119,12 +119,15 @@ impl OwnBuilds<'_> {
         }
 
         let repository = &image.repository;
+        let target = self.builds.first().and_then(|build| build.target.as_deref());
         Ok(VoteRequest {
             image: image.clone(),
             builds: self.builds.clone(),
             vote_repository: vote_repository.clone(),
             slot: self.choose_slot(policy)?,
-            agreement: policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository)),
+            agreement: policy.map_or_else(AgreementLevel::default, |policy| {
+                policy.agreement_for_target(repository, target)
+            }),
             sign_for_contracts: needs_contract_signature(policy, repository, signing.method.public_key()),
             options: vote.clone(),
         })

@@ -117,8 +117,9 @@ pub(crate) async fn attach_signed_vote(
         warnings,
     };
 
-    let agreement =
-        request.policy.map_or_else(AgreementLevel::default, |policy| policy.agreement(repository));
+    let agreement = request.policy.map_or_else(AgreementLevel::default, |policy| {
+        policy.agreement_for_target(repository, statement.build.target.as_deref())
+    });
     let own_votes = OwnVoteRules { signers: &own_signers, agreement, policy: request.policy };
     match find_earlier_vote(&prepared.attached_votes, own_votes, statement) {
         EarlierVote::Absent => {}

@@ -389,7 +389,7 @@ impl RebuildRun<'_> {
                 )),
             ),
             RebuildAction::Build(order) => {
-                let nar_hashes = if self.agreement(&project.repository) == AgreementLevel::Build {
+                let nar_hashes = if self.agreement(&project.repository, order.target.as_deref()) == AgreementLevel::Build {
                     order.other_results.iter().map(|result| result.nar_hash).collect()
                 } else {
                     Vec::new()

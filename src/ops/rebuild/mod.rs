@@ -267,9 +267,9 @@ impl RebuildRun<'_> {
         self.registry.with_deadline(self.step_timeout)
     }
 
-    fn agreement(&self, repository: &Repository) -> AgreementLevel {
-        self.context
-            .as_ref()
-            .map_or_else(AgreementLevel::default, |context| context.policy.agreement(repository))
+    fn agreement(&self, repository: &Repository, target: Option<&str>) -> AgreementLevel {
+        self.context.as_ref().map_or_else(AgreementLevel::default, |context| {
+            context.policy.agreement_for_target(repository, target)
+        })
     }
 }

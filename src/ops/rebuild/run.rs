@@ -109,7 +109,7 @@ impl RebuildRun<'_> {
         };
         statement.content = first;
 
-        let agreement = self.agreement(&job.repository);
+        let agreement = self.agreement(&job.repository, job.target.as_deref());
         let is_unstable =
             |second: BuildContent| agreement.compared_part(second) != agreement.compared_part(first);
         if job.is_expected_result(first) && !record.result(SECOND_BUILD).is_some_and(is_unstable) {

@@ -209,7 +209,7 @@ impl RebuildRun<'_> {
             builds: vec![build],
             vote_repository: self.voter.attach_to.as_ref().unwrap_or(&job.repository).clone(),
             slot: self.voter.slot.clone(),
-            agreement: self.agreement(&job.repository),
+            agreement: self.agreement(&job.repository, job.target.as_deref()),
             sign_for_contracts: needs_contract_signature(policy, &job.repository, self.voter.key.as_ref()),
             options,
         };

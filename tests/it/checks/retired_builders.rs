@@ -66,6 +66,35 @@ fn a_quorum_that_needs_a_retired_builder_gets_a_warning_and_no_further_weak_spot
 }
 
 #[test]
+fn a_stolen_key_can_be_revoked_although_the_quorum_needs_its_builder() {
+    let (env, release) = start_with_one_vote(GARNIX_KEY);
+    env.attest_all(&release, &["garnix", "basement"]);
+    env.edit_policy("quorum = 2", "quorum = 3");
+    let run = env.quorate(&["verify", &release.reference]).exits(0);
+    assert!(!run.stderr.contains("compromised"), "{}", run.stderr);
+
+    env.edit_policy(GARNIX_KEY, &format!("{GARNIX_KEY}\nrevoked = 'compromised'"));
+    for more in [&[][..], &["--quorum", "3"]] {
+        let run = env.quorate(&[&["verify", &release.reference], more].concat()).exits(1);
+        run.notes("key-compromised").notes("refuses this policy, and keeps counting the stolen key");
+    }
+}
+
+#[test]
+fn policy_check_shows_each_key_in_one_line_after_its_state() {
+    let keys = "keys = [{ key = 'garnix.key.pub', revoked = 'compromised' }, { key = 'next.key.pub' }]";
+    let (env, _) = start_with_one_vote(keys);
+    let json = env.quorate(&["policy", "check", "-o", "json"]).exits(0).json();
+    let [stolen, next] = [0, 1].map(|at| json["builders"][1]["keys"][at].as_str().unwrap());
+
+    let text = env.quorate(&["policy", "check"]).exits(0).stdout;
+    assert!(
+        text.contains(&format!("  garnix (Garnix)\n    compromised: key {stolen}\n    key {next}\n")),
+        "{text}"
+    );
+}
+
+#[test]
 fn a_vote_of_every_builder_is_not_advised_if_one_is_retired() {
     let (env, release) = start_with_one_vote(RETIRED);
     env.attest_all(&release, &["basement"]);
@@ -73,6 +102,9 @@ fn a_vote_of_every_builder_is_not_advised_if_one_is_retired() {
 
     env.edit_policy("quorum = 2", "quorum = 2\nhear_all = true");
     env.quorate(&["verify", &release.reference]).exits(1).notes("garnix").notes("delete it from the");
+    env.quorate(&["policy", "check"])
+        .exits(0)
+        .notes("has `hear_all`, but `garnix` has no key that can still sign");
 }
 
 #[test]

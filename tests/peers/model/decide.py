@@ -430,13 +430,13 @@ class Policy:
             for k in b.keys:
                 need(k not in self.signers, "policy", "one key of two builders")
                 self.signers[k] = b
-        # Refused at load: a quorum that a platform cannot reach.
+        # Refused at load: a quorum that a platform cannot reach, even with the compromised builders.
         for at, r in enumerate(self.rules):
             # policy.md, "Platforms": only the first can go without rules.
             if r.unruled and any(r.repository == other.repository for other in self.rules[:at]):
                 r.tags = []
             for p in r.required + r.optional:
-                can = [b for b in self.builders if p in b.platforms and not b.compromised]
+                can = [b for b in self.builders if p in b.platforms]
                 n = r.strictest
                 need(voices(can, r.distinct) >= n, "policy", f"{n} voices for {p}")
 
@@ -632,6 +632,13 @@ class SignedStatement:
         self.waived = False
         self.foreign = False  # is about another build, or another platform than its manifest's
         self.reason = None  # the reason why it does not count
+
+    def within_period(self):
+        """policy.md, "Agreement": `hear_all` needs a statement from the period of its key."""
+        start, end = self.key.start, self.key.end
+        if not self.times:
+            return start is None and end is None
+        return all((start is None or t >= start) and (end is None or t < end) for t in self.times)
 
     def counts(self, manifest):
         return not self.reason and not self.st.dissents and self.st.manifest == manifest
@@ -1016,7 +1023,7 @@ class Group:
                 if status:
                     cells[b.name] = status
                 if rule.hear_all and p in found and p in b.platforms and not b.compromised:
-                    silent |= not any(s.heard or s.waived for s in own)
+                    silent |= not any(s.heard and s.within_period() or s.waived for s in own)
             self.cells[p] = cells
             if p in found:
                 self.ballots[p] = [

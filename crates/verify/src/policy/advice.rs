@@ -1,6 +1,7 @@
 //! Warnings about a policy that are no weak spots, so that `policy check --strict` still accepts it, and about a new vote.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroU32;
 
 use jiff::Timestamp;
 use quorate_types::oci::{NixSystem, Repository};
@@ -8,6 +9,7 @@ use quorate_types::reason::Reason;
 
 use super::decision::distinct_builders::count_distinct_builders;
 use super::decision::vote::{Vote, predict_signer_rejection, predict_vote_rejection};
+use super::model::builder::Builder;
 use super::model::git_refs::explain_former_branch;
 use super::model::tag::{TagKind, TagPattern, TagRule};
 use super::model::{ImageRule, Policy};
@@ -21,8 +23,78 @@ pub fn list_load_warnings(policy: &Policy) -> BTreeSet<String> {
         let patterns = rule.list_ref_patterns().into_iter();
         let former_branches = patterns.filter_map(|name| explain_former_branch(name, &rule.git_tags));
         warnings.extend(former_branches.map(|warning| format!("in `refs` of the policy, {warning}")));
+        warnings.extend(warn_of_quorum_without_revoked_keys(policy, rule));
     }
+
+    warnings.extend(policy.unused_trusts.iter().map(|name| {
+        format!(
+            "`[trust.{name}]` has no effect on votes, because no builder uses it. To apply it, add `trust = {name:?}` to a \
+             `[[builder]]`"
+        )
+    }));
     warnings
+}
+
+fn find_highest_quorum(rule: &ImageRule) -> NonZeroU32 {
+    rule.environments.values().copied().fold(rule.run.quorum, Ord::max)
+}
+
+/// A warning if only the compromised builders could complete the quorum. Earlier versions refuse such a policy.
+fn warn_of_quorum_without_revoked_keys(policy: &Policy, rule: &ImageRule) -> Option<String> {
+    let quorum = find_highest_quorum(rule);
+    let is_short = |system| {
+        let builders = policy.builders().iter().filter(|builder| builder.has_uncompromised_credential());
+        count_distinct_builders(builders.filter(|builder| builder.can_vote_for(system)), &rule.distinct_by)
+            < quorum.get() as usize
+    };
+
+    rule.platforms().any(|(_, system)| is_short(system)).then(|| {
+        format!(
+            "without the compromised keys, `{}` cannot reach its quorum of {quorum} until a builder has a new key. A webhook \
+             before version 0.13.0 refuses this policy, and keeps counting the stolen key, so upgrade it",
+            rule.repository()
+        )
+    })
+}
+
+/// A warning for each builder whose vote `hear_all` requires, although it can sign no further vote.
+pub fn warn_of_builders_that_stay_silent(policy: &Policy, rule: &ImageRule, now: Timestamp) -> Vec<String> {
+    let is_required = |builder: &&Builder| {
+        rule.hear_all
+            && builder.has_uncompromised_credential()
+            && rule.platforms().any(|(_, system)| builder.can_vote_for(system))
+    };
+    let silent =
+        policy.builders().iter().filter(is_required).filter(|builder| !builder.can_sign_at_or_after(now));
+    silent
+        .map(|builder| {
+            format!(
+                "`{}` has `hear_all`, but `{}` has no key that can still sign, so no new release can pass. Give that builder a \
+                 new key, or delete it from the policy",
+                rule.repository(),
+                builder.name
+            )
+        })
+        .collect()
+}
+
+/// A warning if a rule accepts attestations of other types, but none of them can count.
+pub fn warn_of_types_with_targets(rule: &ImageRule) -> Option<String> {
+    (!rule.types.is_empty() && !rule.allows_target(None)).then(|| {
+        format!(
+            "`{}` has `targets`, so no attestation of its `types` counts, because these state no target",
+            rule.repository()
+        )
+    })
+}
+
+/// A warning if the rule rejects each vote that is signed now.
+pub fn warn_of_future_epoch(rule: &ImageRule, now: Timestamp) -> Option<String> {
+    let epoch = rule.epoch.filter(|epoch| *epoch > now)?;
+    Some(format!(
+        "the `epoch` of `{}` is in the future, so no vote from before {epoch} counts",
+        rule.repository()
+    ))
 }
 
 /// A warning if an image can get a version tag although its quorum does not state this version.
@@ -76,7 +148,7 @@ fn count_for_system(policy: &Policy, rule: &ImageRule, system: NixSystem, now: T
 
 /// A warning if a new release cannot get the highest quorum of the rule, because too many builders are retired.
 pub fn warn_of_unreachable_quorum(policy: &Policy, rule: &ImageRule, now: Timestamp) -> Option<String> {
-    let quorum = rule.environments.values().copied().fold(rule.run.quorum, Ord::max);
+    let quorum = find_highest_quorum(rule);
     let counts =
         rule.platforms().map(|(platform, system)| (count_for_system(policy, rule, system, now), platform));
     let (active, platform) = counts.min()?;

@@ -318,7 +318,7 @@ impl<'a> RebuildPlanner<'a> {
         OtherVotes { results, times }: OtherVotes<'_>,
         is_build_of_ref: bool,
     ) -> RebuildAction {
-        let agree = self.policy.agreement(self.candidate.repository());
+        let agree = self.policy.agreement_for_target(self.candidate.repository(), target);
 
         let mut rule_of_own_votes = None;
         let mut own_times = Vec::new();

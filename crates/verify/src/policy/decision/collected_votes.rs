@@ -303,7 +303,8 @@ impl<'a> CollectedVotes<'a> {
     /// Whether `hear_all` requires a vote of this builder for a system, and there is none in the group.
     ///
     /// This only concerns builders that may vote for the system and have a credential that is not
-    /// compromised. A waived statement counts as a vote here. One that was revoked does not.
+    /// compromised. A waived statement counts as a vote here. One that was revoked does not, and neither does one
+    /// from outside the period of its key: a retired key could otherwise stand in for a builder whose dissent was deleted.
     pub(super) fn must_still_vote(
         &self,
         builder: &Builder,
@@ -311,10 +312,14 @@ impl<'a> CollectedVotes<'a> {
         group: &VoteGroup,
         judged: &JudgedGroup<'_>,
     ) -> bool {
-        let has_voted = judged
-            .tallies
-            .get(&system.platform())
-            .is_some_and(|tally| tally.results.contains_key(builder.name.as_str()));
+        let has_voted = || {
+            let tally = judged.tallies.get(&system.platform());
+            let statements = tally.and_then(|tally| tally.statements.get(builder.name.as_str()));
+            statements.is_some_and(|statements| {
+                let mut own_votes = self.votes.iter().filter(|vote| vote.builder.name == builder.name);
+                own_votes.any(|vote| vote.is_within_period && statements.contains_key(&vote.payload_digest))
+            })
+        };
         let is_waived = || {
             self.waived.iter().any(|(of, waived)| {
                 of.as_ref().is_some_and(|(of, on)| of == group && *on == system)
@@ -325,7 +330,7 @@ impl<'a> CollectedVotes<'a> {
         self.rule.hear_all
             && builder.has_uncompromised_credential()
             && builder.can_vote_for(system)
-            && !has_voted
+            && !has_voted()
             && !is_waived()
     }
 

@@ -127,6 +127,8 @@ pub(crate) struct BuilderStatement<'a, S> {
     pub payload_digest: Digest,
     /// The earliest verified time.
     pub signed_at: Option<Timestamp>,
+    /// Whether the statement is known to be signed between `from` and `until` of its key or identity.
+    pub is_within_period: bool,
     /// Why the statement does not count, if it does not.
     pub rejection: Option<(Reason, String)>,
     /// A remark to show if the statement counts.
@@ -303,7 +305,8 @@ where
 
         let times = attestation.earliest_time().zip(attestation.latest_time());
         let rejection = (attestation.missing_proof().cloned().map_or(Ok(()), Err))
-            .and_then(|()| check_builder_and_time(times, fields, builder, credential, now))
+            .and_then(|()| check_builder_id(fields, builder, signer))
+            .and_then(|()| check_system_and_time(times, fields, builder, credential, now))
             .and_then(|()| check_ref_and_required_fields(fields, rule))
             .and_then(|()| check_age_and_sequence(attestation.earliest_time(), fields, rule, now, purpose))
             .err()
@@ -316,7 +319,21 @@ where
         let bundle_digest = attestation.bundle_digest();
         let payload_digest = attestation.payload_digest();
         let signed_at = attestation.earliest_time();
-        Ok(Self { builder, statement, bundle_digest, payload_digest, signed_at, rejection, note })
+        let window = &credential.window;
+        let is_within_period = match times {
+            Some((earliest, latest)) => window.contains_range(earliest, latest),
+            None => window.from.is_none() && window.until.is_none(),
+        };
+        Ok(Self {
+            builder,
+            statement,
+            bundle_digest,
+            payload_digest,
+            signed_at,
+            is_within_period,
+            rejection,
+            note,
+        })
     }
 }
 
@@ -489,20 +506,24 @@ pub(crate) fn check_revocation(
     }
 }
 
-/// Checks whether the builder may make this statement, and whether it was signed at a valid time.
-fn check_builder_and_time(
+/// Checks that a statement names its signer. GitHub's provenance names the workflow with its git ref, as the certificate does.
+fn check_builder_id(fields: &StatedFields<'_>, builder: &Builder, signer: &Signer) -> VoteCheckResult {
+    let names_certificate = fields.foreign_predicate_type.is_some()
+        && matches!(signer, Signer::Certificate(identity) if identity.san.as_str() == fields.builder_id);
+    if names_certificate || builder.has_name_or_id(fields.builder_id) {
+        return Ok(());
+    }
+    Err((Reason::BuilderClaim, format!("the `builder.id` of the vote is {:?}", fields.builder_id)))
+}
+
+/// Checks whether the builder may vote for this system, and whether the statement was signed at a valid time.
+fn check_system_and_time(
     verified_time_range: Option<(Timestamp, Timestamp)>,
     fields: &StatedFields<'_>,
     builder: &Builder,
     credential: &BuilderCredential,
     now: Timestamp,
 ) -> VoteCheckResult {
-    if !builder.has_name_or_id(fields.builder_id) {
-        return Err((
-            Reason::BuilderClaim,
-            format!("the `builder.id` of the vote is {:?}", fields.builder_id),
-        ));
-    }
     if let Some(system) = fields.system.filter(|system| !builder.can_vote_for(*system)) {
         return Err((Reason::SystemNotAllowed, format!("the vote is for {}", system.platform())));
     }
@@ -678,11 +699,40 @@ mod tests {
     use crate::attestation::{
         BuildContent, BuildPredicate, CertificateIdentity, StatementClaim, SubjectAlternativeName,
     };
+    use crate::policy::tests::samples::{SampleImage, sample_policy};
     use crate::policy::tests::vectors::{
         ForeignStatement, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit,
         sample_key, sample_nar_hash,
     };
     use crate::policy::{Candidate, ImageEvidence, ReleaseExpectations, decide};
+
+    #[test]
+    fn only_a_provenance_may_name_its_builder_as_the_certificate_does() {
+        const JOB: &str = "https://git.example/app/release.yml@refs/tags/v1.0.0";
+        let policy = sample_policy("quorum = 2", "");
+        let image = SampleImage::new("app", &["a main"]);
+        let certificate = Signer::Certificate(Box::new(CertificateIdentity {
+            issuer: "https://ci.example".to_owned(),
+            san: SubjectAlternativeName::Uri(JOB.to_owned()),
+            claims: [].into(),
+        }));
+        let key = sample_key("github").into();
+        let provenance = Some("https://slsa.dev/provenance/v1");
+
+        for (foreign_predicate_type, builder_id, signer, is_accepted) in [
+            (provenance, JOB, &certificate, true),
+            (provenance, "github", &certificate, true),
+            (provenance, "https://git.example/app/release.yml@refs/tags/v2.0.0", &certificate, false),
+            (provenance, JOB, &key, false),
+            (None, JOB, &certificate, false),
+        ] {
+            let stated = StatedFields::from(image.evidence.attestations[0].statement());
+            let fields = StatedFields { foreign_predicate_type, builder_id, ..stated };
+            let reason =
+                check_builder_id(&fields, &policy.builders()[0], signer).err().map(|(reason, _)| reason);
+            assert_eq!(reason, (!is_accepted).then_some(Reason::BuilderClaim), "{builder_id}");
+        }
+    }
 
     #[test]
     fn a_provenance_whose_certificate_names_no_commit_has_a_note() {

@@ -34,6 +34,8 @@ pub struct Policy {
     pub(super) image_rules: Vec<ImageRule>,
     pub(super) builders: Vec<Builder>,
     pub(super) trusts: BTreeMap<String, TrustRule>,
+    /// The names of the tables `[trust.NAME]` that no builder uses.
+    pub(super) unused_trusts: Vec<String>,
     pub(super) waivers: Vec<Waiver>,
     pub(super) release_logs: Vec<ReleaseLogRule>,
     pub(super) contracts: Vec<ContractRule>,
@@ -48,6 +50,11 @@ pub struct Waiver {
     pub reason: String,
     /// The end of the waiver. From then on the statement counts again.
     pub until: Timestamp,
+}
+
+fn find_strictest_agreement(rules: &[&ImageRule]) -> AgreementLevel {
+    let is_image = !rules.is_empty() && rules.iter().all(|rule| rule.agree == AgreementLevel::Image);
+    if is_image { AgreementLevel::Image } else { AgreementLevel::Build }
 }
 
 impl Policy {
@@ -73,9 +80,15 @@ impl Policy {
 
     /// What the votes for `repository` must have in common, by the strictest of its rules.
     pub fn agreement(&self, repository: &Repository) -> AgreementLevel {
-        let rules = self.rules_for_repository(repository);
-        let is_image = !rules.is_empty() && rules.iter().all(|rule| rule.agree == AgreementLevel::Image);
-        if is_image { AgreementLevel::Image } else { AgreementLevel::Build }
+        find_strictest_agreement(&self.rules_for_repository(repository))
+    }
+
+    /// What the votes for one target must have in common. Each variant of a repository has its own rule.
+    #[doc(hidden)]
+    pub fn agreement_for_target(&self, repository: &Repository, target: Option<&str>) -> AgreementLevel {
+        let mut rules = self.rules_for_repository(repository);
+        rules.retain(|rule| rule.allows_target(target));
+        if rules.is_empty() { self.agreement(repository) } else { find_strictest_agreement(&rules) }
     }
 
     /// The rules for `repository`, or else those for the longest path above it. Several rules for one

@@ -67,7 +67,7 @@ pub(super) struct RawImageRule {
     withdrawn: Vec<RawWithdrawal>,
 }
 
-/// How many distinct operators can agree on a platform. Fails if the quorum is higher.
+/// How many distinct operators can agree on a platform. Fails if the quorum is higher, even with the compromised builders.
 fn count_possible_votes(
     table: &str,
     platform: &Platform,
@@ -106,7 +106,11 @@ fn count_possible_votes(
     }
 
     let possible = count_distinct_builders(eligible(), distinct_by);
-    if possible < quorum.get() as usize {
+    // A stolen key must be revoked at once, also before its builder has a new one.
+    let count_with_compromised = || {
+        count_distinct_builders(builders.iter().filter(|builder| builder.can_vote_for(system)), distinct_by)
+    };
+    if possible < quorum.get() as usize && count_with_compromised() < quorum.get() as usize {
         let plural = if possible == 1 { "" } else { "s" };
         let distinctness = distinct_by
             .describe_extra_domains()

@@ -91,6 +91,8 @@ impl Policy {
 
         let builders = parse_builder_tables(file.builder, line_at, &mut read_and_pin)?;
         let trusts = parse_trust_tables(file.trust, line_at, &mut read_and_pin)?;
+        let is_used = |name: &String| builders.iter().any(|builder| builder.trust == *name);
+        let unused_trusts = trusts.keys().filter(|name| !is_used(name)).cloned().collect();
         let trusts = keep_used_trusts(trusts, &builders)?;
         let images = parse_image_tables(file.image, &builders, &trusts, line_at)?;
         let waivers = parse_waiver_tables(file.waive, line_at)?;
@@ -101,6 +103,7 @@ impl Policy {
             image_rules: images,
             builders,
             trusts,
+            unused_trusts,
             waivers,
             release_logs,
             contracts,
@@ -477,7 +480,10 @@ mod tests {
             (with_builder("systems = []"), "systems"),
             (with_builder("systems = [\"x86_64-darwin\"]"), "systems"),
             (with_builder("systems = [\"aarch64-linux\"]"), "linux/amd64 has builders of 1 operator"),
-            (with_builder("revoked = \"compromised\""), "linux/amd64 has builders of 1 operator"),
+            (
+                with_builder("revoked = \"compromised\"").replace("quorum = 2", "quorum = 3"),
+                "linux/amd64 has builders of 1 operator",
+            ),
             (with_builder("revoked = \"yes\""), "yes"),
             (with_builder("revoked = { from = 2026-01-01 }"), "offset"),
             (with_builder("keys = [{ key = \"c.pub\" }]"), "either `key`, or `keys`"),

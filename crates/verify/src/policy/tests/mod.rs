@@ -33,4 +33,5 @@ mod tag_rules;
 mod tag_searches;
 pub(crate) mod vectors;
 mod verdicts;
+mod warnings;
 mod withdrawn_images;

@@ -29,6 +29,10 @@ fn a_repository_only_agrees_on_images_if_all_its_rules_do() {
         let policy =
             sample_policy(&format!("quorum = 2\ntargets = ['app']\nagree = '{first}'\n{second}"), "");
         assert_eq!(policy.agreement(&parse_repository("app")), expected);
+        let for_target = |target| policy.agreement_for_target(&parse_repository("app"), target);
+        let own_levels = policy.image_rules().iter().map(|rule| rule.agree);
+        assert!(own_levels.eq([Some("app"), Some("cuda")].map(for_target)));
+        assert_eq!([None, Some("other")].map(for_target), [expected; 2]);
         assert_eq!(policy.agreement(&parse_repository("without-rule")), AgreementLevel::Build);
     }
 }
