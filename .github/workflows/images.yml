@@ -283,7 +283,7 @@ jobs:
         uses: $/.github/actions/take-build
         with:
           keep: build-${{ inputs.image-name || 'images' }}-${{ matrix.system }}
-          built: ${{ join(needs.build.outputs.*, ' ') }}
+          built: ${{ needs.build.outputs[matrix.system] }}
           name: ${{ matrix.package || inputs.package-name }}
       - id: push
         uses: $/.github/actions/push-images

@@ -49,6 +49,10 @@ jobs:
           - { arch: arm64, runner: ubuntu-24.04-arm }
     runs-on: ${{ matrix.runner }}
     permissions: { contents: read }
+    # Every job of the run can replace an artifact. So each platform has an output with the SHA-256 of its archive.
+    outputs:
+      amd64: ${{ matrix.arch == 'amd64' && steps.pack.outputs.sum || '' }}
+      arm64: ${{ matrix.arch == 'arm64' && steps.pack.outputs.sum || '' }}
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with: { persist-credentials: false }
@@ -63,8 +67,11 @@ jobs:
       - run: ./quorate rebuild --build-only builds --work plan/work.json
         env:
           QUORATE_BUILD_PLATFORM: ${{ matrix.arch }}
-      - if: always()
-        run: mkdir -p builds results && tar -cf results/builds.tar -C builds .
+      - id: pack
+        if: always()
+        run: |
+          mkdir -p builds results && tar -cf results/builds.tar --hard-dereference -C builds .
+          echo "sum=$(sha256sum <results/builds.tar)" >>"$GITHUB_OUTPUT"
       - if: always()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with: { name: "results-${{ matrix.arch }}", path: results, retention-days: 1 }
@@ -83,7 +90,26 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: { name: "results-${{ matrix.arch }}", path: results }
-      - run: mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner
+      - run: |
+          if [ "$(sha256sum <results/builds.tar)" != "$BUILT" ]; then
+            echo 'error: the archive is not the one that was built: another job of this run replaced the artifact' >&2
+            exit 1
+          fi
+        env:
+          BUILT: ${{ needs.build.outputs[matrix.arch] }}
+      # The build chooses the bytes of the archive. The messages of tar repeat some, and a runner obeys commands in a step's output.
+      # A hard link can lead to a file of this job, and a crafted archive can hide one from the list.
+      - shell: bash
+        run: |
+          unpack() {
+            others="$(tar -tvf results/builds.tar --numeric-owner | cut -c1 | tr -d 'dl\n-')" && [ -z "$others" ] || return
+            mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner || return
+            others="$(find builds ! -type d \( -links +1 -o ! -type f ! -type l \))" && [ -z "$others" ]
+          }
+          if ! unpack >/dev/null 2>&1; then
+            echo 'error: the archive of the build cannot be unpacked, or has a hard link or a special file' >&2
+            exit 1
+          fi
       - run: ./quorate rebuild --sign-only builds
         env:
           GITHUB_TOKEN: ${{ github.token }}

@@ -49,7 +49,7 @@ jobs:
       - run: docker logout
       - run: ./quorate rebuild --build-only builds --work plan/work.json --build 'sh ./build-image'
       - if: always()
-        run: mkdir -p builds results && tar -cf results/builds.tar -C builds .
+        run: mkdir -p builds results && tar -cf results/builds.tar --hard-dereference -C builds .
       - if: always()
         uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with: { name: results, path: results, retention-days: 1 }
@@ -63,7 +63,19 @@ jobs:
         with: { persist-credentials: false }
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with: { name: results, path: results }
-      - run: mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner
+      # The build chooses the bytes of the archive. The messages of tar repeat some, and a runner obeys commands in a step's output.
+      # A hard link can lead to a file of this job, and a crafted archive can hide one from the list.
+      - shell: bash
+        run: |
+          unpack() {
+            others="$(tar -tvf results/builds.tar --numeric-owner | cut -c1 | tr -d 'dl\n-')" && [ -z "$others" ] || return
+            mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner || return
+            others="$(find builds ! -type d \( -links +1 -o ! -type f ! -type l \))" && [ -z "$others" ]
+          }
+          if ! unpack >/dev/null 2>&1; then
+            echo 'error: the archive of the build cannot be unpacked, or has a hard link or a special file' >&2
+            exit 1
+          fi
       - run: ./quorate rebuild --sign-only builds
         env:
           GITHUB_TOKEN: ${{ github.token }}

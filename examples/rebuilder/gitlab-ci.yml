@@ -56,5 +56,9 @@ sign:
       download="$(mktemp -d)"
       call_api "projects/$CI_PROJECT_ID/pipelines/$CI_PIPELINE_ID/jobs" >"$download/jobs.json"
       call_api "jobs/$(jq '.[] | select(.name == "build") | .id' "$download/jobs.json")/artifacts" >"$download/artifacts.zip"
-      unzip -q "$download/artifacts.zip" 'builds/*' -d "$download"
+      # The build chooses the bytes of the artifact, and the messages of unzip repeat some.
+      if ! unzip -q "$download/artifacts.zip" 'builds/*' -d "$download" >/dev/null 2>&1; then
+        echo 'error: the artifact of the build has no results, or cannot be unpacked' >&2
+        exit 1
+      fi
       ./quorate rebuild --sign-only "$download/builds"

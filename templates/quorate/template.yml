@@ -351,8 +351,9 @@ quorate:build:
                 env -i "PATH=$PATH" "HOME=$work" "TMPDIR=$work" "$image" </dev/null >"$work/image" || return
                 paths=(-C "$work" image)
             fi
+            # The job that signs refuses hard links.
             mkdir -p "$KEEP" &&
-                tar --create --file="$KEEP/${name:-image}.tar" --transform='s,^\./[^/]*,result,S' \
+                tar --create --hard-dereference --file="$KEEP/${name:-image}.tar" --transform='s,^\./[^/]*,result,S' \
                     -C "$(dirname -- "$image")" "./$(basename -- "$image")" "${paths[@]}"
         }
 
@@ -686,6 +687,12 @@ quorate:image:
         done
         return 1
       }
+      # The build chooses the bytes of its artifact, and the messages of an unpacker repeat some of them.
+      refuse_artifact() {
+        echo "error: cannot unpack the artifact of the job \`quorate:build: [$QUORATE_JOB_SYSTEM]\`" >&2
+        echo "hint: check the free space of this runner. Otherwise the build may have changed its artifact" >&2
+        exit 1
+      }
       download="$(mktemp -d)" builds="quorate-builds/$QUORATE_JOB_SYSTEM"
       # The folder is there if the project has overridden `needs`. Only the build may provide it, not the commit.
       if [ -n "$(git ls-files -- quorate-builds)" ]; then rm -rf quorate-builds; fi
@@ -700,9 +707,9 @@ quorate:image:
         elif command -v unzip >/dev/null; then
           builds="$download/images"
           mkdir "$builds"
-          unzip -q -j -o "$download/response" -d "$builds"
+          unzip -q -j -o "$download/response" -d "$builds" >/dev/null 2>&1 || refuse_artifact
         elif command -v nix-prefetch-url >/dev/null; then
-          unpacked="$(nix-prefetch-url --unpack --print-path "file://$download/response")"
+          unpacked="$(nix-prefetch-url --unpack --print-path "file://$download/response" 2>/dev/null)" || refuse_artifact
           builds="${unpacked#*$'\n'}/$QUORATE_JOB_SYSTEM"
         else
           echo "error: cannot unpack the images, because the job image has neither unzip nor Nix" >&2
@@ -726,13 +733,37 @@ quorate:image:
           return 1
       }
 
+      # Extracts an archive that has only folders, regular files and symbolic links: extract_plain_entries ARCHIVE FOLDER
+      # A hard link can lead to a file of this job. A crafted archive can hide an entry from the list, so the files are checked too.
+      extract_plain_entries() {
+          local others
+          others="$(tar --list --verbose --numeric-owner --file="$1" | cut -c1 | tr -d 'dl\n-')" && [ -z "$others" ] || return
+          tar --extract --file="$1" --directory="$2" --preserve-permissions --no-same-owner || return
+          others="$(find "$2" ! -type d \( -links +1 -o ! -type f ! -type l \))" && [ -z "$others" ]
+      }
+
+      refuse_archive() {
+          echo "${GITHUB_ACTIONS:+::error title=quorate::}error: the archive of the build cannot be unpacked, or has a hard link or a special file" >&2
+          echo "hint: check the free space of this runner. Otherwise the build may have changed its archive: download the artifact," \
+              "and list it with \`tar -tvf\`" >&2
+          return 1
+      }
+
+      # Removes an unpacked build, which can have read-only folders. Errors would repeat the names of its files: remove_build FOLDER
+      remove_build() {
+          { chmod -R u+rwX "$1" && rm -rf "$1"; } 2>/dev/null && return
+          echo "${GITHUB_ACTIONS:+::error title=quorate::}error: cannot remove the unpacked build in $1" >&2
+          return 1
+      }
+
       # Unpacks the archive of a build into an empty folder: unpack_build ARCHIVE FOLDER
       # The code that was built chooses its content. tar writes nothing outside the folder, and `quorate push` checks the store paths.
       unpack_build() {
           local root
           root="$(realpath -- "$2")" || return
           [ ! -L "$1" ] || refuse_outside_files || return
-          tar --extract --file="$1" --directory="$root" --preserve-permissions --no-same-owner || return
+          # The messages of tar repeat bytes of the archive, and a runner obeys commands in the output of a step.
+          extract_plain_entries "$1" "$root" >/dev/null 2>&1 || refuse_archive || return
           # Unless the result is a program, it is the image.
           [[ -e $root/image || -L $root/image ]] || ln -s result "$root/image" || return
           { stays_inside "$root" "$root/result" && stays_inside "$root" "$root/image"; } || refuse_outside_files
@@ -757,7 +788,7 @@ quorate:image:
             "--policy=$QUORATE_JOB_POLICY" ${QUORATE_JOB_KEY:+"--key=$QUORATE_JOB_KEY"} \
             -- "$repository@$(cat quorate-digest)" ||
           failed=$?
-        chmod -R u+w "$built" && rm -rf "$built"
+        remove_build "$built"
       done
       rm -rf "$download"
       exit "$failed"

@@ -14,7 +14,8 @@ inputs:
   flake-output:
     description: >-
       If there is no earlier job, the flake output, such as `.#app-image`. Nix builds as another user, so the build does
-      not see the key. Cache clients from the flake can see it. `streamLayeredImage` needs the earlier job
+      not see the key. Cache clients from the flake can see it. `streamLayeredImage` needs the earlier job.
+      Leave it out if you pass `built`
     default: ""
   build:
     description: >-
@@ -87,6 +88,12 @@ runs:
         echo '::error title=quorate::The command in `build` could read the key and the login, because this job has both.
         Move the line `build:` to the action .forgejo/actions/build in a job of its own, and give this action `built:`, the
         output of that job. `quorate init` writes both jobs' && exit 2
+    # A build can empty its output `built`, and this job would then build the commit.
+    - if: inputs.built == '' && inputs.flake-output == ''
+      shell: bash
+      run: >-
+        echo '::error title=quorate::There is no image to sign, because `built` and `flake-output` are both empty. Give this
+        action `built:`, the output of the job that builds. If it has that line, the build may have removed its output' && exit 2
     - if: inputs.registry-password == github.token
       shell: bash
       run: >-

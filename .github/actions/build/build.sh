@@ -199,8 +199,9 @@ pack_image() {
         env -i "PATH=$PATH" "HOME=$work" "TMPDIR=$work" "$image" </dev/null >"$work/image" || return
         paths=(-C "$work" image)
     fi
+    # The job that signs refuses hard links.
     mkdir -p "$KEEP" &&
-        tar --create --file="$KEEP/${name:-image}.tar" --transform='s,^\./[^/]*,result,S' \
+        tar --create --hard-dereference --file="$KEEP/${name:-image}.tar" --transform='s,^\./[^/]*,result,S' \
             -C "$(dirname -- "$image")" "./$(basename -- "$image")" "${paths[@]}"
 }
 

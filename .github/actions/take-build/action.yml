@@ -9,7 +9,8 @@ inputs:
     required: true
   built:
     description: >-
-      The output `built` of the `build` action, passed as a job output. Separate the outputs of several jobs by spaces
+      The output `built` of the `build` action, passed as a job output. Separate the outputs of several jobs by spaces.
+      Each of these jobs can replace the image, so leave out the builds of other platforms
     required: true
   name:
     description: The image to download, named by the last part of its flake output, such as `app-image`

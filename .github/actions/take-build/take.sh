@@ -24,20 +24,46 @@ refuse_outside_files() {
     return 1
 }
 
+# Extracts an archive that has only folders, regular files and symbolic links: extract_plain_entries ARCHIVE FOLDER
+# A hard link can lead to a file of this job. A crafted archive can hide an entry from the list, so the files are checked too.
+extract_plain_entries() {
+    local others
+    others="$(tar --list --verbose --numeric-owner --file="$1" | cut -c1 | tr -d 'dl\n-')" && [ -z "$others" ] || return
+    tar --extract --file="$1" --directory="$2" --preserve-permissions --no-same-owner || return
+    others="$(find "$2" ! -type d \( -links +1 -o ! -type f ! -type l \))" && [ -z "$others" ]
+}
+
+refuse_archive() {
+    echo "${GITHUB_ACTIONS:+::error title=quorate::}error: the archive of the build cannot be unpacked, or has a hard link or a special file" >&2
+    echo "hint: check the free space of this runner. Otherwise the build may have changed its archive: download the artifact," \
+        "and list it with \`tar -tvf\`" >&2
+    return 1
+}
+
+# Removes an unpacked build, which can have read-only folders. Errors would repeat the names of its files: remove_build FOLDER
+remove_build() {
+    { chmod -R u+rwX "$1" && rm -rf "$1"; } 2>/dev/null && return
+    echo "${GITHUB_ACTIONS:+::error title=quorate::}error: cannot remove the unpacked build in $1" >&2
+    return 1
+}
+
 # Unpacks the archive of a build into an empty folder: unpack_build ARCHIVE FOLDER
 # The code that was built chooses its content. tar writes nothing outside the folder, and `quorate push` checks the store paths.
 unpack_build() {
     local root
     root="$(realpath -- "$2")" || return
     [ ! -L "$1" ] || refuse_outside_files || return
-    tar --extract --file="$1" --directory="$root" --preserve-permissions --no-same-owner || return
+    # The messages of tar repeat bytes of the archive, and a runner obeys commands in the output of a step.
+    extract_plain_entries "$1" "$root" >/dev/null 2>&1 || refuse_archive || return
     # Unless the result is a program, it is the image.
     [[ -e $root/image || -L $root/image ]] || ln -s result "$root/image" || return
     { stays_inside "$root" "$root/result" && stays_inside "$root" "$root/image"; } || refuse_outside_files
 }
 # endregion
 
-image="$(compgen -G "$FOLDER/${NAME:-*}.tar" || :)"
+# build.sh names an archive after the last part of a name such as `example.com`.
+name="${NAME-}" name="${name##*[./#]}"
+image="$(compgen -G "$FOLDER/${name:-*}.tar" || :)"
 if [ ! -f "$image" ]; then
     refuse 'there is no image to sign: its build failed, or is more than a day old; run all jobs again'
 fi
@@ -45,6 +71,6 @@ sum="$({ basename "$image" .tar && cat "$image"; } | sha256sum)"
 if [[ " $BUILT " != *" ${sum%% *} "* ]]; then
     refuse 'the image is not the one that was built: another job of this run replaced the artifact'
 fi
-if [ -e "$PLACE" ]; then chmod -R u+w "$PLACE" && rm -rf "$PLACE"; fi
+if [ -e "$PLACE" ]; then remove_build "$PLACE"; fi
 mkdir -p "$PLACE"
 unpack_build "$image" "$PLACE"

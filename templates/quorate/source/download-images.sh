@@ -30,6 +30,12 @@ find_build_job() {
   done
   return 1
 }
+# The build chooses the bytes of its artifact, and the messages of an unpacker repeat some of them.
+refuse_artifact() {
+  echo "error: cannot unpack the artifact of the job \`quorate:build: [$QUORATE_JOB_SYSTEM]\`" >&2
+  echo "hint: check the free space of this runner. Otherwise the build may have changed its artifact" >&2
+  exit 1
+}
 download="$(mktemp -d)" builds="quorate-builds/$QUORATE_JOB_SYSTEM"
 # The folder is there if the project has overridden `needs`. Only the build may provide it, not the commit.
 if [ -n "$(git ls-files -- quorate-builds)" ]; then rm -rf quorate-builds; fi
@@ -44,9 +50,9 @@ if [ ! -d quorate-builds ]; then
   elif command -v unzip >/dev/null; then
     builds="$download/images"
     mkdir "$builds"
-    unzip -q -j -o "$download/response" -d "$builds"
+    unzip -q -j -o "$download/response" -d "$builds" >/dev/null 2>&1 || refuse_artifact
   elif command -v nix-prefetch-url >/dev/null; then
-    unpacked="$(nix-prefetch-url --unpack --print-path "file://$download/response")"
+    unpacked="$(nix-prefetch-url --unpack --print-path "file://$download/response" 2>/dev/null)" || refuse_artifact
     builds="${unpacked#*$'\n'}/$QUORATE_JOB_SYSTEM"
   else
     echo "error: cannot unpack the images, because the job image has neither unzip nor Nix" >&2

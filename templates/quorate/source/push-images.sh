@@ -20,7 +20,7 @@ for build in "$builds"/*.tar; do
       "--policy=$QUORATE_JOB_POLICY" ${QUORATE_JOB_KEY:+"--key=$QUORATE_JOB_KEY"} \
       -- "$repository@$(cat quorate-digest)" ||
     failed=$?
-  chmod -R u+w "$built" && rm -rf "$built"
+  remove_build "$built"
 done
 rm -rf "$download"
 exit "$failed"

@@ -21,19 +21,20 @@ use quorate_support::{AMD64, ARM64, ProgramOutput, TestEnv, clean_command, quora
 use serde_json::{Value, json};
 
 use super::hosted_runner::{DOCKER_HUB, HostedRunner, JOB_TOKEN};
+use super::manual::replace_printed;
 use crate::builds::nix::nix_variables;
 
 /// The repository of this project.
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// The file that names the signing services.
 const SIGNING_CONFIG: &str = "repository/signing_config.json";
-/// A step that outputs the SHA-256 of the build artifact of its system.
+/// A step with the outputs of the job `build`: for each system, the SHA-256 of its build artifact.
 const CHECKSUM_STEP: &str = r#"      - id: sums
-        env:
-          SYSTEM: ${{ matrix.system }}
         run: |
-          FOLDER="$(find "$ARTIFACTS" -maxdepth 1 -name "build-*-$SYSTEM")" \
-            bash .github/actions/build/sums.sh >>"$GITHUB_OUTPUT"
+          for system in x86_64-linux aarch64-linux; do
+            FOLDER="$(find "$ARTIFACTS" -maxdepth 1 -name "build-*-$system")" \
+              bash .github/actions/build/sums.sh | sed "s/^built/$system/" >>"$GITHUB_OUTPUT"
+          done
 "#;
 /// A first step that records the outputs of earlier jobs. GitHub drops an output that contains a secret, and act does
 /// not.
@@ -55,10 +56,11 @@ const STUBS: [(&str, &str); 5] = [
 type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let runs: [(&str, Test); 14] = [
+    let runs: [(&str, Test); 15] = [
         ("a_project_keeps_its_build", keep_own_build),
         ("a_release_is_not_judged_by_its_own_policy", use_default_branch_policy),
         ("a_build_on_forgejo_sees_no_secret", separate_build_and_signing),
+        ("a_platform_accepts_only_its_own_build", refuse_build_of_other_platform),
         ("a_release_goes_through_the_workflows", run_release),
         ("a_release_gets_a_page_and_a_record", publish_page_and_record),
         ("no_tag_moves_without_the_quorum", refuse_without_quorum),
@@ -220,7 +222,7 @@ impl<'a> Checkout<'a> {
             let text =
                 text.replace(begins, &format!("    steps:\n      - uses: {pinned}\n      - id: setup\n"));
             // If a job has a matrix, GitHub uses the last non-empty value of an output, and act uses the first value.
-            let text = text.replace("join(needs.build.outputs.*, ' ')", "steps.sums.outputs.built");
+            let text = text.replace("needs.build.outputs", "steps.sums.outputs");
             let folder = if workflow.starts_with("quorate-") { "quorate" } else { "actions" };
             let takes = format!("      - id: build\n        uses: $/.github/{folder}/take-build\n");
             let sums = CHECKSUM_STEP.replace("/actions/", &format!("/{folder}/"));
@@ -656,6 +658,26 @@ fn hand_over_store_paths(bash: &Path) {
     }
 }
 
+/// The artifact of arm64 is replaced with an archive whose hash is an output of the build for amd64.
+fn refuse_build_of_other_platform(act: &Path) {
+    const REPLACE_ARTIFACT: &str = r#"      - if: matrix.system == 'aarch64-linux'
+        run: cp "$ARTIFACTS"/build-app-x86_64-linux/* "$ARTIFACTS/build-app-aarch64-linux"
+"#;
+    const TAKE_BUILD: &str = "      - id: build\n        uses: ./.github/actions/take-build\n";
+
+    let mut checkout = Checkout::start(act);
+    checkout.variables.push(("CANDIDATE", "candidate".into()));
+    let file = checkout.path("repository/.github/workflows/images.yml");
+    let workflow = fs::read_to_string(&file).unwrap();
+    fs::write(&file, replace_printed(&workflow, TAKE_BUILD, &format!("{REPLACE_ARTIFACT}{TAKE_BUILD}")))
+        .unwrap();
+    checkout.git(&["commit", "-q", "-a", "-m", "replace an artifact"]);
+
+    checkout.run("pipeline.yml").exits(1).logs("the image is not the one that was built");
+    assert!(checkout.env.tag_digest("candidate-amd64").is_some());
+    assert_eq!(checkout.env.tag_digest("candidate-arm64"), None);
+}
+
 /// If the secret with the key is missing, the job fails. It does not fall back to another identity.
 fn refuse_without_key(act: &Path) {
     let mut checkout = Checkout::start(act);
@@ -812,6 +834,10 @@ fn separate_build_and_signing(act: &Path) {
     checkout.variables.push(("WHERE", "image".into()));
     checkout.run("separate.yml").exits(1).logs("Move the line `build:` to the action .forgejo/actions/build");
     assert!(!checkout.path("seen/env").exists());
+
+    // Without the output `built`, the job that signs builds no flake instead.
+    checkout.variables.push(("WHERE", "nowhere".into()));
+    checkout.run("separate.yml").exits(1).logs("::There is no image to sign");
 }
 
 /// Each run continues from the state of the last run, even if that run failed.

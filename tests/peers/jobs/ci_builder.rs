@@ -336,12 +336,28 @@ fn with_builder_on_github(
     // Under act, all jobs have one home folder.
     let example = example.replace("fail-fast: false", "fail-fast: false\n      max-parallel: 1");
 
+    let example = if nix.is_some() { pass_sums_in_files(&example) } else { example };
+
     let host = checkout.env.host();
     let mut builder = SecondBuilder::new(checkout, "github.com", &host, nix);
     builder.checkout.docker_hub = builder.project.env.host();
     let file = builder.write_jobs(".github/workflows/rebuild.yml", &example, "ghcr.io");
     issuer.set_job_claims(github_job("home/rebuild", "rebuild.yml", "refs/heads/main", &builder.commit()));
     play(&builder, &file);
+}
+
+/// GitHub merges the outputs of all rows of a matrix, and act only keeps those of the first row.
+fn pass_sums_in_files(example: &str) -> String {
+    let check = "      - run: |\n          if [ \"$(sha256sum";
+    let read_sums =
+        format!("      - id: sums\n        run: cat \"$SEEN\"/*.sum >>\"$GITHUB_OUTPUT\"\n{check}");
+    let changes = [
+        ("\"sum=", "\"${{ matrix.arch }}="),
+        (".tar)\" >>\"$GITHUB_OUTPUT\"", ".tar)\" >\"$SEEN/${{ matrix.arch }}.sum\""),
+        (check, &read_sums),
+        ("needs.build.outputs", "steps.sums.outputs"),
+    ];
+    changes.iter().fold(example.to_owned(), |text, (old, new)| replace_printed(&text, old, new))
 }
 
 fn vote_on_github(act: &Path, nix: Option<&Path>) {

@@ -1,4 +1,4 @@
-//! The artifact of a build leads the job that signs to no other file (invariant 10).
+//! The artifact of a build leads the job that signs to no other file, and puts nothing into its log (invariant 10).
 
 use std::fs;
 use std::path::Path;
@@ -9,9 +9,11 @@ use quorate_support::{ProgramOutput, clean_command};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const REFUSAL: &str = "leads to a file outside its artifact";
+const BAD_ARCHIVE: &str =
+    "error: the archive of the build cannot be unpacked, or has a hard link or a special file\n";
 
 /// Commands of a build whose result leads outside. `pack` writes the artifact.
-const HOSTILE_BUILDS: [&str; 11] = [
+const HOSTILE_BUILDS: [&str; 10] = [
     "ln -s ~/outside/secret result; pack",
     "ln -s ../outside/secret result; pack",
     "touch result; ln -s ~/outside/secret image; pack",
@@ -21,17 +23,26 @@ const HOSTILE_BUILDS: [&str; 11] = [
     "mkdir result; ln -s ~/outside result/.blobs; pack",
     "mkdir result more; ln -s ../more result/blobs; ln -s ~/outside more/sha256; pack",
     "mkdir result; ln -s . result/loop; pack",
-    "mkfifo result; pack",
     "touch result; pack; mv $KEPT/app.tar ~/outside; ln -s ~/outside/app.tar $KEPT",
 ];
-/// tar refuses these: hard links to another file, and entries that would replace it.
-const HOSTILE_ARCHIVES: [&str; 4] = [
+/// Hard links, special files, entries that would replace another file, and headers that tar repeats in an error.
+const HOSTILE_ARCHIVES: [&str; 9] = [
+    "touch a; ln a result; pack",
+    "mkfifo result; pack",
+    "touch result; mkfifo pipe; pack",
+    r"touch result; pack --format=pax --pax-option=$'uid:=\n::add-path::planted\n'",
+    // `tar --list` skips the hard link as the content of the symbolic link, and `tar --extract` does not.
+    "touch result; ln result twin; pack; ln -s result cover; tar -cf ../cover.tar --format=pax --pax-option=size:=512 cover
+    { head -c 512 $KEPT/app.tar; head -c 1536 ../cover.tar; tail -c +513 $KEPT/app.tar; } >both; mv both $KEPT/app.tar",
     "touch a; ln a result; pack -P --transform=\"s,^a$,$HOME/outside/secret,RS\"",
     "ln -s ~/outside a; touch b; ln b result; pack --transform='s,^b$,a/secret,RS'",
     "touch a result; pack -P --transform='s,^a$,../outside/secret,'",
     "ln -s ~/outside a; touch b result; pack --transform='s,^b$,a/secret,'",
 ];
-const HONEST_BUILDS: [&str; 4] = [
+const ACCEPTED_BUILDS: [&str; 6] = [
+    "touch a; ln a result; pack --hard-dereference",
+    // tar repeats this header in a warning.
+    r"touch result; pack --format=pax --pax-option=$'a\n::add-path::planted\nb:=1'",
     "touch result; pack",
     "touch result image; pack",
     "mkdir -p result/blobs/sha256 result/ingest; touch result/index.json; pack",
@@ -39,16 +50,29 @@ const HONEST_BUILDS: [&str; 4] = [
 ];
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    vec![
+    let second_builders = ["gitea", "gitea-flake", "github", "github-flake"].map(|name| {
+        peers.trial(&format!("handed_over::to_a_second_builder_on_{name}"), [Peer::Bash], move |[bash]| {
+            take_as_second_builder(bash, name);
+        })
+    });
+    let mut trials = vec![
+        peers.trial("handed_over::a_name_with_a_dot_and_hard_links", [Peer::Bash], |[bash]| {
+            pack_and_take(bash)
+        }),
         peers.trial("handed_over::on_github_and_forgejo", [Peer::Bash], |[bash]| take_with_action(bash)),
         peers.trial("handed_over::push_images_limits_a_taken_build", [Peer::Bash], |[bash]| {
             find_store_root(bash);
         }),
         peers.trial("handed_over::on_gitlab", [Peer::Bash], |[bash]| take_with_component(bash)),
+        peers.trial("handed_over::gitlab_prints_nothing_of_an_artifact", [Peer::Bash], |[bash]| {
+            download_on_gitlab(bash);
+        }),
         peers.trial("handed_over::gitlab_starts_no_default_service_beside_the_key", [], |[]| {
             inherit_no_services();
         }),
-    ]
+    ];
+    trials.extend(second_builders);
+    trials
 }
 
 fn take_with_action(bash: &Path) {
@@ -58,6 +82,48 @@ fn take_with_action(bash: &Path) {
         BUILT=$(bash "$ACTIONS/build/sums.sh" | cut -d= -f2) bash "$ACTIONS/take-build/take.sh"
         echo push; echo attest"#,
     );
+}
+
+/// The job that builds packs an honest result in a form that the next job accepts.
+fn pack_and_take(bash: &Path) {
+    let job = r#"git init --quiet && git -c user.name=a -c user.email=a@r.example commit --quiet --allow-empty --message a
+        export BUILD='mkdir "$RESULT"; cd "$RESULT"; echo layer >a; ln a b; ln -s a c; ln -P c d'
+        OUTPUT=.#packages.x86_64-linux.example.com RESULT=result KEEP=$KEPT bash "$ACTIONS/build/build.sh"
+        export FOLDER=$KEPT PLACE=taken NAME=example.com
+        BUILT=$(bash "$ACTIONS/build/sums.sh" | cut -d= -f2) bash "$ACTIONS/take-build/take.sh"
+        cat taken/result/*"#;
+    assert_eq!(hand_over(bash, ":", job).exits(0).stdout, "layer\n".repeat(4));
+}
+
+/// `rebuild --sign-only` checks where the links of a result lead, so the workflows only check the archive.
+fn take_as_second_builder(bash: &Path, name: &str) {
+    let workflow = fs::read_to_string(format!("{ROOT}/examples/rebuilder/{name}.yml")).unwrap();
+    let read_step = |text: &str| {
+        let step = workflow.split("\n      - ").find(|step| step.contains(text)).unwrap();
+        let (_, script) = step.split_once("run: ").unwrap();
+        script.trim_start_matches('|').split("\n        env:").next().unwrap()
+    };
+    let job = |check: &str| {
+        let unpack = read_step("tar -xf");
+        format!(
+            "mkdir results; mv $KEPT/app.tar results/builds.tar\n{check}\n{unpack}\necho push; echo attest"
+        )
+    };
+    check_archives(bash, &job(""));
+
+    let build = format!(
+        "mkdir builds; touch builds/a; ln builds/a builds/b; GITHUB_OUTPUT=~/output\n{}\nmv results/builds.tar $KEPT/app.tar",
+        read_step("tar -cf")
+    );
+    hand_over(bash, &build, &job("")).exits(0);
+
+    if name.ends_with("-flake") {
+        let job = job(&format!("BUILT=$(cut -d= -f2 output)\n{}", read_step("$BUILT")));
+        hand_over(bash, &build, &job).exits(0);
+        hand_over(bash, &format!("{build}; pack --hard-dereference --blocking-factor=1"), &job)
+            .exits(1)
+            .notes("replaced the artifact");
+    }
 }
 
 fn find_store_root(bash: &Path) {
@@ -87,6 +153,25 @@ fn take_with_component(bash: &Path) {
     }
 }
 
+/// unzip names each file whose checksum is wrong.
+fn download_on_gitlab(bash: &Path) {
+    const PACK: &str = "echo content >planted; zip -0q ~/artifact.zip planted";
+    const API: &str = r#"git init --quiet; QUORATE_JOB_SYSTEM=system
+        curl() { case ${*: -1} in
+            */artifacts) cat artifact.zip ;;
+            *) echo '[{"id":1,"status":"success","stage":"build","name":"quorate:build: [system]"}]' ;;
+        esac >"$download/response"; }"#;
+
+    let component = read_component();
+    let step = component.split("    - |\n").find(|step| step.contains("select_build_job")).unwrap();
+    let job = format!("{API}\n{step}\nls \"$builds\"");
+    assert_eq!(hand_over(bash, PACK, &job).exits(0).stdout, "planted\n");
+
+    let damaged = format!("{PACK}; sed -i s/content/changed/ ~/artifact.zip");
+    let run = hand_over(bash, &damaged, &job).exits(1).fails_with("cannot unpack the artifact");
+    assert!(!(run.stdout + &run.stderr).contains("planted"));
+}
+
 fn inherit_no_services() {
     let component = read_component();
     let lists: Vec<&str> = component.lines().filter_map(|line| line.strip_prefix("    default: ")).collect();
@@ -100,15 +185,24 @@ fn read_component() -> String {
 
 /// `job` prints the commands of `quorate` that it reaches.
 fn check_artifacts(bash: &Path, job: &str) {
-    for build in HONEST_BUILDS {
-        assert_eq!(hand_over(bash, build, job).exits(0).stdout, "push\nattest\n", "{build}");
+    check_archives(bash, job);
+    for build in HOSTILE_BUILDS {
+        assert_eq!(hand_over(bash, build, job).exits(1).notes(REFUSAL).stdout, "", "{build}");
     }
-    for (builds, code, message) in [(&HOSTILE_BUILDS[..], 1, REFUSAL), (&HOSTILE_ARCHIVES[..], 2, "tar: ")] {
-        for build in builds {
-            let run = hand_over(bash, build, job);
-            assert_eq!(run.stdout, "", "{build}");
-            run.exits(code).notes(message);
-        }
+}
+
+/// The output of `job` is the same for all accepted archives, and for all refused ones. So it has none of their bytes.
+fn check_archives(bash: &Path, job: &str) {
+    for build in ACCEPTED_BUILDS {
+        let run = hand_over(bash, build, job).exits(0);
+        assert_eq!([run.stdout, run.stderr], ["push\nattest\n", ""], "{build}");
+    }
+
+    let refusal = hand_over(bash, "echo text >$KEPT/app.tar", job).exits(1).stderr;
+    assert!(refusal.starts_with(BAD_ARCHIVE), "{refusal}");
+    for build in HOSTILE_ARCHIVES {
+        let run = hand_over(bash, build, job);
+        assert_eq!((run.code, &*run.stdout, &*run.stderr), (1, "", &*refusal), "{build}");
     }
 }
 
