@@ -12,6 +12,7 @@ permissions: {}
 concurrency:
   group: publish
   cancel-in-progress: false
+  queue: max
 
 env:
   # The version that ci.yml tests.

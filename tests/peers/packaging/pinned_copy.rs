@@ -124,6 +124,8 @@ fn publish_copy(act: &Path, github: &Path) -> String {
     let (macos_rows, _) = rows.split_once("    runs-on:").unwrap();
     let changes = [
         (macos_rows, ""),
+        // act 0.2.89 does not know this key.
+        ("  queue: max\n", ""),
         ("    continue-on-error: ${{ startsWith(matrix.name, 'macos-') }}\n", ""),
         (".ci/dist archive dist", "build-archive ${{ matrix.target }} ${{ matrix.name }}"),
         (".ci/page build", "touch"),
