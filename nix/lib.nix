@@ -41,6 +41,9 @@ in
 rec {
   inherit suffixes;
 
+  # The file that `quorate promote` reads if no option names a policy.
+  defaultPolicy = "quorate.toml";
+
   # The tag suffix of a system.
   suffix =
     system:
@@ -388,7 +391,7 @@ rec {
     .${mode} or (refuse "`authMode` is ghcr, gcp, op or raw, not `${mode}`");
 
   # The recipes, for just. `repositories` is { NAME = repository; }, `program` the path of quorate.
-  # User input reaches the shell only through variables, never as script text.
+  # `registry` is the default registry. User input reaches the shell only through variables, never as script text.
   justfile =
     {
       repositories,
@@ -396,6 +399,7 @@ rec {
       credentials,
       policy,
       program,
+      registry ? null,
     }:
     let
       names = attrNames repositories;
@@ -420,8 +424,29 @@ rec {
         "esac"
       ];
       judge = verb: "${quorate verb} --policy ${quote policy}";
+      # `promote` only notices a withdrawal on the default branch if it finds the policy itself.
+      promote = if policy == defaultPolicy then "unset QUORATE_POLICY; ${quorate "promote"}" else judge "promote";
+
+      # The modes `raw` and `op` have one login for any host. With several hosts, it is that of the default registry.
+      host = path: head (split "/" path);
+      hosts = map (name: host repositories.${name}) names;
+      hasOneLogin = credentials != [ ] && !(elem "gcp" credentials);
+      lacksLogin =
+        name:
+        hasOneLogin
+        && builtins.any (other: other != head hosts) hosts
+        && (registry == null || host repositories.${name} != host registry);
+      pushWithOthers =
+        name:
+        if lacksLogin name then
+          "echo ${quote "error: ${name} is not pushed, because the login may be for another registry. Run `just image-push ${name}` with the login for ${host repositories.${name}}"} >&2; failed=1"
+        else
+          "{{quote(just_executable())}} -f {{quote(justfile())}} image-push ${quote name} \"$tag\" || failed=1";
+
+      # Nix splits an attribute path at each dot outside quotes.
+      attribute = "\\\"$name\\\"";
       candidate = [ "tag=\${tag:-git-$(git rev-parse --verify HEAD)}" ];
-      build = system: "nix build \".#imagesBySystem.${system}.$name\" --out-link \"result-${system}\"";
+      build = system: "nix build \".#imagesBySystem.${system}.${attribute}\" --out-link \"result-${system}\"";
       each = line: concatMap (system: [ (build system) ] ++ line system) (checkSystems systems);
     in
     concatStringsSep "\n\n" [
@@ -445,9 +470,7 @@ rec {
       )
       (recipe "Push all images, and continue after a failure" "image-push-all $tag=\"\"" (
         [ "failed=0" ]
-        ++ map (
-          name: "{{quote(just_executable())}} -f {{quote(justfile())}} image-push ${quote name} \"$tag\" || failed=1"
-        ) names
+        ++ map pushWithOthers names
         ++ [ "exit \"$failed\"" ]
       ))
       (recipe "Assemble the images of all systems into one index" "image-assemble $name $tag=\"\"" (
@@ -456,7 +479,7 @@ rec {
         ++ [
           "plan=$(mktemp)"
           "trap 'rm -f \"$plan\"' EXIT"
-          "nix eval --json \".#imageManifests.$name\" > \"$plan\""
+          "nix eval --json \".#imageManifests.${attribute}\" > \"$plan\""
           "${quorate "assemble"} \"$repository:$tag\" --plan \"$plan\""
         ]
       ))
@@ -471,15 +494,16 @@ rec {
           ]
           ++ candidate
           ++ [
-            "nix build \".#imagesBySystem.$system.$name\" --out-link \"result-$system\""
+            "nix build \".#imagesBySystem.$system.${attribute}\" --out-link \"result-$system\""
             # The target equals the target in the vote of a CI job that builds the package.
             "${quorate "attest"} \"$repository:$tag\" --system \"$system\" --target \"$name-image\" --result \"result-$system\" \${more[@]+\"\${more[@]}\"}"
           ]
         )
       )
-      (recipe "Move the tag TO to the candidate, if the candidate has a quorum" "image-promote $name $to=\"latest\" $tag=\"\"" (
-        find ++ candidate ++ [ "${judge "promote"} \"$repository:$tag\" --tag \"$to\"" ]
-      ))
+      (recipe "Move the tag TO to the candidate, if the candidate has a quorum. With an empty TO, the tag rules of the policy apply"
+        "image-promote $name $to=\"latest\" $tag=\"\""
+        (find ++ candidate ++ [ "${promote} \"$repository:$tag\" \${to:+--tag \"$to\"}" ])
+      )
       (recipe "Verify a release" "image-verify $name $tag=\"latest\"" (
         find ++ [ "${judge "verify"} \"$repository:$tag\"" ]
       ))

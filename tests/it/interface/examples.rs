@@ -350,6 +350,18 @@ fn nix_seed_needs_two_jurisdictions() {
     assert!(run.stderr.contains("from another jurisdiction: scaleway"), "{}", run.stderr);
     assert_eq!(project.resolve(&format!("{image}:latest")), None);
     publish(Runner::OwnMachine, "scaleway");
+
+    // The default branch withdraws the release, and the checkout stays at the released commit.
+    let git = |arguments: &[&str]| run_git(project.env.folder(), arguments);
+    let withdraw = format!("quorate policy withdraw {image}:git-{commit} >>quorate.toml");
+    project.run(Runner::OwnMachine, &withdraw, &[]).exits(0);
+    git(&["commit", "--quiet", "--all", "--message", "Withdraw"]);
+    git(&["checkout", "--quiet", commit]);
+    let with_policy = format!("QUORATE_POLICY=quorate.toml {}", script("promote"));
+    project.run(Runner::GitHub, &with_policy, &login).exits(2).notes("(withdrawn)");
+    assert_eq!(project.resolve(&format!("{image}:latest")), None);
+
+    git(&["checkout", "--quiet", "-B", "main"]);
     promote().exits(0);
     assert_eq!(
         project.resolve(&format!("{image}:latest")),

@@ -18,7 +18,7 @@ use quorate_support::peers::project::{
 };
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{clean_command, variables_of};
+use quorate_support::{ProgramOutput, TestEnv, clean_command, run_git, variables_of};
 use serde_json::{Value, json};
 
 /// The repository of this project.
@@ -63,6 +63,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     trials.push(peers.trial("nix::recipes_quote_their_arguments", needs, |[nix, just]| {
         check_recipe_quoting(nix, just);
     }));
+    trials.push(peers.trial("nix::a_recipe_notices_a_withdrawal", needs, promote_in_old_checkout));
+    trials.push(peers.trial("nix::a_login_goes_to_one_registry", needs, push_to_two_registries));
+    trials.push(peers.trial("nix::a_recipe_builds_a_name_with_a_dot", needs, build_name_with_dot));
     let needs = [Peer::Nix, Peer::Nix2container, Peer::DockerRegistry, Peer::Buildah];
     trials.push(peers.trial("nix::an_image_is_built_pushed_and_run", needs, run_built_image));
     trials.push(peers.trial("nix::a_seed_builds_without_a_network", needs, build_in_seed));
@@ -610,8 +613,9 @@ fn verify_call(policy: &str, tag: &str) -> String {
 
 fn check_recipes(program: &Path, just: &Path) {
     let folder = create_recipe_folder(program, APP);
-    let build =
-        |system: &str| format!("nix [build] [.#imagesBySystem.{system}.app] [--out-link] [result-{system}]");
+    let build = |system: &str| {
+        format!("nix [build] [.#imagesBySystem.{system}.\"app\"] [--out-link] [result-{system}]")
+    };
     let push = |system: &str, tag: &str| {
         format!(
             "quorate [push] [--system] [{system}] [--suffix] [arch] [result-{system}] [ghcr.io/acme/app:{tag}]"
@@ -657,18 +661,16 @@ fn check_recipes(program: &Path, just: &Path) {
         ),
         (
             vec!["image-promote", "app", "1.4.2"],
-            vec![
-                head.clone(),
-                format!("quorate [promote] [--policy] [quorate.toml] [{candidate}] [--tag] [1.4.2]"),
-            ],
+            vec![head.clone(), format!("quorate [promote] [{candidate}] [--tag] [1.4.2]")],
         ),
+        (vec!["image-promote", "app", ""], vec![head.clone(), format!("quorate [promote] [{candidate}]")]),
         (vec!["image-verify", "app"], vec![verify_call("quorate.toml", "latest")]),
     ] {
         assert_eq!(run_recipe(just, folder.path(), &words), (true, calls), "{words:?}");
     }
     let (done, calls) = run_recipe(just, folder.path(), &["image-assemble", "app", "pr-7"]);
     assert!(done);
-    assert_eq!(calls[0], "nix [eval] [--json] [.#imageManifests.app]");
+    assert_eq!(calls[0], "nix [eval] [--json] [.#imageManifests.\"app\"]");
     let (call, plan) = calls[1].rsplit_once(" [").unwrap();
     assert_eq!(call, "quorate [assemble] [ghcr.io/acme/app:pr-7] [--plan]");
     assert!(!Path::new(plan.trim_end_matches(']')).exists(), "the plan is left behind: {plan}");
@@ -678,6 +680,8 @@ fn check_recipes(program: &Path, just: &Path) {
     let folder = create_recipe_folder(program, &named);
     let calls = run_recipe(just, folder.path(), &["image-verify", "app"]).1;
     assert_eq!(calls, [verify_call("ci/our policy's.toml", "latest")]);
+    let calls = run_recipe(just, folder.path(), &["image-promote", "app", "", "pr-7"]).1;
+    assert_eq!(calls, ["quorate [promote] [--policy] [ci/our policy's.toml] [ghcr.io/acme/app:pr-7]"]);
 
     // The login of each mode.
     for (mode, words) in [
@@ -699,6 +703,71 @@ fn check_recipes(program: &Path, just: &Path) {
         let calls = run_recipe(just, folder.path(), &["image-digest", "app"]).1;
         assert_eq!(calls[1], "quorate [push] [--dry-run] [result-x86_64-linux] [ghcr.io/acme/app]");
     }
+}
+
+fn promote_in_old_checkout([program, just]: [&Path; 2]) {
+    let env = TestEnv::start().with_one_platform();
+    let release = env.approved_ref("refs/tags/v1.5.0", "20");
+
+    let settings = APP.replace("ghcr.io", &env.host());
+    let recipes = evaluate_module(program, &settings, "made.packages.images-just");
+    env.write("justfile", recipes.as_str().unwrap().replace("/store/quorate-x86_64-linux/bin/", ""));
+    let run = |line: &str| {
+        let mut shell = env.example_command(line);
+        shell.env("QUORATE_POLICY", "quorate.toml").env("QUORATE_TRUSTED_ROOT", "root.json");
+        ProgramOutput::from_command(&mut shell)
+    };
+    let promote = format!("'{}' image-promote app latest git-20", just.display());
+
+    run_git(env.folder(), &["init", "--quiet", "--initial-branch=main"]);
+    run_git(env.folder(), &["add", "quorate.toml", "*.pub"]);
+    run_git(env.folder(), &["commit", "--quiet", "--message", "Release"]);
+    run(&format!("quorate policy withdraw {} >>quorate.toml", env.reference("git-20"))).exits(0);
+    run_git(env.folder(), &["commit", "--quiet", "--all", "--message", "Withdraw"]);
+    run_git(env.folder(), &["checkout", "--quiet", "HEAD~"]);
+    run(&promote).exits(2).notes("(withdrawn)");
+    assert_eq!(env.tag_digest("latest"), None);
+
+    run_git(env.folder(), &["branch", "--force", "main", "HEAD"]);
+    run(&promote).exits(0);
+    assert_eq!(env.tag_digest("latest"), Some(release.digest));
+}
+
+fn push_to_two_registries([program, just]: [&Path; 2]) {
+    for (mode, registry, pushes_both) in
+        [("raw", "r.example/acme", false), ("raw", "ghcr.io/other", true), ("gcp", "r.example/acme", true)]
+    {
+        let settings = APP.replace("enable = true;", &format!("enable = true; authMode = \"{mode}\";"));
+        let web = format!("system: {{ quorate.images.images.web.registry = \"{registry}\";");
+        let folder = create_recipe_folder(program, &settings.replace("system: {", &web));
+        let has_pushed =
+            |calls: &[String], image: &str| calls.iter().any(|call| call.ends_with(&format!("/{image}:a]")));
+
+        let (succeeded, calls) = run_recipe(just, folder.path(), &["image-push-all", "a"]);
+        assert_eq!(
+            [has_pushed(&calls, "app"), has_pushed(&calls, "web"), succeeded],
+            [true, pushes_both, pushes_both],
+            "{mode} {registry}"
+        );
+        assert!(has_pushed(&run_recipe(just, folder.path(), &["image-push", "web", "a"]).1, "web"));
+    }
+}
+
+/// The real Nix finds the attribute that the recipe passes to it.
+fn build_name_with_dot([program, just]: [&Path; 2]) {
+    let folder = create_recipe_folder(program, &APP.replace("images.app.", "images.\"my.app\"."));
+    let calls = run_recipe(just, folder.path(), &["image-build", "my.app"]).1;
+    let installable = calls[0].split(['[', ']']).nth(3).unwrap();
+
+    let flake = folder.path().join("flake");
+    fs::create_dir(&flake).unwrap();
+    fs::write(
+        flake.join("flake.nix"),
+        r#"{ outputs = _: { imagesBySystem.x86_64-linux."my.app" = "found"; }; }"#,
+    )
+    .unwrap();
+    let mut nix = nix_command(program, folder.path());
+    assert_eq!(run_successfully(nix.args(["eval", "--raw", installable]).current_dir(flake)), b"found");
 }
 
 fn check_recipe_quoting(program: &Path, just: &Path) {
