@@ -3,6 +3,9 @@ on:
   push:
     branches: [main]
 
+# A build can take the token of its job. Forgejo, and Gitea before 1.26, ignore this line: there, protect all branches and git tags.
+permissions: { contents: read }
+
 jobs:
   build:
     runs-on: nix

@@ -289,11 +289,11 @@ impl<'a> ForgeProject<'a> {
         let advice = self.run_init(&format!("{USER}:{PASSWORD}"), &[]).exits(0).stderr;
         let steps = [
             "every branch can read the secrets",
-            "2. provide a runner",
-            "3. the jobs fetch",
-            "4. commit the files",
-            "5. build twice",
-            "6. release:",
+            "3. provide a runner",
+            "4. the jobs fetch",
+            "5. commit the files",
+            "6. build twice",
+            "7. release:",
         ];
         for text in steps.into_iter().chain(RUNNER_LABELS) {
             assert_contains(&advice, text);

@@ -19,6 +19,8 @@ on:
       release:
         description: Only after a withdrawal, the image tag of a valid release, such as __example_tag__. `__latest_tag__` moves at once
         required: false
+# A build can take the token of its job. Forgejo, and Gitea before 1.26, ignore this line: there, protect all branches and git tags.
+permissions: { contents: read }
 env: #if has_variables
   QUORATE_TRANSPARENCY: __transparency__
   QUORATE_TRUSTED_ROOT: 'trusted_root.json' #if has_trusted_root

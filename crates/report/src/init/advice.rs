@@ -177,7 +177,14 @@ impl InitAdvice<'_> {
 
         steps.extend(self.describe_secrets());
         if matches!(forge, Forge::Forgejo | Forge::Gitea) {
-            steps.push(AdviceParagraph::new("protect the default branch, and give the token an account of its own: every branch can read the secrets, so all who can push one can release"));
+            steps.push(AdviceParagraph::new(
+                "protect all branches and all git tags (`**`) with lists of the people who may push and merge. For git tags, \
+                 list only those who may release. On Forgejo, and on Gitea before 1.26, a build can otherwise push a workflow \
+                 that reads the key",
+            ));
+            steps.push(AdviceParagraph::new(
+                "give the token an account of its own: every branch can read the secrets, so all who can push one can release",
+            ));
         }
 
         steps.extend(self.describe_runners());
