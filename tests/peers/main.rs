@@ -81,6 +81,8 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             jobs::build_scripts::trials,
             jobs::gitlab::trials,
             jobs::handed_over::trials,
+            jobs::hostile_build::trials,
+            jobs::next_recipe::trials,
             jobs::ci_builder::trials,
             jobs::first_releases::trials,
             jobs::printed_jobs::trials,
