@@ -23,9 +23,11 @@ pub(super) fn split_json_and_comments(text: &str) -> JsonAndComments {
             comments.push_str(part);
             comments.push('\n');
         } else {
-            let before = json.trim_end();
-            if matches!(first, '}' | ']') && before.ends_with(',') {
-                json.truncate(before.len() - 1);
+            // Only a bracket looks back. Otherwise, a run of spaces would take quadratic time.
+            if matches!(first, '}' | ']')
+                && let Some(before_comma) = json.trim_end().strip_suffix(',')
+            {
+                json.truncate(before_comma.len());
             }
             json.push_str(part);
         }
@@ -75,6 +77,13 @@ mod tests {
         let expected = json!({ "a": [1, 2], "b": "// \" /* c */," });
         assert_eq!(serde_json::from_str::<Value>(&json).unwrap(), expected);
         assert_eq!(comments, "/* a */\n/* b */\n// \"kind\": 1\n// d\n");
+    }
+
+    /// With quadratic time, this test would take hours.
+    #[test]
+    fn a_long_run_of_spaces_is_read_once() {
+        let text = format!("[1,{}]", " ".repeat(4 << 20));
+        assert_eq!(split_json_and_comments(&text).json, "[1]");
     }
 
     proptest! {
