@@ -13,15 +13,22 @@ pub(super) struct RetentionFacts {
     pub(super) last_used: Timestamp,
     /// The size of the entry before compression.
     pub(super) bytes: usize,
+    /// Whether no replica has signed the entry. Anyone with write access can make such entries, of any size.
+    pub(super) is_foreign: bool,
 }
 
 impl RetentionFacts {
-    /// The weight of an entry that has the votes of both.
+    /// The weight of an entry that has the votes of both. A foreign entry is going to be replaced, so it adds nothing.
     pub(super) fn merged_with(self, other: Self) -> Self {
+        if other.is_foreign {
+            return self;
+        }
+
         Self {
             has_dissent: self.has_dissent || other.has_dissent,
             last_used: self.last_used.max(other.last_used),
             bytes: self.bytes.max(other.bytes),
+            is_foreign: false,
         }
     }
 }
@@ -42,12 +49,15 @@ pub(super) struct RankedEntries {
 }
 
 impl RankedEntries {
-    /// Retains the most important entries that fit into `limits`: dissents, then the most recently used images.
+    /// Retains the most important entries that fit into `limits`: dissents, then the most recently used images, and
+    /// foreign entries last.
     ///
     /// Only half of the store is reserved for dissents, so that they cannot displace all approved images for ever.
     pub(super) fn new(mut entries: Vec<(Digest, RetentionFacts)>, limits: RetentionLimits) -> Self {
         let is_needed = |facts: &RetentionFacts| facts.has_dissent || facts.last_used >= limits.used_since;
-        entries.sort_unstable_by_key(|(key, facts)| (!is_needed(facts), Reverse(facts.last_used), *key));
+        entries.sort_unstable_by_key(|(key, facts)| {
+            (!is_needed(facts), facts.is_foreign, Reverse(facts.last_used), *key)
+        });
 
         let mut reserved = FreeSpace { images: limits.max_images / 2, bytes: limits.max_bytes / 2 };
         let dissents: Vec<_> =
@@ -93,12 +103,18 @@ mod tests {
     use super::*;
 
     /// The retained entries among entries of 10 bytes. Each entry is the second of its last use; odd ones have a dissent.
+    /// From 100 on, they are foreign.
     fn retained_entries(entries: &[u8], max_images: usize, max_bytes: usize) -> Vec<u8> {
         let time = |second: u8| Timestamp::from_second(second.into()).unwrap();
         let weigh = |used: &u8| {
             (
                 Digest::from_bytes([*used; 32]),
-                RetentionFacts { has_dissent: used % 2 == 1, last_used: time(*used), bytes: 10 },
+                RetentionFacts {
+                    has_dissent: used % 2 == 1,
+                    last_used: time(*used),
+                    bytes: 10,
+                    is_foreign: *used >= 100,
+                },
             )
         };
         let limits = RetentionLimits { max_images, max_bytes, used_since: time(10) };
@@ -117,6 +133,15 @@ mod tests {
         let entries = [1, 3, 20, 22, 24, 26];
         assert_eq!(retained_entries(&entries, 4, 1_000), [3, 1, 26, 24]);
         assert_eq!(retained_entries(&entries, 100, 49), [3, 1, 26, 24]);
+    }
+
+    #[test]
+    fn foreign_entries_displace_no_entry_of_a_replica() {
+        assert_eq!(retained_entries(&[20, 22, 100, 102], 100, 30), [22, 20, 102]);
+
+        let own =
+            RetentionFacts { has_dissent: false, last_used: Timestamp::MIN, bytes: 10, is_foreign: false };
+        assert_eq!(own.merged_with(RetentionFacts { bytes: 4 << 20, is_foreign: true, ..own }), own);
     }
 
     #[test]

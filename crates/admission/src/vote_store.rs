@@ -65,6 +65,7 @@ impl VoteFileSummary {
             has_dissent: self.has_dissent,
             last_used: self.last_complete_read,
             bytes: self.bytes,
+            is_foreign: false,
         }
     }
 }

@@ -280,6 +280,7 @@ impl VoteStoreSync {
                 has_dissent: votes.has_dissent,
                 last_used: votes.kept.about.answered,
                 bytes: content_bytes,
+                is_foreign: false,
             }
         } else {
             // A foreign dissent whose import failed is verified, and must not be deleted.
@@ -288,6 +289,7 @@ impl VoteStoreSync {
                 has_dissent: imported.is_err(),
                 last_used,
                 bytes: content_bytes.max(entry.data_bytes()),
+                is_foreign: imported.is_ok(),
             }
         };
 
