@@ -14,7 +14,9 @@ use quorate_admission::{rules, syslog};
 use quorate_clients::credentials::Credentials;
 use quorate_clients::registry::Registry;
 use quorate_cluster::containerd::ContainerdConfig;
-use quorate_cluster::{AdmissionDecision, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage};
+use quorate_cluster::{
+    AdmissionDecision, ClusterSettings, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage,
+};
 use quorate_report::node::{NodeCheckReport, NodeVerifyReport, is_pull_allowed};
 use quorate_system::{clock, files};
 use quorate_types::error::{Error, ErrorKind};
@@ -264,7 +266,15 @@ impl NodeVerifyArgs {
     ) -> Result<ImageDecision, Error> {
         let start = Instant::now();
         let timeout = session.timeout_or(timeouts::NODE_SECONDS);
-        let (guard, pulled) = self.prepare_check(cluster, session).await?;
+        let pulled = self.parse_pulled_image()?;
+        let policy = self.settings.read_policy(session)?;
+        let cluster = cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?;
+
+        // A new node has no trusted root, and needs its exempt images even while Sigstore is down.
+        if let Some(answer) = ImageDecision::without_votes(&policy, cluster.as_ref(), &pulled.image) {
+            return Ok(answer);
+        }
+        let guard = self.prepare_guard(policy, cluster, session).await?;
 
         let time_left = timeout.saturating_sub(start.elapsed() + DEADLINE_MARGIN);
         // The digest that the node has resolved follows the name in the Pod, which may have its own.
@@ -277,15 +287,12 @@ impl NodeVerifyArgs {
         Ok(answer)
     }
 
-    async fn prepare_check(
+    async fn prepare_guard(
         &self,
-        cluster: Option<&Path>,
+        policy: Policy,
+        cluster: Option<ClusterSettings>,
         session: &CommandSession,
-    ) -> Result<(Arc<AdmissionGuard>, ImagePull), Error> {
-        let pulled = self.parse_pulled_image()?;
-        let policy = self.settings.read_policy(session)?;
-        let cluster = cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?;
-
+    ) -> Result<Arc<AdmissionGuard>, Error> {
         let registry = self.settings.registry_client(session)?;
         let trust =
             self.settings.trust_args().with_root_cache(self.keep.join("tuf"), TRUSTED_ROOT_REFRESH_AFTER);
@@ -294,7 +301,7 @@ impl NodeVerifyArgs {
         let evidence_from = self.settings.rules.announce_vote_repositories(&registry)?;
 
         let rules = rules::AdmissionRules { policy, cluster, trusts, evidence_from };
-        Ok((AdmissionGuard::new(rules, registry, VoteFolder::open(&self.keep.join("heard"))?), pulled))
+        Ok(AdmissionGuard::new(rules, registry, VoteFolder::open(&self.keep.join("heard"))?))
     }
 
     fn parse_pulled_image(&self) -> Result<ImagePull, Error> {

@@ -14,7 +14,9 @@ use futures_util::future::join_all;
 use quorate_clients::registry::Registry;
 use quorate_cluster::namespaces::{ModeSet, NamespaceMode};
 use quorate_cluster::review::DecidedImage;
-use quorate_cluster::{AdmissionDecision, ImagePull, ImageUse, Workload};
+use quorate_cluster::{
+    AdmissionDecision, ClusterSettings, ImagePull, ImageUse, RepositoryAdmission, Workload,
+};
 use quorate_judge::answer::{answer_from_error, describe_verdict};
 use quorate_judge::log_check::{ReleaseLogCheck, check_release_logs};
 use quorate_system::clock;
@@ -24,12 +26,14 @@ use quorate_types::oci::Reference;
 use quorate_types::oci::image_name::ImageName;
 #[cfg(feature = "anchor-evm")]
 use quorate_verify::policy::ContractRule;
+use quorate_verify::policy::Policy;
 
 use super::log_cache::{ClusterLogSource, ReleaseLogCache};
+use super::requester::{Caller, Requester};
 use super::rules::{AdmissionRules, digest_in};
 use super::used_images::UsedImages;
 use super::vote_cache::{
-    CachedImage, ImageVotes, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache,
+    CachedImage, ImageVotes, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache, find_exempt_digest,
 };
 use super::vote_store::VoteFolder;
 
@@ -47,6 +51,18 @@ impl ImageDecision {
     pub fn from_error(error: &Error) -> Self {
         let (decision, reason) = answer_from_error(error);
         Self { decision, reason, uses_kept_votes: false }
+    }
+
+    /// The answer for an image that is exempt, or has no rule.
+    pub fn without_votes(
+        policy: &Policy,
+        cluster: Option<&ClusterSettings>,
+        image: &Reference,
+    ) -> Option<Self> {
+        let admission =
+            RepositoryAdmission { policy, cluster, repository: &image.repository, now: clock::now() };
+        let (decision, reason) = admission.decide_without_votes(digest_in(image))?;
+        Some(Self::new(decision, reason, None))
     }
 
     fn new(decision: AdmissionDecision, mut reason: String, access_failure: Option<&Error>) -> Self {
@@ -116,13 +132,20 @@ impl AdmissionGuard {
         namespace: &str,
         time_limit: Duration,
     ) -> (Arc<AdmissionRules>, Vec<DecidedImage<'a>>) {
+        self.decide_images(workload, Requester::new(Caller::ApiServer, namespace, time_limit)).await
+    }
+
+    pub(super) async fn decide_images<'a>(
+        &self,
+        workload: &'a Workload,
+        requester: Requester<'_>,
+    ) -> (Arc<AdmissionRules>, Vec<DecidedImage<'a>>) {
         let generation = self.generation();
-        let deadline = tokio::time::Instant::now() + time_limit;
 
         let decide_use = async |one: &'a ImageUse| match &one.image {
             Ok(image) => {
                 let requested_name = &ImageName::new(image.clone(), &one.written);
-                let request = ImageAdmissionRequest { image, requested_name, namespace, deadline };
+                let request = ImageAdmissionRequest { image, requested_name, requester };
                 let ImageDecision { decision, reason, uses_kept_votes } =
                     self.decide_image(&generation, request).await;
                 DecidedImage { one, answer: decision, why: reason, late: uses_kept_votes }
@@ -147,14 +170,14 @@ impl AdmissionGuard {
         is_pinned: bool,
         time_limit: Duration,
     ) -> ImageDecision {
-        let deadline = tokio::time::Instant::now() + time_limit;
+        let requester = Requester::new(Caller::Node, "", time_limit);
         let ImagePull { image, tag } = pull;
         let requested_name = &match tag {
             Some(tag) if !is_pinned => image.repository.at_tag(tag.clone()).into(),
             _ => ImageName { reference: image.clone(), pinned_tag: tag.clone() },
         };
 
-        let request = ImageAdmissionRequest { image, requested_name, namespace: "", deadline };
+        let request = ImageAdmissionRequest { image, requested_name, requester };
         let answer = self.decide_image(&self.generation(), request).await;
         self.record_start(requested_name, answer.decision, answer.uses_kept_votes, ModeSet::default()).await;
         answer
@@ -162,11 +185,20 @@ impl AdmissionGuard {
 
     /// Records that a Pod starts with these images. They are refreshed from now on, and their tags keep these digests.
     pub(super) async fn record_pod_start(&self, decisions: &[DecidedImage<'_>], namespace: &str) {
-        let mode = NamespaceMode::from(self.rules().enforcement_mode(namespace));
+        let generation = self.generation();
+        let mode = NamespaceMode::from(generation.rules.enforcement_mode(namespace));
         for DecidedImage { one: image_use, answer, late, .. } in decisions {
             if let Ok(image) = &image_use.image {
                 let name = ImageName::new(image.clone(), &image_use.written);
                 self.record_start(&name, *answer, *late, mode.into()).await;
+
+                if let (AdmissionDecision::Exempt(Some(digest)), Some(tag)) = (answer, name.resolved_tag()) {
+                    self.votes.keep_tag_after_read(
+                        &generation,
+                        tag.clone(),
+                        image.repository.at_digest(*digest),
+                    );
+                }
             }
         }
     }
@@ -200,7 +232,8 @@ impl AdmissionGuard {
     ) -> ImageDecision {
         let ImageAdmissionRequest { image, requested_name, .. } = request;
         let admission = generation.rules.admission_for(&image.repository);
-        if let Some((decision, reason)) = admission.decide_without_votes(digest_in(image)) {
+        if let Some((decision, reason)) = admission.decide_without_votes(generation.find_known_digest(image))
+        {
             return ImageDecision::new(decision, reason, None);
         }
 
@@ -223,14 +256,19 @@ impl AdmissionGuard {
         generation: &Arc<RulesGeneration>,
         request: ImageAdmissionRequest<'_>,
     ) -> ImageDecision {
-        let ImageAdmissionRequest { image, requested_name, namespace, deadline } = request;
+        let ImageAdmissionRequest { image, requested_name, requester } = request;
 
         // A version in the tag selects the votes that must be found, also if a node has resolved the tag.
         let pinned_tag = digest_in(image).and(requested_name.tag()).cloned();
         let name = ImageName { reference: image.clone(), pinned_tag };
-        match self.votes.get_or_fetch_votes(generation, &name, namespace, deadline).await {
+        match self.votes.get_or_fetch_votes(generation, &name, requester).await {
             Ok(votes) => self.decide_by_votes(generation, request, &votes).await,
-            Err(error) => ImageDecision::from_error(&error),
+            Err(error) => {
+                let admission = generation.rules.admission_for(&image.repository);
+                let exempt = admission.decide_without_votes(find_exempt_digest(&error));
+                let (decision, reason) = exempt.unwrap_or_else(|| answer_from_error(&error));
+                ImageDecision::new(decision, reason, None)
+            }
         }
     }
 
@@ -241,9 +279,8 @@ impl AdmissionGuard {
         name: &ImageName,
         image: Arc<CachedImage>,
     ) -> ImageDecision {
-        let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
-        let request =
-            ImageAdmissionRequest { image: &name.reference, requested_name: name, namespace: "", deadline };
+        let requester = Requester::new(Caller::ApiServer, "", READ_TIMEOUT);
+        let request = ImageAdmissionRequest { image: &name.reference, requested_name: name, requester };
         self.decide_by_votes(generation, request, &ImageVotes { image, access_failure: None }).await
     }
 
@@ -255,14 +292,17 @@ impl AdmissionGuard {
     ) -> ImageDecision {
         let name = request.requested_name;
         let rules = &*generation.rules;
+        let admission = rules.admission_for(&name.reference.repository);
 
         let (decision, reason) = match self.judge_with_logs(generation, request, votes).await {
-            Err(error) => answer_from_error(&error),
+            Err(error) => {
+                let exempt = admission.decide_without_votes(Some(votes.image.candidate.digest()));
+                exempt.unwrap_or_else(|| answer_from_error(&error))
+            }
             Ok(check) => {
                 let is_origin_unread = votes.image.source.completeness == ReadCompleteness::WithoutOrigin;
                 let description = describe_verdict(&check.verdict, is_origin_unread);
                 let release = check.to_checked_release(&rules.policy);
-                let admission = rules.admission_for(&name.reference.repository);
                 admission.decide_judged_image(check.verdict.digest, release.as_ref(), description)
             }
         };
@@ -300,7 +340,7 @@ impl AdmissionGuard {
         request: ImageAdmissionRequest<'_>,
         votes: &ImageVotes,
     ) -> Result<ReleaseLogCheck, Error> {
-        let ImageAdmissionRequest { requested_name, namespace, deadline, .. } = request;
+        let ImageAdmissionRequest { requested_name, requester, .. } = request;
         let image = &votes.image;
         let uses_kept_votes = votes.access_failure.is_some();
         let policy = &generation.rules.policy;
@@ -322,15 +362,16 @@ impl AdmissionGuard {
             #[cfg(feature = "anchor-evm")]
             counted_by_contract: &self.counted_by_contract,
             generation,
-            namespace,
-            deadline,
+            requester,
             kept_proofs,
         };
 
         // Without a boxed future, the proof that the callers are `Send` exceeds the recursion limit of the compiler.
         let check = check_release_logs(&logs, policy, tag_to_check, verdict).boxed();
         let too_late = "the checks of `[[anchor]]` in the policy took too long; the next request may succeed";
-        tokio::time::timeout_at(deadline, check).await.unwrap_or_else(|_| Err(Error::undecided(too_late)))
+        tokio::time::timeout_at(requester.deadline, check)
+            .await
+            .unwrap_or_else(|_| Err(Error::undecided(too_late)))
     }
 }
 
@@ -340,7 +381,5 @@ struct ImageAdmissionRequest<'a> {
     image: &'a Reference,
     /// The name in the request, which can have a tag where `image` has a digest.
     requested_name: &'a ImageName,
-    /// Empty if it is not known.
-    namespace: &'a str,
-    deadline: tokio::time::Instant,
+    requester: Requester<'a>,
 }

@@ -13,10 +13,12 @@ pub mod install;
 mod kept_proofs;
 mod log_cache;
 pub mod metrics;
+mod namespace_share;
 mod refresh;
 #[doc(hidden)]
 pub mod released;
 mod reload;
+mod requester;
 mod retention;
 mod reviews;
 pub mod rules;
@@ -40,14 +42,17 @@ use std::sync::{Arc, OnceLock, RwLock};
 use std::time::{Duration, Instant};
 
 use admit::AdmissionGuard;
+use bytes::Bytes;
 use hyper::{Method, StatusCode};
 use metrics::WebhookMetrics;
+use namespace_share::{ByNamespace, NamespaceShare};
 use quorate_clients::kubernetes::KubernetesClient;
 use quorate_cluster::provider;
 use quorate_cluster::review::DecidedImage;
 use quorate_system::files;
 use quorate_system::sync::lock_for_writing;
 use quorate_types::error::Error;
+use requester::{Caller, Requester};
 use reviews::AdmissionPhase;
 use serde_json::Value;
 use server::{ServerRequest, ServerResponse};
@@ -91,6 +96,7 @@ pub struct AdmissionWebhook {
     /// Whether the mode `enforce` only warns about objects that create Pods.
     refuses_only_pods: bool,
     cluster: OnceLock<ClusterAccess>,
+    shares: ByNamespace<NamespaceShare>,
 }
 
 impl AdmissionWebhook {
@@ -109,6 +115,7 @@ impl AdmissionWebhook {
             instance_id: RandomState::new().hash_one(std::process::id()),
             refuses_only_pods,
             cluster: OnceLock::new(),
+            shares: ByNamespace::default(),
         })
     }
 
@@ -134,7 +141,7 @@ impl AdmissionWebhook {
             (Method::POST, "/validate") => AdmissionPhase::Validate,
             (Method::POST, "/mutate") => AdmissionPhase::Mutate,
             (Method::POST, GATEKEEPER_PATH) => {
-                return self.handle_gatekeeper_request(&request.body, &request.query).await;
+                return self.handle_gatekeeper_request(request.body, &request.query).await;
             }
             (Method::POST, _) => {
                 return ServerResponse::text(
@@ -155,19 +162,21 @@ impl AdmissionWebhook {
     }
 
     /// Handles a request of Gatekeeper, whose constraints decide whether to refuse an object.
-    async fn handle_gatekeeper_request(&self, body: &[u8], query: &str) -> ServerResponse {
+    async fn handle_gatekeeper_request(&self, body: Bytes, query: &str) -> ServerResponse {
         let started = Instant::now();
         let path = "gatekeeper";
-        let request = match provider::ProviderRequest::parse(body) {
+        let request = match provider::ProviderRequest::parse(&body) {
             Ok(request) => request,
             Err(error) => {
                 self.metrics.count_review(path, "", "malformed", started.elapsed());
                 return ServerResponse::text(StatusCode::BAD_REQUEST, error.to_string());
             }
         };
+        drop(body);
 
         let time_limit = response_time_limit(query, GATEKEEPER_TIMEOUT_SECONDS);
-        let (_, decisions) = self.guard.decide_workload(&request.images, "", time_limit).await;
+        let requester = Requester::new(Caller::Gatekeeper, "", time_limit);
+        let (_, decisions) = self.guard.decide_images(&request.images, requester).await;
         // Gatekeeper does not state what it checks, and it may write these digests into a Pod.
         self.guard.record_pod_start(&decisions, "").await;
 

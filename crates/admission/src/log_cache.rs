@@ -10,6 +10,7 @@ use quorate_clients::registry::Registry;
 #[cfg(feature = "anchor-evm")]
 use quorate_judge::contract_check::{ContractAnswer, query_contract};
 use quorate_judge::log_check::{ReleaseLogProblem, ReleaseLogSource, fetch_release_log};
+use quorate_system::clock;
 use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Tag};
@@ -21,6 +22,7 @@ use quorate_verify::policy::Policy;
 use quorate_verify::policy::{ReleaseLogRule, Verdict};
 use quorate_verify::tlog::InclusionProof;
 
+use super::requester::Requester;
 use super::shared_read::SharedRead;
 use super::vote_cache::{READ_TIMEOUT, RulesGeneration, VoteCache, is_access_failure};
 
@@ -44,6 +46,8 @@ struct LogCacheLimits {
     max_age: Duration,
     max_age_in_outage: Duration,
     timeout: Duration,
+    /// A request waits beyond `timeout`, until the read has taken this long.
+    down_after: Duration,
 }
 
 /// The logs that were read, by their verifier keys.
@@ -75,7 +79,8 @@ impl ReleaseLogCache {
             (old_copy.map(|(log, _)| log), read)
         };
 
-        let problem = match read.wait_until(tokio::time::Instant::now() + limits.timeout).await {
+        let timeout = limits.timeout.max(limits.down_after.saturating_sub(clock::age_of(read.start_time)));
+        let problem = match read.wait_until(tokio::time::Instant::now() + timeout).await {
             Some(Ok(log)) => return Ok(log),
             Some(Err(unread)) => unread,
             None => {
@@ -132,8 +137,7 @@ pub(super) struct ClusterLogSource<'a> {
     #[cfg(feature = "anchor-evm")]
     pub(super) counted_by_contract: &'a Mutex<BTreeSet<(ContractRule, Reference)>>,
     pub(super) generation: &'a Arc<RulesGeneration>,
-    pub(super) namespace: &'a str,
-    pub(super) deadline: tokio::time::Instant,
+    pub(super) requester: Requester<'a>,
     /// While the registry of the image cannot be read: the log proofs that were kept.
     pub(super) kept_proofs: Option<&'a Vec<InclusionProof>>,
 }
@@ -158,7 +162,8 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
             max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
             max_age_in_outage: self.generation.rules.stale_period(),
             // Afterwards there is time to read the proofs that are attached to the image.
-            timeout: self.deadline.saturating_duration_since(tokio::time::Instant::now()) / 2,
+            timeout: self.requester.time_left() / 2,
+            down_after: self.requester.caller.down_after(false),
         };
         self.logs.get_or_fetch(registry, anchor, limits).await
     }
@@ -168,19 +173,13 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
             return Ok(kept.clone());
         }
 
-        let found = self
-            .votes
-            .get_or_fetch_votes(self.generation, &image.clone().into(), self.namespace, self.deadline)
-            .await;
+        let found =
+            self.votes.get_or_fetch_votes(self.generation, &image.clone().into(), self.requester).await;
         Ok(found.map(|found| found.image.proofs.clone()).unwrap_or_default())
     }
 
     async fn judge_previous_release(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
-        match self
-            .votes
-            .get_or_fetch_votes(self.generation, &image.clone().into(), self.namespace, self.deadline)
-            .await
-        {
+        match self.votes.get_or_fetch_votes(self.generation, &image.clone().into(), self.requester).await {
             Ok(found) => Ok(Some(found.image.judge_as_leaving(&self.generation.rules, tag))),
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(Error::clone(&error)),
@@ -199,7 +198,8 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
             return Ok(ContractAnswer::Counted);
         }
 
-        let time_limit = self.deadline.saturating_duration_since(tokio::time::Instant::now());
+        // A shorter request ends first, so that its time limit does not make the contract unreachable.
+        let time_limit = self.requester.time_left().max(self.requester.caller.down_after(false));
         let registry = self.votes.client(self.generation, time_limit);
         let answer = query_contract(&registry, policy, contract, verdict).await?;
 
@@ -230,10 +230,8 @@ mod tests {
         format!("{name}+{}+{}", &hash[..8], STANDARD.encode(key))
     }
 
-    #[tokio::test]
-    async fn an_old_log_serves_only_while_its_registry_gives_no_access() {
-        quorate_clients::install_crypto_providers().unwrap();
-        let bed = quorate_bed::Registry::start(RegistryOptions::default());
+    /// A policy with a log in this registry.
+    fn policy_with_log(bed: &quorate_bed::Registry) -> Policy {
         let name = format!("{}/app", bed.host());
         let log = format!(
             "log {}\nwitness one {} http://{name}/\nquorum one\n",
@@ -247,12 +245,54 @@ mod tests {
              [[anchor]]\nlog = \"log\"\nmax_age = \"7d\"\n"
         );
         let read = |file: &str| Ok(if file == "log" { log.clone() } else { public.clone() }.into_bytes());
-        let policy = Policy::parse(&policy, read).unwrap();
+        Policy::parse(&policy, read).unwrap()
+    }
+
+    fn cache_with_old_log(anchor: &ReleaseLogRule) -> ReleaseLogCache {
+        let logs = ReleaseLogCache::default();
+        let known = CachedLog { log: Some((Arc::default(), Instant::now())), ..CachedLog::default() };
+        lock(&logs.0).insert(anchor.key().to_verifier_key(), Arc::new(Mutex::new(known)));
+        logs
+    }
+
+    #[tokio::test]
+    async fn a_short_request_gets_no_old_log_until_the_read_has_taken_long() {
+        quorate_clients::install_crypto_providers().unwrap();
+        let bed = quorate_bed::Registry::start(RegistryOptions::default());
+        bed.add_fault(Fault::new(FaultAction::Hang));
+        let policy = policy_with_log(&bed);
+        let anchor = &policy.release_logs()[0];
+        let logs = cache_with_old_log(anchor);
+        let registry = Registry::new(RegistryClientOptions::default()).unwrap();
+
+        let down_after = Duration::from_secs(600);
+        let request = || {
+            let max_age_in_outage = Duration::from_secs(3_600);
+            let limits = LogCacheLimits {
+                max_age: Duration::ZERO,
+                max_age_in_outage,
+                timeout: Duration::ZERO,
+                down_after,
+            };
+            logs.get_or_fetch(registry.clone(), anchor, limits)
+        };
+        assert!(tokio::time::timeout(Duration::from_millis(100), request()).await.is_err());
+
+        clock::simulation::skip_time(down_after);
+        assert!(request().await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn an_old_log_serves_only_while_its_registry_gives_no_access() {
+        quorate_clients::install_crypto_providers().unwrap();
+        let bed = quorate_bed::Registry::start(RegistryOptions::default());
+        let policy = policy_with_log(&bed);
         let anchor = &policy.release_logs()[0];
         let limits = || LogCacheLimits {
             max_age: Duration::ZERO,
             max_age_in_outage: Duration::from_secs(3_600),
             timeout: READ_TIMEOUT,
+            down_after: Duration::ZERO,
         };
         let registry = Registry::new(RegistryClientOptions::default()).unwrap();
         for (fault, is_served) in [
@@ -263,9 +303,7 @@ mod tests {
             (Fault::status(403), true),
             (Fault::manifest_unknown(), false),
         ] {
-            let logs = ReleaseLogCache::default();
-            let known = CachedLog { log: Some((Arc::default(), Instant::now())), ..CachedLog::default() };
-            lock(&logs.0).insert(anchor.key().to_verifier_key(), Arc::new(Mutex::new(known)));
+            let logs = cache_with_old_log(anchor);
             bed.add_fault(fault.clone());
             // The first answer has no influence on the second.
             for _ in 0..2 {

@@ -53,6 +53,7 @@ pub struct WebhookMetrics {
     duration: Histogram,
     certificate_expiry: Gauge<i64, AtomicI64>,
     rules_current: Gauge<i64, AtomicI64>,
+    pub(super) list_is_current: Gauge,
     pub(super) kept_votes: KeptVotesMetrics,
 }
 
@@ -118,8 +119,22 @@ impl Default for WebhookMetrics {
         let help = "1 if the current settings are loaded; 0 if changed files cannot be loaded";
         registry.register("rules_current", help, rules_current.clone());
 
+        let list_is_current = Gauge::default();
+        list_is_current.set(1);
+        let help = "0 if the last list of namespaces, Pods or workloads has failed; otherwise 1";
+        registry.register("cluster_list_current", help, list_is_current.clone());
+
         let kept_votes = KeptVotesMetrics::register(&mut registry);
-        Self { registry, reviews, denials, duration, certificate_expiry, rules_current, kept_votes }
+        Self {
+            registry,
+            reviews,
+            denials,
+            duration,
+            certificate_expiry,
+            rules_current,
+            list_is_current,
+            kept_votes,
+        }
     }
 }
 

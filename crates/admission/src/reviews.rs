@@ -1,19 +1,23 @@
 //! Answers the API server at `/mutate` and `/validate`.
 
+use std::collections::HashSet;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use hyper::StatusCode;
 use quorate_clients::kubernetes::ResourceCollection;
+use quorate_cluster::object_fields::{ObjectFields, describe_too_many_images};
 use quorate_cluster::review::{
     AdmissionEffect, AdmissionRequest, AdmissionResponse, AdmissionSubject, DecidedImage,
 };
 use quorate_cluster::{ClusterSettings, EnforcementMode, ImageUse, Workload, find_image_coverage};
 use quorate_system::clock;
 use quorate_system::sync::lock_for_reading;
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::AdmissionWebhook;
+use super::namespace_share::NamespaceShare;
+use super::requester::{Caller, Requester};
 use super::rules::AdmissionRules;
 use super::server::ServerResponse;
 
@@ -53,17 +57,28 @@ impl AdmissionWebhook {
                 return ServerResponse::text(StatusCode::BAD_REQUEST, error.to_string());
             }
         };
+        let review_bytes = body.len();
         drop(body);
 
         if self.refuses_only_pods {
             request.effect = request.effect.restrict_to_pods();
         }
 
+        let image_count = match &request.subject {
+            AdmissionSubject::Images(workload) => workload.uses.len(),
+            _ => 0,
+        };
+        let share = self.shares.get_or_create(&request.namespace, NamespaceShare::default);
+        let place = share.reserve_place(review_bytes, image_count);
+
         // Only `/validate` judges templates, so `/mutate` would wait for a list of Pods in vain.
-        if phase == AdmissionPhase::Validate {
-            self.learn_from_replaced_pods(&mut request, time_limit / 4).await;
+        if phase == AdmissionPhase::Validate && place.is_some() {
+            self.learn_from_replaced_pods(&mut request, &share, time_limit / 4).await;
         }
-        let time_limit = time_limit.saturating_sub(started.elapsed());
+
+        let time_left = time_limit.saturating_sub(started.elapsed());
+        let requester = Requester::new(Caller::ApiServer, &request.namespace, time_left);
+        let requester = if place.is_some() { requester } else { requester.without_waiting() };
 
         let response = match (&request.subject, phase) {
             (AdmissionSubject::Nothing(why), _) => {
@@ -71,10 +86,17 @@ impl AdmissionWebhook {
                 AdmissionResponse::admit_with_reason(why)
             }
             (AdmissionSubject::Images(workload), AdmissionPhase::Mutate) => {
-                self.mutate_pod(&request, &workload.kind, time_limit).await
+                self.mutate_pod(&request, &workload.kind, requester).await
             }
             (AdmissionSubject::Images(workload), AdmissionPhase::Validate) => {
-                self.validate_workload(&request, workload, time_limit).await
+                self.validate_workload(&request, workload, requester).await
+            }
+            (AdmissionSubject::TooManyImages(workload), AdmissionPhase::Mutate) => {
+                self.metrics.count_review(phase.metrics_label(), &workload.kind, "passed", started.elapsed());
+                AdmissionResponse::default()
+            }
+            (AdmissionSubject::TooManyImages(workload), AdmissionPhase::Validate) => {
+                self.validate_too_many_images(&request, workload, started)
             }
         };
         ServerResponse::json(&response.to_review_json(&request.uid))
@@ -82,22 +104,30 @@ impl AdmissionWebhook {
 
     /// If the request replaces Pods, reads what other webhooks have done to them. Without an answer of the API server
     /// within `time_limit`, the template is judged as it is written.
-    async fn learn_from_replaced_pods(&self, request: &mut AdmissionRequest, time_limit: Duration) {
+    async fn learn_from_replaced_pods(
+        &self,
+        request: &mut AdmissionRequest,
+        share: &NamespaceShare,
+        time_limit: Duration,
+    ) {
         let (Some(cluster), Some(selector)) = (self.cluster.get(), request.replaced_pods_selector()) else {
             return;
         };
 
         let pods =
             ResourceCollection::new("api/v1", Some(&request.namespace), "pods").with_label_selector(selector);
-        let page =
-            tokio::time::timeout(time_limit, cluster.client.list_page(&pods, MAX_REPLACED_PODS, None)).await;
-        let Ok(Ok(page)) = page else { return };
+        let list = async {
+            let _turn = share.pod_lists.acquire().await;
+            cluster.client.list_page::<ObjectFields>(&pods, MAX_REPLACED_PODS, None).await
+        };
+        let Ok(Ok(page)) = tokio::time::timeout(time_limit, list).await else { return };
         if page.items.is_empty() && page.continue_token.is_some() {
             return;
         }
 
         let rules = self.guard.rules();
-        request.learn_from_pods(&page.items, |repository| {
+        let pods: Vec<Value> = page.items.into_iter().map(|ObjectFields(pod)| pod).collect();
+        request.learn_from_pods(&pods, |repository| {
             find_image_coverage(&rules.policy, rules.cluster.as_ref(), repository, None, clock::now())
         });
     }
@@ -107,7 +137,7 @@ impl AdmissionWebhook {
         &self,
         request: &AdmissionRequest,
         kind: &str,
-        time_limit: Duration,
+        requester: Requester<'_>,
     ) -> AdmissionResponse {
         let started = Instant::now();
         let Some(mut pod) = images_to_pin(request, &self.guard.rules()) else {
@@ -122,9 +152,10 @@ impl AdmissionWebhook {
 
         // A running container keeps its digest, even if its tag has moved or its approval has ended.
         let kept = &request.unpinned_images;
-        pod.uses.retain(|image_use| kept.iter().all(|(pointer, _)| *pointer != image_use.json_pointer()));
+        let kept_pointers: HashSet<&String> = kept.iter().map(|(pointer, _)| pointer).collect();
+        pod.uses.retain(|image_use| !kept_pointers.contains(&image_use.json_pointer()));
 
-        let (rules, decisions) = self.guard.decide_workload(&pod, &request.namespace, time_limit).await;
+        let (rules, decisions) = self.guard.decide_images(&pod, requester).await;
 
         // `/validate` cannot tell these digests from digests that the author of a Pod has written.
         let is_enforced = rules.enforcement_mode(&request.namespace) == EnforcementMode::Enforce;
@@ -149,13 +180,13 @@ impl AdmissionWebhook {
         &self,
         request: &AdmissionRequest,
         workload: &Workload,
-        time_limit: Duration,
+        requester: Requester<'_>,
     ) -> AdmissionResponse {
         let started = Instant::now();
         // `/mutate` has waited for such a tag already. No answer approves the Pod now, so waiting only improves the message.
-        let time_limit =
-            if has_unpinned_tag(request, &self.guard.rules()) { time_limit / 3 } else { time_limit };
-        let (rules, decisions) = self.guard.decide_workload(workload, &request.namespace, time_limit).await;
+        let is_unpinned = has_unpinned_tag(request, &self.guard.rules());
+        let requester = if is_unpinned { requester.with_time_share(3) } else { requester };
+        let (rules, decisions) = self.guard.decide_images(workload, requester).await;
 
         let mode = rules.enforcement_mode(&request.namespace);
         let mut response =
@@ -171,13 +202,45 @@ impl AdmissionWebhook {
             &decisions,
             started.elapsed(),
         );
-        if response.refused.is_some() {
-            self.metrics.count_denial();
-        }
 
         let images = decisions
             .iter()
             .map(|decided| json!({ "image": decided.one.written, "answer": decided.answer.as_str(), "detail": decided.why }));
+        self.record_validation(request, workload, &rules, &response, &images.collect(), started);
+        response
+    }
+
+    fn validate_too_many_images(
+        &self,
+        request: &AdmissionRequest,
+        workload: &Workload,
+        started: Instant,
+    ) -> AdmissionResponse {
+        let rules = self.guard.rules();
+        let mode = rules.enforcement_mode(&request.namespace);
+        let response = AdmissionResponse::for_too_many_images(mode, &request.effect, rules.policy.digest());
+
+        let path = AdmissionPhase::Validate.metrics_label();
+        self.metrics.count_review(path, &workload.kind, "undecided", started.elapsed());
+        let images = json!([{ "image": "", "answer": "undecided", "detail": describe_too_many_images() }]);
+        self.record_validation(request, workload, &rules, &response, &images, started);
+        response
+    }
+
+    /// Counts a denial, and logs the result. `images` has the answer for each image.
+    fn record_validation(
+        &self,
+        request: &AdmissionRequest,
+        workload: &Workload,
+        rules: &AdmissionRules,
+        response: &AdmissionResponse,
+        images: &Value,
+        started: Instant,
+    ) {
+        if response.refused.is_some() {
+            self.metrics.count_denial();
+        }
+
         (self.log_review)(&json!({
             "time": clock::now().to_string(),
             "uid": request.uid,
@@ -185,12 +248,10 @@ impl AdmissionWebhook {
             "kind": workload.kind,
             "name": workload.name,
             "allowed": response.refused.is_none(),
-            "images": images.collect::<Vec<_>>(),
+            "images": images,
             "cluster": rules.cluster.as_ref().map(ClusterSettings::digest),
             "milliseconds": u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
         }));
-
-        response
     }
 }
 

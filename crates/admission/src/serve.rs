@@ -166,6 +166,7 @@ impl VoteKeeper {
         let Self { webhook, store, replicas, roots, printer } = self;
         let guard = webhook.guard.clone();
         let cluster = webhook.cluster.get().cloned();
+        let list_is_current = webhook.metrics.list_is_current.clone();
 
         let mut store_sync = store.map(|store| VoteStoreSync::new(store, webhook, roots));
         if let Some(sync) = &mut store_sync {
@@ -189,7 +190,7 @@ impl VoteKeeper {
         }
         guard.votes.end_first_import();
 
-        tokio::spawn(ImageRefresher::new(guard, printer).run(cluster));
+        tokio::spawn(ImageRefresher::new(guard, printer).run(cluster, list_is_current));
 
         if let Some(sync) = store_sync {
             sync.run(shutdown).await;

@@ -4,14 +4,20 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Shared};
+use quorate_system::clock;
 use tokio::time::Instant;
 
+type SharedResult<T, E> = Shared<BoxFuture<'static, Result<Arc<T>, Arc<E>>>>;
+
 /// A read that all requests for one object share. It continues if no request waits for it any more.
-pub(super) struct SharedRead<T, E>(Shared<BoxFuture<'static, Result<Arc<T>, Arc<E>>>>);
+pub(super) struct SharedRead<T, E> {
+    result: SharedResult<T, E>,
+    pub(super) start_time: std::time::Instant,
+}
 
 impl<T, E> Clone for SharedRead<T, E> {
     fn clone(&self) -> Self {
-        Self(self.0.clone())
+        Self { result: self.result.clone(), start_time: self.start_time }
     }
 }
 
@@ -21,22 +27,20 @@ impl<T: Send + Sync + 'static, E: Send + Sync + 'static> SharedRead<T, E> {
         read: impl Future<Output = Result<Arc<T>, Arc<E>>> + Send + 'static,
         cancellation_error: fn() -> E,
     ) -> Self {
+        let start_time = clock::monotonic_now();
         let task = tokio::spawn(read);
-        Self(
-            task.map(move |done| done.unwrap_or_else(|_| Err(Arc::new(cancellation_error()))))
-                .boxed()
-                .shared(),
-        )
+        let result = task.map(move |done| done.unwrap_or_else(|_| Err(Arc::new(cancellation_error()))));
+        Self { result: result.boxed().shared(), start_time }
     }
 
     /// Whether the read still runs. A result that no request has waited for may be old.
     pub(super) fn is_pending(&self) -> bool {
-        self.0.clone().now_or_never().is_none()
+        self.result.clone().now_or_never().is_none()
     }
 
     /// The result, or `None` if the read takes longer than `deadline`.
     pub(super) async fn wait_until(&self, deadline: Instant) -> Option<Result<Arc<T>, Arc<E>>> {
-        tokio::time::timeout_at(deadline, self.0.clone()).await.ok()
+        tokio::time::timeout_at(deadline, self.result.clone()).await.ok()
     }
 }
 

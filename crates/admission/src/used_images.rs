@@ -27,6 +27,8 @@ pub(super) struct ListedUse {
     /// The modes of the Pods whose node reports this digest for a tag.
     pub(super) reported_modes: ModeSet,
     pub(super) newest_pod: Option<Box<RunningPod>>,
+    /// The number of a namespace in the last list, if no other namespace has the name.
+    pub(super) only_namespace: Option<usize>,
 }
 
 /// A running Pod, whose digest the webhook or a node has resolved for a tag.

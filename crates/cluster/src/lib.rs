@@ -10,10 +10,12 @@
 //!         admission, answer      the decision about an image
 //!         pin                    writes approved digests into manifests
 //!         review                 requests of the API server, and responses
+//!         object_fields          the fields that the webhook reads of an object, with json_shape
 //!         pod_forecast           the images that other webhooks put into the Pods of a template
 //!         provider               requests of Gatekeeper, and responses
 //!         kept                   cached votes, for registry outages
 //!         kubeconfig             logins for the API server
+//!         list_splitter          the items of a list from the API server, one at a time
 //!         listed_pod             Pods from the API server, for `audit`
 //!         listed_object          Pods and workloads from the API server, and the images of their next Pods
 //!         namespaces             the namespaces that the webhook checks, and their modes
@@ -40,15 +42,18 @@ mod document;
 pub mod event;
 pub mod file;
 pub mod install;
+mod json_shape;
 mod json_with_comments;
 pub mod kept;
 pub mod kubeconfig;
+pub mod list_splitter;
 pub mod listed_object;
 pub mod listed_pod;
 pub mod mirror;
 pub mod name;
 pub mod namespaces;
 pub mod object;
+pub mod object_fields;
 pub mod pin;
 pub mod pod_forecast;
 pub mod provider;

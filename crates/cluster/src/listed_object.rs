@@ -7,11 +7,12 @@ use std::collections::HashSet;
 use jiff::Timestamp;
 use quorate_types::oci::{Digest, Repository};
 use serde::{Deserialize, Deserializer};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use crate::document::DocumentNode;
 use crate::event::EventTarget;
 use crate::object::parse_workload;
+use crate::object_fields::ObjectFields;
 use crate::review::REFUSE_ONLY_PODS_ANNOTATION;
 use crate::{ImageRole, ImageUse, Workload};
 
@@ -45,10 +46,16 @@ impl WorkloadResource {
         let root = if self.api_version.contains('/') { "apis" } else { "api" };
         format!("{root}/{}", self.api_version)
     }
+
+    /// Whether the API server stores any JSON in such an object, even a number or a string that no parser reads.
+    pub fn has_unchecked_content(self) -> bool {
+        self.kind == "ControllerRevision"
+    }
 }
 
 /// An item of a list. Items have no kind, so it counts as a Pod until [`Self::into_item_of`].
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct ListedObject {
     api_version: &'static str,
     uid: String,
@@ -64,17 +71,20 @@ pub struct ListedObject {
     has_no_successor: bool,
     /// Whether an annotation states that the Pods may get other images than the template.
     refuses_only_pods: bool,
+    /// Whether admission refuses the object for the number of its images. `workload` then only has the first ones.
+    pub has_too_many_images: bool,
 }
 
 impl<'de> Deserialize<'de> for ListedObject {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let object = Value::deserialize(deserializer)?;
+        let fields = ObjectFields::deserialize(deserializer)?;
+        let object = &fields.0;
         let metadata = &object["metadata"];
         let annotations = &metadata["annotations"];
 
         let template = TEMPLATE_POINTERS.into_iter().find_map(|pointer| object.pointer(pointer));
         let template_as_pod = template.map(|spec| json!({ "metadata": metadata, "spec": spec }));
-        let pod = DocumentNode::deserialize(template_as_pod.as_ref().unwrap_or(&object));
+        let pod = DocumentNode::deserialize(template_as_pod.as_ref().unwrap_or(object));
         let workload = parse_workload("Pod", &pod.map_err(serde::de::Error::custom)?).unwrap_or_default();
 
         let mut owners = metadata["ownerReferences"].as_array().into_iter().flatten();
@@ -99,6 +109,7 @@ impl<'de> Deserialize<'de> for ListedObject {
             is_running: object["status"]["phase"] == "Running",
             has_no_successor: is_finished || is_static || !metadata["deletionTimestamp"].is_null(),
             refuses_only_pods: annotations[REFUSE_ONLY_PODS_ANNOTATION] == "true",
+            has_too_many_images: fields.has_too_many_images(),
         })
     }
 }
@@ -204,6 +215,8 @@ fn hash_repository(image_use: &ImageUse) -> Digest {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::Value;
+
     use super::*;
 
     fn pod_spec(images: &[&str]) -> Value {
@@ -242,6 +255,19 @@ mod tests {
             let expected = if is_needed { vec!["app:1"] } else { Vec::new() };
             assert_eq!(select_names(&mut NeededImages::default(), &object), expected, "{kind} {metadata}");
         }
+    }
+
+    #[test]
+    fn neither_deep_fields_nor_many_images_make_an_object_unreadable() {
+        let deep = format!("{}0{}", r#"{"f:a":"#.repeat(5_000), "}".repeat(5_000));
+        let parse = |count: usize| {
+            let spec = pod_spec(&vec!["app:1"; count]);
+            let text =
+                format!(r#"{{"metadata":{{"managedFields":[{deep}],"labels":{deep}}},"spec":{spec}}}"#);
+            let pod: ListedObject = serde_json::from_str(&text).unwrap();
+            (pod.workload.uses.len(), pod.has_too_many_images)
+        };
+        assert_eq!([1, 1_000, 5_000].map(parse), [(1, false), (1_000, false), (1_001, true)]);
     }
 
     #[test]

@@ -12,6 +12,9 @@ use crate::name::expand_image_name;
 use crate::object::parse_workload;
 use crate::{ImageCoverage, ImageRole, ImageUse, Workload};
 
+/// The repository of a container in the previous template, its repository in a Pod, and the container of that Pod.
+type ComparedContainer<'p> = (Repository, &'p Repository, &'p ImageUse);
+
 /// An update of a template that replaces the Pods of a workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodReplacement {
@@ -44,6 +47,7 @@ impl PodReplacement {
     ) {
         let Some(pod) = find_newest_pod(template, pods) else { return };
 
+        let containers: Vec<_> = pod.uses.iter().filter_map(|running| self.compare(running)).collect();
         for image_use in &mut template.uses {
             let Ok(image) = &image_use.image else { continue };
             let has_rule = !matches!(coverage(&image.repository), ImageCoverage::Uncovered);
@@ -52,7 +56,7 @@ impl PodReplacement {
                 continue;
             }
 
-            if let Some(written) = self.find_rewritten_name(image_use, has_rule, &pod, coverage) {
+            if let Some(written) = self.find_rewritten_name(image_use, has_rule, &containers, coverage) {
                 self.set_image_of_webhook(image_use, written);
             }
         }
@@ -77,6 +81,11 @@ impl PodReplacement {
         self.old_images.get(&(image_use.role, image_use.name.clone())).map(String::as_str)
     }
 
+    fn compare<'p>(&self, running: &'p ImageUse) -> Option<ComparedContainer<'p>> {
+        let old = expand_image_name(self.find_old_image(running)?).ok()?;
+        Some((old.repository, &running.image.as_ref().ok()?.repository, running))
+    }
+
     fn set_image_of_webhook(&mut self, image_use: &mut ImageUse, written: String) {
         self.images_of_webhooks.insert(written.clone());
         image_use.image = expand_image_name(&written);
@@ -88,16 +97,11 @@ impl PodReplacement {
         &self,
         image_use: &ImageUse,
         has_rule: bool,
-        pod: &Workload,
+        containers: &[ComparedContainer<'_>],
         coverage: &impl Fn(&Repository) -> ImageCoverage<'a>,
     ) -> Option<String> {
         let repository = &image_use.image.as_ref().ok()?.repository;
-        let containers = || {
-            pod.uses.iter().filter_map(|running| {
-                let old = expand_image_name(self.find_old_image(running)?).ok()?;
-                Some((old.repository, &running.image.as_ref().ok()?.repository, running))
-            })
-        };
+        let containers = || containers.iter().map(|(old, new, running)| (old, *new, *running));
 
         // The webhook may also have set the tag, as Istio does for `auto`. During a rollout, the tag can be an earlier one.
         let same_image = containers().find(|(.., running)| {
@@ -106,13 +110,13 @@ impl PodReplacement {
         if let Some((old, new, running)) = same_image.filter(|_| self.is_rolled_out) {
             let is_tag = image_use.is_named_by_tag();
             let written = if is_tag { remove_added_digest(running, coverage) } else { &running.written };
-            return (old != *new).then(|| written.to_owned());
+            return (old != new).then(|| written.to_owned());
         }
 
-        let rewritten = match containers().find(|(old, ..)| old == repository) {
+        let rewritten = match containers().find(|(old, ..)| *old == repository) {
             Some((_, new, _)) => new.clone(),
             None if has_rule => return None,
-            None => containers().find_map(|(old, new, _)| rewrite_like(repository, &old, new))?,
+            None => containers().find_map(|(old, new, _)| rewrite_like(repository, old, new))?,
         };
         (rewritten != *repository).then(|| format!("{rewritten}{}", find_tag_and_digest(&image_use.written)))
     }
@@ -120,6 +124,10 @@ impl PodReplacement {
 
 /// Changes the beginning of `repository` as a webhook has changed `old` into `new`.
 fn rewrite_like(repository: &Repository, old: &Repository, new: &Repository) -> Option<Repository> {
+    if old == new {
+        return None;
+    }
+
     let kept = old.path().rsplit('/').zip(new.path().rsplit('/')).take_while(|(old, new)| old == new);
     let kept_bytes: usize = kept.map(|(component, _)| component.len() + 1).sum();
     let prefix = |name: &Repository| {
@@ -128,7 +136,7 @@ fn rewrite_like(repository: &Repository, old: &Repository, new: &Repository) -> 
     };
 
     let name = repository.to_string();
-    let rest = name.strip_prefix(&prefix(old)?).filter(|_| old != new)?;
+    let rest = name.strip_prefix(&prefix(old)?)?;
     format!("{}{rest}", prefix(new)?).parse().ok()
 }
 

@@ -2,18 +2,19 @@
 //! with the approved digest, or the reason why the image must not run. A constraint compares the names.
 
 use quorate_types::error::ErrorKind;
+use quorate_types::limits::MAX_OBJECT_IMAGES;
 use quorate_types::text::{to_printable_line, truncate_explanation};
-use serde::Deserialize;
+use serde::de::DeserializeSeed as _;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 
+use crate::json_shape::JsonShape;
 use crate::review::DecidedImage;
 use crate::{AdmissionDecision, ImageUse, Workload};
 
 /// The kinds of a request and a response.
 const REQUEST_AND_RESPONSE_KINDS: (&str, &str) = ("ProviderRequest", "ProviderResponse");
 const API_GROUP_PREFIX: &str = "externaldata.gatekeeper.sh/";
-/// The maximum number of images in a request.
-const MAX_KEYS: usize = 1_000;
 
 /// A `ProviderRequest` of Gatekeeper.
 #[derive(Debug)]
@@ -33,7 +34,7 @@ pub enum ProviderRequestError {
     #[error("this is not a ProviderRequest of externaldata.gatekeeper.sh")]
     Kind,
     /// The request has too many images.
-    #[error("the request has more than {MAX_KEYS} images")]
+    #[error("the request has more than {MAX_OBJECT_IMAGES} images")]
     TooMany,
 }
 
@@ -48,7 +49,14 @@ struct RawProviderRequest {
 #[derive(Deserialize)]
 #[serde(expecting = "an object with `keys`")]
 struct RawProviderKeys {
+    #[serde(deserialize_with = "read_first_keys")]
     keys: Vec<String>,
+}
+
+/// Reads one key more than the limit, and skips the others.
+fn read_first_keys<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
+    let keys = JsonShape::List(&JsonShape::Scalar, MAX_OBJECT_IMAGES + 1).deserialize(deserializer)?;
+    Vec::deserialize(keys).map_err(serde::de::Error::custom)
 }
 
 impl ProviderRequest {
@@ -61,7 +69,7 @@ impl ProviderRequest {
         if kind != REQUEST_AND_RESPONSE_KINDS.0 || !api_version.starts_with(API_GROUP_PREFIX) {
             return Err(ProviderRequestError::Kind);
         }
-        if request.keys.len() > MAX_KEYS {
+        if request.keys.len() > MAX_OBJECT_IMAGES {
             return Err(ProviderRequestError::TooMany);
         }
 

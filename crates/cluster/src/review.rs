@@ -1,16 +1,19 @@
 //! Requests of the API server (`AdmissionReview`, `admission.k8s.io/v1`) and their responses.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_types::oci::{Digest, Repository};
 use quorate_types::text::{to_printable_line, truncate_explanation};
-use serde::Deserialize;
+use serde::de::DeserializeSeed as _;
+use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 
 use crate::document::DocumentNode;
+use crate::json_shape::JsonShape::{self, Fields, Text};
 use crate::object::parse_workload;
+use crate::object_fields::{ObjectFields, describe_too_many_images};
 use crate::pod_forecast::PodReplacement;
 use crate::{AdmissionDecision, EnforcementMode, ImageCoverage, ImageUse, Workload};
 
@@ -97,6 +100,8 @@ pub enum AdmissionSubject {
     Nothing(&'static str),
     /// The images that the object would start.
     Images(Workload),
+    /// The object has more images than the webhook reads. The workload only has its kind and its name.
+    TooManyImages(Workload),
 }
 
 /// Why an admission request is invalid.
@@ -111,6 +116,9 @@ pub enum AdmissionReviewError {
     /// The review has no `request`.
     #[error("the review has no `request`")]
     Empty,
+    /// The object has more images than the webhook reads.
+    #[error("{}", describe_too_many_images())]
+    TooManyImages,
 }
 
 #[derive(Deserialize)]
@@ -131,9 +139,9 @@ struct RawAdmissionRequest {
     #[serde(default)]
     namespace: String,
     #[serde(default)]
-    object: DocumentNode,
+    object: ObjectFields,
     #[serde(default)]
-    old_object: DocumentNode,
+    old_object: ObjectFields,
     #[serde(default)]
     user_info: RawUserInfo,
     dry_run: Option<bool>,
@@ -146,19 +154,37 @@ struct RawUserInfo {
     username: String,
 }
 
-/// The whole objects of a request. Only few requests need more than [`DocumentNode`] has.
-#[derive(Deserialize, Default)]
-#[serde(default, rename_all = "camelCase")]
-struct WholeObjects {
-    object: Value,
-    old_object: Value,
+/// The Pod template of a workload, with all its fields.
+const WHOLE_TEMPLATE: JsonShape = Fields(&[("spec", Fields(&[("template", Text)]))]);
+/// The fields that can have images, with all their content.
+const WHOLE_SPEC: JsonShape = Fields(&[("spec", Text), ("template", Text)]);
+
+/// The object of a request and its previous version, each with only the part that is compared.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ComparedObjects<T> {
+    object: T,
+    old_object: T,
 }
 
-impl WholeObjects {
-    fn parse(review: &[u8]) -> Self {
-        let review = serde_json::from_slice::<RawAdmissionReview<Self>>(review).ok();
-        review.and_then(|review| review.request).unwrap_or_default()
-    }
+#[derive(PartialEq, Deserialize)]
+struct WholeTemplate(#[serde(deserialize_with = "read_whole_template")] Value);
+
+#[derive(PartialEq, Deserialize)]
+struct WholeSpec(#[serde(deserialize_with = "read_whole_spec")] Value);
+
+fn read_whole_template<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+    WHOLE_TEMPLATE.deserialize(deserializer)
+}
+
+fn read_whole_spec<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+    WHOLE_SPEC.deserialize(deserializer)
+}
+
+/// Whether an update leaves the part `T` of its object as it is. Only few requests need this second look at the `review`.
+fn is_unchanged<'de, T: PartialEq + Deserialize<'de>>(review: &'de [u8]) -> bool {
+    let review = serde_json::from_slice::<RawAdmissionReview<ComparedObjects<T>>>(review).ok();
+    review.and_then(|review| review.request).is_some_and(|request| request.object == request.old_object)
 }
 
 impl AdmissionRequest {
@@ -174,13 +200,23 @@ impl AdmissionRequest {
         }
         let request: RawAdmissionRequest = request.ok_or(AdmissionReviewError::Empty)?;
 
-        let effect = determine_effect(&request, bytes);
-        let subject = match request.operation.as_str() {
-            "CREATE" => select_images_to_check(&request.object, None, &effect),
-            "UPDATE" => select_images_to_check(&request.object, Some(&request.old_object), &effect),
+        let workload = workload_from_object(&request.object)?;
+        let old_workload = workload_from_object(&request.old_object)?;
+
+        let effect = determine_effect(&request, old_workload.as_ref(), bytes);
+        let subject = match (request.operation.as_str(), request.object.has_too_many_images()) {
+            ("CREATE", false) => select_images_to_check(workload, None, &effect),
+            ("UPDATE", false) => select_images_to_check(workload, old_workload.as_ref(), &effect),
+            // Such an object can be older than the webhook, and must be able to lose its finalizers.
+            ("UPDATE", true) if is_unchanged::<WholeSpec>(bytes) => {
+                AdmissionSubject::Nothing("no image changes")
+            }
+            ("CREATE" | "UPDATE", true) => {
+                AdmissionSubject::TooManyImages(Workload { uses: Vec::new(), ..workload.unwrap_or_default() })
+            }
             _ => AdmissionSubject::Nothing("the operation starts no container"),
         };
-        let unpinned_images = list_unpinned_images(&subject, &request.old_object);
+        let unpinned_images = list_unpinned_images(&subject, old_workload.as_ref());
         let is_dry_run = request.dry_run == Some(true);
         Ok(Self {
             uid: request.uid,
@@ -222,38 +258,39 @@ impl AdmissionRequest {
 }
 
 /// The images of a Pod that were `TAG@DIGEST` and are `TAG` now, each as a JSON pointer and the previous name.
-fn list_unpinned_images(subject: &AdmissionSubject, old_object: &DocumentNode) -> Vec<(String, String)> {
-    let old_pod = workload_from_object(old_object).filter(|old| old.kind == "Pod");
+fn list_unpinned_images(subject: &AdmissionSubject, old: Option<&Workload>) -> Vec<(String, String)> {
+    let old_pod = old.filter(|old| old.kind == "Pod");
     let (AdmissionSubject::Images(pod), Some(old_pod)) = (subject, old_pod) else { return Vec::new() };
 
+    let old_images: HashMap<_, _> =
+        old_pod.uses.iter().map(|old| ((old.role, &old.name), &old.written)).collect();
     let find_previous_name = |new: &ImageUse| {
-        let old = old_pod.uses.iter().find(|old| (old.role, &old.name) == (new.role, &new.name))?;
-        (old.written.split_once('@')?.0 == new.written).then(|| (new.json_pointer(), old.written.clone()))
+        let old = *old_images.get(&(new.role, &new.name))?;
+        (old.split_once('@')?.0 == new.written).then(|| (new.json_pointer(), old.clone()))
     };
     pod.uses.iter().filter_map(find_previous_name).collect()
 }
 
 /// The effect of a request. `review` is its whole text.
-fn determine_effect(request: &RawAdmissionRequest, review: &[u8]) -> AdmissionEffect {
-    let kind = request.object.get("kind").as_text().unwrap_or_default();
+fn determine_effect(request: &RawAdmissionRequest, old: Option<&Workload>, review: &[u8]) -> AdmissionEffect {
+    let object = &request.object.0;
+    let kind = object["kind"].as_str().unwrap_or_default();
     if kind == "Pod" {
         let node = request.user_info.username.strip_prefix("system:node:");
-        let is_mirror = node.is_some_and(|node| is_mirror_pod(&WholeObjects::parse(review).object, node));
+        let is_mirror = node.is_some_and(|node| is_mirror_pod(object, node));
         return if is_mirror { AdmissionEffect::Harmless } else { AdmissionEffect::StartsContainers };
     }
 
-    let WholeObjects { object, old_object } = WholeObjects::parse(review);
     if object["spec"]["replicas"] == 0
         || object["metadata"]["annotations"][REFUSE_ONLY_PODS_ANNOTATION] == "true"
     {
         return AdmissionEffect::Harmless;
     }
 
-    let old_uses = workload_from_object(&request.old_object).into_iter().flat_map(|old| old.uses);
-    let changes_template = request.operation == "UPDATE"
-        && object.pointer("/spec/template") != old_object.pointer("/spec/template");
-    if changes_template && !KINDS_THAT_KEEP_PODS.contains(&kind) {
-        return AdmissionEffect::ReplacesPods(PodReplacement::new(&old_object, old_uses));
+    let old_uses = old.into_iter().flat_map(|old| old.uses.iter().cloned());
+    let may_replace_pods = request.operation == "UPDATE" && !KINDS_THAT_KEEP_PODS.contains(&kind);
+    if may_replace_pods && !is_unchanged::<WholeTemplate>(review) {
+        return AdmissionEffect::ReplacesPods(PodReplacement::new(&request.old_object.0, old_uses));
     }
     AdmissionEffect::CreatesPods { old_images: old_uses.map(|old| old.written).collect() }
 }
@@ -264,28 +301,24 @@ fn is_mirror_pod(pod: &Value, node: &str) -> bool {
         && pod.pointer("/spec/nodeName").is_some_and(|name| name == node)
 }
 
-fn workload_from_object(object: &DocumentNode) -> Option<Workload> {
-    parse_workload(object.get("kind").as_text().unwrap_or_default(), object)
+fn workload_from_object(object: &ObjectFields) -> Result<Option<Workload>, serde_json::Error> {
+    let object = DocumentNode::deserialize(&object.0)?;
+    Ok(parse_workload(object.get("kind").as_text().unwrap_or_default(), &object))
 }
 
+/// An object that is being deleted is no exception: the kubelet can restart the sidecars of a terminating Pod.
 fn select_images_to_check(
-    object: &DocumentNode,
-    old: Option<&DocumentNode>,
+    workload: Option<Workload>,
+    old_workload: Option<&Workload>,
     effect: &AdmissionEffect,
 ) -> AdmissionSubject {
-    // Only for updates: a client can set `deletionTimestamp` in a new object.
-    if old.is_some() && !matches!(object.get_path(&["metadata", "deletionTimestamp"]), DocumentNode::Null) {
-        return AdmissionSubject::Nothing("the object is being deleted");
-    }
-
-    let Some(mut workload) = workload_from_object(object) else {
+    let Some(mut workload) = workload else {
         return AdmissionSubject::Nothing("the object uses no image");
     };
     if matches!(effect, AdmissionEffect::ReplacesPods(_)) {
         return AdmissionSubject::Images(workload);
     }
 
-    let old_workload = old.and_then(workload_from_object);
     let old_uses = old_workload.iter().flat_map(|old_workload| &old_workload.uses);
     let old_uses: HashSet<_> = old_uses
         .map(|image_use| (image_use.role, image_use.name.as_str(), image_use.written.as_str()))
@@ -364,6 +397,29 @@ impl AdmissionResponse {
         };
 
         Self { refused, warnings, annotations, patches: Vec::new() }
+    }
+
+    /// The response of the validating webhook for [`AdmissionSubject::TooManyImages`].
+    #[doc(hidden)]
+    pub fn for_too_many_images(
+        mode: EnforcementMode,
+        effect: &AdmissionEffect,
+        policy_digest: Digest,
+    ) -> Self {
+        let problem = describe_too_many_images();
+        let annotations = vec![
+            ("answer", "undecided".to_owned()),
+            ("policy", policy_digest.to_string()),
+            ("detail", problem.clone()),
+        ];
+        let mut response = Self { annotations, ..Self::default() };
+
+        if mode == EnforcementMode::Enforce && *effect != AdmissionEffect::Harmless {
+            response.refused = Some(format!("{problem}\nnext: divide the work among several Pods"));
+        } else if mode != EnforcementMode::Audit {
+            response.warnings.push(problem);
+        }
+        response
     }
 
     /// The response of the mutating webhook, which pins the images of a Pod to the checked digests.
@@ -526,6 +582,7 @@ mod tests {
     fn images_to_check(operation: &str, object: &Value, old: &Value) -> Result<Vec<String>, &'static str> {
         match AdmissionRequest::parse(&review_json(operation, object, old)).unwrap().subject {
             AdmissionSubject::Nothing(why) => Err(why),
+            AdmissionSubject::TooManyImages(_) => Err("too many"),
             AdmissionSubject::Images(workload) => {
                 Ok(workload.uses.into_iter().map(|image_use| image_use.written).collect())
             }
@@ -541,7 +598,8 @@ mod tests {
         assert_eq!(images_to_check("DELETE", &Value::Null, &two), Err("the operation starts no container"));
         let mut ending = two.clone();
         ending["metadata"]["deletionTimestamp"] = "2026-01-01T00:00:00Z".into();
-        assert_eq!(images_to_check("UPDATE", &ending, &one), Err("the object is being deleted"));
+        assert_eq!(images_to_check("UPDATE", &ending, &one).unwrap(), ["app:2"]);
+        assert_eq!(images_to_check("UPDATE", &ending, &two), Err("no image changes"));
         assert_eq!(
             images_to_check("CREATE", &json!({ "kind": "Scale" }), &Value::Null),
             Err("the object uses no image")
@@ -556,6 +614,57 @@ mod tests {
             images_to_check("UPDATE", &deployment(&two), &deployment(&one)).unwrap(),
             ["app:1", "app:2"]
         );
+    }
+
+    #[test]
+    fn an_object_above_the_limit_only_passes_if_its_spec_stays() {
+        let pod_with = |count: usize| pod_json(&vec![("a", "app:1"); count]);
+        let create = |object: &Value| images_to_check("CREATE", object, &Value::Null).map(|all| all.len());
+        assert_eq!((create(&pod_with(1_000)), create(&pod_with(1_001))), (Ok(1_000), Err("too many")));
+
+        // Entries without an image must not hide a later one.
+        let mut late_volume = pod_with(1);
+        late_volume["spec"]["volumes"] = vec![json!({ "emptyDir": {} }); 2_000].into();
+        late_volume["spec"]["volumes"][1_999] = json!({ "image": { "reference": "app:2" } });
+        let mut containers = vec![json!({}); 2_000];
+        containers.push(json!({ "image": "app:2" }));
+        let custom =
+            json!({ "apiVersion": "a.test/v1", "kind": "Task", "spec": { "containers": containers } });
+        assert_eq!([create(&late_volume), create(&custom)], [Err("too many"); 2]);
+
+        let mut old = pod_with(2_000);
+        old["metadata"]["finalizers"] = json!(["a.test/wait"]);
+        let mut new = pod_with(2_000);
+        assert_eq!(images_to_check("UPDATE", &new, &old), Err("no image changes"));
+        new["spec"]["containers"][1_999]["image"] = "app:2".into();
+        assert_eq!(images_to_check("UPDATE", &new, &old), Err("too many"));
+    }
+
+    #[test]
+    fn the_mode_decides_about_an_object_above_the_limit() {
+        let respond = |mode, effect| {
+            let response = AdmissionResponse::for_too_many_images(mode, effect, Digest::of(b""));
+            (response.refused.is_some(), response.warnings.len())
+        };
+        assert_eq!(respond(EnforcementMode::Enforce, POD_EFFECT), (true, 0));
+        assert_eq!(respond(EnforcementMode::Enforce, &AdmissionEffect::Harmless), (false, 1));
+        assert_eq!(respond(EnforcementMode::Warn, POD_EFFECT), (false, 1));
+        assert_eq!(respond(EnforcementMode::Audit, POD_EFFECT), (false, 0));
+    }
+
+    #[test]
+    fn deep_fields_hide_no_restart() {
+        let mut old = stateful_set(1, &[("a", "bad:1")]);
+        old["spec"]["template"]["metadata"]["managedFields"] = "DEEP".into();
+        let mut new = old.clone();
+        new["spec"]["template"]["metadata"]["annotations"]["restartedAt"] = "now".into();
+
+        let deep = format!("{}{}", "[".repeat(200), "]".repeat(200));
+        let is_refused = |new: &Value| {
+            let review = String::from_utf8(review_json("UPDATE", new, &old)).unwrap();
+            validate_enforcing(review.replace("\"DEEP\"", &deep).as_bytes()).0.is_some()
+        };
+        assert_eq!([is_refused(&new), is_refused(&old)], [true, false]);
     }
 
     /// The refusal of the mode `enforce`, and the number of warnings. The name of each image selects its answer.

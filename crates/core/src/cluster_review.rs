@@ -20,6 +20,10 @@ impl Review {
     /// See [`AdmissionReviewError`].
     pub fn parse(bytes: &[u8]) -> Result<Self, AdmissionReviewError> {
         let AdmissionRequest { uid, namespace, subject, .. } = AdmissionRequest::parse(bytes)?;
+        // Earlier callers do not know this subject, and must not take it for an object without images.
+        if matches!(subject, AdmissionSubject::TooManyImages(_)) {
+            return Err(AdmissionReviewError::TooManyImages);
+        }
         Ok(Self { uid, namespace, subject })
     }
 }

@@ -54,6 +54,8 @@ limits! {
     MAX_PACK_BYTES: usize = 4 << 20, "offline bundle";
     /// The most entries of one kind that a comparison lists. It counts all of them.
     MAX_LISTED_DIFFERENCES: usize = 2_000, "listed differences of one kind, such as unexplained programs";
+    /// Each container and each volume can have an image. The largest Pods, of CI systems, have about a hundred.
+    MAX_OBJECT_IMAGES: usize = 1_000, "images of one object, for the webhook. Each container and volume counts";
     /// A kubeconfig has about 30 keys and values for each cluster.
     MAX_KUBECONFIG_NODES: usize = 200_000, "keys and values in a kubeconfig";
     MAX_YAML_KEYS: usize = 200, "keys of one object in a kubeconfig";

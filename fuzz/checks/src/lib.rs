@@ -20,6 +20,7 @@ use quorate_cluster::containerd::ContainerdConfig;
 use quorate_cluster::file::ClusterSettings;
 use quorate_cluster::kept::KeptVotes;
 use quorate_cluster::kubeconfig::{KubeconfigFile, select_context};
+use quorate_cluster::list_splitter::ListSplitter;
 use quorate_cluster::object;
 use quorate_cluster::pin::ImagePins;
 use quorate_cluster::provider::ProviderRequest;
@@ -195,13 +196,14 @@ pub fn config(bytes: &[u8]) -> bool {
     ImageConfig::parse(bytes).is_ok_and(|config| config.digest == Digest::of(bytes))
 }
 
-/// Kubernetes objects, admission requests and kubeconfigs. Pinning the images of objects only appends digests.
+/// Kubernetes objects, their lists, admission requests and kubeconfigs. Pinning the images of objects only appends digests.
 pub fn objects(bytes: &[u8]) -> bool {
     let Ok(text) = std::str::from_utf8(bytes) else { return false };
     let _ = object::parse_objects(text);
     let _ = AdmissionRequest::parse(bytes);
     let _ = select_context(&[KubeconfigFile { path: "config".into(), text: text.to_owned() }], None);
     let _ = ProviderRequest::parse(bytes);
+    check_list(bytes);
     let Ok(before) = quorate_cluster::released::parse_objects_with_spans(text) else { return false };
     let (mut pins, digest) = (ImagePins::default(), Digest::of(bytes));
     before.workloads.iter().flat_map(|one| &one.uses).for_each(|one| pins.add(one, digest));
@@ -218,6 +220,20 @@ pub fn objects(bytes: &[u8]) -> bool {
         }
     }
     !before.workloads.is_empty()
+}
+
+/// A page has the same items and the same end, in whichever chunks it arrives.
+fn check_list(bytes: &[u8]) {
+    let split = |chunk_bytes: usize| {
+        let mut splitter = ListSplitter::default();
+        let items: Vec<Vec<u8>> = bytes.chunks(chunk_bytes).flat_map(|chunk| splitter.push(chunk)).collect();
+        (items, splitter.finish().ok())
+    };
+
+    let (items, metadata) = split(usize::MAX);
+    assert!(items.iter().all(|item| item.starts_with(b"{")));
+    assert!(items.iter().map(Vec::len).sum::<usize>() <= bytes.len());
+    assert_eq!(split(7), (items, metadata));
 }
 
 /// A file that people write: a policy, the configuration of containerd, or a workflow or flake that `init` reads.

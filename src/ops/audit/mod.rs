@@ -107,8 +107,14 @@ pub(crate) async fn check_workloads(
     let to_key = |image_use: &ImageUse| AuditedImageKey::from_use(image_use, source);
     let checks: BTreeSet<AuditedImageKey> = workloads.iter().flat_map(|one| &one.uses).map(to_key).collect();
     let registry = &registry.with_mirrors(rules.cluster);
-    let mut auditor =
-        ImageAuditor { registry, rules, build_request, results: BTreeMap::new(), parents: BTreeMap::new() };
+    let mut auditor = ImageAuditor {
+        registry,
+        rules,
+        build_request,
+        results: BTreeMap::new(),
+        parents: BTreeMap::new(),
+        unread_tags: BTreeMap::new(),
+    };
 
     let by_name: Vec<AuditedImageKey> = checks.iter().filter_map(AuditedImageKey::to_check_by_name).collect();
     let first_images =
@@ -119,6 +125,7 @@ pub(crate) async fn check_workloads(
     auditor.judge_all(named_images).await;
     auditor.judge_parent_indexes(&checks).await;
 
+    auditor.resolve_tags_with_exemptions().await;
     let current_tags = auditor.resolve_running_tags(&checks).await;
     let images: Vec<AuditedImage> =
         checks.iter().map(|check| auditor.to_image_report(check, &current_tags)).collect();
@@ -174,6 +181,8 @@ struct ImageAuditor<'a, F> {
     results: BTreeMap<ImageName, Result<VerifiedImage, Error>>,
     /// For the image of one platform, the indexes that contain it. They are judged under the same pinned tag.
     parents: BTreeMap<ImageName, Vec<ImageName>>,
+    /// The tags whose votes cannot be read, if they may point to an exempt digest.
+    unread_tags: BTreeMap<ImageName, TagState>,
 }
 
 impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
@@ -273,7 +282,25 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
     ) -> BTreeMap<ImageName, TagState> {
         let tags: BTreeSet<ImageName> =
             checks.iter().filter_map(|check| self.select_tag_to_resolve(check)).collect();
+        self.resolve_tags(tags).await
+    }
 
+    /// An exempt digest needs no votes, but the error of a tag does not tell its digest.
+    async fn resolve_tags_with_exemptions(&mut self) {
+        let exemptions = self.rules.cluster.iter().flat_map(|cluster| cluster.exemptions());
+        let digests: Vec<Digest> = exemptions.filter_map(|exemption| exemption.digest).collect();
+        let may_be_exempt = |image: &&ImageName| {
+            let is_exempt =
+                |digest: &Digest| self.admission_for(image).decide_without_votes(Some(*digest)).is_some();
+            image.resolved_tag().is_some() && digests.iter().any(is_exempt)
+        };
+
+        let unread = self.results.iter().filter(|(_, result)| result.is_err()).map(|(image, _)| image);
+        let tags = unread.filter(may_be_exempt).cloned().collect();
+        self.unread_tags = self.resolve_tags(tags).await;
+    }
+
+    async fn resolve_tags(&self, tags: BTreeSet<ImageName>) -> BTreeMap<ImageName, TagState> {
         let resolutions = stream::iter(tags).map(|tag| async {
             let registry = self.registry.with_deadline(IMAGE_TIMEOUT.min(self.registry.time_left()));
             let digest = resolve_current_digest(&registry, &tag.reference).await;
@@ -376,9 +403,11 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
 
     fn answer_single_check(&self, check: &AuditedImageKey, image: &ImageName) -> AuditAnswer<'_> {
         let running = check.running.as_ref();
-        if let Some((decision, why)) =
-            self.admission_for(image).decide_without_votes(find_known_digest(image, running))
-        {
+        let digest = match (running, self.unread_tags.get(image)) {
+            (None, Some(TagState::At(digest))) => Some(*digest),
+            _ => find_known_digest(image, running),
+        };
+        if let Some((decision, why)) = self.admission_for(image).decide_without_votes(digest) {
             return AuditAnswer { judged_as: None, decision, why };
         }
 

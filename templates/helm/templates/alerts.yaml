@@ -37,6 +37,14 @@ spec:
           annotations:
             summary: The webhook has not read the votes on a used image for two hours.
             description: After `stale`, it refuses the image. The log of the webhook has the error, such as an expired login.
+        - alert: QuorateCannotListCluster
+          # The webhook lists the cluster every ten minutes.
+          expr: min(quorate_cluster_list_current) == 0
+          for: 30m
+          labels: { severity: warning }
+          annotations:
+            summary: The webhook cannot list the namespaces, Pods or workloads of the cluster.
+            description: It can miss a dissent about a running image, and kept votes can expire. The log of the webhook has the error.
         - alert: QuorateRefusesRunningImage
           # Before version 0.5.0, the metric has no label.
           expr: max(quorate_refused_running_images{mode=~"enforce|"}) > 0

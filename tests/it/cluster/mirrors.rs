@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use quorate_bed::{CannedResponse, Fault, FaultAction};
+use quorate_support::webhook_replica::WebhookReplica;
 use quorate_support::{AMD64, OTHER_NAR_HASH, ProgramOutput, Release, TestEnv};
 
 /// A project, and a second registry with a copy of its release below the path `cache`.
@@ -286,6 +287,26 @@ fn the_second_attempt_of_a_mirror_hides_no_dissent_at_an_origin_that_is_back() {
     mirrored.mirror.bed.registry.add_fault(Fault::status(503).times(1));
     mirrored.env.bed.registry.add_fault(Fault::status(503).times(1));
     mirrored.audit(&[]).exits(1);
+}
+
+#[test]
+fn an_exempt_digest_passes_under_its_tag_although_its_votes_cannot_be_read() {
+    let mirrored = MirroredRelease::copy_with_votes(&["github"]);
+    let MirroredRelease { env, release, .. } = &mirrored;
+    env.bed.registry.add_fault(Fault::status(501));
+    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
+    let cluster = std::fs::read_to_string(env.path("cluster.toml")).unwrap();
+
+    let other_digest = &release.images[0].manifest_digest;
+    for (digest, expected, code) in [(other_digest, None, 3), (&release.digest, Some(&release.digest), 0)] {
+        let image = format!("repository = '{}'\ndigest = '{digest}'", env.repository());
+        let exemption = format!("[[exempt]]\n{image}\nuntil = 2099-01-01T00:00:00Z\nreason = 'incident'");
+        env.write("cluster.toml", format!("{cluster}{exemption}\n"));
+
+        mirrored.audit(&[]).exits(code);
+        let replica = WebhookReplica::start(env, "hook", &mut WebhookReplica::command(env, "only", "hook"));
+        assert_eq!(replica.pin(&env.reference("latest")).as_ref(), expected);
+    }
 }
 
 #[test]

@@ -3,10 +3,12 @@
 mod api_gateway;
 mod audit;
 mod image_ids;
+mod list_server;
 pub(crate) mod listed_pods;
 mod mirrors;
 mod node;
 mod policy_check;
+mod tenants;
 mod upgrade_check;
 mod webhook;
 mod webhook_alert;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use quorate::cluster::kept::KeptVotes;
-use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, client};
+use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, Tuf, client};
 use quorate_support::waiting::wait_for_expiry;
 use quorate_support::{AMD64, ARM64, OTHER_NAR_HASH, ProgramOutput, TestEnv};
 use quorate_types::oci::media_type;
@@ -152,6 +152,30 @@ fn stored_votes_are_used_while_the_registry_is_down() {
     node.env.bed.registry.add_fault(Fault::new(FaultAction::Hang));
     let run = node.pull_with(&new.reference, &new.digest, &[("QUORATE_TIMEOUT", "2")]);
     assert!(run.code == 3 && run.stdout.contains("has not answered in time"), "{}", run.stdout);
+}
+
+#[test]
+fn an_exempt_image_needs_no_trusted_root() {
+    let node = Node::new();
+    node.write("cluster.toml", ENFORCE);
+    let good = node.env.approved_candidate("git-1", "1");
+
+    let tuf = Tuf::start(&node.env.bed.trusted_root());
+    node.write("tuf-root.json", &String::from_utf8(tuf.first_root().into()).unwrap());
+    fs::remove_file(node.env.path("etc/trusted_root.json")).unwrap();
+    tuf.add_fault(Fault::status(403));
+    let url = tuf.url();
+    let pull = |image: &str| {
+        node.pull_with(
+            image,
+            &good.digest,
+            &[("QUORATE_TUF_URL", &url), ("QUORATE_TUF_ROOT", "etc/tuf-root.json")],
+        )
+    };
+
+    assert_eq!(pull("registry.k8s.io/pause:3.10").exits(0).stdout, "exempt: what every node needs\n");
+    assert_eq!(tuf.request_count(), 0);
+    assert!(pull(&good.reference).exits(3).stdout.contains("cannot get the trusted root"));
 }
 
 #[test]

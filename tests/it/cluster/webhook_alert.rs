@@ -3,104 +3,25 @@
 
 #![cfg(unix)]
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use std::fs;
-use std::sync::{Arc, Mutex};
 
 use jiff::{SignedDuration, Timestamp};
-use quorate_bed::{CannedResponse, Fault, ManualServer};
-use quorate_support::TestEnv;
+use quorate_bed::Fault;
 use quorate_support::waiting::poll_until;
 use quorate_support::webhook_client::pod_with_image;
 use quorate_support::webhook_replica::WebhookReplica;
-use serde_json::{Value, json};
+use serde_json::json;
+
+use super::list_server::{start_env, start_replica, workload_with_image};
 
 /// The namespace `shop` refuses images. The webhook lists the cluster and refreshes its images each second.
 const CLUSTER: &str = "version = 1\nstale = \"24s\"\n[[namespace]]\nname = \"shop\"\nmode = \"enforce\"\n";
-
-/// An API server that lists objects, and receives Events.
-struct ListServer {
-    _server: ManualServer,
-    state: Arc<Mutex<ListServerState>>,
-}
-
-#[derive(Default)]
-struct ListServerState {
-    /// By resource, such as `pods`.
-    objects: BTreeMap<&'static str, Vec<Value>>,
-    /// Each as `REASON KIND/NAME`.
-    events: BTreeSet<String>,
-}
-
-impl ListServer {
-    /// Starts the server, and writes its `kubeconfig`.
-    fn start(env: &TestEnv) -> Self {
-        let state = Arc::new(Mutex::new(ListServerState::default()));
-        let shared = state.clone();
-        let server = ManualServer::start(move |request| {
-            let mut state = shared.lock().unwrap();
-            if request.path.contains("/quorate.dev/") {
-                return request.respond(CannedResponse::status(404));
-            }
-            if request.path.contains("/events/") {
-                let event: Value = serde_json::from_slice(&request.body).unwrap();
-                let target = &event["involvedObject"];
-                state.events.insert(
-                    format!("{} {}/{}", event["reason"], target["kind"], target["name"]).replace('"', ""),
-                );
-            }
-
-            let items = state.objects.get(request.path.rsplit('/').next().unwrap());
-            let list = json!({ "metadata": { "resourceVersion": "1" }, "items": items });
-            request.respond(CannedResponse::status(200).body("application/json", list.to_string()));
-        });
-
-        let config = json!({
-            "current-context": "a", "contexts": [{ "name": "a", "context": { "cluster": "b" } }],
-            "clusters": [{ "name": "b", "cluster": { "server": format!("http://{}", server.host()) } }],
-        });
-        env.write("kubeconfig", config.to_string());
-        Self { _server: server, state }
-    }
-
-    fn add(&self, resource: &'static str, namespace: &str, name: &str, mut object: Value) {
-        for (field, value) in [("namespace", namespace), ("name", name), ("uid", name)] {
-            object["metadata"][field] = value.into();
-        }
-        self.state.lock().unwrap().objects.entry(resource).or_default().push(object);
-    }
-
-    fn wait_for_events(&self, expected: &[&str]) {
-        let list_events = || self.state.lock().unwrap().events.clone();
-        poll_until("the Events", || list_events().len() >= expected.len());
-        assert_eq!(Vec::from_iter(list_events()), expected);
-    }
-}
-
-fn start_env(cluster: &str) -> (TestEnv, ListServer) {
-    let env = TestEnv::start();
-    env.write("cluster.toml", cluster);
-    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
-    let server = ListServer::start(&env);
-    (env, server)
-}
-
-fn start_replica(env: &TestEnv, options: &[&str]) -> WebhookReplica {
-    let mut command = WebhookReplica::command(env, "only", "hook");
-    command.arg("--vote-store=quorate").args(options);
-    WebhookReplica::start(env, "hook", command.env("KUBECONFIG", "kubeconfig"))
-}
 
 /// Waits for the numbers of refused images in the modes `enforce`, `warn` and `unchecked`.
 #[track_caller]
 fn wait_for_gauges(replica: &WebhookReplica, expected: [u64; 3]) {
     let read = |mode| replica.metric(&format!("quorate_refused_running_images{{mode=\"{mode}\"}}"));
     poll_until("the gauges", || ["enforce", "warn", "unchecked"].map(read) == expected);
-}
-
-fn workload_with_image(image: &str) -> Value {
-    json!({ "spec": { "template": pod_with_image(image) } })
 }
 
 #[test]

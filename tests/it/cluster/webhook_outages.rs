@@ -7,7 +7,8 @@ use std::fs;
 use std::process::Command;
 
 use jiff::{SignedDuration, Timestamp};
-use quorate_bed::{Fault, Tuf};
+use quorate::cluster::kept::KeptVotes;
+use quorate_bed::{Fault, Gate, Tuf};
 use quorate_support::waiting::poll_until;
 use quorate_support::webhook_client::pod_with_image;
 use quorate_support::webhook_replica::WebhookReplica;
@@ -178,6 +179,33 @@ fn each_admitted_tag_survives_an_outage_until_stale_ends() {
     let replica = start();
     poll_until("the end of `stale`", || replica.answer(&tags[1]) == "undecided");
     assert!(replica.validate(&tags[1])["status"]["message"].as_str().unwrap().contains("a higher `stale`"));
+}
+
+#[test]
+fn an_exempt_digest_starts_before_its_votes_are_read_and_its_tag_is_kept() {
+    let env = start_env();
+    let fix = env.assemble_candidate("git-1", "1");
+    env.attest_all(&fix, &["github"]);
+    let image = format!("repository = '{}'\ndigest = '{}'", env.repository(), fix.digest);
+    let exemption = format!("[[exempt]]\n{image}\nuntil = 2099-01-01T00:00:00Z\nreason = 'incident'");
+    env.write("cluster.toml", format!("{CLUSTER}{exemption}\n"));
+    let replica = WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "only", "hook"));
+
+    let votes = Gate::default();
+    env.bed.registry.add_fault(votes.fault().path("/referrers/"));
+    assert_eq!(replica.pin(&fix.reference).as_ref(), Some(&fix.digest));
+
+    votes.open();
+    poll_until("the kept tag", || {
+        let files =
+            fs::read_dir(env.path("only")).unwrap().filter_map(|file| fs::read(file.unwrap().path()).ok());
+        files.filter_map(|file| KeptVotes::parse(&file).ok()).any(|kept| !kept.about.tags.is_empty())
+    });
+    drop(replica);
+
+    env.bed.registry.add_fault(Fault::status(401));
+    let replica = WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "only", "hook"));
+    assert_eq!(replica.pin(&fix.reference).as_ref(), Some(&fix.digest));
 }
 
 /// The command of a replica that gets its trusted root from `tuf`.

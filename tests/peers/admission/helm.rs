@@ -429,8 +429,9 @@ fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
     poll_until("several scrapes", || !query("count_over_time(quorate_rules_current%5B1m%5D)%3E2").is_empty());
     poll_until("no alert", || list_alerts().is_empty());
 
-    let refresh_age = "quorate_oldest_refresh_age_seconds";
-    assert!(rules.to_string().contains(refresh_age) && !query(refresh_age).is_empty());
+    for metric in ["quorate_oldest_refresh_age_seconds", "quorate_cluster_list_current"] {
+        assert!(rules.to_string().contains(metric) && !query(metric).is_empty(), "{metric}");
+    }
 
     env.write("quorate.toml", env.policy_text(3));
     poll_until("the alert for the running image", || list_alerts().iter().eq(["QuorateRefusesRunningImage"]));

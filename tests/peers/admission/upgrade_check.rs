@@ -2,6 +2,7 @@
 //! hook of the chart.
 
 use quorate_bed::{Fault, Tuf};
+use quorate_support::hostile_tenant::deep_pod;
 use quorate_support::peers::api_server::{ApiServer, CLUSTER_TOML};
 use quorate_support::peers::vote_store::VoteStore;
 use quorate_support::{ProgramOutput, Release, TestEnv};
@@ -29,6 +30,16 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
         "--schedule=@weekly",
         "--image=nginx",
     ]);
+
+    // No finding below may depend on this Pod.
+    let deep = deep_pod("redis").to_string();
+    let created = cluster.kubectl_with_stdin(
+        &["create", "--raw=/api/v1/namespaces/kube-system/pods", "--filename=-"],
+        deep.as_bytes(),
+    );
+    assert!(created.status.success(), "{created:?}");
+    let stored = cluster.kubectl(&["get", "--raw=/api/v1/namespaces/kube-system/pods/web"]);
+    assert_eq!(stored.matches("f:a\"").count(), 200);
 
     // The account of the webhook also gets the rights of the check.
     let account = "--serviceaccount=quorate:quorate";

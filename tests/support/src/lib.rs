@@ -4,6 +4,7 @@
 
 pub mod flake_project;
 pub mod git_server;
+pub mod hostile_tenant;
 mod keys;
 pub mod peers;
 pub mod promote_faults;

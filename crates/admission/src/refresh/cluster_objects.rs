@@ -10,12 +10,15 @@ use quorate_clients::kubernetes::workloads::{fetch_checked_namespaces, visit_wor
 use quorate_cluster::event::{EventReason, WarningEvent};
 use quorate_cluster::listed_object::{ListedObject, NeededImages};
 use quorate_cluster::namespaces::{CheckedNamespaces, NamespaceMode};
+use quorate_cluster::object_fields::describe_too_many_images;
 use quorate_cluster::{ImageUse, RunningImageId};
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::oci::image_name::ImageName;
+use quorate_types::text::truncate_explanation;
 
+use super::listed_names::ListedNames;
 use crate::admit::AdmissionGuard;
 use crate::rules::{AdmissionRules, digest_in};
 use crate::used_images::{ListedUse, MAX_USED_NAMES, RefusedName, RunningPod};
@@ -33,10 +36,10 @@ pub(crate) struct ImageList<'a> {
     namespaces: CheckedNamespaces,
     listed_at: Timestamp,
     needed: NeededImages,
-    pub(crate) names: HashMap<ImageName, ListedUse>,
+    pub(crate) names: ListedNames,
     pub(super) refused_names: HashMap<String, RefusedName>,
-    /// By the ID of their workload.
-    revisions: HashMap<String, Vec<Revision>>,
+    /// By the namespace and the ID of their workload. The author of a revision can name any ID.
+    revisions: HashMap<(String, String), Vec<Revision>>,
     /// The most urgent first. Containers of one object with the same image share an Event.
     events: BTreeMap<(NamespaceMode, EventReason, String), WarningEvent>,
     /// A workload gets no Event for a reason that its Pods have.
@@ -66,9 +69,10 @@ pub(super) async fn list_images<'a>(
     visit_unfinished_pods(client, &NamespaceFilter::default(), |pod| list.add_pod(&pod)).await?;
     let listed = visit_workloads(client, |workload| list.add_workload(&workload)).await;
 
-    let revisions = std::mem::take(&mut list.revisions).into_values().flatten();
-    for name in revisions.flat_map(|revision| revision.images) {
-        list.add_name(name);
+    for ((namespace, _), revisions) in std::mem::take(&mut list.revisions) {
+        for name in revisions.into_iter().flat_map(|revision| revision.images) {
+            list.add_name(&namespace, name);
+        }
     }
     Ok((list, failure.or(listed.err())))
 }
@@ -85,7 +89,7 @@ impl<'a> ImageList<'a> {
             namespaces,
             listed_at: clock::now(),
             needed: NeededImages::default(),
-            names: HashMap::new(),
+            names: ListedNames::new(MAX_USED_NAMES),
             refused_names: HashMap::new(),
             revisions: HashMap::new(),
             events: BTreeMap::new(),
@@ -93,17 +97,16 @@ impl<'a> ImageList<'a> {
         }
     }
 
-    fn add_name(&mut self, name: ImageName) -> Option<&mut ListedUse> {
-        let has_room = self.names.len() < MAX_USED_NAMES || self.names.contains_key(&name);
-        (has_room && self.rules.needs_votes_on(&name.reference)).then(|| self.names.entry(name).or_default())
+    fn add_name(&mut self, namespace: &str, name: ImageName) -> Option<&mut ListedUse> {
+        if self.rules.needs_votes_on(&name.reference) { self.names.add(namespace, name) } else { None }
     }
 
     pub(crate) fn add_pod(&mut self, pod: &ListedObject) {
         for image_use in &pod.workload.uses {
             let Some(name) = parse_name(image_use) else { continue };
             let started = find_reported_name(image_use).unwrap_or_else(|| name.clone());
-            self.add_name(name);
-            self.add_name(started.clone());
+            self.add_name(pod.namespace(), name);
+            self.add_name(pod.namespace(), started.clone());
             self.add_tag_of_pod(pod, image_use, &started);
         }
         self.add_needed_images(pod);
@@ -115,7 +118,7 @@ impl<'a> ImageList<'a> {
         let Some(tag) = image_use.tag_without_digest() else { return };
         let folder = self.guard.vote_folder();
         let listed_at = self.listed_at;
-        let Some(listed) = self.add_name(tag.clone().into()) else { return };
+        let Some(listed) = self.add_name(pod.namespace(), tag.clone().into()) else { return };
 
         // The author of a Pod can write any tag before a digest.
         let was_resolved = |digest| image_use.is_named_by_tag() || folder.has_tag_named(&tag, digest);
@@ -136,7 +139,8 @@ impl<'a> ImageList<'a> {
             Some(_) if images.is_empty() => {}
             Some(owner) => {
                 // `kubectl rollout restart` makes a revision with the same images.
-                let revisions = self.revisions.entry(owner.to_owned()).or_default();
+                let revisions =
+                    self.revisions.entry((workload.namespace().to_owned(), owner.to_owned())).or_default();
                 revisions.push(Revision { order: workload.revision_order(), images });
                 revisions.sort_by_key(|revision| Reverse(revision.order));
                 revisions.dedup_by(|older, newer| older.images == newer.images);
@@ -144,7 +148,7 @@ impl<'a> ImageList<'a> {
             }
             None => {
                 for name in images {
-                    self.add_name(name);
+                    self.add_name(workload.namespace(), name);
                 }
             }
         }
@@ -156,16 +160,22 @@ impl<'a> ImageList<'a> {
         let rules = self.rules;
         let mode = self.namespaces.find_mode(rules.cluster.as_ref(), object.namespace());
 
-        for image_use in self.needed.select(object, |repository| rules.needs_votes(repository)) {
+        let needed = self.needed.select(object, |repository| rules.needs_votes(repository));
+        if object.has_too_many_images && !needed.is_empty() {
+            let name = format!("{} {}/{}", object.workload.kind, object.namespace(), object.workload.name);
+            self.add_refused_name(&name, &describe_too_many_images(), mode);
+        }
+
+        for image_use in needed {
             let refusal = match rules.decide_name_without_votes(image_use) {
                 Some((decision, _)) if decision.is_allowed() => None,
                 Some((decision, reason)) => {
                     self.add_refused_name(&image_use.written, &reason, mode);
                     Some((EventReason::for_decision(decision).unwrap_or(EventReason::ImageRefused), reason))
                 }
-                None => {
-                    self.add_judged_image(image_use, mode).map(|reason| (EventReason::ImageRefused, reason))
-                }
+                None => self
+                    .add_judged_image(object.namespace(), image_use, mode)
+                    .map(|reason| (EventReason::ImageRefused, reason)),
             };
 
             if let Some((event_reason, explanation)) = refusal
@@ -179,22 +189,31 @@ impl<'a> ImageList<'a> {
     fn add_refused_name(&mut self, written: &str, reason: &str, mode: NamespaceMode) {
         // Names in other modes must not fill the table.
         let limit = if mode == NamespaceMode::Enforce { MAX_USED_NAMES } else { MAX_USED_NAMES / 2 };
-        if let Some(known) = self.refused_names.get_mut(written) {
+        // An invalid name can have the size of its whole object.
+        let shorten = |text: &str| truncate_explanation(text.to_owned()).as_str().to_owned();
+        let written = shorten(written);
+
+        if let Some(known) = self.refused_names.get_mut(&written) {
             known.modes = known.modes.union(mode.into());
         } else if self.refused_names.len() < limit {
-            let name = RefusedName { reason: reason.to_owned(), modes: mode.into() };
-            self.refused_names.insert(written.to_owned(), name);
+            let name = RefusedName { reason: shorten(reason), modes: mode.into() };
+            self.refused_names.insert(written, name);
         }
     }
 
     /// Adds a needed image that votes decide. Returns why it is refused, if the refresh has found that.
-    fn add_judged_image(&mut self, image_use: &ImageUse, mode: NamespaceMode) -> Option<String> {
+    fn add_judged_image(
+        &mut self,
+        namespace: &str,
+        image_use: &ImageUse,
+        mode: NamespaceMode,
+    ) -> Option<String> {
         let name = parse_name(image_use)?;
         let reported = find_reported_name(image_use);
-        if let Some(listed) = self.add_name(name.clone()) {
+        if let Some(listed) = self.add_name(namespace, name.clone()) {
             listed.modes = listed.modes.union(mode.into());
         }
-        if let Some(listed) = reported.clone().and_then(|reported| self.add_name(reported)) {
+        if let Some(listed) = reported.clone().and_then(|reported| self.add_name(namespace, reported)) {
             listed.reported_modes = listed.reported_modes.union(mode.into());
         }
 

@@ -6,6 +6,7 @@
 //! replica reads it at once, and then in each period, whatever other replicas do.
 
 pub(super) mod cluster_objects;
+mod listed_names;
 mod refusals;
 
 use std::collections::HashMap;
@@ -15,6 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join5;
+use prometheus_client::metrics::gauge::Gauge;
+use quorate_clients::kubernetes::KubernetesError;
 use quorate_system::clock;
 use quorate_terminal::Printer;
 use quorate_types::error::Error;
@@ -28,7 +31,9 @@ use super::ClusterAccess;
 use super::admit::AdmissionGuard;
 use super::rules::AdmissionRules;
 use super::used_images::UsedImage;
-use super::vote_cache::{CachedImage, READ_TIMEOUT, RulesGeneration, is_access_failure};
+use super::vote_cache::{
+    CachedImage, NameKind, READ_TIMEOUT, RulesGeneration, find_exempt_digest, is_access_failure,
+};
 
 /// If the cluster cannot be listed, an image counts as used for this long after its last request.
 const ASSUME_USED_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -45,6 +50,8 @@ pub(super) struct ReadQueue {
     registry: String,
     /// The refresh of all other images can take minutes, so refused images have a queue of their own.
     is_for_refused: bool,
+    /// Any tenant can add new names that hang, which must not delay the kept ones.
+    kind: NameKind,
 }
 
 /// Refreshes and judges the used images.
@@ -71,10 +78,10 @@ impl ImageRefresher {
     }
 
     /// Runs until the future is dropped. Without `cluster`, the used images are those of admitted requests.
-    pub(super) async fn run(self: Arc<Self>, cluster: Option<ClusterAccess>) {
+    pub(super) async fn run(self: Arc<Self>, cluster: Option<ClusterAccess>, list_is_current: Gauge) {
         let list = async {
             if let Some(cluster) = &cluster {
-                self.list_forever(cluster).await;
+                self.list_forever(cluster, &list_is_current).await;
             }
         };
         let judge = async {
@@ -109,16 +116,21 @@ impl ImageRefresher {
     }
 
     /// Lists the cluster six times in each period, after a new refusal, and after a change of the rules.
-    async fn list_forever(&self, cluster: &ClusterAccess) {
+    async fn list_forever(&self, cluster: &ClusterAccess, is_current: &Gauge) {
         let mut has_failed = false;
         loop {
             let rules = self.guard.rules();
-            let result = Box::pin(self.follow_cluster(cluster, &rules)).await;
+            let result = Box::pin(self.follow_cluster(cluster, &rules, is_current)).await;
             // A new account gets its rights late, so a first failure is repeated sooner.
             let lists_per_period = if result.is_err() && !has_failed { 60 } else { 6 };
             has_failed = result.is_err();
             if let Err(error) = result {
-                let hint = "if the webhook lacks a right, install it again; until then, it also refreshes the images that it has admitted";
+                let hint = if matches!(error.find_cause().and_then(KubernetesError::status), Some(401 | 403))
+                {
+                    "if the webhook lacks a right, install it again; until then, it also refreshes the images that it has admitted"
+                } else {
+                    "check the API server; until it answers, the webhook also refreshes the images that it has admitted"
+                };
                 self.guard.votes.report_storage_error(error.hint(hint));
             }
 
@@ -131,11 +143,18 @@ impl ImageRefresher {
     }
 
     /// Replaces the used images by those of the cluster's objects, and writes an Event for each refused image.
-    async fn follow_cluster(&self, cluster: &ClusterAccess, rules: &AdmissionRules) -> Result<(), Error> {
+    async fn follow_cluster(
+        &self,
+        cluster: &ClusterAccess,
+        rules: &AdmissionRules,
+        is_current: &Gauge,
+    ) -> Result<(), Error> {
         let start = clock::monotonic_now();
-        let (mut list, failure) = cluster_objects::list_images(cluster, &self.guard, rules).await?;
+        let listed = cluster_objects::list_images(cluster, &self.guard, rules).await;
+        is_current.set(matches!(listed, Ok((_, None))).into());
+        let (mut list, failure) = listed?;
 
-        self.guard.used_images.replace_with_listed(take(&mut list.names), start, failure.is_none());
+        self.guard.used_images.replace_with_listed(take(&mut list.names.uses), start, failure.is_none());
         self.replace_refused_names(take(&mut list.refused_names));
 
         let written = list.write_events(&cluster.client).await;
@@ -166,7 +185,8 @@ impl ImageRefresher {
         let mut queues: HashMap<ReadQueue, Vec<Arc<ImageName>>> = HashMap::new();
         for (name, image) in used.iter().filter(|(name, image)| self.is_due(&generation, name, image)) {
             let registry = name.reference.repository.host().to_owned();
-            let queue = ReadQueue { registry, is_for_refused: image.find_refusal().is_some() };
+            let kind = self.guard.votes.classify_name(name);
+            let queue = ReadQueue { registry, is_for_refused: image.find_refusal().is_some(), kind };
             queues.entry(queue).or_default().push(name.clone());
         }
         for names in queues.values_mut() {
@@ -314,15 +334,22 @@ impl ImageRefresher {
         let last_read = self.guard.vote_folder().last_read(&name.reference);
         let is_bridged = last_read.is_some_and(|time| generation.rules.is_usable_in_outage(time));
 
+        let exempt_digest = result.as_ref().err().and_then(|error| find_exempt_digest(error));
+
         let mut is_needed = false;
         self.guard.used_images.update(name, |used| {
             is_needed = used.is_needed();
             used.last_attempt = Some(clock::monotonic_now());
-            match &result {
-                Err(error) if is_access_failure(error) => {
+            match (&result, exempt_digest) {
+                (_, Some(digest)) => {
+                    used.last_answer = used.last_attempt;
+                    used.judgement = None;
+                    used.record_answer(Ok(digest));
+                }
+                (Err(error), _) if is_access_failure(error) => {
                     used.read_failure = (!is_bridged).then(|| error.to_string_with_causes().into());
                 }
-                answer => {
+                (answer, _) => {
                     used.last_answer = used.last_attempt;
                     used.record_answer(
                         answer.as_ref().map(|image| image.candidate.digest()).map_err(|error| &**error),

@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use quorate_clients::registry::{
     ContentStore, RawManifest, Registry, annotate_bundle, build_bundle_manifest,
 };
@@ -19,13 +21,34 @@ use quorate_types::oci::{Digest, Reference, Repository, media_type};
 use quorate_verify::policy::VerdictPurpose;
 
 use super::memory::{CacheFreshness, CachedImage, ReadCompleteness, RulesGeneration, VoteSource};
-use super::registry_state::{MAX_CONCURRENT_READS, is_access_failure};
+use super::read_turns::{MAX_CONCURRENT_READS, NameKind};
+use super::registry_state::is_access_failure;
 use super::{PROBE_TIMEOUT, READ_TIMEOUT, VoteCache};
 use crate::kept_proofs;
-use crate::rules::AdmissionRules;
+use crate::rules::{AdmissionRules, digest_in};
 use crate::vote_import::import_foreign_dissent;
 use crate::vote_store::{NewVotes, VoteFileRevision, VoteOrigin};
 use crate::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
+
+/// Why a read has returned no votes, although the registry has resolved its tag.
+#[derive(Debug, thiserror::Error)]
+#[error("the tag points to the exempt digest {0}")]
+struct ExemptDigest(Digest);
+
+/// The digest of a tag, if its read has ended with `error` because that digest needs no votes.
+pub(crate) fn find_exempt_digest(error: &Error) -> Option<Digest> {
+    error.find_cause().map(|ExemptDigest(digest)| *digest)
+}
+
+/// Ends the read of a tag that points to `image`, if that image is exempt.
+fn stop_at_exempt_digest(rules: &AdmissionRules, name: &ImageName, image: &Reference) -> Result<(), Error> {
+    match digest_in(image) {
+        Some(digest) if name.resolved_tag().is_some() && !rules.needs_votes_on(image) => {
+            Err(Error::undecided("no votes were read").caused_by(ExemptDigest(digest)))
+        }
+        _ => Ok(()),
+    }
+}
 
 impl VoteCache {
     /// Reads an image for a request.
@@ -34,12 +57,14 @@ impl VoteCache {
         generation: &RulesGeneration,
         name: &ImageName,
     ) -> Result<Arc<CachedImage>, Error> {
-        let registry = self.client(generation, READ_TIMEOUT).with_memory_share(MAX_CONCURRENT_READS);
+        let new_client = || self.client(generation, READ_TIMEOUT).with_mirror_time_limit();
+        let registry = new_client().with_memory_share(MAX_CONCURRENT_READS);
 
         // The manifest of a new tag is probably new too, so a HEAD request would only add a round trip.
         let mut image = name.reference.clone();
         if self.folder.find_tag_digest(&image).is_some() {
             image = self.fetch_tag(&registry, &image).await?;
+            stop_at_exempt_digest(&generation.rules, name, &image)?;
             if let Some(cached) = self.find_fresh(generation, &image, name) {
                 return Ok(cached);
             }
@@ -53,7 +78,7 @@ impl VoteCache {
         // An image with many votes gets the whole limit of `verify`, but only one image at a time.
         let state = self.state_of(&image.repository);
         let _turn = state.large_read.lock().await;
-        self.fetch_unless_fresh(&self.client(generation, READ_TIMEOUT), generation, name, &image).await
+        self.fetch_unless_fresh(&new_client(), generation, name, &image).await
     }
 
     /// Reads `image`, which `name` leads to. For a new tag of an image in memory, the index is enough.
@@ -65,7 +90,10 @@ impl VoteCache {
         image: &Reference,
     ) -> Result<Arc<CachedImage>, Error> {
         let (registry, index) = self.fetch_index(registry, &generation.rules, image).await?;
-        match self.find_fresh(generation, &image.repository.at_digest(index.digest), name) {
+        let image = image.repository.at_digest(index.digest);
+        stop_at_exempt_digest(&generation.rules, name, &image)?;
+
+        match self.find_fresh(generation, &image, name) {
             Some(cached) => Ok(cached),
             None => {
                 Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index, OriginWait::Admission))
@@ -88,8 +116,17 @@ impl VoteCache {
 
         // The manifests of an image without votes are in no file.
         let registry = registry.with_manifest_store(&self.known_manifests);
-        let (registry, index) = self.fetch_index(&registry, &generation.rules, &image).await?;
-        Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index, OriginWait::Refresh)).await
+        let fetch = async {
+            let (registry, index) = self.fetch_index(&registry, &generation.rules, &image).await?;
+            Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index, OriginWait::Refresh)).await
+        };
+
+        // The votes on an exempt digest keep its tag for an outage. But its Pods also start without them.
+        let result = fetch.await;
+        if result.is_err() {
+            stop_at_exempt_digest(&generation.rules, name, &image)?;
+        }
+        result
     }
 
     /// The votes in memory for a tag that the registry has resolved to `image`, if they need no refresh.
@@ -111,7 +148,8 @@ impl VoteCache {
             let head = client.fetch_manifest_head(tag).await?;
             self.confirm_if_absent(&client, tag, head).await
         };
-        let head = registry.read_mirror_or_origin(&tag.repository, read).await?;
+        let lookup = registry.read_mirror_or_origin(&tag.repository, read).boxed();
+        let head = self.look_up(registry, tag, lookup).await?;
         head.map(|head| tag.repository.at_digest(head.digest)).ok_or_else(|| missing_image_error(tag))
     }
 
@@ -135,7 +173,16 @@ impl VoteCache {
             let index = client.fetch_manifest(image).await?;
             self.confirm_if_absent(&client, image, index).await
         };
-        registry.find_supplier(&image.repository, read).await?.ok_or_else(|| missing_image_error(image))
+        let lookup = registry.find_supplier(&image.repository, read).boxed();
+        self.look_up(&registry, image, lookup).await?.ok_or_else(|| missing_image_error(image))
+    }
+
+    /// Runs the first request for an image. If a new name hangs, that shows nothing about its registry.
+    async fn look_up<T>(&self, registry: &Registry, image: &Reference, lookup: BoxFuture<'_, T>) -> T {
+        match self.classify_name(&image.clone().into()) {
+            NameKind::Kept => lookup.await,
+            NameKind::New => registry.read_beside_probes(&image.repository, lookup).await,
+        }
     }
 
     /// Passes on the result of a read. If the cluster may know the image, it matters whether a 404 is from a proxy.

@@ -14,6 +14,7 @@ use tokio::time::{Instant, timeout_at};
 
 use super::{ImageVotes, RulesGeneration, VoteCache, is_access_failure};
 use crate::api_store::KubernetesVoteStore;
+use crate::requester::Requester;
 
 /// The state of a replica until it has all kept votes.
 pub(super) struct FirstImport {
@@ -46,20 +47,17 @@ impl VoteCache {
         self.first_import.borrow().as_ref().is_some_and(|import| import.has_other_replicas)
     }
 
-    /// The votes on an image, by `deadline`, with all votes that the cluster has kept.
+    /// The votes on an image, by the deadline of the request, with all votes that the cluster has kept.
     pub(crate) async fn get_or_fetch_votes(
         self: &Arc<Self>,
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
-        namespace: &str,
-        deadline: Instant,
+        requester: Requester<'_>,
     ) -> Result<ImageVotes, Arc<Error>> {
         let import = self.first_import.borrow().clone();
         let votes = match import {
-            None => self.find_votes(generation, name, namespace, deadline).await,
-            Some(import) => {
-                Box::pin(self.find_during_import(&import, generation, name, namespace, deadline)).await
-            }
+            None => self.find_votes(generation, name, requester).await,
+            Some(import) => Box::pin(self.find_during_import(&import, generation, name, requester)).await,
         }?;
 
         generation.remember_approval(name, &votes.image);
@@ -71,18 +69,21 @@ impl VoteCache {
         import: &FirstImport,
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
-        namespace: &str,
-        deadline: Instant,
+        requester: Requester<'_>,
     ) -> Result<ImageVotes, Arc<Error>> {
-        let find_votes = |deadline| self.find_votes(generation, name, namespace, deadline);
+        let find_votes = |requester| self.find_votes(generation, name, requester);
+        let deadline = requester.deadline;
 
         let mut image = Some(name.reference.clone());
         if name.resolved_tag().is_some() {
             // If the registry hangs, the other half of the time is for the store.
-            let halfway = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
-            image = match find_votes(halfway).await {
+            let first_half = requester.with_time_share(2);
+            image = match find_votes(first_half).await {
                 Ok(ImageVotes { image, access_failure: None }) => Some(image.reference()),
-                Err(error) if !is_access_failure(&error) => return Err(error),
+                // Half of the time can be too short to show an outage.
+                Err(error) if !is_access_failure(&error) && !first_half.time_left().is_zero() => {
+                    return Err(error);
+                }
                 _ if self.try_import(import, generation, &name.reference, deadline).await => {
                     self.resolve_kept(&generation.rules, &name.reference)
                 }
@@ -92,7 +93,7 @@ impl VoteCache {
 
         if let Some(image) = image
             && self.try_import(import, generation, &image, deadline).await
-            && let Ok(votes) = find_votes(deadline).await
+            && let Ok(votes) = find_votes(requester).await
             && votes.image.reference() == image
         {
             return Ok(votes);
@@ -105,7 +106,7 @@ impl VoteCache {
             return Err(Arc::new(Error::undecided(message)));
         }
 
-        find_votes(deadline).await
+        find_votes(requester).await
     }
 
     /// Returns whether the folder has all votes that the store has on an image, or all digests of a tag.

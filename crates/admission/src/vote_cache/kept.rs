@@ -9,12 +9,13 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use quorate_cluster::kept::KeptVotes;
 use quorate_judge::image_parts::verify_image_parts;
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Reference, Tag, TagOrDigest};
 
-use super::VoteCache;
 use super::memory::{CachedImage, ReadCompleteness, RulesGeneration, VoteSource};
+use super::{READ_TIMEOUT, VoteCache};
 use crate::rules::AdmissionRules;
 
 impl VoteCache {
@@ -95,6 +96,28 @@ impl VoteCache {
         let TagOrDigest::Tag(_) = image.target else { return Some(image.clone()) };
         let (digest, time) = self.folder.find_tag_digest(image)?;
         rules.is_usable_in_outage(time).then(|| image.repository.at_digest(digest))
+    }
+
+    /// Like [`Self::keep_tag`], for an exempt image with which a Pod has started before its votes were read.
+    pub(crate) fn keep_tag_after_read(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        tag: Tag,
+        image: Reference,
+    ) {
+        let time = clock::now();
+        let name = ImageName { reference: image, pinned_tag: Some(tag.clone()) };
+        if self.folder.file_summary(&name.reference).is_some() {
+            return;
+        }
+        let Some(read) = self.read_in_background(generation, &name) else { return };
+
+        let cache = self.clone();
+        let rules = generation.rules.clone();
+        tokio::spawn(async move {
+            read.wait_until(tokio::time::Instant::now() + READ_TIMEOUT).await;
+            cache.keep_tag(&rules, &tag, &name.reference, time).await;
+        });
     }
 
     /// Makes `image` the kept digest of a tag, if the image has kept votes. A digest with a later `time` stays.

@@ -19,8 +19,9 @@ use quorate_verify::policy::{
     Candidate, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, VoteStatus, decide,
 };
 use quorate_verify::tlog::InclusionProof;
+use tokio::sync::watch;
 
-use crate::rules::AdmissionRules;
+use crate::rules::{AdmissionRules, digest_in};
 use crate::shared_read::SharedRead;
 use crate::vote_store::hash_reference;
 
@@ -40,6 +41,9 @@ const CACHED_IMAGE_OVERHEAD: usize = 11 << 10;
 const MAX_APPROVED_IMAGES: usize = 14_000;
 /// The most names under which one image has a recent approval.
 const MAX_APPROVED_NAMES: usize = 8;
+
+/// A read of an image that has started.
+pub(super) type ImageRead = SharedRead<CachedImage, Error>;
 
 /// An image with its verified votes.
 pub(crate) struct CachedImage {
@@ -188,6 +192,11 @@ impl RulesGeneration {
         lock(&self.memory)
     }
 
+    /// The digest of an image, unless the registry must be asked for its tag.
+    pub(crate) fn find_known_digest(&self, image: &Reference) -> Option<Digest> {
+        digest_in(image).or_else(|| digest_in(&self.lock_memory().resolve(image)?))
+    }
+
     /// Remembers that a cached image is approved under this name, if it is, and if only its votes decide.
     pub(super) fn remember_approval(&self, name: &ImageName, image: &Arc<CachedImage>) {
         let Ok(valid_until) = clock::now().checked_add(APPROVAL_MAX_AGE) else { return };
@@ -214,10 +223,38 @@ pub(super) struct ImageMemory {
     approvals: HashMap<Digest, Vec<ApprovedName>>,
     /// The digests that the registry returned for tags, and when.
     tags: HashMap<Reference, (Digest, Instant)>,
-    pub(super) pending_reads: HashMap<ImageName, SharedRead<CachedImage, Error>>,
+    pub(super) pending_reads: HashMap<ImageName, ImageRead>,
+    /// Tells the requests that wait for a turn when a read of their name starts.
+    next_reads: HashMap<ImageName, watch::Sender<Option<ImageRead>>>,
 }
 
 impl ImageMemory {
+    pub(super) fn find_pending_read(&self, name: &ImageName) -> Option<ImageRead> {
+        self.pending_reads.get(name).filter(|read| read.is_pending()).cloned()
+    }
+
+    /// A read of this tag or digest, whatever tag it is pinned to.
+    pub(super) fn find_pending_read_of(&self, image: &Reference) -> Option<ImageRead> {
+        let mut reads = self.pending_reads.iter();
+        reads.find(|(name, read)| name.reference == *image && read.is_pending()).map(|(_, read)| read.clone())
+    }
+
+    pub(super) fn insert_pending_read(&mut self, name: &ImageName, read: &ImageRead) {
+        self.pending_reads.insert(name.clone(), read.clone());
+        if let Some(waiting) = self.next_reads.remove(name) {
+            waiting.send_replace(Some(read.clone()));
+        }
+    }
+
+    pub(super) fn watch_next_read(&mut self, name: &ImageName) -> watch::Receiver<Option<ImageRead>> {
+        // The names of requests that have ended are removed before the table grows, and so not for each request.
+        if self.next_reads.len() == self.next_reads.capacity() {
+            self.next_reads.retain(|_, waiting| !waiting.is_closed());
+            self.next_reads.reserve(self.next_reads.len());
+        }
+        self.next_reads.entry(name.clone()).or_default().subscribe()
+    }
+
     /// Replaces the votes on an image, and ends its approvals.
     pub(super) fn insert_image(&mut self, cached: &Arc<CachedImage>) {
         let image = cached.reference();

@@ -14,6 +14,8 @@ mod fetch;
 mod first_import;
 mod kept;
 mod memory;
+mod read_turns;
+mod reads;
 mod registry_state;
 
 use std::collections::HashMap;
@@ -22,29 +24,28 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use quorate_clients::registry::{ContentStore, Registry, is_absent_in_mirror_or_origin};
+use quorate_clients::registry::{ContentStore, Registry};
 use quorate_system::clock;
 use quorate_system::sync::{lock, lock_for_reading, lock_for_writing};
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository};
-use tokio::time::Instant;
 
+pub(super) use self::fetch::find_exempt_digest;
 use self::first_import::FirstImport;
 use self::memory::CacheFreshness;
 pub(super) use self::memory::{CachedImage, ReadCompleteness, RulesGeneration};
+pub(super) use self::read_turns::NameKind;
 pub(super) use self::registry_state::is_access_failure;
-use self::registry_state::{MAX_CONCURRENT_READS, Outage, RegistryState};
+use self::registry_state::{Outage, RegistryState};
+use super::requester::Requester;
 use super::rules::{AdmissionRules, digest_in};
-use super::shared_read::SharedRead;
 use super::vote_store::VoteFolder;
 
 /// The time limit for reading one image, or one release log.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(60);
 /// The time limit of a probe. A connection from the time of the outage may never answer.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(10);
-/// No read starts in the background while a registry has this many. After an outage, requests need the other turns.
-const MAX_BACKGROUND_READS: usize = MAX_CONCURRENT_READS - 2;
 
 /// The votes on an image.
 pub(super) struct ImageVotes {
@@ -105,13 +106,12 @@ impl VoteCache {
         *lock(&self.storage_error) = Some(error);
     }
 
-    /// The votes on an image, by `deadline`.
+    /// The votes on an image, by the deadline of the request.
     async fn find_votes(
         self: &Arc<Self>,
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
-        namespace: &str,
-        deadline: Instant,
+        requester: Requester<'_>,
     ) -> Result<ImageVotes, Arc<Error>> {
         if let Some(image) = self.resolve_in_memory(generation, name)
             && self.use_unless_expired(generation, name, image.freshness(&generation.rules, name))
@@ -123,16 +123,16 @@ impl VoteCache {
         if let Some(outage) = &outage
             && let Some(image) = self.find_kept_votes(generation, &name.reference)
         {
-            self.refresh_in_background(generation, name);
+            self.read_in_background(generation, name);
             return Ok(ImageVotes { image, access_failure: Some(outage.cause.clone()) });
         }
 
         let result = match outage {
             Some(Outage { cause, is_silent: true }) => {
-                self.read_in_background(generation, name, MAX_BACKGROUND_READS);
+                self.read_in_background(generation, name);
                 Err(cause)
             }
-            _ => self.wait_for_read(generation, name, namespace, deadline).await,
+            _ => self.wait_for_read(generation, name, requester).await,
         };
         match result {
             Ok(image) => Ok(ImageVotes { image, access_failure: None }),
@@ -178,7 +178,7 @@ impl VoteCache {
             return None;
         }
 
-        self.refresh_in_background(generation, name);
+        self.read_in_background(generation, name);
         Some((digest, Some(outage.cause)))
     }
 
@@ -190,7 +190,7 @@ impl VoteCache {
         freshness: CacheFreshness,
     ) -> bool {
         if freshness == CacheFreshness::RefreshInBackground {
-            self.refresh_in_background(generation, name);
+            self.read_in_background(generation, name);
         }
         freshness != CacheFreshness::Expired
     }
@@ -210,103 +210,8 @@ impl VoteCache {
         self.folder.votes_revision(&image.reference()) <= image.source.revision
     }
 
-    async fn wait_for_read(
-        self: &Arc<Self>,
-        generation: &Arc<RulesGeneration>,
-        name: &ImageName,
-        namespace: &str,
-        deadline: Instant,
-    ) -> Result<Arc<CachedImage>, Arc<Error>> {
-        let start = Instant::now();
-        loop {
-            match self.join_or_start_read(generation, name, namespace).wait_until(deadline).await {
-                // Votes of another replica arrived during the read.
-                Some(Ok(image)) if !self.has_all_kept_votes(&image) => {}
-                Some(result) => return result,
-                None => {
-                    let repository = &name.reference.repository;
-                    let last_answer = self.find_last_answer(&generation.rules, repository);
-                    let mirror = self.client(generation, READ_TIMEOUT).find_mirror(repository);
-                    let state = self.state_of(repository);
-                    return Err(state.record_timeout(name, mirror.as_ref(), start.elapsed(), last_answer));
-                }
-            }
-        }
-    }
-
-    /// Reads an image again for which a request has votes, unless its repository is being read. Half of the background
-    /// reads stay free for images without votes.
-    fn refresh_in_background(self: &Arc<Self>, generation: &Arc<RulesGeneration>, name: &ImageName) {
-        let is_of_repository = |other: &ImageName| other.reference.repository == name.reference.repository;
-        let is_being_read = generation.lock_memory().pending_reads.keys().any(is_of_repository);
-        if !is_being_read {
-            self.read_in_background(generation, name, MAX_BACKGROUND_READS / 2);
-        }
-    }
-
-    /// Starts a read for which no request waits, unless the registry has `max_reads` already. So an outage leaves no
-    /// backlog.
-    fn read_in_background(
-        self: &Arc<Self>,
-        generation: &Arc<RulesGeneration>,
-        name: &ImageName,
-        max_reads: usize,
-    ) {
-        let host = name.reference.repository.host();
-        let is_of_registry = |other: &&ImageName| other.reference.repository.host() == host;
-        let read_count =
-            generation.lock_memory().pending_reads.keys().filter(is_of_registry).take(max_reads).count();
-
-        if read_count < max_reads {
-            self.join_or_start_read(generation, name, "");
-        }
-    }
-
-    /// The read of an image that is under way, or a new one. It goes on if no request waits for it any more.
-    fn join_or_start_read(
-        self: &Arc<Self>,
-        generation: &Arc<RulesGeneration>,
-        name: &ImageName,
-        namespace: &str,
-    ) -> SharedRead<CachedImage, Error> {
-        let mut memory = generation.lock_memory();
-        if let Some(read) = memory.pending_reads.get(name).filter(|read| read.is_pending()) {
-            return read.clone();
-        }
-
-        let task = self.clone().read_into_memory(generation.clone(), name.clone(), namespace.to_owned());
-        let read = SharedRead::start(task, || Error::undecided("reading the registry was interrupted"));
-        memory.pending_reads.insert(name.clone(), read.clone());
-        read
-    }
-
-    async fn read_into_memory(
-        self: Arc<Self>,
-        generation: Arc<RulesGeneration>,
-        name: ImageName,
-        namespace: String,
-    ) -> Result<Arc<CachedImage>, Arc<Error>> {
-        // Another read may have ended since the request looked into the memory.
-        if let Some(image) = self.resolve_in_memory(&generation, &name)
-            && image.freshness(&generation.rules, &name) == CacheFreshness::Fresh
-        {
-            generation.lock_memory().pending_reads.remove(&name);
-            return Ok(image);
-        }
-
-        let state = self.state_of(&name.reference.repository);
-        let fetch = async { self.fetch_for_request(&generation, &name).boxed().await };
-        let result = state.run_in_turn(&namespace, self.record_read(&generation.rules, &name, fetch)).await;
-
-        if let Ok(image) = &result {
-            generation.lock_memory().insert_image(image);
-            generation.remember_approval(&name, image);
-            if name.resolved_tag().is_some() {
-                generation.lock_memory().insert_tag(&name.reference, image.candidate.digest());
-            }
-        }
-        generation.lock_memory().pending_reads.remove(&name);
-        result
+    pub(super) fn classify_name(&self, name: &ImageName) -> NameKind {
+        if self.folder.last_read(&name.reference).is_some() { NameKind::Kept } else { NameKind::New }
     }
 
     /// Reads the votes on an image for the refresh. This takes no turn in the queue, and leaves the memory to requests.
@@ -344,15 +249,14 @@ impl VoteCache {
         let start = clock::monotonic_now();
         let result = fetch.await.map_err(Arc::new);
 
-        // A mistyped tag must not stop the reads of a repository whose mirror or origin works.
-        let is_mistyped = |error: &Error| {
-            is_absent_in_mirror_or_origin(error) && self.folder.last_read(&name.reference).is_none()
-        };
-        let failure = result.as_ref().err().filter(|error| !is_mistyped(error));
-
         let repository = &name.reference.repository;
         let has_answered = self.find_last_answer(rules, repository) >= Some(start);
-        self.state_of(repository).record_result(name, failure, has_answered);
+        self.state_of(repository).record_result(
+            name,
+            self.classify_name(name),
+            result.as_ref().err(),
+            has_answered,
+        );
         result
     }
 

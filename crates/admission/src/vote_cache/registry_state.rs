@@ -1,10 +1,11 @@
-//! The state of one registry: its queue of reads, and its outages. A registry that hangs delays no other.
+//! The state of one registry: its turns for reads, and its outages. A registry that hangs delays no other.
 //!
 //! A failed read only concerns its repository, unless the registry has returned no status since that read began. Then
-//! the whole registry is down, until it returns any status.
+//! the whole registry is down, until it returns any status. The failure of a new name does not even concern its repository,
+//! because the author of a Pod can search for a name that fails.
 
-use std::collections::{HashMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
 use quorate_clients::registry::RegistryError;
@@ -13,34 +14,33 @@ use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::oci::image_name::ImageName;
-use tokio::sync::Semaphore;
 
-/// Images that are read from one registry at the same time.
-pub(super) const MAX_CONCURRENT_READS: usize = 8;
-/// The share of one namespace in [`MAX_CONCURRENT_READS`].
-const MAX_READS_PER_NAMESPACE: usize = 2;
-/// If a read takes this long, the registry is the cause of a queue, and not the number of requests.
-const REGISTRY_SLOW_AFTER: Duration = Duration::from_secs(3);
+use super::read_turns::{NameKind, ReadTurns};
+
 /// The failure of a repository is forgotten if no read and no probe has repeated it for this long.
 const OUTAGE_FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 /// The most failed repositories that are remembered. A rule with a wildcard allows any number of names.
 const MAX_FAILED_REPOSITORIES: usize = 256;
 
+#[derive(Default)]
 pub(super) struct RegistryState {
-    permits: Semaphore,
-    namespace_permits: Mutex<HashMap<String, Weak<Semaphore>>>,
+    pub(super) turns: ReadTurns,
     /// Held while an image is read that exceeds its share of the memory.
     pub(super) large_read: tokio::sync::Mutex<()>,
-    read_times: Mutex<ReadTimes>,
     /// The repositories whose last read has failed. The first is probed next.
     failures: Mutex<VecDeque<RepositoryFailure>>,
 }
 
-#[derive(Default)]
-struct ReadTimes {
-    /// When each read in progress got its turn.
-    starts: Vec<Instant>,
-    last_duration: Option<Duration>,
+/// A request whose time has ended before its read.
+pub(super) struct UnansweredWait<'a> {
+    pub(super) name: &'a ImageName,
+    pub(super) kind: NameKind,
+    pub(super) mirror: Option<Repository>,
+    /// When the request began to wait.
+    pub(super) since: Instant,
+    /// When the read of this name began, perhaps for an earlier request. `None` if it has had no turn.
+    pub(super) read_start: Option<Instant>,
+    pub(super) down_after: Duration,
 }
 
 /// A failure that makes requests wait: no connection, no answer, status 429 or 5xx.
@@ -63,50 +63,7 @@ pub(super) struct Outage {
     pub(super) is_silent: bool,
 }
 
-impl Default for RegistryState {
-    fn default() -> Self {
-        Self {
-            permits: Semaphore::new(MAX_CONCURRENT_READS),
-            namespace_permits: Mutex::default(),
-            large_read: tokio::sync::Mutex::default(),
-            read_times: Mutex::default(),
-            failures: Mutex::default(),
-        }
-    }
-}
-
 impl RegistryState {
-    /// Runs `read` when it has its turn. Nodes, Gatekeeper and background reads name no namespace.
-    pub(super) async fn run_in_turn<T>(&self, namespace: &str, read: impl Future<Output = T>) -> T {
-        // Neither semaphore is ever closed.
-        let _namespace_permit = match namespace {
-            "" => None,
-            _ => self.permits_of_namespace(namespace).acquire_owned().await.ok(),
-        };
-        let _permit = self.permits.acquire().await;
-
-        let start = clock::monotonic_now();
-        lock(&self.read_times).starts.push(start);
-        let result = read.await;
-
-        let mut times = lock(&self.read_times);
-        times.starts.retain(|other| *other != start);
-        times.last_duration = Some(clock::age_of(start));
-        result
-    }
-
-    fn permits_of_namespace(&self, namespace: &str) -> Arc<Semaphore> {
-        let mut by_namespace = lock(&self.namespace_permits);
-        if let Some(permits) = by_namespace.get(namespace).and_then(Weak::upgrade) {
-            return permits;
-        }
-
-        let permits = Arc::new(Semaphore::new(MAX_READS_PER_NAMESPACE));
-        by_namespace.retain(|_, permits| permits.strong_count() > 0);
-        by_namespace.insert(namespace.to_owned(), Arc::downgrade(&permits));
-        permits
-    }
-
     /// The outage of a repository, if it has one. `find_last_answer` returns when the registry last returned a status.
     pub(super) fn find_outage(
         &self,
@@ -139,8 +96,17 @@ impl RegistryState {
 
     /// Records the end of a read, and whether the registry `has_answered` any request meanwhile. Status 401, 403 and 404
     /// are quick answers, so the next request asks again.
-    pub(super) fn record_result(&self, name: &ImageName, error: Option<&Arc<Error>>, has_answered: bool) {
+    pub(super) fn record_result(
+        &self,
+        name: &ImageName,
+        kind: NameKind,
+        error: Option<&Arc<Error>>,
+        has_answered: bool,
+    ) {
         match error.filter(|error| makes_requests_wait(error)) {
+            Some(_) if kind == NameKind::New && has_answered => {
+                self.lock_failures().retain(|failure| failure.name != *name);
+            }
             Some(error) => self.record_failure(name, error, !has_answered),
             None => self.forget_failure(&name.reference.repository),
         }
@@ -150,40 +116,39 @@ impl RegistryState {
         self.lock_failures().retain(|failure| failure.name.reference.repository != *repository);
     }
 
-    /// Records that a request has `waited` for a read in vain, and returns its error.
+    /// Records that a request has waited for a read in vain, and returns its error. That is only an outage if reads have
+    /// taken long: neither a short time limit nor a flood of requests must bring back an old approval.
     pub(super) fn record_timeout(
         &self,
-        name: &ImageName,
-        mirror: Option<&Repository>,
-        waited: Duration,
+        wait: &UnansweredWait<'_>,
         last_answer: Option<Instant>,
     ) -> Arc<Error> {
-        let slow_after = REGISTRY_SLOW_AFTER.min(waited / 2);
-        let (is_slow, is_silent) = {
-            let times = lock(&self.read_times);
-            let slow_starts = times.starts.iter().filter(|start| clock::age_of(**start) >= slow_after);
-            let last_slow_start = slow_starts.max().copied();
+        let UnansweredWait { name, kind, since, read_start, down_after, .. } = *wait;
+        let repository = &name.reference.repository;
+        let is_long_ago = |time: Instant| clock::age_of(time) >= down_after;
 
-            // A read that waits to repeat a request after status 429 or 5xx is slow, but has had an answer.
-            let was_slow = times.last_duration.is_some_and(|duration| duration >= slow_after);
-            (was_slow || last_slow_start.is_some(), last_slow_start > last_answer)
-        };
-        if !is_slow && self.find_outage(&name.reference.repository, || last_answer).is_none() {
-            // No outage: a flood of requests must not bring back an old approval.
-            return Arc::new(Error::undecided(
-                "too many images are being read; the next request may succeed",
-            ));
+        // A read that waits to repeat a request after status 429 or 5xx is slow, but has had an answer.
+        let is_slow = read_start.is_some_and(is_long_ago);
+        let is_silent = self.turns.find_last_slow_start(down_after) > last_answer;
+        let was_behind_slow_read = is_long_ago(since) && self.turns.had_slow_kept_read(since, down_after);
+        let is_down = is_slow
+            || is_silent
+            || was_behind_slow_read
+            || self.find_outage(repository, || last_answer).is_some();
+        if !is_down && read_start.is_none() {
+            return too_many_reads_error();
         }
 
-        let problem = match mirror {
-            Some(mirror) => {
-                format!("`{}` and its mirror `{mirror}` could not be read in time", name.reference.repository)
-            }
+        let problem = match &wait.mirror {
+            Some(mirror) => format!("`{repository}` and its mirror `{mirror}` could not be read in time"),
             None => "its registry has not answered in time".to_owned(),
         };
         let message = format!("{problem}; reading goes on, and the next request may succeed");
-        let error = Arc::new(Error::outage(message));
-        self.record_failure(name, &error, is_silent);
+        let error = Arc::new(if is_down { Error::outage(message) } else { Error::undecided(message) });
+
+        if is_silent || (is_slow && kind == NameKind::Kept) {
+            self.record_failure(name, &error, is_silent);
+        }
         error
     }
 
@@ -208,6 +173,10 @@ impl RegistryState {
         failures.retain(|failure| now.saturating_duration_since(failure.time) < OUTAGE_FORGOTTEN_AFTER);
         failures
     }
+}
+
+pub(super) fn too_many_reads_error() -> Arc<Error> {
+    Arc::new(Error::undecided("too many images are being read; the next request may succeed"))
 }
 
 /// Whether kept votes may replace a read that ended with `error`: the registry is down, or it refuses the request.

@@ -15,6 +15,7 @@ use endpoint::ApiEndpoint;
 use jiff::Timestamp;
 pub use login::KubernetesLogin;
 use quorate_cluster::event::WarningEvent;
+use quorate_cluster::list_splitter::{ListMetadata, ListSplitter};
 use quorate_types::error::Error;
 use reqwest::{Method, RequestBuilder, Response};
 use serde::de::DeserializeOwned;
@@ -35,7 +36,7 @@ use crate::http::retry::{
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// The API server ends a watch after this.
 const WATCH_DURATION: Duration = Duration::from_secs(300);
-/// The size limit of a response, such as one page of a list.
+/// The most bytes of a response that are in memory at a time.
 const MAX_RESPONSE_BYTES: usize = 64 << 20;
 
 /// Why a request to the API server failed.
@@ -152,20 +153,31 @@ impl KubernetesClient {
         limit: usize,
         continue_token: Option<&str>,
     ) -> Result<ListPage<T>, KubernetesError> {
-        #[derive(Deserialize)]
-        #[serde(expecting = "an object with `metadata` and `items`")]
-        struct RawResourceList<T> {
-            metadata: RawListMetadata,
-            items: Option<Vec<T>>,
-        }
+        let mut items = Vec::new();
+        let mut total_bytes = 0;
+        let add_item = |item: &[u8]| {
+            total_bytes += item.len();
+            if total_bytes > MAX_RESPONSE_BYTES {
+                return Err(KubernetesError::TooLarge(MAX_RESPONSE_BYTES));
+            }
+            items.push(serde_json::from_slice(item)?);
+            Ok(())
+        };
 
-        #[derive(Deserialize)]
-        #[serde(rename_all = "camelCase", expecting = "the `metadata` of a list")]
-        struct RawListMetadata {
-            resource_version: String,
-            r#continue: Option<String>,
-        }
+        let ListMetadata { resource_version, continue_token } =
+            self.visit_page(collection, limit, continue_token, add_item).await?;
+        Ok(ListPage { items, resource_version, continue_token })
+    }
 
+    /// Passes the JSON of each object of a page to `visit`. Only one object is in memory at a time, so the page can have
+    /// any size.
+    async fn visit_page(
+        &self,
+        collection: &ResourceCollection,
+        limit: usize,
+        continue_token: Option<&str>,
+        mut visit: impl FnMut(&[u8]) -> Result<(), KubernetesError>,
+    ) -> Result<ListMetadata, KubernetesError> {
         let mut url = self.resource_url(collection, None);
         url.query_pairs_mut()
             .append_pair("limit", &limit.to_string())
@@ -173,31 +185,42 @@ impl KubernetesClient {
             .extend_pairs(collection.label_selector.iter().map(|selector| ("labelSelector", selector)))
             .extend_pairs(continue_token.map(|token| ("continue", token)));
 
-        let RawResourceList { metadata, items } =
-            self.fetch_json(self.build_request(Method::GET, url)?).await?;
-        Ok(ListPage {
-            items: items.unwrap_or_default(),
-            resource_version: metadata.resource_version,
-            continue_token: metadata.r#continue.filter(|token| !token.is_empty()),
-        })
+        let mut response = self.send_request(self.build_request(Method::GET, url)?).await?;
+        let mut splitter = ListSplitter::default();
+        while let Some(chunk) = response.chunk().await? {
+            splitter.push(&chunk).iter().try_for_each(|item| visit(item))?;
+            if splitter.held_bytes() > MAX_RESPONSE_BYTES {
+                return Err(KubernetesError::TooLarge(MAX_RESPONSE_BYTES));
+            }
+        }
+        Ok(splitter.finish()?)
     }
 
-    /// Passes each object to `visit`. Only one page is in memory at a time.
+    /// Passes each object to `visit`. Only one object is in memory at a time.
     pub async fn visit_all<T: DeserializeOwned>(
         &self,
         collection: &ResourceCollection,
         objects_per_page: usize,
         mut visit: impl FnMut(T),
     ) -> Result<(), KubernetesError> {
+        let visit_json = |item: &[u8]| Ok(serde_json::from_slice(item).map(&mut visit)?);
+        self.visit_all_as_json(collection, objects_per_page, visit_json).await
+    }
+
+    async fn visit_all_as_json(
+        &self,
+        collection: &ResourceCollection,
+        objects_per_page: usize,
+        mut visit: impl FnMut(&[u8]) -> Result<(), KubernetesError>,
+    ) -> Result<(), KubernetesError> {
         let mut continue_token = None;
         loop {
-            let page = self.list_page(collection, objects_per_page, continue_token.as_deref()).await?;
-            page.items.into_iter().for_each(&mut visit);
-
-            continue_token = page.continue_token;
-            if continue_token.is_none() {
+            let page = self.visit_page(collection, objects_per_page, continue_token.as_deref(), &mut visit);
+            let next_token = page.await?.continue_token;
+            if next_token.is_none() {
                 return Ok(());
             }
+            continue_token = next_token;
         }
     }
 

@@ -21,7 +21,7 @@ pub struct NamespaceFilter {
     pub left_out: BTreeSet<String>,
 }
 
-/// Passes each Pod that has not finished to `visit`. Only one page of Pods is in memory at a time.
+/// Passes each Pod that has not finished to `visit`. Only one Pod is in memory at a time.
 pub async fn visit_unfinished_pods<T: DeserializeOwned>(
     client: &KubernetesClient,
     filter: &NamespaceFilter,
@@ -31,15 +31,20 @@ pub async fn visit_unfinished_pods<T: DeserializeOwned>(
     for collection in filter.to_collections() {
         let mut continue_token = None;
         loop {
-            let page = client.list_page(&collection, PODS_PER_PAGE, continue_token.as_deref()).await;
+            let visit_json = |pod: &[u8]| {
+                count += 1;
+                if count <= MAX_PODS {
+                    visit(serde_json::from_slice(pod)?);
+                }
+                Ok(())
+            };
+            let page =
+                client.visit_page(&collection, PODS_PER_PAGE, continue_token.as_deref(), visit_json).await;
             let page = page.map_err(|error| explain_failed_list(client, filter, error))?;
-
-            count += page.items.len();
             if count > MAX_PODS {
                 return Err(Error::invalid_request(format!("the cluster has more than {MAX_PODS} Pods"))
                     .hint("check one namespace at a time, with `--namespace`"));
             }
-            page.items.into_iter().for_each(&mut visit);
 
             continue_token = page.continue_token;
             if continue_token.is_none() {

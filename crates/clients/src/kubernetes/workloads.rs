@@ -20,8 +20,16 @@ pub async fn visit_workloads(
     let mut result = Ok(());
     for resource in WORKLOAD_RESOURCES {
         let collection = ResourceCollection::new(&resource.api_path(), None, resource.plural);
-        let visit_item = |item: ListedObject| visit(item.into_item_of(resource));
-        if let Err(error) = client.visit_all(&collection, WORKLOADS_PER_PAGE, visit_item).await {
+        let visit_json = |item: &[u8]| {
+            match serde_json::from_slice::<ListedObject>(item) {
+                Ok(object) => visit(object.into_item_of(resource)),
+                // No controller has written such a revision, so no rollback needs its images.
+                Err(_) if resource.has_unchecked_content() => {}
+                Err(error) => return Err(error.into()),
+            }
+            Ok(())
+        };
+        if let Err(error) = client.visit_all_as_json(&collection, WORKLOADS_PER_PAGE, visit_json).await {
             let message = format!("cannot list the {} of the cluster", resource.plural);
             result = result.and(Err(Error::undecided(message).caused_by(error)));
         }

@@ -4,14 +4,15 @@
 //! reach its origin, so an object is only absent if both answer so.
 
 use std::borrow::Cow;
+use std::sync::Arc;
 use std::time::Instant;
 
 use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, Either, select};
+use futures_util::future::{BoxFuture, Either, FusedFuture as _, select};
 use quorate_cluster::ClusterSettings;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
-use tokio::time::timeout;
+use tokio::time::{sleep_until, timeout};
 
 use super::Registry;
 use super::error::RegistryError;
@@ -31,10 +32,25 @@ struct OneSidedAbsence {
     source: Error,
 }
 
+/// The first attempt of a mirror that has not supplied an object, and what was known before it.
+struct MirrorMiss {
+    /// `None` if the mirror lacks the object.
+    mirror_failure: Option<Error>,
+    was_mirror_silent: bool,
+    was_origin_silent: bool,
+}
+
 impl Registry {
     /// A client that reads from the mirrors in a cluster file. With `None`, it reads from the registries themselves.
     pub fn with_mirrors(&self, cluster: Option<&ClusterSettings>) -> Self {
         Self { mirrors: cluster.map(ClusterSettings::mirrors), ..self.clone() }
+    }
+
+    /// A client for one image for which a Pod waits. Once the mirror has used five seconds for the image, the origin is asked
+    /// too, and the read of the mirror continues.
+    #[doc(hidden)]
+    pub fn with_mirror_time_limit(&self) -> Self {
+        Self { first_mirror_read: Some(Arc::default()), ..self.clone() }
     }
 
     /// The repository that this client reads instead of `repository`, if its registry has a mirror.
@@ -72,9 +88,33 @@ impl Registry {
     ) -> Result<Option<(Self, T)>, Error> {
         let read = |client| read(client).map(|result| result.map_err(Into::into)).boxed();
         match self.find_mirror(repository) {
-            Some(mirror) => self.try_mirror_and_origin(&mirror, repository, &read).boxed().await,
+            Some(mirror) => self.try_within_time_limit(&mirror, repository, &read).boxed().await,
             None => Ok(read(self.clone()).await?.map(|object| (self.clone(), object))),
         }
+    }
+
+    /// Asks the origin too when the time of the mirror for the whole image has ended.
+    async fn try_within_time_limit<T: Send>(
+        &self,
+        mirror: &Repository,
+        origin: &Repository,
+        read: &ReadObject<'_, T>,
+    ) -> Result<Option<(Self, T)>, Error> {
+        let in_turn = self.try_mirror_and_origin(mirror, origin, read).boxed();
+        // For the first read, the limit of its first attempt is the limit of the image.
+        let first_read = self.first_mirror_read.as_ref().and_then(|start| {
+            let is_first = start.set(tokio::time::Instant::now()).is_ok();
+            start.get().copied().filter(|_| !is_first)
+        });
+        let Some(first_read) = first_read else { return in_turn.await };
+
+        let at_origin = async {
+            sleep_until(first_read + SILENT_AFTER).await;
+            let direct = self.with_mirrors(None);
+            let object = self.read_unless_silent(origin, read(direct.clone())).await.ok()??;
+            Some((direct, object))
+        };
+        read_with_shortcut(in_turn, at_origin.boxed()).await
     }
 
     /// The mirror gets one quick attempt, and then the origin. If neither supplies the object, each registry with an outage
@@ -87,14 +127,14 @@ impl Registry {
     ) -> Result<Option<(Self, T)>, Error> {
         // Without a limit on silence, an origin behind a firewall would use up the time of the mirror.
         let watcher = self.with_silent_registries(&self.silent.clone().unwrap_or_default());
-        let is_origin_silent = || watcher.find_silence(origin).is_some();
         let was_mirror_silent = watcher.find_silence(mirror).is_some();
-        let was_origin_silent = is_origin_silent();
+        let was_origin_silent = watcher.find_silence(origin).is_some();
 
+        let mut first_attempt = read(Self { skips_retries: !was_origin_silent, ..self.clone() }).fuse();
         let in_mirror = if was_origin_silent {
-            read(self.clone()).await
+            (&mut first_attempt).await
         } else {
-            let attempt = timeout(SILENT_AFTER, read(Self { skips_retries: true, ..self.clone() }));
+            let attempt = timeout(SILENT_AFTER, &mut first_attempt);
             let attempt = attempt.map(|result| result.unwrap_or_else(|_| Err(late_answer_error(mirror))));
             watcher.read_unless_silent(mirror, attempt.boxed()).await
         };
@@ -102,6 +142,28 @@ impl Registry {
             Ok(Some(object)) => return Ok(Some((self.clone(), object))),
             other => other.err(),
         };
+
+        let miss = MirrorMiss { mirror_failure, was_mirror_silent, was_origin_silent };
+        let further_attempts = self.try_origin_and_repeat(&watcher, mirror, origin, read, miss).boxed();
+        if self.first_mirror_read.is_none() || was_mirror_silent || first_attempt.is_terminated() {
+            return further_attempts.await;
+        }
+
+        // Behind a firewall, a Pod has no time for a second attempt of a slow mirror.
+        let late_answer = first_attempt.map(|result| Some((self.clone(), result.ok()??)));
+        read_with_shortcut(further_attempts, late_answer.boxed()).await
+    }
+
+    /// The steps after the first attempt of the mirror. `watcher` records silent registries.
+    async fn try_origin_and_repeat<T: Send>(
+        &self,
+        watcher: &Self,
+        mirror: &Repository,
+        origin: &Repository,
+        read: &ReadObject<'_, T>,
+        MirrorMiss { mirror_failure, was_mirror_silent, was_origin_silent }: MirrorMiss,
+    ) -> Result<Option<(Self, T)>, Error> {
+        let is_origin_silent = || watcher.find_silence(origin).is_some();
         let may_repeat_mirror = !was_origin_silent && mirror_failure.as_ref().is_some_and(Error::is_outage);
         let is_mirror_waiting = may_repeat_mirror && !was_mirror_silent;
 
@@ -163,6 +225,18 @@ fn keep_first_answer<'a, T: 'a>(failure: Option<Error>) -> BoxFuture<'a, ReadRes
     async move { failure.map_or(Ok(None), Err) }.boxed()
 }
 
+/// The result of `read`, unless `shortcut` finds the object first.
+async fn read_with_shortcut<T>(
+    read: BoxFuture<'_, ReadResult<T>>,
+    shortcut: BoxFuture<'_, Option<T>>,
+) -> ReadResult<T> {
+    match select(read, shortcut).await {
+        Either::Left((result, _)) => result,
+        Either::Right((Some(object), _)) => Ok(Some(object)),
+        Either::Right((None, read)) => read.await,
+    }
+}
+
 /// Runs two reads at the same time. If one finds the object, the other one ends, and its result is `Ok(None)`.
 async fn read_until_found<T>(
     first: BoxFuture<'_, ReadResult<T>>,
@@ -210,9 +284,4 @@ fn combine_failures(
 /// Callers judge an error by its cause, so an outage of one registry must not hide a denial, or bad or blocked content.
 fn rank_severity(failure: &Error) -> impl Ord + use<> {
     (failure.find_cause().is_some_and(RegistryError::is_bad_or_blocked_content), !failure.is_outage())
-}
-
-/// Whether a read has failed although the mirror or its origin works, because that registry lacks the object.
-pub fn is_absent_in_mirror_or_origin(error: &Error) -> bool {
-    error.find_cause::<OneSidedAbsence>().is_some()
 }

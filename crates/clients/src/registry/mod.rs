@@ -75,7 +75,7 @@ mod write_record;
 
 use std::collections::HashMap;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 pub use bundles::{CollectedBundles, SkippedManifest, UnlistedVotes, VoteSearch};
@@ -88,7 +88,6 @@ use host::RegistryHost;
 pub use inline_data::remove_inline_data;
 pub use manifest::{HeldManifests, RawManifest};
 use memory_budget::MemoryBudget;
-pub use mirrors::is_absent_in_mirror_or_origin;
 pub use new_bundles::{BundleAttachment, BundleLocation, annotate_bundle, build_bundle_manifest};
 pub(crate) use presence::ManifestHead;
 use quorate_cluster::mirror::RegistryMirrors;
@@ -153,6 +152,8 @@ pub struct Registry {
     memory: Arc<MemoryBudget>,
     stored: Option<stored_content::StoredContent>,
     mirrors: Option<Arc<RegistryMirrors>>,
+    /// Set if a mirror has one time limit for all reads of this client. It has the start of the first read.
+    first_mirror_read: Option<Arc<OnceLock<tokio::time::Instant>>>,
     silent: Option<SilentRegistries>,
     /// Set for the first read of a mirror or its origin, because the other registry is the better second attempt.
     skips_retries: bool,
@@ -211,6 +212,7 @@ impl Registry {
             memory: MemoryBudget::with_limit(MAX_BYTES_IN_MEMORY),
             stored: None,
             mirrors: None,
+            first_mirror_read: None,
             silent: None,
             skips_retries: false,
             request_limit: None,

@@ -7,12 +7,12 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::{BoxFuture, Either, join_all, select};
 use quorate_system::clock;
 use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::Registry;
 use super::error::RegistryError;
@@ -21,6 +21,10 @@ use super::error::RegistryError;
 pub(super) const SILENT_AFTER: Duration = Duration::from_secs(5);
 /// A silence ends if no probe has confirmed it for this long.
 const SILENCE_FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
+/// A read that has had no status for this long gets a probe beside it.
+const FIRST_PROBE_AFTER: Duration = Duration::from_millis(500);
+/// The pause between further probes beside a read. Two pauses are shorter than [`SILENT_AFTER`].
+const NEXT_PROBE_AFTER: Duration = Duration::from_secs(2);
 /// The most repositories of one registry that are probed. A rule with a wildcard allows any number of names.
 const MAX_PROBED_REPOSITORIES: usize = 16;
 
@@ -113,12 +117,41 @@ impl Registry {
         join_all(silent.select_probes().into_iter().map(|repository| direct.probe(silent, repository))).await;
     }
 
+    /// Runs a read of a name that the author of a Pod has chosen, and probes its registry and mirror while it waits. So a
+    /// name that hangs does not make a working registry look silent.
+    #[doc(hidden)]
+    pub async fn read_beside_probes<T>(&self, repository: &Repository, read: BoxFuture<'_, T>) -> T {
+        let direct = Self { skips_retries: true, ..self.with_mirrors(None) };
+        let mirror = self.find_mirror(repository);
+        let probes = mirror.iter().chain([repository]).map(|repository| direct.probe_forever(repository));
+
+        match select(read, Box::pin(join_all(probes))).await {
+            Either::Left((result, _)) => result,
+            Either::Right((_, read)) => read.await,
+        }
+    }
+
+    async fn probe_forever(&self, repository: &Repository) {
+        let mut pause = FIRST_PROBE_AFTER;
+        loop {
+            let start = clock::monotonic_now();
+            sleep(pause).await;
+            if !self.has_answered_since(repository, start) && self.find_silence(repository).is_none() {
+                let _ = self.request_any_status(repository).await;
+            }
+            pause = NEXT_PROBE_AFTER;
+        }
+    }
+
+    /// Any status shows that a registry answers, so the manifest need not exist.
+    async fn request_any_status(&self, repository: &Repository) -> Result<(), Error> {
+        self.send_manifest_head(&repository.at_digest(Digest::of(b""))).await?;
+        Ok(())
+    }
+
     async fn probe(&self, silent: &SilentRegistries, repository: Repository) {
         let start = clock::monotonic_now();
-        // Any status ends the silence, so the manifest need not exist.
-        let result = self.send_manifest_head(&repository.at_digest(Digest::of(b""))).await;
-
-        match result.map_err(Error::from) {
+        match self.request_any_status(&repository).await {
             Err(error) if self.shows_silence(&repository, start, &error) => {
                 silent.record(&repository, &error);
             }

@@ -319,7 +319,7 @@ impl SimulatedCluster {
                 list.add_pod(&serde_json::from_value(pod).unwrap());
             }
         }
-        guard.used_images.replace_with_listed(list.names, start, true);
+        guard.used_images.replace_with_listed(list.names.uses, start, true);
     }
 
     /// Ends the reads in the background, and makes the folders of the replicas and the store equal.

@@ -83,7 +83,7 @@ impl MirroredRegistry {
 
     async fn request_tag(&self, tag: &str) -> Result<ImageVotes, Arc<Error>> {
         let name = self.release.image.repository.at_tag(tag.parse().unwrap()).into();
-        self.cache.get_or_fetch_votes(&self.rules, &name, "shop", Instant::now() + READ_TIMEOUT).await
+        self.cache.get_or_fetch_votes(&self.rules, &name, patient_request("shop")).await
     }
 }
 
@@ -328,6 +328,62 @@ async fn the_refresh_finds_the_dissent_at_a_slow_origin_for_which_no_pod_waits()
             "attempt {attempt}: {outcomes:?}"
         );
     }
+}
+
+#[tokio::test]
+async fn the_origin_is_asked_when_a_mirror_has_used_its_time_for_the_image() {
+    let fixture = MirroredRegistry::start().await;
+    fixture.release.attach_vote(DISSENTER, 2).await;
+
+    // No request takes five seconds, but the index, the manifest and the configuration follow each other.
+    fixture.mirror.add_fault(Fault::new(FaultAction::Delay(Duration::from_secs(4))));
+    assert_eq!(fixture.decide(&fixture.release).await.unwrap(), Refused);
+
+    // With a limit for each step, the origin would only be asked after the mirror has returned the manifest.
+    let manifest = fixture.release.child.digest.to_string();
+    let find_request = |registry: &quorate_bed::Registry| {
+        registry
+            .requests()
+            .into_iter()
+            .rfind(|request| request.path.ends_with(&format!("/manifests/{manifest}")))
+    };
+    let in_mirror = find_request(&fixture.mirror).unwrap();
+    let at_origin = find_request(fixture.origin()).unwrap();
+    assert_eq!(at_origin.method, "GET");
+    assert!(in_mirror.method != "GET" || in_mirror.ended.is_none_or(|end| at_origin.started < end));
+}
+
+#[tokio::test]
+async fn the_read_of_a_slow_mirror_continues_while_its_origin_hangs() {
+    let fixture = MirroredRegistry::start().await;
+    let index = format!("/manifests/{}", fixture.release.digest());
+    let first_attempt = quorate_bed::Gate::default();
+    let at_origin = quorate_bed::Gate::default();
+    fixture.mirror.add_fault(first_attempt.fault().path(&index).times(1));
+    fixture.mirror.add_fault(Fault::status(501).path(&index));
+    fixture.origin().add_fault(at_origin.fault().path(&index));
+    fixture.origin().add_fault(Fault::status(501));
+
+    let answer_late = async {
+        while !at_origin.is_reached() {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+        first_attempt.open();
+    };
+    let (outcome, ()) = tokio::join!(fixture.decide(&fixture.release), answer_late);
+    assert_eq!(outcome.unwrap(), Approved);
+}
+
+#[tokio::test]
+async fn a_tag_that_hangs_does_not_silence_the_origin() {
+    let fixture = MirroredRegistry::start().await;
+    fixture.release.attach_vote(DISSENTER, 2).await;
+    fixture.origin().add_fault(Fault::new(FaultAction::Hang).path("/manifests/hanging"));
+
+    let name = fixture.release.image.repository.at_tag("hanging".parse().unwrap()).into();
+    let request = Requester::new(Caller::ApiServer, "hostile", Duration::from_secs(8));
+    assert!(fixture.cache.get_or_fetch_votes(&fixture.rules, &name, request).await.is_err());
+    assert_eq!(fixture.decide(&fixture.release).await.unwrap(), Refused);
 }
 
 #[tokio::test]

@@ -27,10 +27,13 @@ use quorate_verify::attestation::{
 };
 use quorate_verify::policy::Policy;
 use tempfile::TempDir;
+use tokio::time::Instant;
 
 use self::CacheOutcome::{Approved, ApprovedInOutage, Refused, RefusedInOutage};
 use super::memory::{APPROVAL_MAX_AGE, REFUSAL_MAX_AGE, VoteSource};
 use super::*;
+use crate::requester::Caller;
+use crate::shared_read::SharedRead;
 use crate::vote_import::{SharedVotes, import_foreign_dissent, import_replica_votes, reduce_votes_to_size};
 use crate::votes_to_keep::{VoteSelection, select_votes_to_keep};
 
@@ -44,6 +47,11 @@ enum CacheOutcome {
     Refused,
     ApprovedInOutage,
     RefusedInOutage,
+}
+
+/// A request of the API server that waits as long as a read may take.
+fn patient_request(namespace: &str) -> Requester<'_> {
+    Requester::new(Caller::ApiServer, namespace, READ_TIMEOUT)
 }
 
 fn build_image(content: &str) -> Image {
@@ -202,8 +210,7 @@ impl VotedImageFixture {
         cache: &Arc<VoteCache>,
         rules: &Arc<RulesGeneration>,
     ) -> Result<CacheOutcome, Arc<Error>> {
-        let until = tokio::time::Instant::now() + READ_TIMEOUT;
-        let found = cache.get_or_fetch_votes(rules, &self.image.clone().into(), "", until).await?;
+        let found = cache.get_or_fetch_votes(rules, &self.image.clone().into(), patient_request("")).await?;
         let verdict = found.image.judge_as(&rules.rules, &self.image.clone().into()).unwrap();
         Ok(match verdict.approval() {
             Some(_) if found.access_failure.is_some() => ApprovedInOutage,
@@ -412,8 +419,7 @@ async fn a_request_that_just_misses_a_read_uses_its_result() {
 
     // This request found the memory empty before that read ended.
     fixture.registry.clear_requests();
-    let deadline = Instant::now() + READ_TIMEOUT;
-    cache.wait_for_read(&rules, &fixture.image.clone().into(), "shop", deadline).await.unwrap();
+    cache.wait_for_read(&rules, &fixture.image.clone().into(), patient_request("shop")).await.unwrap();
     assert_eq!(fixture.registry.requests().len(), 0);
     assert!(rules.lock_memory().pending_reads.is_empty());
 }
@@ -469,7 +475,11 @@ async fn a_new_replica_approves_nothing_before_it_has_the_kept_dissents() {
 
     cache.begin_first_import(None, true);
     let early = cache
-        .get_or_fetch_votes(&rules, &fixture.image.clone().into(), "", tokio::time::Instant::now())
+        .get_or_fetch_votes(
+            &rules,
+            &fixture.image.clone().into(),
+            Requester::new(Caller::ApiServer, "", Duration::ZERO),
+        )
         .await;
     assert!(early.is_err() && cache.is_behind_other_replicas());
 
@@ -539,7 +549,6 @@ async fn a_missing_tag_does_not_wait_for_the_first_import() {
 
     let tag: Tag = "missing".parse().unwrap();
     let name = ImageName::from(fixture.image.repository.at_tag(tag));
-    let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
-    let error = cache.get_or_fetch_votes(&rules, &name, "", deadline).await.err().unwrap();
+    let error = cache.get_or_fetch_votes(&rules, &name, patient_request("")).await.err().unwrap();
     assert!(!error.to_string().contains("has just started"), "{error}");
 }

@@ -1,12 +1,13 @@
 //! The state of a registry, and the approvals that need no votes in memory.
 
-use std::future::pending;
-
+use futures_util::future::join;
 use quorate_bed::CannedResponse;
 use quorate_clients::registry::{RegistryError, RequestLine};
 
 use super::*;
 use crate::vote_cache::memory::TAG_MAX_AGE;
+use crate::vote_cache::read_turns::{MAX_CONCURRENT_READS, ReadTurn};
+use crate::vote_cache::registry_state::UnansweredWait;
 
 /// A request that gives up. Nothing else can end its wait, so the result does not depend on the load.
 const SHORT_WAIT: Duration = Duration::from_millis(200);
@@ -52,9 +53,35 @@ impl ThreeServices {
         self.services[service].decide(&self.cache, &self.rules).await.unwrap()
     }
 
+    /// A request of the namespace `shop` that gives up, after the clock has advanced by `waited`.
+    async fn wait_for(
+        &self,
+        name: &ImageName,
+        caller: Caller,
+        waited: Duration,
+    ) -> Result<ImageVotes, Arc<Error>> {
+        let request =
+            self.cache.get_or_fetch_votes(&self.rules, name, Requester::new(caller, "shop", SHORT_WAIT));
+        join(request, async { skip_time(waited) }).await.0
+    }
+
     async fn give_up_on(&self, service: usize) -> Result<ImageVotes, Arc<Error>> {
-        let name = self.services[service].image.clone().into();
-        self.cache.get_or_fetch_votes(&self.rules, &name, "shop", Instant::now() + SHORT_WAIT).await
+        self.wait_for(&self.name_of(service), Caller::ApiServer, Caller::ApiServer.down_after(false)).await
+    }
+
+    fn name_of(&self, service: usize) -> ImageName {
+        self.services[service].image.clone().into()
+    }
+
+    /// Takes all turns that a namespace can get for one kind of name, as reads that hang would.
+    fn take_turns(&self, namespace: &str, kind: NameKind) -> Vec<ReadTurn> {
+        let state = self.state();
+        std::iter::from_fn(|| state.turns.wait_for_turn(namespace, kind).now_or_never()).collect()
+    }
+
+    /// Lets the registry answer a request, so that it is not silent.
+    async fn refresh(&self, service: usize) {
+        self.cache.refresh_votes(&self.rules, &self.name_of(service), READ_TIMEOUT).await.unwrap();
     }
 }
 
@@ -65,7 +92,7 @@ async fn after_one_timeout_kept_votes_answer_at_once_until_a_probe_succeeds() {
     assert!(fixture.give_up_on(0).await.unwrap().access_failure.is_some());
 
     for service in 0..3 {
-        let answer = futures_util::FutureExt::now_or_never(fixture.decide(service));
+        let answer = fixture.decide(service).now_or_never();
         assert_eq!(answer, Some(ApprovedInOutage));
     }
 
@@ -101,7 +128,7 @@ async fn status_429_and_5xx_affect_only_their_repository() {
         let repository = &fixture.services[0].image.repository;
         let find_last_answer = || fixture.cache.find_last_answer(&fixture.rules.rules, repository);
         let before = find_last_answer();
-        fixture.cache.refresh_in_background(&fixture.rules, &fixture.services[0].image.clone().into());
+        fixture.cache.read_in_background(&fixture.rules, &fixture.name_of(0));
         while find_last_answer() == before {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -146,37 +173,125 @@ fn one_repository_that_hangs_takes_its_registry_down_only_once() {
             .map(|name| state.find_outage(&name.reference.repository, || last_answer).is_some())
     };
 
-    state.record_result(&broken, Some(&cause), false);
+    state.record_result(&broken, NameKind::Kept, Some(&cause), false);
     assert_eq!(list_outages(None), [true, true]);
 
     let last_answer = Some(clock::monotonic_now());
     assert_eq!(list_outages(last_answer), [false, false]);
 
     skip_time(Duration::from_secs(1));
-    state.record_result(&broken, Some(&cause), false);
+    state.record_result(&broken, NameKind::Kept, Some(&cause), false);
     assert_eq!(list_outages(last_answer), [true, false]);
+}
+
+#[tokio::test]
+async fn only_the_duration_of_a_read_makes_an_outage() {
+    for caller in [Caller::ApiServer, Caller::Gatekeeper] {
+        let fixture = ThreeServices::start().await;
+        fixture.registry().add_fault(Fault::new(FaultAction::Hang));
+        let name = fixture.name_of(0);
+
+        let start = clock::monotonic_now();
+        let early =
+            fixture.cache.get_or_fetch_votes(&fixture.rules, &name, Requester::new(caller, "", SHORT_WAIT));
+        let is_bridged = early.await.is_ok() || fixture.list_outages() != [false; 3];
+        assert!(!is_bridged || clock::age_of(start) >= caller.down_after(false));
+
+        // The next request joins the same read.
+        let late = fixture.wait_for(&name, caller, caller.down_after(false)).await;
+        assert!(late.unwrap().access_failure.is_some());
+    }
 }
 
 #[tokio::test]
 async fn a_flood_of_requests_is_no_outage() {
     let fixture = ThreeServices::start().await;
-    let state = RegistryState::default();
-    let name = ImageName::from(fixture.services[0].image.clone());
-    let waited = Duration::from_secs(3_600);
+    let name = fixture.name_of(0);
+    let hour = Duration::from_secs(3_600);
+    let since = clock::monotonic_now();
+    skip_time(hour);
 
-    state.run_in_turn("", async {}).await;
-    assert!(!is_access_failure(&state.record_timeout(&name, None, waited, None)));
-    assert!(state.find_outage(&name.reference.repository, || None).is_none());
+    let _young_reads = fixture.take_turns("shop", NameKind::Kept);
+    let wait = UnansweredWait {
+        name: &name,
+        kind: NameKind::Kept,
+        mirror: None,
+        since,
+        read_start: None,
+        down_after: hour,
+    };
+    assert!(!is_access_failure(&fixture.state().record_timeout(&wait, None)));
+    assert_eq!(fixture.list_outages(), [false; 3]);
+}
+
+#[tokio::test]
+async fn new_names_that_hang_keep_no_turn_from_a_kept_name() {
+    let fixture = ThreeServices::start().await;
+    fixture.services[0].attach_vote(2, 2).await;
+    let hanging = ["shop", ""].map(|namespace| fixture.take_turns(namespace, NameKind::New));
+    assert_eq!(hanging.each_ref().map(Vec::len), [2, 4]);
+
+    let name = fixture.name_of(0);
+    let votes =
+        fixture.cache.get_or_fetch_votes(&fixture.rules, &name, patient_request("shop")).await.unwrap();
+    assert!(votes.access_failure.is_none() && !votes.image.is_approved_as(&fixture.rules.rules, &name));
+}
+
+#[tokio::test]
+async fn a_new_name_that_fails_is_no_outage_of_its_repository() {
+    let fixture = ThreeServices::start().await;
+    fixture.services[0].attach_vote(2, 2).await;
+    fixture.registry().add_fault(Fault::status(501).path("/manifests/odd"));
+
+    let name = fixture.services[0].image.repository.at_tag("odd".parse().unwrap()).into();
+    assert!(fixture.cache.get_or_fetch_votes(&fixture.rules, &name, patient_request("shop")).await.is_err());
+    assert_eq!(fixture.decide(0).await, Refused);
+}
+
+#[tokio::test]
+async fn a_request_never_waits_in_the_queue_of_another_namespace() {
+    let fixture = ThreeServices::start().await;
+    let _hanging = fixture.take_turns("hostile", NameKind::Kept);
+    let name = fixture.name_of(0);
+    let request =
+        |namespace| fixture.cache.get_or_fetch_votes(&fixture.rules, &name, patient_request(namespace));
+
+    // The first request stays in its queue, until it can share the read of the second.
+    let (first, second) = join(request("hostile"), request("shop")).await;
+    assert!(first.unwrap().access_failure.is_none() && second.unwrap().access_failure.is_none());
+}
+
+#[tokio::test]
+async fn a_request_that_ends_in_a_queue_leaves_no_read() {
+    let fixture = ThreeServices::start().await;
+    let hanging = fixture.take_turns("shop", NameKind::New);
+    let name = fixture.services[0].image.repository.at_tag("queued".parse().unwrap()).into();
+    assert!(fixture.wait_for(&name, Caller::ApiServer, Duration::ZERO).await.is_err());
+
+    drop(hanging);
+    assert_eq!(fixture.take_turns("shop", NameKind::New).len(), 2);
+    assert!(fixture.rules.lock_memory().pending_reads.is_empty());
+}
+
+#[tokio::test]
+async fn kept_votes_answer_only_once_beside_a_hanging_read() {
+    let fixture = ThreeServices::start().await;
+    fixture.services[0].attach_vote(2, 2).await;
+    let _hanging = fixture.take_turns("shop", NameKind::Kept);
+    fixture.refresh(1).await;
+
+    let name = fixture.name_of(0);
+    assert!(fixture.give_up_on(0).await.unwrap().access_failure.is_some());
+    let next =
+        fixture.cache.get_or_fetch_votes(&fixture.rules, &name, patient_request("shop")).await.unwrap();
+    assert!(next.access_failure.is_none() && !next.image.is_approved_as(&fixture.rules.rules, &name));
 }
 
 #[tokio::test]
 async fn a_queue_behind_hanging_reads_is_an_outage_of_only_that_registry() {
     let fixture = ThreeServices::start().await;
-    for _ in 0..MAX_CONCURRENT_READS {
-        let state = fixture.state();
-        tokio::spawn(async move { state.run_in_turn("", pending::<()>()).await });
-    }
-    tokio::task::yield_now().await;
+    let hanging = fixture.take_turns("", NameKind::Kept);
+    assert_eq!(hanging.len(), MAX_CONCURRENT_READS);
     assert!(fixture.give_up_on(0).await.unwrap().access_failure.is_some());
 
     let other = VotedImageFixture::start().await;
@@ -205,8 +320,7 @@ async fn a_known_tag_downloads_no_manifest() {
     let rules = fixture.generation_with(&[0, 1]);
     let tag = "latest".parse().unwrap();
     let name = ImageName::from(fixture.image.repository.at_tag(Clone::clone(&tag)));
-    let request =
-        async || cache.get_or_fetch_votes(&rules, &name, "", Instant::now() + READ_TIMEOUT).await.unwrap();
+    let request = async || cache.get_or_fetch_votes(&rules, &name, patient_request("")).await.unwrap();
     request().await;
     cache.keep_tag(&rules.rules, &tag, &fixture.image, clock::now()).await;
 

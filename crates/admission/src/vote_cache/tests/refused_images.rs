@@ -63,7 +63,7 @@ fn list_pod(guard: &Arc<AdmissionGuard>, images: &[&Reference]) {
     let containers: Vec<_> = images.iter().map(|image| json!({ "image": image.to_string() })).collect();
     let pod = json!({ "metadata": { "namespace": "shop" }, "spec": { "containers": containers } });
     list.add_pod(&serde_json::from_value(pod).unwrap());
-    guard.used_images.replace_with_listed(list.names, clock::monotonic_now(), true);
+    guard.used_images.replace_with_listed(list.names.uses, clock::monotonic_now(), true);
 }
 
 #[tokio::test]

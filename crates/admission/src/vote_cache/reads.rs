@@ -1,0 +1,164 @@
+//! Starts the reads of requests, and waits for them.
+//!
+//! A request waits for a turn itself, and requests only share a read once it has started. So no request waits in the queue
+//! of another namespace, and a request that ends leaves nothing in a queue.
+
+use std::sync::Arc;
+
+use futures_util::FutureExt as _;
+use quorate_system::clock;
+use quorate_types::error::Error;
+use quorate_types::oci::image_name::ImageName;
+use tokio::time::timeout_at;
+
+use super::fetch::find_exempt_digest;
+use super::memory::{CacheFreshness, CachedImage, ImageRead, RulesGeneration};
+use super::read_turns::{NameKind, ReadTurn};
+use super::registry_state::{UnansweredWait, too_many_reads_error};
+use super::{READ_TIMEOUT, VoteCache};
+use crate::requester::Requester;
+use crate::shared_read::SharedRead;
+
+impl VoteCache {
+    pub(super) async fn wait_for_read(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        requester: Requester<'_>,
+    ) -> Result<Arc<CachedImage>, Arc<Error>> {
+        if !requester.may_queue {
+            return Err(too_many_reads_error());
+        }
+
+        let since = clock::monotonic_now();
+        let read_start = loop {
+            let read = self.join_or_start_read(generation, name, requester.namespace);
+            let Ok(read) = timeout_at(requester.deadline, read).await else { break None };
+            match read.wait_until(requester.deadline).await {
+                // Votes of another replica arrived during the read.
+                Some(Ok(image)) if !self.has_all_kept_votes(&image) => {}
+                Some(result) => return result,
+                None => break Some(read.start_time),
+            }
+        };
+
+        let repository = &name.reference.repository;
+        let mirror = self.client(generation, READ_TIMEOUT).find_mirror(repository);
+        let kind = self.classify_name(name);
+        let down_after = requester.caller.down_after(mirror.is_some());
+        let wait = UnansweredWait { name, kind, mirror, since, read_start, down_after };
+
+        let last_answer = self.find_last_answer(&generation.rules, repository);
+        let error = self.state_of(repository).record_timeout(&wait, last_answer);
+        if error.is_outage() && kind == NameKind::Kept && read_start.is_none() {
+            self.read_after_kept_answer(generation, name);
+        }
+        Err(error)
+    }
+
+    /// The read of an image that is under way, or that any request starts first.
+    async fn join_or_start_read(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        namespace: &str,
+    ) -> ImageRead {
+        let mut next_read = {
+            let mut memory = generation.lock_memory();
+            if let Some(read) = memory.find_pending_read(name) {
+                return read;
+            }
+            memory.watch_next_read(name)
+        };
+
+        let state = self.state_of(&name.reference.repository);
+        let started_by_other = async { next_read.wait_for(Option::is_some).await.ok()?.clone() };
+        tokio::select! {
+            biased;
+            Some(read) = started_by_other => read,
+            turn = state.turns.wait_for_turn(namespace, self.classify_name(name)) => {
+                self.start_read(generation, name, turn)
+            }
+        }
+    }
+
+    /// Reads an image whose request has got kept votes in a queue. Otherwise, the next request would get them too.
+    fn read_after_kept_answer(self: &Arc<Self>, generation: &Arc<RulesGeneration>, name: &ImageName) {
+        let cache = self.clone();
+        let generation = generation.clone();
+        let name = name.clone();
+        tokio::spawn(async move {
+            let state = cache.state_of(&name.reference.repository);
+            if let Some(turn) = state.turns.wait_for_late_turn(&name.reference).await {
+                cache.start_read(&generation, &name, turn);
+            }
+        });
+    }
+
+    /// Starts a read for which no request waits, if the registry has a turn for it. Returns the read of the image, which can
+    /// be an earlier one under another pinned tag.
+    pub(super) fn read_in_background(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+    ) -> Option<ImageRead> {
+        let pending = generation.lock_memory().find_pending_read_of(&name.reference);
+        pending.or_else(|| {
+            let state = self.state_of(&name.reference.repository);
+            let turn = state.turns.try_background_turn(self.classify_name(name))?;
+            Some(self.start_read(generation, name, turn))
+        })
+    }
+
+    /// Starts a read, unless one is under way. It goes on if no request waits for it any more.
+    fn start_read(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        turn: ReadTurn,
+    ) -> ImageRead {
+        let mut memory = generation.lock_memory();
+        if let Some(read) = memory.find_pending_read(name) {
+            return read;
+        }
+
+        let task = self.clone().read_into_memory(generation.clone(), name.clone(), turn);
+        let read = SharedRead::start(task, || Error::undecided("reading the registry was interrupted"));
+        memory.insert_pending_read(name, &read);
+        read
+    }
+
+    async fn read_into_memory(
+        self: Arc<Self>,
+        generation: Arc<RulesGeneration>,
+        name: ImageName,
+        _turn: ReadTurn,
+    ) -> Result<Arc<CachedImage>, Arc<Error>> {
+        // Another read may have ended since the request looked into the memory.
+        if let Some(image) = self.resolve_in_memory(&generation, &name)
+            && image.freshness(&generation.rules, &name) == CacheFreshness::Fresh
+        {
+            generation.lock_memory().pending_reads.remove(&name);
+            return Ok(image);
+        }
+
+        let fetch = self.fetch_for_request(&generation, &name).boxed();
+        let result = self.record_read(&generation.rules, &name, fetch).await;
+
+        let digest = match &result {
+            Ok(image) => {
+                generation.lock_memory().insert_image(image);
+                generation.remember_approval(&name, image);
+                Some(image.candidate.digest())
+            }
+            Err(error) => find_exempt_digest(error),
+        };
+
+        let mut memory = generation.lock_memory();
+        if let Some(digest) = digest.filter(|_| name.resolved_tag().is_some()) {
+            memory.insert_tag(&name.reference, digest);
+        }
+        memory.pending_reads.remove(&name);
+        result
+    }
+}

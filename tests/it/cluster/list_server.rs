@@ -1,0 +1,106 @@
+//! An API server for the refresh of the webhook. `tests/peers/admission` has a real one.
+
+#![cfg(unix)]
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+
+use quorate_bed::{CannedResponse, ManualServer};
+use quorate_support::TestEnv;
+use quorate_support::waiting::poll_until;
+use quorate_support::webhook_client::pod_with_image;
+use quorate_support::webhook_replica::WebhookReplica;
+use serde_json::{Value, json};
+
+/// An API server that lists objects, and receives Events.
+pub(super) struct ListServer {
+    _server: ManualServer,
+    state: Arc<Mutex<ListServerState>>,
+}
+
+#[derive(Default)]
+struct ListServerState {
+    /// By resource, such as `pods`.
+    objects: BTreeMap<&'static str, Vec<Value>>,
+    /// Each as `REASON KIND/NAME`.
+    events: BTreeSet<String>,
+    denied_resource: Option<&'static str>,
+}
+
+impl ListServer {
+    /// Starts the server, and writes its `kubeconfig`.
+    fn start(env: &TestEnv) -> Self {
+        let state = Arc::new(Mutex::new(ListServerState::default()));
+        let shared = state.clone();
+        let server = ManualServer::start(move |request| {
+            let mut state = shared.lock().unwrap();
+            if request.path.contains("/quorate.dev/") {
+                return request.respond(CannedResponse::status(404));
+            }
+            if request.path.contains("/events/") {
+                let event: Value = serde_json::from_slice(&request.body).unwrap();
+                let target = &event["involvedObject"];
+                state.events.insert(
+                    format!("{} {}/{}", event["reason"], target["kind"], target["name"]).replace('"', ""),
+                );
+            }
+
+            let resource = request.path.rsplit('/').next().unwrap();
+            if state.denied_resource == Some(resource) {
+                return request.respond(CannedResponse::status(403));
+            }
+
+            let list =
+                json!({ "metadata": { "resourceVersion": "1" }, "items": state.objects.get(resource) });
+            // A `Value` cannot have this number.
+            let list = list.to_string().replace("\"OUT_OF_RANGE\"", "1e999");
+            request.respond(CannedResponse::status(200).body("application/json", list));
+        });
+
+        let config = json!({
+            "current-context": "a", "contexts": [{ "name": "a", "context": { "cluster": "b" } }],
+            "clusters": [{ "name": "b", "cluster": { "server": format!("http://{}", server.host()) } }],
+        });
+        env.write("kubeconfig", config.to_string());
+        Self { _server: server, state }
+    }
+
+    pub(super) fn add(&self, resource: &'static str, namespace: &str, name: &str, mut object: Value) {
+        for (field, value) in [("namespace", namespace), ("name", name), ("uid", name)] {
+            object["metadata"][field] = value.into();
+        }
+        self.state.lock().unwrap().objects.entry(resource).or_default().push(object);
+    }
+
+    pub(super) fn deny(&self, resource: Option<&'static str>) {
+        self.state.lock().unwrap().denied_resource = resource;
+    }
+
+    pub(super) fn has_event(&self, event: &str) -> bool {
+        self.state.lock().unwrap().events.contains(event)
+    }
+
+    pub(super) fn wait_for_events(&self, expected: &[&str]) {
+        let list_events = || self.state.lock().unwrap().events.clone();
+        poll_until("the Events", || list_events().len() >= expected.len());
+        assert_eq!(Vec::from_iter(list_events()), expected);
+    }
+}
+
+pub(super) fn start_env(cluster: &str) -> (TestEnv, ListServer) {
+    let env = TestEnv::start();
+    env.write("cluster.toml", cluster);
+    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
+    let server = ListServer::start(&env);
+    (env, server)
+}
+
+pub(super) fn start_replica(env: &TestEnv, options: &[&str]) -> WebhookReplica {
+    let mut command = WebhookReplica::command(env, "only", "hook");
+    command.arg("--vote-store=quorate").args(options);
+    WebhookReplica::start(env, "hook", command.env("KUBECONFIG", "kubeconfig"))
+}
+
+pub(super) fn workload_with_image(image: &str) -> Value {
+    json!({ "spec": { "template": pod_with_image(image) } })
+}
