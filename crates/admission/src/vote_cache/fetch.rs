@@ -57,7 +57,10 @@ impl VoteCache {
         generation: &RulesGeneration,
         name: &ImageName,
     ) -> Result<Arc<CachedImage>, Error> {
-        let new_client = || self.client(generation, READ_TIMEOUT).with_mirror_time_limit();
+        let new_client = || {
+            let client = self.client(generation, READ_TIMEOUT).with_mirror_time_limit();
+            if self.classify_name(name) == NameKind::Kept { client.with_quick_retries() } else { client }
+        };
         let registry = new_client().with_memory_share(MAX_CONCURRENT_READS);
 
         // The manifest of a new tag is probably new too, so a HEAD request would only add a round trip.

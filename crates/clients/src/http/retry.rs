@@ -45,6 +45,8 @@ impl RetryPolicy {
         max_delay: Duration::from_secs(5),
         busy_period: None,
     };
+    /// For a read that kept votes can replace. Its pauses take about a second at most, which Gatekeeper has time for.
+    pub(crate) const QUICK_REGISTRY: Self = Self { max_attempts: 3, ..Self::REGISTRY };
     /// For a request that is not safe to repeat.
     pub(crate) const ONE_ATTEMPT: Self = Self { max_attempts: 1, ..Self::REGISTRY };
     /// For other services. Their rate limits, such as the limit of Rekor v1, are often per minute.

@@ -157,6 +157,7 @@ pub struct Registry {
     silent: Option<SilentRegistries>,
     /// Set for the first read of a mirror or its origin, because the other registry is the better second attempt.
     skips_retries: bool,
+    gives_up_early: bool,
     /// The time for each request with its retries, if the caller can do without the registry.
     request_limit: Option<Duration>,
     /// Set for commands that write.
@@ -215,6 +216,7 @@ impl Registry {
             first_mirror_read: None,
             silent: None,
             skips_retries: false,
+            gives_up_early: false,
             request_limit: None,
             is_patient: false,
             notes: None,

@@ -23,9 +23,18 @@ impl Registry {
         Self { is_patient: true, ..self }
     }
 
+    /// A client that makes fewer attempts, so that even a short request learns that a registry fails.
+    #[doc(hidden)]
+    pub fn with_quick_retries(self) -> Self {
+        Self { gives_up_early: true, ..self }
+    }
+
     pub(super) fn retry_policy(&self) -> RetryPolicy {
         if self.skips_retries {
             return RetryPolicy::ONE_ATTEMPT;
+        }
+        if self.gives_up_early {
+            return RetryPolicy::QUICK_REGISTRY;
         }
         self.max_wait().map_or(RetryPolicy::REGISTRY, RetryPolicy::patient_registry)
     }

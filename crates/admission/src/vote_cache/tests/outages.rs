@@ -204,6 +204,16 @@ async fn only_the_duration_of_a_read_makes_an_outage() {
 }
 
 #[tokio::test]
+async fn kept_votes_decide_after_three_failed_attempts_and_not_before() {
+    for (failures, outcome) in [(2, Approved), (3, ApprovedInOutage)] {
+        let fixture = ThreeServices::start().await;
+        let index = format!("/manifests/{}", fixture.services[0].digest());
+        fixture.registry().add_fault(Fault::status(503).path(&index).times(failures));
+        assert_eq!(fixture.decide(0).await, outcome);
+    }
+}
+
+#[tokio::test]
 async fn a_flood_of_requests_is_no_outage() {
     let fixture = ThreeServices::start().await;
     let name = fixture.name_of(0);
