@@ -1,5 +1,5 @@
 //! Measures the latency of the webhook: `cargo bench --bench cluster`. With `-- start`, it only measures the start of a
-//! replica.
+//! replica, and with `-- tenant` only the load of a hostile tenant.
 //!
 //! The measurements with a Kubernetes API server need its path in the file `QUORATE_BED`, as the tests in `tests/peers`
 //! do. The times with and without the webhook are from the same run.
@@ -9,12 +9,13 @@
 
 mod voters;
 
+use std::cell::Cell;
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use futures_util::{StreamExt as _, stream};
 use hyper::{Method, StatusCode};
 use quorate::attestation::SigstoreTrust;
@@ -25,10 +26,11 @@ use quorate::ops::admit::{Guard as AdmissionGuard, Rules as AdmissionRules};
 use quorate::webhook::Webhook as AdmissionWebhook;
 use quorate_bed::{Fault, FaultAction, client, round_trip_depth};
 use quorate_support::TestEnv;
+use quorate_support::hostile_tenant::{HANGING_TAG_PREFIX, HostileReview, list_hostile_reviews};
 use quorate_support::peers::vote_store::VoteStore;
 use quorate_support::peers::{self, api_server};
 use quorate_support::waiting::poll_until;
-use quorate_support::webhook_client::{WebhookClient, client_trusting, pod_with_image};
+use quorate_support::webhook_client::{WEBHOOK_SERVICE_NAME, WebhookClient, client_trusting, pod_with_image};
 use quorate_support::webhook_replica::WebhookReplica;
 use quorate_types::oci::media_type::INDEX;
 use serde_json::{Value, json};
@@ -44,6 +46,11 @@ const IMAGES: u32 = 10_000;
 const KEPT_IMAGES: u32 = 10_000;
 /// Images that one client releases.
 const BATCH: usize = 100;
+/// How often a hostile tenant sends each kind of review, and how many of its reviews are under way at a time.
+const HOSTILE_ROUNDS: usize = 50;
+const HOSTILE_CLIENTS: usize = 100;
+/// The new images that an honest tenant starts meanwhile.
+const HONEST_IMAGES: usize = 10;
 
 fn main() {
     // `cargo test --all-targets` also starts benchmarks, but without `--bench`.
@@ -51,6 +58,11 @@ fn main() {
         return;
     }
     quorate::init().unwrap();
+    if std::env::args().any(|argument| argument == "tenant") {
+        measure_hostile_tenant();
+        return;
+    }
+
     let is_only_start = std::env::args().any(|argument| argument == "start");
     if !is_only_start {
         measure_reviews();
@@ -80,6 +92,7 @@ fn measure_reviews() {
     measure_cold_review(&env, &image);
     drop(env);
     measure_many_images();
+    measure_hostile_tenant();
     println!();
 }
 
@@ -185,6 +198,52 @@ fn measure_many_images() {
         stream::iter(0..IMAGES).map(image).buffer_unordered(8).collect::<Vec<()>>().await;
     });
     println!("| {IMAGES} images in turn | {before} MiB of memory before | {} MiB after |", memory());
+}
+
+/// Measures the memory of the webhook under the reviews of a hostile tenant, and counts the admitted Pods of an honest one.
+fn measure_hostile_tenant() {
+    let env = TestEnv::start();
+    env.write("cluster.toml", "version = 1\nmode = \"enforce\"");
+    let release = |number: usize| env.approved_candidate(&format!("git-{number}"), &number.to_string());
+    let releases: Vec<_> = (1..=HONEST_IMAGES).map(release).collect();
+    let images: Vec<_> = releases.iter().map(|one| format!("{}@{}", one.reference, one.digest)).collect();
+    env.bed.registry.add_fault(Fault::new(FaultAction::Hang).path(HANGING_TAG_PREFIX));
+    let hook = WebhookClient::start(&env);
+
+    let sent = Cell::new(0);
+    let send = async |HostileReview { path, body }| {
+        let (_, text) = hook.post(path, body).await;
+        assert!(!text.contains(r#""allowed":true"#), "{text}");
+        sent.set(sent.get() + 1);
+    };
+    let list_round =
+        |round: usize| list_hostile_reviews(&env.repository(), &images[round % HONEST_IMAGES], round);
+    let total = HOSTILE_ROUNDS * list_round(0).len();
+    let reviews = stream::iter((0..HOSTILE_ROUNDS).flat_map(list_round));
+    let hostile = reviews.for_each_concurrent(HOSTILE_CLIENTS, send);
+
+    // In one connection, the client would send these reviews after the large ones.
+    let honest_client = client_trusting(&env.path("hook/ca.crt"));
+    let honest_client =
+        honest_client.resolve(WEBHOOK_SERVICE_NAME, hook.process.reviews_address).build().unwrap();
+    let honest = async {
+        let mut admitted = 0;
+        for (number, image) in images.iter().enumerate() {
+            while sent.get() < total * number / HONEST_IMAGES {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            let request = honest_client.post(format!("{}/validate?timeout=10s", hook.reviews_url));
+            let response = request.body(review_body(image)).send().await.unwrap().text().await.unwrap();
+            admitted += usize::from(response.contains(r#""allowed":true"#));
+        }
+        admitted
+    };
+
+    let ((), admitted) = tokio::runtime::Runtime::new().unwrap().block_on(join(hostile, honest));
+    println!(
+        "| {total} hostile reviews, {HOSTILE_CLIENTS} at a time | {admitted} of {HONEST_IMAGES} honest Pods admitted | {} MiB at most |",
+        hook.process.peak_memory_mib()
+    );
 }
 
 /// Times the round trip of a request that creates a Pod, with and without the webhook.
