@@ -184,8 +184,9 @@ impl AdmissionWebhook {
     ) -> AdmissionResponse {
         let started = Instant::now();
         // `/mutate` has waited for such a tag already. No answer approves the Pod now, so waiting only improves the message.
+        // Half of the usual time is still long enough to show an outage.
         let is_unpinned = has_unpinned_tag(request, &self.guard.rules());
-        let requester = if is_unpinned { requester.with_time_share(3) } else { requester };
+        let requester = if is_unpinned { requester.with_time_share(2) } else { requester };
         let (rules, decisions) = self.guard.decide_images(workload, requester).await;
 
         let mode = rules.enforcement_mode(&request.namespace);
