@@ -283,7 +283,7 @@ jobs:
         uses: $/.github/actions/take-build
         with:
           keep: build-${{ inputs.image-name || 'images' }}-${{ matrix.system }}
-          built: ${{ needs.build.outputs[matrix.system] }}
+          built: ${{ needs.build.outputs[matrix.system] }} # zizmor: ignore[obfuscation] a build may not replace another platform
           name: ${{ matrix.package || inputs.package-name }}
       - id: push
         uses: $/.github/actions/push-images
