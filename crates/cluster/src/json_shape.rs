@@ -227,9 +227,10 @@ pub(crate) mod tests {
     proptest! {
         #[test]
         fn only_equal_values_have_equal_texts(first in any_json(), second in any_json()) {
-            let text = read(Text, &first.to_string());
+            let (first_json, second_json) = (first.to_string(), second.to_string());
+            let text = read(Text, &first_json);
             prop_assert_eq!(&text, &read(Text, &format!("{first:#}")));
-            prop_assert_eq!(text == read(Text, &second.to_string()), first.to_string() == second.to_string());
+            prop_assert_eq!(text == read(Text, &second_json), first_json == second_json);
         }
     }
 }

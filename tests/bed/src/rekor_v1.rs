@@ -417,6 +417,7 @@ fn pae(payload_type: &Value, payload: &[u8]) -> Vec<u8> {
 /// Whether a signature is valid. `verifier` is base64 of a key or certificate in PEM.
 fn is_valid_signature(verifier: &Value, message: &[u8], signature: &[u8]) -> bool {
     let pem = decode_base64(verifier).ok().and_then(|pem| String::from_utf8(pem).ok()).unwrap_or_default();
+    let pem = select_first_block(&pem);
     if let (Ok(key), Ok(signature)) =
         (Ed25519Key::from_public_key_pem(&pem), ed25519_dalek::Signature::from_slice(signature))
     {
@@ -424,6 +425,18 @@ fn is_valid_signature(verifier: &Value, message: &[u8], signature: &[u8]) -> boo
     }
     let key = parse_public_key(&pem).zip(Signature::from_der(signature).ok());
     key.is_some_and(|(key, signature)| key.verify(message, &signature).is_ok())
+}
+
+/// Like Go's `pem.Decode`, this skips all text before a line that begins a block, and all text after that block.
+fn select_first_block(text: &str) -> String {
+    let mut block = String::new();
+    for line in text.split_inclusive('\n').skip_while(|line| !line.starts_with("-----BEGIN ")) {
+        block.push_str(line);
+        if line.starts_with("-----END ") {
+            break;
+        }
+    }
+    block
 }
 
 fn entry_uuid(tree_id: u64, leaf: &Hash) -> String {

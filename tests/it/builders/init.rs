@@ -40,13 +40,13 @@ fn github_gets_a_workflow_and_a_policy_for_its_jobs() {
     }
     assert_eq!((output.matches("  ! ").count(), image["weak"].as_array().unwrap().len()), (2, 4), "{output}");
     assert_eq!(image["sources"], serde_json::json!(["git+https://github.com/Acme/My-App"]));
-    assert!(
-        !output.contains("set `targets`") && !checkout.read("quorate.toml").contains("rekor-v2"),
-        "{output}"
-    );
+    assert!(!checkout.read("quorate.toml").contains("rekor-v2"));
+
+    // Advice to set `targets` would reject each vote that states no target.
     let any_target = checkout.read("quorate.toml").replace("\ntargets =", "\n# targets =");
     fs::write(checkout.root().join("quorate.toml"), any_target).unwrap();
-    assert!(checkout.run(&["policy", "check", "quorate.toml"]).exits(0).stdout.contains("set `targets`"));
+    let output = checkout.run(&["policy", "check", "quorate.toml"]).exits(0).stdout;
+    assert!(output.lines().any(|line| line.split_whitespace().eq(["targets", "any"])), "{output}");
 }
 
 #[test]

@@ -76,7 +76,7 @@ fn a_stolen_key_can_be_revoked_although_the_quorum_needs_its_builder() {
     env.edit_policy(GARNIX_KEY, &format!("{GARNIX_KEY}\nrevoked = 'compromised'"));
     for more in [&[][..], &["--quorum", "3"]] {
         let run = env.quorate(&[&["verify", &release.reference], more].concat()).exits(1);
-        run.notes("key-compromised").notes("refuses this policy, and keeps counting the stolen key");
+        run.notes("1 vote is missing").notes("refuses this policy, and keeps counting the stolen key");
     }
 }
 

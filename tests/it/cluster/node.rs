@@ -161,7 +161,7 @@ fn an_exempt_image_needs_no_trusted_root() {
     let good = node.env.approved_candidate("git-1", "1");
 
     let tuf = Tuf::start(&node.env.bed.trusted_root());
-    node.write("tuf-root.json", &String::from_utf8(tuf.first_root().into()).unwrap());
+    node.write("tuf-root.json", &String::from_utf8(tuf.first_root()).unwrap());
     fs::remove_file(node.env.path("etc/trusted_root.json")).unwrap();
     tuf.add_fault(Fault::status(403));
     let url = tuf.url();

@@ -57,7 +57,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     });
     let mut trials = vec![
         peers.trial("handed_over::a_name_with_a_dot_and_hard_links", [Peer::Bash], |[bash]| {
-            pack_and_take(bash)
+            pack_and_take(bash);
         }),
         peers.trial("handed_over::on_github_and_forgejo", [Peer::Bash], |[bash]| take_with_action(bash)),
         peers.trial("handed_over::push_images_limits_a_taken_build", [Peer::Bash], |[bash]| {

@@ -32,7 +32,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             start_server,
         ),
         peers.trial("next_recipe::a_local_build_needs_no_time", [Peer::Node], |[node]| {
-            generate_build_id(node)
+            generate_build_id(node);
         }),
     ]
 }

@@ -28,7 +28,7 @@ pub(super) fn resolve_in_store(
             Some(Component::ParentDir) => drop(resolved.pop()),
             Some(component) => resolved.push(component),
         }
-        rest = components.as_path().to_owned();
+        rest = components.as_path().to_path_buf();
 
         if is_in_store(&resolved) && locate(&resolved).symlink_metadata()?.is_symlink() {
             links += 1;

@@ -40,10 +40,10 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
     let needs = [Peer::Nix, Peer::Bwrap];
     let mut trials = vec![
         peers.trial("rebuild_isolation::a_remembered_answer_gives_a_flake_no_cache", needs, |_| {
-            remembered_answer()
+            remembered_answer();
         }),
         peers.trial("rebuild_isolation::a_private_input_uses_the_login_of_git", needs, |_| {
-            private_git_input()
+            private_git_input();
         }),
     ];
     for account in [TestAccount::Current, TestAccount::UserWithoutIds] {

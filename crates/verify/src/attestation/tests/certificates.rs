@@ -229,19 +229,21 @@ fn a_log_entry_from_the_future_is_refused() {
 #[test]
 fn a_bare_certificate_must_be_of_a_trusted_authority() {
     let fixture = CertificateFixture::new();
-    let is_issued = |root: &Value, certificate: &[u8]| {
+    let find_start = |root: &Value, certificate: &[u8]| {
         let trusts = NamedTrusts::from_default_trust(TestTrust::from_root(root).sigstore);
-        trusts.verify_certificate_start(certificate).is_some()
+        trusts.verify_certificate_start(certificate)
     };
     let mut root = fixture.trusted_root(&[&fixture.fulcio]);
     let (_, genuine) = fixture.certified_key(&fixture.fulcio, &job_claims());
-    assert!(is_issued(&root, &genuine));
+    let start = find_start(&root, &genuine).unwrap();
 
     for fault in [CertificateFault::OtherAuthority, CertificateFault::OtherUse] {
         fixture.fulcio.set_certificate_fault(Some(fault));
-        assert!(!is_issued(&root, &fixture.certified_key(&fixture.fulcio, &job_claims()).1), "{fault:?}");
+        let (_, faulty) = fixture.certified_key(&fixture.fulcio, &job_claims());
+        assert_eq!(find_start(&root, &faulty), None, "{fault:?}");
     }
     // An authority could hide a vote with a certificate that begins before its own period.
-    root["certificateAuthorities"][0]["validFor"]["start"] = "2100-01-01T00:00:00Z".into();
-    assert!(is_issued(&root, &genuine));
+    let later = start + jiff::SignedDuration::from_secs(1);
+    root["certificateAuthorities"][0]["validFor"]["start"] = later.to_string().into();
+    assert_eq!(find_start(&root, &genuine), Some(start));
 }
