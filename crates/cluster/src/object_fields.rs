@@ -132,7 +132,7 @@ impl ObjectFields {
     }
 }
 
-/// Why an object is refused if it [has too many images](ObjectFields::has_too_many_images).
+/// Why an object is refused if it exceeds [`MAX_OBJECT_IMAGES`].
 pub fn describe_too_many_images() -> String {
     format!(
         "the object has more than {MAX_OBJECT_IMAGES} containers and volumes, so its images are not checked"
