@@ -856,6 +856,7 @@ class Documents(Case):
     def test_policies_refused_at_load(self):
         keys = {f"{b}.pub": b for b in THREE}
         decide.Policy(policy(), keys)
+        decide.Policy(policy(one='revoked = "compromised"', quorum=3), keys)
         for wrong in (
             policy("quorom = 2"),
             policy(quorum=0),
@@ -865,7 +866,7 @@ class Documents(Case):
             policy("epoch = 2026-01-01T00:00:00"),
             policy('distinct_by = "colour"'),
             policy(one="systems = []"),
-            policy(one='revoked = "compromised"', quorum=3),
+            policy(one='revoked = "compromised"', quorum=4),
             policy(one='keys = [{ key = "two.pub" }]'),
         ):
             with self.assertRaises(decide.Broken):
