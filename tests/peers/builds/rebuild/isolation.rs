@@ -46,9 +46,10 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
             private_git_input();
         }),
     ];
-    for account in [TestAccount::Current, TestAccount::UserWithoutIds] {
-        let name = "rebuild_isolation::nix_only_writes_to_its_own_folders";
-        trials.push(account.trial(peers, name, needs, |account, _| writes_of_nix(account)));
+    // Other accounts may not reach the folder of a newer Nix, so `.ci/run` only repeats `rebuild_isolation::` with it.
+    for (account, group) in [(TestAccount::Current, "isolation"), (TestAccount::UserWithoutIds, "account")] {
+        let name = format!("rebuild_{group}::nix_only_writes_to_its_own_folders");
+        trials.push(account.trial(peers, &name, needs, |account, _| writes_of_nix(account)));
     }
     trials
 }

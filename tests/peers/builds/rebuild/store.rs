@@ -59,10 +59,12 @@ fn build_users(root: TestAccount, nix: &Path) {
     project.configure_nix("build-users-group = builders");
     let add_group = format!(
         "{{ cat /etc/group; echo builders:x:4242:home; }} >etc/group; mount --bind etc/group /etc/group
-         chmod o+w machine/steps; PATH={}:$PATH",
+         mount -t tmpfs -o mode=755 state /mnt; chmod o+w machine/steps; PATH={}:$PATH",
         nix.parent().unwrap().display()
     );
-    let run = root.run_with(&project.upstream, &project.rebuild_command(&[]), &[], &add_group).exits(0);
+    // With build users, a current Nix does not build below a folder that everyone can write to.
+    let rebuild = project.rebuild_command(&["--state", "/mnt"]);
+    let run = root.run_with(&project.upstream, &rebuild, &[], &add_group).exits(0);
     assert_eq!(FlakeProject::list_warnings(&run), [""; 0]);
     assert_eq!(project.take_steps(), "library image");
     assert!(project.upstream.is_approved(&commit));
