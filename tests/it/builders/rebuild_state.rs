@@ -93,8 +93,8 @@ fn a_difference_outlasts_its_images_and_missing_space_is_notified_once() {
         assert_eq!(list_build_statuses(&run), ["v1.0.0 differs", "v1.1.0 failed", "v1.2.0 failed"]);
         assert_eq!(count_notifications(), 2);
     }
-    let files = "find state/builds state/published -type f | sed 's,.*[/.],,' | sort | xargs";
-    assert_eq!(run_shell(&project, files), "complete complete flake flake json notes\n");
+    let files = "find state/builds state/published -type f | sed 's,.*[/.],,' | sort";
+    assert_eq!(run_shell(&project, files), "complete\ncomplete\nflake\nflake\njson\nnotes\n");
 
     let run = project.rebuild(&["--ref", "v1.0.0"]).exits(1).notes("`--retry` builds them again");
     assert_eq!(first_build_detail(&run), "differs in layer 1 of 1: message");
