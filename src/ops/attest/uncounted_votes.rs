@@ -12,8 +12,8 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::{NamedTrusts, Signer, SigstoreTrust};
 use quorate_verify::gathered_image::verify_any_bundle;
 use quorate_verify::policy::Policy;
-use quorate_verify::policy::advice::explain_rejected_vote;
 use quorate_verify::policy::alarms::is_revocation;
+use quorate_verify::policy::own_vote::explain_rejected_vote;
 
 pub(super) const SOURCE_URI_ADVICE: &str =
     "If your clone has another address, such as an SSH alias, attest again with the project's `--source-uri`";
