@@ -15,7 +15,7 @@ updates:
       crates:
         patterns: ["*"]
     ignore:
-      # These are pinned (CONTRIBUTING.md). `.ci/newest-sigstore` looks for corrections in later versions.
+      # These are pinned (EXTENDING.md). `.ci/newest-sigstore` looks for corrections in later versions.
       - dependency-name: sigstore-*
       # A new version of a compressor may change the digests of images.
       - dependency-name: zlib-rs

@@ -1,4 +1,4 @@
-//! The released paths and signatures. CONTRIBUTING.md states what they promise. The program uses nothing from here.
+//! The released paths and signatures. COMPATIBILITY.md states what they promise. The program uses nothing from here.
 //!
 //! - `edge`, `page`, `report` and `webhook` list the released items of internal crates and private modules.
 //! - `wrappers` has the functions that today's code no longer needs.
