@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use quorate_system::ci::git::find_origin_url_in;
 use quorate_types::error::Error;
 use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 use quorate_types::oci::Digest;
@@ -114,13 +115,15 @@ impl GitMirror {
             GitRef::parse(&head).ok_or_else(|| no_commit(Error::invalid_request("git names no commit")))?;
 
         let folder = PathBuf::from(read(&["rev-parse", "--absolute-git-dir"]).await?);
-        let urls = read(&["config", "--get-all", "remote.origin.url"]).await.unwrap_or_default();
+        let url = find_origin_url_in(&top_folder).await.map_err(|why| {
+            Error::invalid_request("cannot read the remote `origin` of this checkout").caused_by(why)
+        })?;
 
         let refs = list_refs(&folder).await?;
         let newest_tag =
             refs.iter().rfind(|git_ref| git_ref.is_tag() && git_ref.commit == head.commit).cloned();
 
-        let origin = parse_source(urls.lines().next().unwrap_or(&top_folder));
+        let origin = parse_source(url.as_deref().unwrap_or(&top_folder));
         let own_copy = Some(top_folder.into());
         Ok((
             Self { folder, origin, named_host: None, own_copy, refs, new_tags: Vec::new() },

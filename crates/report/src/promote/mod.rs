@@ -13,6 +13,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::plan::moves::TagMove;
 use quorate_verify::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange};
 use quorate_verify::policy::{TagKind, Verdict};
 use serde_json::Value;
@@ -270,6 +271,16 @@ impl PromotionRecordOutcome {
 }
 
 impl TagReport {
+    /// Whether the move needs `--allow-rollback`.
+    fn is_rollback(&self) -> bool {
+        self.allowed == TagMove::Rollback.required_allowance()
+    }
+
+    /// Whether the move needs `--adopt`.
+    fn is_adoption(&self) -> bool {
+        self.allowed == TagMove::Adopt.required_allowance()
+    }
+
     /// Whether the tag names the release, or would do so without `--dry-run`.
     pub fn points_to_release(&self) -> bool {
         matches!(self.action, TagAction::Created | TagAction::Moved | TagAction::Unchanged)

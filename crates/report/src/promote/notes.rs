@@ -170,7 +170,7 @@ impl PromoteReport {
     /// A registry keeps no record of a rollback, so only a withdrawal makes it last.
     fn advise_on_rollbacks(&self) -> Vec<String> {
         let mut tags_by_image: BTreeMap<Digest, Vec<String>> = BTreeMap::new();
-        for tag in self.tags.iter().filter(|tag| tag.allowed == Some("rollback")) {
+        for tag in self.tags.iter().filter(|tag| tag.is_rollback()) {
             if let Some(before) = tag.before {
                 tags_by_image.entry(before).or_default().push(format!("`{}`", tag.tag));
             }

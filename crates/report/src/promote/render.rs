@@ -38,10 +38,12 @@ pub fn render_promote_text(report: &PromoteReport, style: TextStyle) -> String {
     let width = report.tags.iter().map(|tag| tag.tag.as_str().len()).max().unwrap_or(0);
     for tag in &report.tags {
         let (mark, line) = report.describe_tag_result(tag);
-        let allowing_option = match tag.allowed {
-            Some("rollback") => " (`--allow-rollback`)",
-            Some(_) => " (`--adopt`)",
-            None => "",
+        let allowing_option = if tag.is_rollback() {
+            " (`--allow-rollback`)"
+        } else if tag.is_adoption() {
+            " (`--adopt`)"
+        } else {
+            ""
         };
         let (symbol, tone) = mark.symbol_and_tone();
         let mut lines = String::new();

@@ -89,8 +89,8 @@ impl PromoteReport {
     /// A note for each former release that a tag has left.
     pub(super) fn describe_left_releases(&self) -> BTreeSet<String> {
         let moved = self.tags.iter().filter(|tag| tag.is_written() && tag.named_former_release());
-        let moved = moved
-            .filter(|tag| tag.allowed != Some("adopt") || self.advise_adoption(tag) != AdoptAdvice::Remedy);
+        let moved =
+            moved.filter(|tag| !tag.is_adoption() || self.advise_adoption(tag) != AdoptAdvice::Remedy);
 
         let mut notes = BTreeSet::new();
         for image in moved.filter_map(|tag| tag.unapproved_before.as_ref()) {
@@ -190,10 +190,8 @@ impl PromoteReport {
 
     /// The value of `--adopt` that lets all tags move. It includes the images that this run already adopts.
     fn format_adopt_value(&self) -> String {
-        let unapproved = self
-            .tags
-            .iter()
-            .filter(|tag| tag.allowed == Some("adopt") || tag.is_blocked_by_unapproved_image());
+        let unapproved =
+            self.tags.iter().filter(|tag| tag.is_adoption() || tag.is_blocked_by_unapproved_image());
         let digests: BTreeSet<String> = unapproved.filter_map(|tag| Some(tag.before?.to_string())).collect();
         Vec::from_iter(digests).join(",")
     }

@@ -192,8 +192,11 @@ pub async fn find_origin_url() -> Result<Option<String>, String> {
     find_origin_url_in(".").await
 }
 
-/// If `origin` has several URLs, git fetches from the first.
-async fn find_origin_url_in(folder: &str) -> Result<Option<String>, String> {
+/// The URL of the remote `origin` of the checkout in `folder`. If it has several URLs, git fetches from the first.
+///
+/// # Errors
+/// The reason as text, when `git` fails.
+pub async fn find_origin_url_in(folder: &str) -> Result<Option<String>, String> {
     let urls = run_git(&["-C", folder, "config", "--null", "--get-all", "remote.origin.url"]).await?;
     match urls.stdout.split('\0').find(|url| !url.is_empty()) {
         Some(url) if url.contains('\n') => Err("the URL of `origin` has several lines".to_owned()),
