@@ -133,6 +133,17 @@ impl GitTagFormat {
             && self.trigger.list_starts().iter().all(|start| start.version_prefix().is_none())
     }
 
+    /// The doubt about a prefix such as `chart-v`, unless the trigger of the old job has it too.
+    pub(crate) fn doubt_unusual_prefix(&self) -> Option<String> {
+        let is_in_trigger = self.trigger.list_starts().iter().any(|start| self.has_form(start));
+        (!is_usual_prefix(&self.prefix) && !is_in_trigger).then(|| {
+            format!(
+                "the git tags `{}` may belong to another component, such as a chart or a library",
+                self.format_tag("*")
+            )
+        })
+    }
+
     /// A git tag with another form that also starts the old job: a recent one, or an example for a pattern.
     pub(crate) fn find_other_form(&self) -> Option<String> {
         let recent =
@@ -287,6 +298,18 @@ mod tests {
                 "{tags:?}"
             );
         }
+    }
+
+    #[test]
+    fn an_unusual_prefix_is_a_guess_unless_the_trigger_has_it() {
+        let found = GitTagFormat::from_existing_tags(["chart-v0.1.0", "app-v1.3.0"]);
+        let patterns = |pattern: &str| TagTrigger::Patterns(vec![pattern.to_owned()]);
+        for (trigger, is_guess) in
+            [(TagTrigger::AnyTag, true), (patterns("*"), true), (patterns("app-v*"), false)]
+        {
+            assert_eq!(found.for_trigger(&trigger).doubt_unusual_prefix().is_some(), is_guess, "{trigger:?}");
+        }
+        assert_eq!(GitTagFormat::from_existing_tags(["chart-v0.1.0", "v1.3.0"]).doubt_unusual_prefix(), None);
     }
 
     #[test]

@@ -138,11 +138,7 @@ impl InitRequest {
 
         match (self.build.as_deref(), &self.package) {
             (Some(value), _) if search::is_named_like_dockerfile(value) || is_old_dockerfile(value) => {
-                let given = search::open_given_dockerfile(top, value).ok_or_else(|| {
-                    UnclearBuild::because(format!(
-                        "{value} is not a Dockerfile below the top of the checkout"
-                    ))
-                })?;
+                let given = search::open_given_dockerfile(top, value).map_err(UnclearBuild::because)?;
                 Ok(jobs.use_dockerfile(&given))
             }
             // This command asks for the script of `init`.

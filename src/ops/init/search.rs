@@ -80,12 +80,17 @@ pub(crate) fn is_named_like_dockerfile(path: &str) -> bool {
 }
 
 /// The build that a value such as `web/Dockerfile` or `Dockerfile#STAGE` names.
-pub(super) fn open_given_dockerfile(top: &Path, value: &str) -> Option<DockerfileBuild> {
-    let value = value.trim_start_matches("./");
-    match value.split_once('#') {
-        Some((path, stage)) => open_dockerfile(top, path)?.with_target(stage),
-        None => open_dockerfile(top, value),
-    }
+pub(super) fn open_given_dockerfile(top: &Path, value: &str) -> Result<DockerfileBuild, String> {
+    let name = value.trim_start_matches("./");
+    let (path, build) = match name.split_once('#') {
+        Some((path, stage)) => (path, open_dockerfile(top, path).and_then(|build| build.with_target(stage))),
+        None => (name, open_dockerfile(top, name)),
+    };
+
+    build.ok_or_else(|| match read_checkout_file(top, path) {
+        Err(why) if top.join(path).is_file() => format!("`init` cannot read {path}: {why}"),
+        _ => format!("{value} is not a Dockerfile below the top of the checkout"),
+    })
 }
 
 /// The build of a Dockerfile. Its context is its folder, unless it copies a file that only the top of the checkout has.

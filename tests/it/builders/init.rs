@@ -710,6 +710,7 @@ fn releases_are_tagged_as_the_project_does_it() {
             checkout.run(&["key", "generate", "../ci.key"]).exits(0);
             let next =
                 checkout.run(&[&INIT[..], &["--public-key", "../ci.key.pub"]].concat()).exits(0).stderr;
+            assert_eq!(next.contains("; a guess"), tag.starts_with("web"), "{next}");
             let example = tag.replace("0.6.0", "0.6.1");
             assert!(next.contains(&format!(" git tag {example} && git push origin {example}\n")), "{next}");
             // All git tags that the policy accepts must be protected, not only those that start the workflow.

@@ -409,3 +409,13 @@ fn a_push_by_digest_shows_the_image_and_moves_no_tag() {
         .notes("quay.io/acme/app (from")
         .notes("No such job was found");
 }
+
+#[test]
+fn a_dockerfile_that_is_too_large_is_refused_with_the_limit() {
+    let checkout = project(&workflow_with(READABLE));
+    std::fs::write(checkout.root().join("Dockerfile"), "#\n".repeat(200_000)).unwrap();
+    checkout
+        .run(&["init", "--dry-run", "--build", "Dockerfile"])
+        .exits(2)
+        .notes("cannot read Dockerfile: it is larger than 256 KiB");
+}

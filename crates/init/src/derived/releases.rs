@@ -14,7 +14,8 @@ impl ExistingReleaseJobs<'_> {
             .filter_map(|job| Some((job.trigger_line(), job.trigger.git_tags.as_ref()?)));
         let Some((line, trigger)) = triggers.next() else {
             let source = all_tags.highest_tag().map(|tag| format!("from the git tag `{tag}`"));
-            return DerivedSetting::assumed(all_tags.clone(), source.as_deref().unwrap_or("the default"));
+            return DerivedSetting::assumed(all_tags.clone(), source.as_deref().unwrap_or("the default"))
+                .guessed_if([all_tags.doubt_unusual_prefix()]);
         };
         let path = &line.path;
 
@@ -33,6 +34,7 @@ impl ExistingReleaseJobs<'_> {
                     "`init` cannot copy the trigger of {path}; each git tag `{released}` starts a release"
                 )
             }),
+            format.doubt_unusual_prefix(),
             format.find_other_form().map(|other| {
                 format!("{path} also runs for git tags such as `{other}`, and the new jobs do not")
             }),
