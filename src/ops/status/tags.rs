@@ -12,7 +12,7 @@ use quorate_types::error::Error;
 use quorate_types::limits::MAX_STATUS_TAGS;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::model::names::NameGuess;
-use quorate_verify::policy::model::tag_role::find_tag_role;
+use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role};
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::{ImageRule, TagKind};
 
@@ -71,13 +71,14 @@ pub(super) fn is_candidate_tag(tag: &Tag) -> bool {
 impl ListedTag {
     pub(super) fn new(name: &Tag, rules: &[&ImageRule]) -> Self {
         let mut platforms = rules.iter().filter(|rule| !rule.single).flat_map(|rule| rule.platforms());
-        let kind = find_tag_role(name, rules).kind_in_checks();
+        let role = find_tag_role(name, rules);
+        let kind = role.kind_in_checks();
         Self {
             name: name.clone(),
             kind,
             version: kind.and_then(|_| NameGuess::new(name, rules).into_promised_version()),
-            is_of_platform: platforms
-                .any(|(_, system)| name.as_str().ends_with(&format!("-{}", system.tag_suffix()))),
+            is_of_platform: matches!(role, TagRole::PlatformImage(_))
+                || platforms.any(|(_, system)| name.as_str().ends_with(&format!("-{}", system.tag_suffix()))),
         }
     }
 
@@ -172,8 +173,12 @@ impl StatusRun<'_> {
         while let Some((mut tag, found)) = reads.next().await {
             match found {
                 Ok(Some(head)) => {
-                    // A policy can have release tags such as `1.4.2-arm64` for an index of one platform.
-                    if head.is_index() && tag.kind.is_some() {
+                    // Docker pushes the image of one platform as an index too, so only a tag rule for a name such as
+                    // `1.4.2-arm64` makes it a release (invariant 50).
+                    if tag.is_of_platform
+                        && head.is_index()
+                        && matches!(find_tag_role(&tag.name, &rules), TagRole::Release(_) | TagRole::Version)
+                    {
                         tag.is_of_platform = false;
                     }
                     tags.by_digest.entry(head.digest).or_default().push(tag);

@@ -121,3 +121,22 @@ fn candidates_are_chosen_by_their_time_and_not_by_their_tag() {
     assert_eq!(list_rows(&report).len(), MAX_STATUS_CANDIDATES);
     assert_eq!(report["repositories"][0]["leftOut"]["candidates"], 7);
 }
+
+#[test]
+fn an_index_under_a_platform_tag_is_only_a_release_if_a_rule_has_its_suffix() {
+    const VERSIONS: &str = "{ name = '{version}', rule = 'immutable' }";
+
+    let env = TestEnv::start().with_one_platform();
+    env.release_version("1.0.0", "10");
+    for tag in ["1.0.1-amd64", "1.0.1-x86_64-linux"] {
+        push_index_without_votes(&env, tag);
+    }
+    assert_alarms(&env, &[]);
+    env.quorate(&["verify", &env.reference("1.0.1-amd64")]).exits(1);
+
+    env.set_rules(&format!("tag = [{VERSIONS}]"));
+    assert_alarms(&env, &[]);
+
+    env.set_rules(&format!("tag = [{VERSIONS}, {{ name = '{{version}}-amd64', rule = 'immutable' }}]"));
+    assert_alarms(&env, &["1.0.1-amd64"]);
+}
