@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{self, Write};
 
-use quorate_clients::registry::{Access, Registry};
+use quorate_clients::registry::{Access, MAX_BLOBS_IN_PROGRESS, Registry};
 use quorate_image::ImageStore;
 use quorate_image::decompress::{CompressionFormat, Decompressor};
 use quorate_image::hashing::HashingWriter;
@@ -18,7 +18,7 @@ use quorate_types::oci::tar::TarError;
 use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest, media_type};
 use quorate_types::reason::BuildMismatchCode;
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::task::JoinSet;
+use tokio::task::{JoinError, JoinSet};
 
 use crate::images;
 use crate::layer_cache::LayerCache;
@@ -67,6 +67,9 @@ fn compression_of_media_type(media_type: &str) -> Option<CompressionFormat> {
         _ => None,
     }
 }
+
+/// Limits the number of layers that are checked at a time, for all images together. Each has a decoder with its buffers.
+static LAYER_CHECKS: Semaphore = Semaphore::const_new(MAX_BLOBS_IN_PROGRESS);
 
 /// Limits the number of zstd layers that are decoded at a time, for all images together. Each may need a
 /// large window in memory.
@@ -145,40 +148,74 @@ pub async fn check_layers_with_cache(
         )));
     }
 
+    let work: Vec<_> =
+        manifest.layers.iter().map(|layer| (layer, progress::CHECKING.add_work(layer.size))).collect();
+    let mut checked = CheckedLayers::default();
+
     // Decoding needs the CPU, so each layer has its own task. Dropping the set ends them.
     let mut tasks = JoinSet::new();
-    for (layer_index, (layer, diff_id)) in manifest.layers.iter().zip(&config.diff_ids).enumerate() {
+    for (layer_index, ((layer, work), diff_id)) in work.into_iter().zip(&config.diff_ids).enumerate() {
+        let permit = LAYER_CHECKS.acquire().await.map_err(|_| Error::undecided("interrupted"))?;
+        // A finished task keeps its memory until it is joined.
+        while let Some(joined) = tasks.try_join_next() {
+            checked.add(joined)?;
+        }
+
         let registry = registry.clone();
         let store = store.clone();
         let layer = layer.clone();
         let diff_id = *diff_id;
         let cache = cache.clone();
         tasks.spawn(async move {
-            let _work = progress::CHECKING.add_work(layer.size);
+            let _guards = (permit, work);
             (layer_index, check_layer(&registry, &store, &layer, diff_id, depth, &cache).await)
         });
     }
 
-    let mut checked = BTreeMap::new();
     while let Some(joined) = tasks.join_next().await {
-        let (layer_index, found) = joined.map_err(|_| Error::undecided("interrupted"))?;
-        checked.insert((LayerRank::of(&found), layer_index), found);
+        checked.add(joined)?;
     }
+    checked.into_result()
+}
 
-    let mut machines = ProgramsByMachine::new();
-    // By rank and then in the order of the layers, so the result does not depend on which task ends first.
-    for check in checked.into_values() {
-        match check? {
-            LayerCheck::Matches(found) => {
-                for (machine, program) in found {
-                    machines.entry(machine).or_insert(program);
+/// The index of a layer in its image, and the result of its check.
+type NumberedLayerCheck = (usize, Result<LayerCheck, Error>);
+
+/// The results of some layers. On a tie, the lower layer counts, so it does not matter which task ends first.
+#[derive(Default)]
+struct CheckedLayers {
+    worst_failure: Option<NumberedLayerCheck>,
+    /// The path of one program for each machine, after the index of its layer.
+    programs: BTreeMap<ElfMachine, (usize, String)>,
+}
+
+impl CheckedLayers {
+    fn add(&mut self, joined: Result<NumberedLayerCheck, JoinError>) -> Result<(), Error> {
+        match joined.map_err(|_| Error::undecided("interrupted"))? {
+            (layer_index, Ok(LayerCheck::Matches(programs))) => {
+                for (machine, path) in programs {
+                    if self.programs.get(&machine).is_none_or(|(other, _)| layer_index < *other) {
+                        self.programs.insert(machine, (layer_index, path));
+                    }
                 }
             }
-            differs @ LayerCheck::Differs(_) => return Ok(differs),
+            failure => {
+                let failures = self.worst_failure.take().into_iter().chain([failure]);
+                self.worst_failure =
+                    failures.min_by_key(|(layer_index, check)| (LayerRank::of(check), *layer_index));
+            }
         }
+        Ok(())
     }
 
-    Ok(LayerCheck::Matches(machines))
+    fn into_result(self) -> Result<LayerCheck, Error> {
+        if let Some((_, failure)) = self.worst_failure {
+            return failure;
+        }
+        Ok(LayerCheck::Matches(
+            self.programs.into_iter().map(|(machine, (_, path))| (machine, path)).collect(),
+        ))
+    }
 }
 
 /// The order in which the results of layers are reported. A registry must not hide a forged layer by withholding another.

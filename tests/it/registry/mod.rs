@@ -5,6 +5,7 @@ mod credentials;
 mod faults;
 mod harbor;
 mod head_requests;
+mod large_images;
 mod many_small_votes;
 mod memory;
 mod memory_limit;

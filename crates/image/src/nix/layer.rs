@@ -3,6 +3,7 @@
 //! files.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use regex::bytes::{Regex, RegexBuilder};
 use serde::Deserialize;
@@ -45,17 +46,19 @@ pub enum NixLayerError {
 }
 
 /// A store path of a layer, with the options for its files.
+///
+/// Its regular expressions are valid, but only compiled while they are used. Each can need megabytes, and an image JSON can
+/// have thousands.
 #[derive(Debug, Clone)]
 pub struct StorePath {
     /// The path, such as `/nix/store/…`.
     pub path: String,
-    rewrite: Option<(Regex, String)>,
-    permissions: Vec<PermissionRule>,
+    rewrite: RawPathRewrite,
+    permissions: Arc<[PermissionRule]>,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, PartialEq, Eq)]
 struct PermissionRule {
-    regex: Regex,
     raw: RawPermissionRule,
     mode: Option<u32>,
 }
@@ -108,16 +111,12 @@ impl TryFrom<RawStorePath> for StorePath {
             return Err(options_error("it is not absolute".to_owned()));
         }
 
-        let rewrite = match rewrite.regex.as_str() {
-            "" => None,
-            regex => Some((compile_regex(regex).map_err(options_error)?, rewrite.repl)),
-        };
+        if !rewrite.regex.is_empty() {
+            compile_regex(&rewrite.regex).map_err(options_error)?;
+        }
 
-        let permissions = perms
-            .into_iter()
-            .map(parse_permission_rule)
-            .collect::<Result<Vec<_>, _>>()
-            .map_err(options_error)?;
+        let permissions =
+            perms.into_iter().map(parse_permission_rule).collect::<Result<_, _>>().map_err(options_error)?;
         Ok(Self { rewrite, permissions, path: raw.path })
     }
 }
@@ -140,7 +139,8 @@ fn parse_permission_rule(raw: RawPermissionRule) -> Result<PermissionRule, Strin
         return Err("the name of a user or group is too long, or not ASCII".to_owned());
     }
 
-    Ok(PermissionRule { regex: compile_regex(&raw.regex)?, mode, raw })
+    compile_regex(&raw.regex)?;
+    Ok(PermissionRule { raw, mode })
 }
 
 fn compile_regex(regex: &str) -> Result<Regex, String> {
@@ -151,34 +151,22 @@ fn compile_regex(regex: &str) -> Result<Regex, String> {
         .map_err(|error| format!("`{regex}` is not a valid regular expression: {error}"))
 }
 
-impl StorePath {
-    /// The path of a file in the layer. Empty if the file is left out.
-    fn target_path(&self, source: &[u8]) -> Vec<u8> {
-        match &self.rewrite {
-            Some((regex, to)) => regex.replace_all(source, to.as_bytes()).into_owned(),
-            None => source.to_vec(),
+impl PermissionRule {
+    fn apply_to(&self, permissions: &mut FilePermissions) {
+        permissions.uid = self.raw.uid;
+        permissions.gid = self.raw.gid;
+        if !self.raw.uname.is_empty() {
+            permissions.uname.clone_from(&self.raw.uname);
         }
-    }
-
-    fn permissions_for(&self, source: &[u8], kind: &LayerEntryKind, mode: u32) -> FilePermissions {
-        let root = || "root".to_owned();
-        let mode = if matches!(kind, LayerEntryKind::Symlink(_)) { 0o777 } else { mode };
-        let mut permissions = FilePermissions { mode, uid: 0, gid: 0, uname: root(), gname: root() };
-
-        for rule in self.permissions.iter().filter(|rule| rule.regex.is_match(source)) {
-            permissions.uid = rule.raw.uid;
-            permissions.gid = rule.raw.gid;
-            if !rule.raw.uname.is_empty() {
-                permissions.uname.clone_from(&rule.raw.uname);
-            }
-            if !rule.raw.gname.is_empty() {
-                permissions.gname.clone_from(&rule.raw.gname);
-            }
-            permissions.mode = rule.mode.unwrap_or(permissions.mode);
+        if !self.raw.gname.is_empty() {
+            permissions.gname.clone_from(&self.raw.gname);
         }
-
-        permissions
+        permissions.mode = self.mode.unwrap_or(permissions.mode);
     }
+}
+
+fn root_permissions(mode: u32) -> FilePermissions {
+    FilePermissions { mode, uid: 0, gid: 0, uname: "root".to_owned(), gname: "root".to_owned() }
 }
 
 /// The entries of a layer. They can be added in any order, and are written sorted.
@@ -186,12 +174,15 @@ impl StorePath {
 pub struct LayerEntries {
     root: LayerTreeNode,
     count: usize,
+    files: Vec<SourceFile>,
+    /// The files of a store path usually follow each other, so they share one compiled expression.
+    last_rewrite: Option<Regex>,
 }
 
 #[derive(Debug, Default)]
 struct LayerTreeNode {
-    /// The file at this path. `None` for a directory that was not added itself.
-    file: Option<SourceFile>,
+    /// The position of its file in `files`. `None` for a directory that was not added itself.
+    file: Option<usize>,
     children: BTreeMap<Vec<u8>, LayerTreeNode>,
 }
 
@@ -202,17 +193,20 @@ struct SourceFile {
     source_path: Vec<u8>,
     kind: LayerEntryKind,
     mode: u32,
-    permissions: FilePermissions,
-    permission_rules: Vec<RawPermissionRule>,
+    permission_rules: Arc<[PermissionRule]>,
 }
 
 impl SourceFile {
-    fn conflicts_with(&self, kind: &LayerEntryKind, mode: u32, rules: &[RawPermissionRule]) -> bool {
-        let is_same_kind = match (&self.kind, kind) {
+    fn default_permissions(&self) -> FilePermissions {
+        root_permissions(if matches!(self.kind, LayerEntryKind::Symlink(_)) { 0o777 } else { self.mode })
+    }
+
+    fn conflicts_with(&self, other: &Self) -> bool {
+        let is_same_kind = match (&self.kind, &other.kind) {
             (LayerEntryKind::Symlink(_), LayerEntryKind::Symlink(_)) => true,
             (one, another) => one == another,
         };
-        !is_same_kind || self.mode != mode || self.permission_rules != rules
+        !is_same_kind || self.mode != other.mode || self.permission_rules != other.permission_rules
     }
 }
 
@@ -228,7 +222,7 @@ impl LayerEntries {
         kind: LayerEntryKind,
         mode: u32,
     ) -> Result<(), NixLayerError> {
-        let target = store_path.target_path(source);
+        let target = self.rewrite_path(store_path, source)?;
         if target.is_empty() {
             return Ok(());
         }
@@ -255,15 +249,55 @@ impl LayerEntries {
             return Err(NixLayerError::TooMany);
         }
 
-        let permission_rules: Vec<_> = store_path.permissions.iter().map(|rule| rule.raw.clone()).collect();
-        if node.file.as_ref().is_some_and(|other| other.conflicts_with(&kind, mode, &permission_rules)) {
-            return Err(NixLayerError::Twice(target_text()));
+        let permission_rules = store_path.permissions.clone();
+        let file = SourceFile { source_path: source.to_vec(), kind, mode, permission_rules };
+        match node.file.and_then(|position| self.files.get_mut(position)) {
+            Some(other) if other.conflicts_with(&file) => return Err(NixLayerError::Twice(target_text())),
+            Some(other) => *other = file,
+            None => {
+                node.file = Some(self.files.len());
+                self.files.push(file);
+            }
+        }
+        Ok(())
+    }
+
+    /// The path of a file in the layer. Empty if the file is left out.
+    fn rewrite_path(&mut self, store_path: &StorePath, source: &[u8]) -> Result<Vec<u8>, NixLayerError> {
+        let RawPathRewrite { regex, repl } = &store_path.rewrite;
+        if regex.is_empty() {
+            return Ok(source.to_vec());
         }
 
-        let permissions = store_path.permissions_for(source, &kind, mode);
-        node.file =
-            Some(SourceFile { source_path: source.to_vec(), kind, mode, permissions, permission_rules });
-        Ok(())
+        let compiled = match self.last_rewrite.take() {
+            Some(last) if last.as_str() == regex => last,
+            _ => compile_regex(regex)
+                .map_err(|why| NixLayerError::Options { path: store_path.path.clone(), why })?,
+        };
+        Ok(self.last_rewrite.insert(compiled).replace_all(source, repl.as_bytes()).into_owned())
+    }
+
+    /// The files with their permissions. Each rule is applied to all files of its store path before the next is compiled.
+    fn apply_permission_rules(&self) -> Vec<(&SourceFile, FilePermissions)> {
+        let mut files: Vec<_> = self.files.iter().map(|file| (file, file.default_permissions())).collect();
+
+        let mut by_store_path = BTreeMap::new();
+        for (file, permissions) in &mut files {
+            let rules = &*file.permission_rules;
+            let (_, own_files) = by_store_path.entry(rules.as_ptr()).or_insert((rules, Vec::new()));
+            own_files.push((&file.source_path, permissions));
+        }
+
+        for (rules, mut own_files) in by_store_path.into_values() {
+            for rule in rules {
+                // `parse_permission_rule` has refused each expression that does not compile.
+                let Ok(regex) = compile_regex(&rule.raw.regex) else { continue };
+                for (_, permissions) in own_files.iter_mut().filter(|(path, _)| regex.is_match(path)) {
+                    rule.apply_to(permissions);
+                }
+            }
+        }
+        files
     }
 
     /// Calls `write` for each entry in order, with its header, and with the source and size of its content if
@@ -275,13 +309,14 @@ impl LayerEntries {
         &self,
         write: &mut impl FnMut(&[u8], Option<(&[u8], u64)>) -> Result<(), E>,
     ) -> Result<(), E> {
-        write_children(&self.root, &[], write)
+        write_children(&self.root, &[], &self.apply_permission_rules(), write)
     }
 }
 
 fn write_children<E>(
     node: &LayerTreeNode,
     base: &[u8],
+    files: &[(&SourceFile, FilePermissions)],
     write: &mut impl FnMut(&[u8], Option<(&[u8], u64)>) -> Result<(), E>,
 ) -> Result<(), E> {
     for (name, child) in &node.children {
@@ -291,20 +326,19 @@ fn write_children<E>(
             (base, name) => [base, b"/", name].concat(),
         };
 
-        if let Some(SourceFile { source_path, kind, permissions, .. }) = &child.file {
+        if let Some((SourceFile { source_path, kind, .. }, permissions)) =
+            child.file.and_then(|position| files.get(position))
+        {
             let content = match kind {
                 LayerEntryKind::File(size) => Some((source_path.as_slice(), *size)),
                 _ => None,
             };
             write(&encode_tar_header(&path, kind, permissions), content)?;
         } else {
-            let root = "root".to_owned();
-            let permissions =
-                FilePermissions { mode: 0o755, uid: 0, gid: 0, uname: root.clone(), gname: root };
-            write(&encode_tar_header(&path, &LayerEntryKind::Directory, &permissions), None)?;
+            write(&encode_tar_header(&path, &LayerEntryKind::Directory, &root_permissions(0o755)), None)?;
         }
 
-        write_children(child, &path, write)?;
+        write_children(child, &path, files, write)?;
     }
 
     Ok(())
