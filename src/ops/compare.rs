@@ -102,7 +102,7 @@ pub(super) async fn compare_platform_images(
     system: NixSystem,
 ) -> Result<PlatformDifferences, Error> {
     let read = async |source: &CompareSource| match source {
-        CompareSource::Built(built) => open_built_image_for(registry, built, Some(system)).await,
+        CompareSource::Built(built) => open_built_image(registry, built, system).await,
         CompareSource::Place(place) => {
             let mut images = read_stored_images(registry, place).await?.into_values().flatten();
             images.next().ok_or_else(|| no_readable_image_error(&place.to_string()))
@@ -124,20 +124,14 @@ pub(super) async fn compare_platform_images(
 /// The images of one source, which has at least one.
 type ImagesByPlatform = BTreeMap<Platform, Vec<ComparedImage>>;
 
-/// Reads the image that a build has left.
+/// Reads the image that a build has left for a system.
 pub(super) async fn open_built_image(
     registry: &Registry,
     built: &BuildOutput,
+    system: NixSystem,
 ) -> Result<ComparedImage, Error> {
-    open_built_image_for(registry, built, None).await
-}
-
-async fn open_built_image_for(
-    registry: &Registry,
-    built: &BuildOutput,
-    system: Option<NixSystem>,
-) -> Result<ComparedImage, Error> {
-    let how = PrepareOptions { store_root: PathBuf::from("/"), gzip: false, run: false, system };
+    let how =
+        PrepareOptions { store_root: PathBuf::from("/"), gzip: false, run: false, system: Some(system) };
     to_compared_image(OutgoingImage::from_build_output(registry, built, &how).await?, built)
 }
 

@@ -73,7 +73,7 @@ impl CheckoutCheck<'_> {
 
         let registry = self.registry.with_deadline(self.timeout);
         let open = async |folder: &BuildFolder| {
-            open_built_image(&registry, &BuildOutput::Path(folder.image_path())).await
+            open_built_image(&registry, &BuildOutput::Path(folder.image_path()), self.system).await
         };
         let first = open(&folders[0]).await?;
         let second = open(&folders[1]).await?;

@@ -26,6 +26,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         }),
         peers.trial("rebuild_check::drifting_inputs_are_warnings", [Peer::Bwrap], |_| warn_about_drift()),
         peers.trial("rebuild_check::a_failure_names_the_next_step", [Peer::Bwrap], |_| fail_to_build()),
+        peers.trial("rebuild_check::one_result_can_have_all_platforms", [Peer::Bwrap], |_| {
+            build_two_platforms()
+        }),
     ]
 }
 
@@ -73,6 +76,20 @@ fn fix_a_build() {
     let run = check(&env, &[]).exits(0).notes("changes that are not committed");
     assert!(run.stdout.starts_with("✓ two builds gave the same image"), "{}", run.stdout);
     assert!(!fs::exists(first).unwrap());
+}
+
+fn build_two_platforms() {
+    let env = create_checkout();
+    let items = [architecture().0, "riscv64"].map(|name| {
+        let image = build_image(name, "hello");
+        env.write(&format!("app/{name}.json"), image.config);
+        env.write(&format!("app/{name}.tar"), image.layer);
+        json!({"Config": format!("{name}.json"), "Layers": [format!("{name}.tar")]})
+    });
+    env.write("app/manifest.json", json!(items).to_string());
+    commit_build(&env, r#"tar -c -f "$RESULT" *.json *.tar; exit"#);
+
+    assert_eq!(check(&env, &["-o", "json"]).exits(0).json()["same"], true);
 }
 
 fn apply_fixes_in_vain() {
