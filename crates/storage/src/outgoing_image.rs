@@ -1,5 +1,6 @@
 //! Reads the image of a build for pushing: its manifest, and the source of each blob.
 
+use std::collections::BTreeSet;
 use std::io::{self, BufWriter, PipeReader, Read, Write};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -119,6 +120,8 @@ impl OutgoingImage {
     }
 
     /// Reads the images of a build result, for all systems. There is at least one.
+    ///
+    /// All layers of an archive are hashed, because a comparison reads no layer that has the same digest in both images.
     ///
     /// # Errors
     /// The errors of [`Self::from_build_output`].
@@ -329,9 +332,19 @@ impl<'a> OpenArchive<'a> {
     fn list_images(self, selector: &ArchiveSelection) -> Result<Vec<OutgoingImage>, Error> {
         let Self { source, reader, path, scratch } = self;
         let prepare = |archived| from_archive(archived, &path, scratch.clone());
-        archive::list_archived_images(reader, selector)
+        let images: Vec<OutgoingImage> = archive::list_archived_images(reader, selector)
             .and_then(|images| images.into_iter().map(prepare).collect())
-            .map_err(|why| unusable_image_error(source, why))
+            .map_err(|why| unusable_image_error(source, why))?;
+
+        let mut hashed = BTreeSet::new();
+        for blob in images.iter().flat_map(|image| &image.blobs) {
+            if let BlobSource::Archived(_, offset, None) = blob.source
+                && hashed.insert((offset, blob.descriptor.digest))
+            {
+                blob.write_verified(&mut io::sink())?;
+            }
+        }
+        Ok(images)
     }
 }
 

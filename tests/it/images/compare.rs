@@ -234,3 +234,20 @@ hint: remove the causes, and compare again; `quorate explain CODE` describes a c
 
 "#]]);
 }
+
+#[test]
+fn an_archive_whose_layer_has_other_content_is_never_equal() {
+    let env = TestEnv::start();
+    // The first read of an archive skips a layer of this size.
+    let (mut archive, _) = layered_archive(&[build_archive(&[("app", &vec![7; 200_000], 0o755)])]);
+    env.write("built.tar", &archive);
+    archive[100_000] ^= 1;
+    env.write("changed.tar", &archive);
+
+    compare(&env, "built.tar", "built.tar", 0);
+    for [one, other] in [["built.tar", "changed.tar"], ["changed.tar", "built.tar"]] {
+        env.quorate(&["compare", one, other])
+            .exits(2)
+            .fails_with("the image in `changed.tar` cannot be used");
+    }
+}
