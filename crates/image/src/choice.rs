@@ -42,7 +42,7 @@ pub enum ImageSelectionError {
     Absent(Digest),
     /// The layout has several images, and none was selected.
     #[error(
-        "it is an index of {0} images, not one image; if their platforms differ, select one with `--platform`"
+        "it is an index of {0} images, not one image; if it lists them with different platforms, select one with `--platform`"
     )]
     Several(usize),
 }
@@ -95,6 +95,7 @@ pub fn select_image(
 
     if let Some(system) = system
         && search.images.len() > 1
+        && search.images.values().any(|(stated, _)| stated.is_some())
     {
         let platform = system.platform();
         search.images.retain(|_, (stated, _)| stated.as_ref() == Some(&platform));
@@ -270,6 +271,11 @@ mod tests {
             layout.select_digest(&both, Some("riscv64-linux")),
             Err(ImageSelectionError::Index(_))
         ));
+        let unstated = [&amd64, &arm64].map(|image| Descriptor { platform: None, ..image.clone() });
+        assert_eq!(
+            layout.select_digest(&unstated, Some("aarch64-linux")),
+            Err(ImageSelectionError::Several(2))
+        );
         // Docker saves only the platforms that were pulled.
         layout.0.remove(&arm64.digest);
         assert_eq!(layout.select_digest(&both, None), Ok(amd64.digest));

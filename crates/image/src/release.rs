@@ -19,6 +19,10 @@ use crate::{Annotations, ImageLocation};
 const MAX_INDEX_NESTING: usize = 4;
 /// How much of an input a message repeats.
 const MAX_QUOTED_CHARS: usize = 100;
+/// The length of a short hash of git.
+pub const MIN_HASH_DIGITS: usize = 7;
+/// How to assemble images for arm/v6 and arm/v7 that state no variant.
+const BOTH_VARIANTS_ADVICE: &str = "For both variants, assemble from tags that end in `-armv6` and `-armv7`";
 
 /// Why the images cannot form a release. The detail names the source.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,6 +44,8 @@ pub struct SourceImage {
     pub config: ImageConfig,
     descriptor: Descriptor,
     platform: Platform,
+    /// Whether `platform` is only arm/v7 because that is the default for `arm`.
+    is_variant_guessed: bool,
     revisions: BTreeSet<String>,
 }
 
@@ -255,7 +261,11 @@ impl SourceImage {
             }
         };
 
-        let platform = resolve_image_platform(location, stated, &config)?;
+        let named_platform = find_named_platform(location, stated, &config)?;
+        let is_variant_guessed = named_platform.is_none() && config.system().is_none();
+        let platform =
+            require_known_platform(location, named_platform.unwrap_or_else(|| config.platform.clone()))?;
+
         let find_revision =
             |annotations: &BTreeMap<String, String>| annotations.get(annotation::REVISION).cloned();
         Ok(Self {
@@ -265,6 +275,7 @@ impl SourceImage {
                 ..manifest.descriptor()
             },
             platform,
+            is_variant_guessed,
             revisions: [find_revision(&config.labels), find_revision(&manifest.annotations)]
                 .into_iter()
                 .flatten()
@@ -280,6 +291,14 @@ impl SourceImage {
     #[doc(hidden)]
     pub fn platform(&self) -> &Platform {
         &self.platform
+    }
+
+    /// A sentence for the user, if nothing shows the variant of this `arm` image.
+    #[doc(hidden)]
+    pub fn describe_guessed_variant(&self) -> Option<String> {
+        self.is_variant_guessed.then(|| {
+            format!("`{}` states no variant of `arm`, so it counts as {}", self.place, self.platform)
+        })
     }
 
     /// Checks that the image has a program for its platform. `programs` has one program of the layers for each machine.
@@ -305,13 +324,37 @@ impl SourceImage {
     }
 }
 
-/// The platform of an image, from its configuration. If the configuration has no variant, the tag or the descriptor
-/// names it.
-fn resolve_image_platform(
+/// Gives each `arm` image without a variant the only one of `platforms` that it matches, unless another image states that
+/// platform. Nix writes no variant, and a digest has no suffix that could show it.
+pub fn choose_missing_variants(images: &mut [SourceImage], platforms: &BTreeSet<Platform>) {
+    let (guessed, stated): (Vec<_>, Vec<_>) = images.iter_mut().partition(|image| image.is_variant_guessed);
+    for image in guessed {
+        if let Ok(Some(platform)) = image.config.find_matching_platform(platforms)
+            && NixSystem::for_platform(platform).is_some()
+            && stated.iter().all(|other| other.platform != *platform)
+        {
+            image.platform.clone_from(platform);
+            image.is_variant_guessed = false;
+        }
+    }
+}
+
+/// The end of a refusal about `platform`. It is empty unless a guessed variant may be the cause.
+fn explain_guessed_variant<'i>(
+    images: impl IntoIterator<Item = &'i SourceImage>,
+    platform: &Platform,
+) -> String {
+    let mut matching = images.into_iter().filter(|image| image.config.matches_platform(platform));
+    let guess = matching.find_map(SourceImage::describe_guessed_variant);
+    guess.map(|guess| format!(". {guess}. {BOTH_VARIANTS_ADVICE}")).unwrap_or_default()
+}
+
+/// The platform that the tag or the descriptors of an image state. It must match the configuration.
+fn find_named_platform(
     location: &ImageLocation,
     stated: &[&StatedImageProperties],
     config: &ImageConfig,
-) -> Result<Platform, AssemblyRefusal> {
+) -> Result<Option<Platform>, AssemblyRefusal> {
     let tag = match location {
         ImageLocation::Registry(Reference { target: TagOrDigest::Tag(tag), .. }) => Some(tag.clone()),
         ImageLocation::Registry(_) => None,
@@ -343,7 +386,7 @@ fn resolve_image_platform(
         named_platform = Some(claimed.clone());
     }
 
-    require_known_platform(location, named_platform.unwrap_or_else(|| config.platform.clone()))
+    Ok(named_platform)
 }
 
 fn require_known_platform(location: &ImageLocation, platform: Platform) -> Result<Platform, AssemblyRefusal> {
@@ -426,9 +469,9 @@ fn describe_duplicate_platform(first: &SourceImage, second: &SourceImage) -> Str
     let one = first.descriptor.digest;
     let other = second.descriptor.digest;
     let cause = if first.config.digest == second.config.digest {
-        ", which differ only in their compression or manifest"
+        ", which differ only in their compression or manifest".to_owned()
     } else {
-        ""
+        explain_guessed_variant([first, second], platform)
     };
 
     if first.place == second.place {
@@ -455,9 +498,10 @@ fn check_platform_set(
     images: &BTreeMap<&Platform, &SourceImage>,
 ) -> Result<(), AssemblyRefusal> {
     if let Some(missing) = wanted.required.iter().find(|platform| !images.contains_key(platform)) {
+        let cause = explain_guessed_variant(images.values().copied(), missing);
         return Err(AssemblyRefusal {
             fault: ImageFaultCode::PlatformMissing,
-            detail: format!("there is no image for {missing}, which {} requires", wanted.by),
+            detail: format!("there is no image for {missing}, which {} requires{cause}", wanted.by),
         });
     }
 
@@ -473,6 +517,12 @@ fn check_platform_set(
     }
 }
 
+/// Whether the revision label of an image is the hash of `commit`, or a short form of it.
+pub fn is_revision_of_commit(revision: &str, commit: &str) -> bool {
+    let hash = revision.trim().to_ascii_lowercase();
+    revision == commit || (hash.len() >= MIN_HASH_DIGITS && commit.starts_with(&hash))
+}
+
 /// Checks that the images name the same commit. An image may omit its commit, unless `commit` is given.
 fn check_same_commit(images: &[SourceImage], commit: Option<&str>) -> Result<(), AssemblyRefusal> {
     let truncate = |revision: &str| revision.chars().take(MAX_QUOTED_CHARS).collect::<String>();
@@ -482,11 +532,14 @@ fn check_same_commit(images: &[SourceImage], commit: Option<&str>) -> Result<(),
                 let why = format_args!("does not name its commit (`{}`)", annotation::REVISION);
                 return refuse_source(ImageFaultCode::RevisionMissing, &image.place, why);
             }
-            if let Some(other) = image.revisions.iter().find(|revision| *revision != commit) {
+            if let Some(other) =
+                image.revisions.iter().find(|revision| !is_revision_of_commit(revision, commit))
+            {
                 let why = format_args!("was built from {}, not from {commit}", truncate(other));
                 return refuse_source(ImageFaultCode::RevisionMismatch, &image.place, why);
             }
         }
+        return Ok(());
     }
 
     let mut revisions =

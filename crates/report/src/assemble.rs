@@ -52,6 +52,9 @@ pub struct AssembledIndex {
     pub attachments: Vec<AttachmentResult>,
     /// Problems that did not stop the command.
     pub warnings: Vec<String>,
+    /// The sentence about an `arm` image that is only listed as arm/v7 because nothing shows its variant.
+    #[doc(hidden)]
+    pub guessed_variant: Option<String>,
 }
 
 impl AssembledIndex {

@@ -157,7 +157,8 @@ fn damaged_store_hint(paths: &[StorePath]) -> String {
     format!(
         "a file in the Nix store may be damaged, and `nix build` would not notice. The layer is made of {}{more}. \
          `nix-store --verify --check-contents --repair` repairs the store. If it finds no damage, another version of \
-         nix2container made the image: build it again on this machine",
+         nix2container made the image: build it again on this machine. If that does not help, push it with \
+         nix2container's `copyTo`",
         shown.join(", ")
     )
 }

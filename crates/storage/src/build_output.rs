@@ -37,6 +37,9 @@ const OLD_NIX2CONTAINER_HINT: &str =
     "update nix2container to a later revision than its tag v1.0.0, and build the image again";
 const UNWRITABLE_LAYER_HINT: &str = "`quorate` cannot write this layer. Push the image with nix2container's `copyTo`; \
     `quorate attest` still accepts this file";
+/// The copy belongs into the build. In a job with secrets, it would follow a hostile link.
+const LINKED_LAYOUT_HINT: &str = "Bazel's rules_oci writes such links: end the build with `cp -RL LAYOUT COPY`, and use the \
+    copy. Do not copy it in a job that has secrets, because the build may be trying to read a secret of this machine";
 
 /// The location of a build result.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -237,6 +240,12 @@ impl BuildOutput {
         if matches!(error.downcast_ref(), Some(ArchiveError::Images(2..))) {
             return Some("select one with `--platform`, or name it: `docker-archive:PATH:NAME`".to_owned());
         }
+        if matches!(error.downcast_ref(), Some(ArchiveError::Choice(ImageSelectionError::Several(_)))) {
+            return Some(
+                "you can also name the image: `oci-archive:PATH:NAME` or `oci-archive:PATH@DIGEST`"
+                    .to_owned(),
+            );
+        }
         match error.downcast_ref() {
             Some(NixImageError::NoHistory) => Some(OLD_NIX2CONTAINER_HINT.to_owned()),
             Some(NixImageError::Paths(_)) => Some(UNWRITABLE_LAYER_HINT.to_owned()),
@@ -320,7 +329,7 @@ pub(crate) async fn read_image_in_layout(
     let check_path = |path: &str| {
         own_files
             .check(Path::new(path), LastLink::Follow)
-            .map_err(|error| malformed(&error).hint(LEADS_OUTSIDE_HINT))
+            .map_err(|error| malformed(&error).hint(LINKED_LAYOUT_HINT))
     };
     check_path("blobs/sha256")?;
 

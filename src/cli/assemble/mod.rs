@@ -333,6 +333,11 @@ impl CliCommand for AssembleArgs {
                 for version in &assembled.new_versions {
                     session.warn(&describe(version));
                 }
+                if let Some(guess) = &assembled.guessed_variant {
+                    session.warn(&format!(
+                        "{guess}. To choose the variant, list either `arm/v6` or `arm/v7` in `--platform` or the policy"
+                    ));
+                }
                 if has_optional_platforms {
                     let omitted = OmittedPlatforms::describe(&assembled.index, &rules, options.commit_time);
                     for warning in &omitted.warnings {

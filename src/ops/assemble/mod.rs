@@ -92,7 +92,12 @@ async fn build_and_write_index(
     registry: &Registry,
     request: AssembleRequest,
 ) -> Result<AssembledIndex, RefusalOrError> {
-    let AssembleInputs { images, artifacts, recompressed } = read_sources(registry, &request.sources).await?;
+    let AssembleInputs { mut images, artifacts, recompressed } =
+        read_sources(registry, &request.sources).await?;
+    if let Some(platforms) = &request.expected.platforms {
+        release::choose_missing_variants(&mut images, &(&platforms.required | &platforms.optional));
+    }
+
     let (mut index, sources) =
         release::assemble_release_index(&images, &request.expected, &request.annotations)?;
     let mut warnings = Box::pin(check_platform_tags(registry, &request, &images)).await?;
@@ -137,6 +142,7 @@ async fn build_and_write_index(
         attachments,
         new_versions: Vec::new(),
         warnings,
+        guessed_variant: images.iter().find_map(SourceImage::describe_guessed_variant),
     };
 
     if request.dry_run {

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use quorate_image::release::{MIN_HASH_DIGITS, is_revision_of_commit};
 use quorate_system::ci::git;
 use quorate_types::oci::annotation;
 use quorate_verify::attestation::BuildPredicate;
 use quorate_verify::attestation::source::is_same_source;
 
-/// The length of a short hash of git.
-const MIN_HASH_DIGITS: usize = 7;
 /// The length of a full SHA-1 hash.
 const SHA1_DIGITS: usize = 40;
 /// The length of a full SHA-256 hash.
@@ -39,7 +38,7 @@ impl LabelledCommit {
     pub(super) async fn contradicts(&self, build: &BuildPredicate, policy_sources: &[String]) -> bool {
         let mut sources = build.source_uri.iter().chain(policy_sources);
         sources.any(|source| is_same_source(source, &self.source))
-            && !build.commit.as_str().starts_with(&self.hash)
+            && !is_revision_of_commit(&self.hash, build.commit.as_str())
             && !git::is_tag_object_of(&self.hash, &build.commit, build.git_ref.as_deref()).await
     }
 }

@@ -89,7 +89,7 @@ impl AttestOptions {
     ) -> Result<Option<PushedBuilds<'_>>, Error> {
         let Some(folder) = &self.digest_folder else { return Ok(None) };
         let repository = &self.image.repository;
-        let pushed = PushedBuilds::read(registry, folder, repository).await?;
+        let mut pushed = PushedBuilds::read(registry, folder, repository, self.build.system, policy).await?;
 
         match policy.map(|policy| policy.agreement_for_target(repository, self.build.target.as_deref())) {
             Some(AgreementLevel::Image) => {}
@@ -100,10 +100,13 @@ impl AttestOptions {
             None => print_note("votes from `--digests` need `agree = \"image\"` in the policy"),
         }
 
-        match self.build.system {
-            Some(system) => pushed.select_system(system).map(Some),
-            None => Ok(Some(pushed)),
+        if let Some(system) = self.build.system {
+            pushed = pushed.select_system(system)?;
         }
+        if let Some(warning) = pushed.describe_guessed_variant() {
+            warn(&warning);
+        }
+        Ok(Some(pushed))
     }
 }
 

@@ -10,6 +10,7 @@ use quorate_system::files::build_outputs::read_digest_folder;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Platform, Reference, Repository, media_type};
 use quorate_verify::attestation::BuildPredicate;
+use quorate_verify::policy::Policy;
 
 use super::labelled_commit::LabelledCommit;
 use crate::ops::assemble::sources::{MAX_SOURCE_IMAGES, read_sources};
@@ -17,6 +18,7 @@ use crate::ops::early_stop::RefusalOrError;
 
 const ONE_RUN_HINT: &str =
     "give a folder that contains only the digests of one image, from one run of the build jobs";
+const BOTH_VARIANTS_HINT: &str = "if the images are for two variants of `arm`, vote for each file of the folder separately: `--digests FILE --platform PLATFORM`";
 
 /// The images that a folder of digests records, one for each system.
 pub(crate) struct PushedBuilds<'a> {
@@ -30,14 +32,19 @@ struct PushedBuild {
     config_digest: Digest,
     /// From the labels of the configuration, and from the annotations of the manifest.
     labelled_commits: Vec<LabelledCommit>,
+    guessed_variant: Option<String>,
 }
 
 impl<'a> PushedBuilds<'a> {
     /// Reads the images by their digests, as `assemble` does. So a registry cannot choose what the builder signs.
+    ///
+    /// `system`, or else the policy, gives the variant of an `arm` image that states none.
     pub(crate) async fn read(
         registry: &Registry,
         folder: &'a Path,
         repository: &Repository,
+        system: Option<NixSystem>,
+        policy: Option<&Policy>,
     ) -> Result<Self, Error> {
         let unusable =
             || Error::invalid_request(format!("the digests in `{}` cannot be used", folder.display()));
@@ -52,12 +59,17 @@ impl<'a> PushedBuilds<'a> {
                 .hint(ONE_RUN_HINT));
         }
 
-        let read = Box::pin(read_sources(registry, &sources)).await.map_err(|stop| match stop {
+        let mut read = Box::pin(read_sources(registry, &sources)).await.map_err(|stop| match stop {
             RefusalOrError::Refused(AssemblyRefusal { fault, detail }) => {
                 unusable().caused_by(format!("{detail} ({})", fault.code())).hint(fault.hint())
             }
             RefusalOrError::Failed(error) => error,
         })?;
+
+        release::choose_missing_variants(
+            &mut read.images,
+            &list_expected_platforms(repository, system, policy),
+        );
 
         let mut images = BTreeMap::new();
         for image in &read.images {
@@ -67,12 +79,22 @@ impl<'a> PushedBuilds<'a> {
 
             let kept = images.entry(system).or_insert_with(|| PushedBuild::new(image, repository));
             if kept.config_digest != image.config.digest {
-                return Err(unusable()
-                    .caused_by(format!("it has two images for {platform}"))
-                    .hint(ONE_RUN_HINT));
+                let lacks_variant =
+                    |other: &SourceImage| other.platform() == platform && other.config.system().is_none();
+                let hint =
+                    if read.images.iter().any(lacks_variant) { BOTH_VARIANTS_HINT } else { ONE_RUN_HINT };
+                return Err(unusable().caused_by(format!("it has two images for {platform}")).hint(hint));
             }
         }
         Ok(Self { folder, images })
+    }
+
+    /// The warning about an `arm` image whose variant nothing shows.
+    pub(super) fn describe_guessed_variant(&self) -> Option<String> {
+        let guess = self.images.values().find_map(|build| build.guessed_variant.as_ref())?;
+        Some(format!(
+            "{guess}. To choose the variant, list either `arm/v6` or `arm/v7` in the policy, or vote for it with `--platform`"
+        ))
     }
 
     pub(super) fn list_systems(&self) -> Vec<NixSystem> {
@@ -167,6 +189,20 @@ impl PushedBuild {
             manifest: repository.at_digest(image.manifest.digest()),
             config_digest: image.config.digest,
             labelled_commits: labels.into_iter().filter_map(LabelledCommit::parse).collect(),
+            guessed_variant: image.describe_guessed_variant(),
         }
     }
+}
+
+fn list_expected_platforms(
+    repository: &Repository,
+    system: Option<NixSystem>,
+    policy: Option<&Policy>,
+) -> BTreeSet<Platform> {
+    if let Some(system) = system {
+        return BTreeSet::from([system.platform()]);
+    }
+
+    let rules = policy.map(|policy| policy.rules_for_repository(repository)).unwrap_or_default();
+    rules.iter().flat_map(|rule| rule.platforms()).map(|(platform, _)| platform.clone()).collect()
 }

@@ -483,6 +483,9 @@ fn the_images_must_be_of_one_commit() {
         ("other-arm64", "arm64", Some(OTHER_COMMIT), None),
         ("torn-arm64", "arm64", Some(COMMIT), Some(OTHER_COMMIT)),
         ("dirty-arm64", "arm64", Some(dirty.as_str()), None),
+        ("short-arm64", "arm64", Some(&COMMIT[..7]), None),
+        ("too-short-arm64", "arm64", Some(&COMMIT[..6]), None),
+        ("other-short-arm64", "arm64", Some(&OTHER_COMMIT[..7]), None),
     ] {
         push(&env, &labelled(architecture, label, annotation), tag);
     }
@@ -494,6 +497,9 @@ fn the_images_must_be_of_one_commit() {
         ("git-1-arm64", None, Some("revision-missing")),
         ("other-arm64", Some("revisions-differ"), Some("revision-mismatch")),
         ("torn-arm64", Some("revisions-differ"), Some("revision-mismatch")),
+        ("short-arm64", Some("revisions-differ"), None),
+        ("too-short-arm64", Some("revisions-differ"), Some("revision-mismatch")),
+        ("other-short-arm64", Some("revisions-differ"), Some("revision-mismatch")),
         ("dirty-arm64", Some("revisions-differ"), Some("revision-mismatch")),
     ] {
         let second = env.reference(second);

@@ -1,5 +1,7 @@
 //! `push`, `assemble` and `compare`: images, layers and indexes.
 
+mod archives;
+mod arm_variants;
 mod assemble;
 mod assemble_order;
 mod assemble_sources;

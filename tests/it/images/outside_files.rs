@@ -69,7 +69,7 @@ impl SigningJob {
 
     #[track_caller]
     fn assert_refused(&self, run: ProgramOutput) {
-        run.exits(2).notes("` leads out of `").notes("hint: the build may be trying to read a secret");
+        run.exits(2).notes("` leads out of `").notes("the build may be trying to read a secret");
         assert!(self.env.bed.registry.writes().is_empty());
     }
 }
@@ -166,8 +166,8 @@ fn a_layout_leads_to_no_file_outside_it() {
     for part in ["layout/blobs", "layout/blobs/sha256", &layer] {
         fs::rename(job.env.path(part), job.env.path("moved")).unwrap();
         job.link(part, "moved");
-        job.assert_refused(job.push("result", "/"));
-        job.assert_refused(job.attest("result"));
+        job.assert_refused(job.push("result", "/").notes("cp -RL"));
+        job.assert_refused(job.attest("result").notes("cp -RL"));
         fs::remove_file(job.env.path(part)).unwrap();
         fs::rename(job.env.path("moved"), job.env.path(part)).unwrap();
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use oci_spec::image::ImageConfiguration;
+use oci_spec::image::{Config, ImageConfiguration};
 use serde::{Deserialize, Serialize};
 
 use super::descriptor::{self, DescriptorError, RawDescriptor};
@@ -281,8 +281,9 @@ impl ImageConfig {
             return Err(ManifestError::Unstated(field));
         }
 
-        let config: ImageConfiguration =
-            serde_json::from_value(value).map_err(|error| malformed(error.to_string()))?;
+        let config: ImageConfiguration = serde_json::from_value(value).map_err(|error| {
+            malformed(describe_malformed_setting(bytes).unwrap_or_else(|| error.to_string()))
+        })?;
         let variant = config.variant().as_deref().filter(|v| !v.is_empty());
         let platform = Platform::new(&config.os().to_string(), &config.architecture().to_string(), variant)?;
 
@@ -310,6 +311,32 @@ impl ImageConfig {
                 && self.platform.os() == platform.os()
                 && self.platform.architecture() == platform.architecture())
     }
+
+    /// The only one of `platforms` that the configuration matches.
+    ///
+    /// # Errors
+    /// Two platforms that the configuration matches, because it states no variant.
+    #[doc(hidden)]
+    pub fn find_matching_platform<'p>(
+        &self,
+        platforms: impl IntoIterator<Item = &'p Platform>,
+    ) -> Result<Option<&'p Platform>, [&'p Platform; 2]> {
+        let mut matching = platforms.into_iter().filter(|platform| self.matches_platform(platform));
+        match (matching.next(), matching.next()) {
+            (Some(one), Some(other)) => Err([one, other]),
+            (only, _) => Ok(only),
+        }
+    }
+}
+
+/// The first key below `config` that has a wrong type, with its error. dockerTools passes these values on as its user wrote them.
+fn describe_malformed_setting(bytes: &[u8]) -> Option<String> {
+    let mut document = json::parse_strict(bytes, &CONFIG_SHAPE).ok()?;
+    let settings = std::mem::take(document.get_mut("config")?.as_object_mut()?);
+    settings.into_iter().find_map(|(key, value)| {
+        let error = serde_json::from_value::<Config>([(key.as_str(), value)].into_iter().collect()).err()?;
+        Some(format!("`config.{key}`: {error}"))
+    })
 }
 
 /// Whether a field of an image config is missing, null or empty.

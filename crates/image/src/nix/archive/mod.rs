@@ -18,7 +18,7 @@ use crate::decompress::{CompressionFormat, Decompressor};
 use crate::hashing::HashingWriter;
 use crate::place::{self, ArchiveFormat};
 
-/// The maximum size of all JSON documents in an archive.
+/// The maximum size of the JSON documents that are kept in memory.
 const MAX_JSON_BYTES: usize = 8 << 20;
 /// An image has at most 127 layers, each with a few entries.
 const MAX_ENTRIES: usize = 10_000;
@@ -209,6 +209,8 @@ impl ArchiveReader {
 struct ArchiveContent {
     paths: BTreeSet<String>,
     documents: BTreeMap<String, Vec<u8>>,
+    /// The paths of the documents that did not fit into memory.
+    dropped_documents: BTreeSet<String>,
     files: BTreeMap<String, ArchivedFile>,
     /// Link targets. Docker stores identical layers once, and links to them.
     links: BTreeMap<String, String>,
@@ -275,9 +277,33 @@ impl ArchiveContent {
         self.record_error(ArchiveError::TooMuch { what, limit });
     }
 
+    /// Stores a document, and drops the largest ones above the limit. Only the end of an archive shows which documents are
+    /// needed, but SBOMs are much larger than manifests and configurations.
+    fn keep_document(&mut self, path: String, document: Vec<u8>) {
+        self.json_bytes += document.len();
+        self.documents.insert(path, document);
+
+        while self.json_bytes > MAX_JSON_BYTES
+            && let Some((path, largest)) = self.documents.iter().max_by_key(|(_, bytes)| bytes.len())
+        {
+            let path = path.clone();
+            self.json_bytes -= largest.len();
+            self.documents.remove(&path);
+            self.dropped_documents.insert(path);
+        }
+    }
+
+    /// Fails for a dropped document. If that counted as absent, another image could be selected.
+    fn find_document(&self, path: &str) -> Result<Option<&[u8]>, ArchiveError> {
+        let path = normalize_path(path);
+        if self.dropped_documents.contains(&path) {
+            return Err(ArchiveError::TooMuch { what: "bytes of JSON", limit: MAX_JSON_BYTES });
+        }
+        Ok(self.documents.get(&path).map(Vec::as_slice))
+    }
+
     fn require_document(&self, path: &str) -> Result<&[u8], ArchiveError> {
-        let found = self.documents.get(&normalize_path(path)).map(Vec::as_slice);
-        found.ok_or_else(|| ArchiveError::Absent(truncate_path(path)))
+        self.find_document(path)?.ok_or_else(|| ArchiveError::Absent(truncate_path(path)))
     }
 
     /// A file, or the target of a link.
@@ -335,14 +361,6 @@ impl PartlyReadFile {
             Some(ArchivedFileFormat::Uncompressed) | None => {}
         }
     }
-
-    /// The size of the file, if it is a JSON document.
-    fn document_size(&self) -> usize {
-        match &self.format {
-            Some(ArchivedFileFormat::JsonDocument(_)) => usize::try_from(self.size).unwrap_or(usize::MAX),
-            _ => 0,
-        }
-    }
 }
 
 impl Visit for ArchiveContent {
@@ -390,14 +408,8 @@ impl Visit for ArchiveContent {
         if self.first_error.is_some() {
             return;
         }
-        let Some(file) = &mut self.current_file else { return };
-
-        let size_before = file.document_size();
-        file.feed(bytes);
-
-        self.json_bytes = self.json_bytes.saturating_add(file.document_size() - size_before);
-        if self.json_bytes > MAX_JSON_BYTES {
-            self.record_exceeded_limit("bytes of JSON", MAX_JSON_BYTES);
+        if let Some(file) = &mut self.current_file {
+            file.feed(bytes);
         }
     }
 
@@ -422,7 +434,7 @@ impl Visit for ArchiveContent {
                 (packing, unpacked.map_err(|error| error.to_string()))
             }
             Some(ArchivedFileFormat::JsonDocument(document)) => {
-                self.documents.insert(path.clone(), document);
+                self.keep_document(path.clone(), document);
                 (CompressionFormat::Uncompressed, Ok(digest))
             }
             Some(ArchivedFileFormat::Uncompressed) | None => (CompressionFormat::Uncompressed, Ok(digest)),
@@ -516,7 +528,7 @@ mod tests {
         let twice = [("c.json", config), ("./c.json", b"{}"), ("manifest.json", MANIFEST.as_bytes())];
         let other = [("c.json", config), ("a/layer.tar", b"other"), ("manifest.json", MANIFEST.as_bytes())];
         let large = vec![b'{'; 3 << 20];
-        let large = ["a.json", "b.json", "c.json"].map(|name| (name, large.as_slice()));
+        let large = ["a.json", "b.json", "manifest.json"].map(|name| (name, large.as_slice()));
         for (what, tar, expected_error) in [
             ("two images", with_manifest(&two), "contains 2 images"),
             ("no image", with_manifest("[]"), "contains 0 images"),

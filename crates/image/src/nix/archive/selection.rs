@@ -52,7 +52,7 @@ impl ArchiveContent {
             ArchiveFormat::Docker => self.read_docker_image(&self.select_docker_item(selection)?),
             ArchiveFormat::Layout => {
                 let listed = self.list_layout_entries(&selection.entry)?;
-                let read_blob = |blob: &Descriptor| Ok(self.find_blob(blob));
+                let read_blob = |blob: &Descriptor| self.find_blob(blob);
                 self.read_layout_image(choice::select_image(&listed, selection.system, &read_blob)?)
             }
         }
@@ -91,7 +91,8 @@ impl ArchiveContent {
         let mut items = self.list_docker_items(&selection.entry)?;
         if let Some(system) = selection.system {
             let is_for_system = |item: &DockerManifestItem| {
-                let bytes = self.require_document(&item.config).ok();
+                // A dropped configuration could be for any system.
+                let Ok(bytes) = self.find_document(&item.config) else { return true };
                 let config = bytes.and_then(|bytes| ImageConfig::parse(bytes).ok());
                 config.is_some_and(|config| config.matches_platform(&system.platform()))
             };
@@ -132,7 +133,9 @@ impl ArchiveContent {
     ) -> Result<Vec<DockerManifestItem>, ArchiveError> {
         let is_index =
             |bytes: &[u8]| media_type::detect_media_type(bytes).is_ok_and(|kind| media_type::is_index(&kind));
-        if !self.documents.iter().any(|(path, bytes)| path.starts_with("blobs/") && is_index(bytes)) {
+        let may_have_index = self.dropped_documents.iter().any(|path| path.starts_with("blobs/"))
+            || self.documents.iter().any(|(path, bytes)| path.starts_with("blobs/") && is_index(bytes));
+        if !may_have_index {
             return Ok(Vec::new());
         }
 
@@ -162,7 +165,7 @@ impl ArchiveContent {
 
         // A digest can also select a document that `index.json` does not list.
         if let (ImageSelector::Digest(digest), []) = (entry, listed.as_slice())
-            && let Ok(bytes) = self.require_document(&blob_path(*digest))
+            && let Some(bytes) = self.find_document(&blob_path(*digest))?
             && let Ok(kind) = media_type::detect_media_type(bytes)
         {
             listed.push(Descriptor::from_content(&kind, bytes));
@@ -173,15 +176,16 @@ impl ArchiveContent {
     /// The images of the layout that have all their blobs. Docker may have the manifest of a platform that it has not pulled.
     fn list_complete_manifests(&self, entry: &ImageSelector) -> Result<Vec<Manifest>, ArchiveError> {
         let listed = self.list_layout_entries(entry)?;
-        let mut manifests = choice::list_images(&listed, &|blob| Ok(self.find_blob(blob)))?;
+        let mut manifests = choice::list_images(&listed, &|blob| self.find_blob(blob))?;
 
         let is_present = |blob: &Descriptor| self.paths.contains(&blob_path(blob.digest));
         manifests.retain(|manifest| is_present(&manifest.config) && manifest.layers.iter().all(is_present));
         Ok(manifests)
     }
 
-    fn find_blob(&self, blob: &Descriptor) -> Option<Vec<u8>> {
-        self.documents.get(&blob_path(blob.digest)).cloned()
+    fn find_blob(&self, blob: &Descriptor) -> Result<Option<Vec<u8>>, String> {
+        let found = self.find_document(&blob_path(blob.digest)).map_err(|error| error.to_string())?;
+        Ok(found.map(<[u8]>::to_vec))
     }
 
     fn read_layout_image(&self, manifest: Manifest) -> Result<ArchivedImage, ArchiveError> {

@@ -185,13 +185,8 @@ impl ImageRule {
         &self,
         config: &ImageConfig,
     ) -> Result<Platform, [&Platform; 2]> {
-        let mut matching =
-            self.platforms().map(|(platform, _)| platform).filter(|p| config.matches_platform(p));
-        match (matching.next(), matching.next()) {
-            (Some(one), Some(other)) => Err([one, other]),
-            (Some(one), None) => Ok(one.clone()),
-            (None, _) => Ok(config.platform.clone()),
-        }
+        let matching = config.find_matching_platform(self.platforms().map(|(platform, _)| platform))?;
+        Ok(matching.unwrap_or(&config.platform).clone())
     }
 
     /// The tag rule that applies to `tag`.
