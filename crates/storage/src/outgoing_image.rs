@@ -91,7 +91,8 @@ impl OutgoingImage {
             }
             BuildOutputFormat::Script => {
                 return Err(Error::invalid_request(format!("`{}` is a program", path.display())).hint(
-                    "if it prints an image, as the result of `streamLayeredImage` does, run it with `--run`",
+                    "if it prints an image, as the result of `streamLayeredImage` does, write its output to a file, \
+                     and name that file. `push` can also run it with `--run`",
                 ));
             }
             _ => (None, None),
@@ -415,7 +416,7 @@ pub fn not_compressible_error(source: &BuildOutput) -> Error {
 fn unusable_image_error(source: &BuildOutput, why: ImageReadError) -> Error {
     let hint = source.advise_on_read_error(&why).unwrap_or_else(|| {
         format!(
-            "it must be {}; for a program that prints an image, use `--run`",
+            "it must be {}; for a program that prints an image, `push` has `--run`",
             build_output::SUPPORTED_FORMATS
         )
     });
