@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Args;
 use quorate_report::style::quote_for_shell;
 use quorate_system::ci::commit_files::CheckoutFolders;
-use quorate_system::ci::committed_policy::{PolicyWithFiles, read_committed_policy};
+use quorate_system::ci::committed_policy::{PolicyWithFiles, has_uncommitted_policy, read_committed_policy};
 use quorate_system::ci::committed_root::read_committed_root;
 use quorate_system::ci::default_branch::find_unpushed_policy;
 use quorate_system::ci::named_commit::{NamedCommit, to_git_error};
@@ -90,7 +90,15 @@ async fn read_and_announce(name: &str, path: &Path, session: &CommandSession) ->
         Err(why) => session.print_note(&to_printable_line(&format!("`{name}` is not compared with its local branch: {why}"))),
     }
 
-    let policy = read_committed_policy(checkout.at(&named.commit), path).await?.policy;
+    let PolicyWithFiles { policy, text, .. } =
+        read_committed_policy(checkout.at(&named.commit), path).await?;
+    if Box::pin(has_uncommitted_policy(&checkout, path, &text)).await {
+        session.warn(&to_printable_line(&format!(
+            "`{}` has changes that are not committed. They do not apply until `{name}` has them",
+            path.display()
+        )));
+    }
+
     let date = named.read_date().await?;
     let branch = if named.git_ref.is_some() { format!("`{name}`, ") } else { String::new() };
     session.print_note(&to_printable_line(&format!(

@@ -191,6 +191,20 @@ impl CliCommand for PushArgs {
         }
 
         let result = push_image(&registry, &request).await?;
+        if let PushOutcome::Pushed(pushed) = &result
+            && self.compress == Some(CompressionArg::None)
+            && pushed
+                .manifest
+                .layers
+                .iter()
+                .any(|layer| ["gzip", "zstd"].iter().any(|end| layer.media_type.ends_with(end)))
+        {
+            session.warn(
+                "`--compress none` keeps the layers that the build has compressed. To see the files in which two such images \
+                 differ, use `quorate compare`",
+            );
+        }
+
         let error = match &result {
             PushOutcome::Refused(refusal) => Some(
                 Error::refusal(format!("the image is not pushed ({})", refusal.fault.code()))

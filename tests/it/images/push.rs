@@ -225,6 +225,19 @@ fn a_tag_keeps_the_compression_of_its_image() {
 }
 
 #[test]
+fn compress_none_warns_of_layers_that_the_build_has_compressed() {
+    let env = TestEnv::start();
+    let plain = build_image("amd64", "hello");
+    for (name, image, has_warning) in [("plain", &plain, false), ("compressed", &plain.gzip(1), true)] {
+        write_layout(&env.path(name), image);
+        let run =
+            env.quorate(&["push", name, &env.repository(), "--compress", "none", "-o", "json"]).exits(0);
+        assert_eq!(run.stderr.contains("warning: `--compress none` keeps the layers"), has_warning, "{name}");
+        assert_eq!(pushed_digest(&run.json()), image.manifest_digest);
+    }
+}
+
+#[test]
 fn a_repeated_push_moves_no_tag_away_from_its_votes() {
     let env = TestEnv::start();
     let image = build_image("amd64", "hello");

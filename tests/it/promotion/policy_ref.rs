@@ -604,3 +604,21 @@ fn the_printed_preview_works_for_each_change() {
         project.run("git commit -am quorum").exits(0);
     }
 }
+
+#[test]
+fn an_uncommitted_change_of_the_policy_gets_a_warning() {
+    const WARNING: &str = "warning: `quorate.toml` has changes that are not committed. They do not apply until `origin/main` has them";
+    let project = Project::start();
+    for (change, has_warning) in [
+        (":", false),
+        ("echo '# withdrawn' >>quorate.toml", true),
+        ("git checkout origin/main quorate.toml", false),
+    ] {
+        project.run(change).exits(0);
+        assert_eq!(
+            project.assert_reads_main("origin/main").stderr.contains(WARNING),
+            has_warning,
+            "{change}"
+        );
+    }
+}

@@ -6,7 +6,8 @@ use std::path::Path;
 use quorate_types::error::Error;
 use quorate_verify::policy::{Policy, PolicyError};
 
-use super::commit_files::{CommitFile, CommitFiles};
+use super::commit_files::{CheckoutFolders, CommitFile, CommitFiles};
+use super::git;
 use super::named_commit::FETCH_MAIN;
 use crate::files;
 
@@ -61,6 +62,21 @@ pub async fn read_committed_policy(commit: CommitFiles<'_>, path: &Path) -> Resu
         error.caused_by(cause)
     })?;
     Ok(PolicyWithFiles { policy, text, named_files })
+}
+
+/// Whether the policy on the disk differs both from `used_text` and from the checked-out commit. False if that is not known.
+pub async fn has_uncommitted_policy(checkout: &CheckoutFolders, path: &Path, used_text: &str) -> bool {
+    // A link to a pipe would block the read.
+    let Some(Ok(on_disk)) = path.is_file().then(|| files::read_file(path)) else { return false };
+    // Git may convert the ends of lines in a checkout.
+    let differs_from = |text: &str| String::from_utf8_lossy(&on_disk).lines().ne(text.lines());
+    if !differs_from(used_text) {
+        return false;
+    }
+
+    let head = git::find_git_line(&["rev-parse", "--verify", "HEAD"]).await.ok().flatten();
+    let Some(Ok(head)) = head.map(|head| head.parse()) else { return false };
+    read_policy_text(checkout.at(&head), path).await.is_ok_and(|text| differs_from(&text))
 }
 
 async fn read_policy_text(commit: CommitFiles<'_>, path: &Path) -> Result<String, Error> {
