@@ -197,7 +197,7 @@ impl MonitorReport {
 fn describe_open_signature(standing: OpenSignatureStatus, open: &OpenSignature) -> String {
     match (standing, &open.image) {
         (OpenSignatureStatus::Unknown, _) => "signed something that is not attached to any image".to_owned(),
-        (_, Some(image)) => format!("voted for {image}, but no other operator agrees"),
+        (_, Some(image)) => format!("signed a vote or dissent for {image}, but no other operator agrees"),
         (_, None) => "signed something, and not all repositories could be searched for it".to_owned(),
     }
 }
