@@ -29,6 +29,8 @@ pub(super) struct VoteSigner {
     pub(super) method: SigningMethod,
     pub(super) trust: SigstoreTrust,
     pub(super) services: SigningServices,
+    /// Whether the policy may reject a vote that `trust` verifies.
+    pub(super) has_weaker_trust: bool,
     /// The value of `--transparency`.
     chosen: Option<TransparencyLevel>,
     /// The level that the policy requires of this builder.
@@ -50,7 +52,15 @@ impl VoteSignerOptions<'_> {
             .load_trust_and_services(self.signing, required.unwrap_or_default(), registry, session)
             .await?;
         let method = self.signing.select_signing_method(key, &services)?;
-        Ok(VoteSigner { method, trust, services, chosen: self.signing.transparency, required })
+        let has_weaker_trust = rule.is_some_and(|rule| rule.find_weakness(Some(&trust)).is_some());
+        Ok(VoteSigner {
+            method,
+            trust,
+            services,
+            has_weaker_trust,
+            chosen: self.signing.transparency,
+            required,
+        })
     }
 
     fn find_trust_rule(&self, key: Option<&PublicKey>) -> Option<&TrustRule> {

@@ -481,7 +481,7 @@ impl<'a> JudgingContext<'a> {
     }
 
     /// Decides on the votes in `parts`, unless the registry has withheld one.
-    fn judge_own_votes(
+    pub fn judge_own_votes(
         &self,
         location: ImageRepositories<'_>,
         parts: &ImageParts,

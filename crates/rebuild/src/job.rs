@@ -29,7 +29,7 @@ pub struct RebuildJob {
     /// Whether a different result contradicts another builder's verified statement about this ref.
     #[serde(skip)]
     pub may_dissent: bool,
-    /// Whether this builder's vote for the image has expired.
+    /// Whether this builder has a vote for the image that has expired, or that lacks a proof.
     #[serde(skip)]
     pub renews_vote: bool,
 }

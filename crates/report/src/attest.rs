@@ -9,6 +9,7 @@ use quorate_types::oci::{Digest, NixSystem};
 use quorate_types::reason::BuildMismatchCode;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{Attestation, CommitHash, Signer, Statement, StatementClaim};
+use quorate_verify::policy::own_vote::OwnVoteRejection;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -72,9 +73,9 @@ pub struct SignedVoteReport {
     /// The bundle, which the trust of a policy can verify.
     #[doc(hidden)]
     pub bundle_bytes: Vec<u8>,
-    /// Whether the policy of this run rejects the vote.
+    /// Why the policy of this run counts neither this vote nor an equal earlier one.
     #[doc(hidden)]
-    pub is_rejected: bool,
+    pub rejection: Option<OwnVoteRejection>,
 }
 
 /// The place of a vote in the registry.
@@ -138,20 +139,20 @@ pub fn render_attest_text(reports: &[AttestOutcome]) -> String {
     }
 
     // The first line must not show a success if one of the votes is rejected.
-    groups.sort_by_key(|(_, votes)| !votes.iter().any(|vote| vote.is_rejected));
+    groups.sort_by_key(|(_, votes)| !votes.iter().any(|vote| vote.rejection.is_some()));
     let votes: String = groups.iter().map(|(shared, votes)| shared.render_with(votes)).collect();
     votes + &render_mismatches(reports)
 }
 
 fn name_signed_outcome(report: &AttestOutcome) -> Option<(&'static str, &SignedVoteReport)> {
     match report {
-        AttestOutcome::Attested(vote) if vote.is_rejected && vote.attached.is_none() => {
+        AttestOutcome::Attested(vote) if vote.rejection.is_some() && vote.attached.is_none() => {
             Some(("! signed, but this policy does not count the unattached vote for", vote))
         }
-        AttestOutcome::Attested(vote) if vote.is_rejected => {
+        AttestOutcome::Attested(vote) if vote.rejection.is_some() => {
             Some(("! signed, but this policy does not count the vote for", vote))
         }
-        AttestOutcome::Already(vote) if vote.is_rejected => {
+        AttestOutcome::Already(vote) if vote.rejection.is_some() => {
             Some(("! already signed, but this policy does not count the vote for", vote))
         }
         AttestOutcome::Attested(vote) => {

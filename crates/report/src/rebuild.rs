@@ -46,7 +46,7 @@ pub enum RebuildStatus {
     Built,
     /// The image differs, and this builder has signed that.
     Dissented,
-    /// Another builder has voted, but its vote does not count.
+    /// The vote of another builder does not count, or the vote of this builder lacks a proof.
     Rejected,
     /// A build or a service failed.
     Failed,
@@ -242,6 +242,13 @@ impl RebuildRow {
         }
     }
 
+    /// The row of a vote of this builder that lacks a log, a witness or a timestamp.
+    pub fn with_missing_proof(self, reason: Reason, detail: &str) -> Self {
+        let detail = format!("this builder's vote does not count ({reason}): {detail}");
+        let hint = "sign with the logs and witnesses that the policy requires. When they work, `--retry` builds and votes again";
+        self.with_status(RebuildStatus::Rejected, detail).with_hint(hint.to_owned())
+    }
+
     pub fn with_hint(self, hint: String) -> Self {
         Self { hint: Some(hint), ..self }
     }
@@ -354,9 +361,7 @@ impl RebuildReport {
                 Error::invalid_request(format!("{builds} cannot start with these settings"))
             }
             RebuildStatus::Failed => Error::undecided(format!("{builds} could not be finished")),
-            RebuildStatus::Rejected => {
-                Error::undecided(format!("{builds} cannot start, because the first vote is rejected"))
-            }
+            RebuildStatus::Rejected => Error::undecided(format!("the policy rejects a vote for {builds}")),
             _ => return None,
         };
 

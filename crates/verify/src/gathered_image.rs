@@ -42,6 +42,29 @@ pub enum AnyAttestation {
     Provenance(Attestation<Provenance>),
 }
 
+impl GatheredImage {
+    /// Adds the votes of one builder that lack a log, a witness or a timestamp to the evidence. They never count, but they show
+    /// `rebuild` which builds it has signed.
+    pub fn add_unproven_votes(
+        &mut self,
+        builder: &str,
+        parts: &ImageParts,
+        policy: &Policy,
+        trusts: &NamedTrusts,
+    ) {
+        for rejection in &self.evidence.rejections {
+            let owner = rejection.signer.as_ref().and_then(|signer| policy.find_builder(signer));
+            if owner.is_some_and(|owner| owner.name == builder)
+                && let Some(bytes) = parts.bundles.get(&rejection.bundle)
+                && let Some(AnyAttestation::Statement(vote)) =
+                    read_rejected_bundle(bytes, rejection, policy, trusts)
+            {
+                self.evidence.attestations.push(vote);
+            }
+        }
+    }
+}
+
 impl AnyAttestation {
     pub fn add_to(self, evidence: &mut ImageEvidence) {
         match self {

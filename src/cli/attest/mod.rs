@@ -35,7 +35,7 @@ use super::vote_signer::VoteSignerOptions;
 use crate::ops::attest::own_builds::AttestOptions;
 use crate::ops::attest::restore::restore_votes;
 use crate::ops::attest::signed_bundle::{SignedVoteRequest, attach_signed_vote, list_accepted_signers};
-use crate::ops::attest::uncounted_votes::{mark_uncounted_votes, mark_unproven_votes};
+use crate::ops::attest::uncounted_votes::VoteJudge;
 use crate::ops::attest::{VoteContext, VoteOptions, attest_own_builds};
 
 /// Vote for an image: sign the result of your own build
@@ -246,13 +246,14 @@ impl AttestArgs {
         let signer = options.load_signer(registry, session).await?;
         let service = ServiceClient::with_client(registry.http());
         signer.check_publication(self.only_public_source, &service, session).await?;
-        let missing_proof = signer.describe_missing_proof();
-        if let Some(problem) = &missing_proof {
-            session.warn(problem);
-        }
+        let policy_trusts = match policy.filter(|_| signer.has_weaker_trust && !self.record_dissent) {
+            Some(policy) => Box::pin(self.load_stored_trusts(policy, registry, session)).await,
+            None => None,
+        };
 
         self.announce_access(registry, vote_repository)?;
-        let context = VoteContext { registry, signing: signer.to_signing_context(&service), policy };
+        let signing = signer.to_signing_context(&service);
+        let context = VoteContext { registry, signing, policy, policy_trusts: policy_trusts.as_ref() };
         let warn = |text: &str| session.warn(text);
         let note = |text: &str| session.print_note(text);
         let options = self.to_attest_options(vote_repository);
@@ -262,17 +263,7 @@ impl AttestArgs {
 
         let load_trusts =
             async |policy: &Policy| self.trust.load_policy_trusts(policy, registry, session).await;
-        let mut reports = Box::pin(attest_own_builds(context, &own, load_trusts, warn, note)).await?;
-        for vote in reports.iter_mut().filter_map(AttestOutcome::as_vote_mut) {
-            // An earlier run may have logged the same vote.
-            vote.is_rejected |= missing_proof.is_some() && vote.log_index.is_none();
-        }
-        if let Some(policy) = policy {
-            // The vote is complete, so no further service may delay its report.
-            let offline = self.trust.to_offline();
-            let trusts = Box::pin(offline.load_policy_trusts(policy, registry, session));
-            mark_unproven_votes(policy, &signer.trust, &mut reports, trusts, warn).await;
-        }
+        let reports = Box::pin(attest_own_builds(context, &own, load_trusts, warn, note)).await?;
 
         if !reports.iter().any(has_failed)
             && let Some(warning) = self.signing.token_exposure_warning(key, &signer.services)
@@ -281,6 +272,20 @@ impl AttestArgs {
         }
 
         Ok(reports)
+    }
+
+    /// The trusts of the policy, without a download. They only decide on a warning, so they must not delay or stop the vote.
+    async fn load_stored_trusts(
+        &self,
+        policy: &Policy,
+        registry: &Registry,
+        session: &CommandSession,
+    ) -> Option<NamedTrusts> {
+        let warn = |error: Error| {
+            let why = error.to_string_with_causes();
+            session.warn(&format!("the vote is not compared with the policy's trust: {why}"));
+        };
+        self.trust.to_offline().load_policy_trusts(policy, registry, session).await.map_err(warn).ok()
     }
 
     fn to_attest_options(&self, vote_repository: &Repository) -> AttestOptions {
@@ -335,9 +340,8 @@ impl AttestArgs {
 
         self.announce_access(registry, vote_repository)?;
         let context = JudgingContext::new(registry, &policy, &trusts, &[], VotePurpose::Check);
-        let mut outcomes =
+        let outcomes =
             restore_votes(&context, &self.image, vote_repository, parts, |text| session.warn(text)).await?;
-        mark_uncounted_votes(&policy, &self.image.repository, &mut outcomes, |text| session.warn(text));
 
         // The report has the name that the votes state, which differs in a copy of the repository.
         session.print_note(&format!("the votes are now in `{vote_repository}`"));
@@ -387,9 +391,12 @@ impl AttestArgs {
         let warn = |text: &str| session.warn(text);
         let mut outcome = Box::pin(attach_signed_vote(registry, &request, warn)).await?;
 
-        if let Some(policy) = &named_policy {
-            mark_uncounted_votes(policy, &self.image.repository, std::slice::from_mut(&mut outcome), warn);
+        let judge =
+            VoteJudge { policy: named_policy.as_ref(), trusts: None, repository: &self.image.repository };
+        if policy.is_none() {
+            judge.mark_if_uncounted(&mut outcome, None);
         }
+        judge.warn_of_uncounted_votes(std::slice::from_ref(&outcome), warn);
         Ok(outcome)
     }
 

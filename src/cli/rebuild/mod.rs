@@ -31,7 +31,7 @@ use quorate_system::process::hide_open_files_from_children;
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, Slot};
-use quorate_verify::attestation::{BuildRemarks, PublicKey};
+use quorate_verify::attestation::{BuildRemarks, NamedTrusts, PublicKey};
 use quorate_verify::policy::decision::vote::predict_signer_rejection;
 use quorate_verify::policy::{Builder, Policy};
 use scope::RebuildScopeArgs;
@@ -106,6 +106,8 @@ pub(super) struct RebuildArgs {
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_DRY_RUN")]
     dry_run: bool,
     /// Build failed and different images again now
+    ///
+    /// It also replaces each vote of this builder that lacks a log or a witness.
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_RETRY")]
     retry: bool,
     /// If two builds have the same difference, sign it. This blocks the release, and needs a policy
@@ -290,7 +292,8 @@ impl RebuildArgs {
             registry.announce_access(&project.repository, Access::Pull)?;
         }
 
-        let sign: SignVoteCallback<'_> = &|request| self.sign_vote(request, policy, session).boxed_local();
+        let sign: SignVoteCallback<'_> =
+            &|request| self.sign_vote(request, policy, trusts.as_ref(), session).boxed_local();
         let builds = self.handover_folder().cloned().unwrap_or_else(|| folder.path().join("builds"));
         let rebuild = RebuildRun {
             registry,
@@ -481,6 +484,7 @@ impl RebuildArgs {
         &self,
         request: VoteRequest,
         policy: Option<&Policy>,
+        policy_trusts: Option<&NamedTrusts>,
         session: &CommandSession,
     ) -> Result<Vec<AttestOutcome>, Error> {
         let registry = session.patient_registry_client(timeouts::TRANSFER_SECONDS)?;
@@ -502,7 +506,7 @@ impl RebuildArgs {
 
         let load_trusts =
             async |policy: &Policy| self.rules.trust.load_policy_trusts(policy, &registry, session).await;
-        let context = VoteContext { registry: &registry, signing, policy };
+        let context = VoteContext { registry: &registry, signing, policy, policy_trusts };
         let image = fetch_required_manifest(&registry, &request.image).await?;
         sign_new_votes(context, &request, &image, load_trusts, |text| session.warn(text)).await
     }

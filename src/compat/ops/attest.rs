@@ -73,7 +73,7 @@ pub async fn attest_builds(
     request: &AttestRequest,
     warn: impl Fn(&str),
 ) -> Result<Vec<AttestOutcome>, Error> {
-    let context = VoteContext { registry, signing: signing.into(), policy: None };
+    let context = VoteContext { registry, signing: signing.into(), policy: None, policy_trusts: None };
     let image = fetch_required_manifest(registry, &request.image).await?;
     sign_new_votes(context, &request.into(), &image, async |_: &Policy| Ok(NamedTrusts::default()), warn)
         .await

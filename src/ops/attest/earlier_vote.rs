@@ -10,15 +10,16 @@ use quorate_verify::attestation::verify::verify_attestation;
 use quorate_verify::attestation::{
     AcceptedSigner, BuildContent, BuildRemarks, SigstoreTrust, Statement, StatementClaim,
 };
-use quorate_verify::policy::{AgreementLevel, Policy};
+use quorate_verify::policy::AgreementLevel;
 
 use super::prepared_vote::to_signed_vote_report;
+use super::uncounted_votes::VoteJudge;
 
 /// The earlier statement of this signer about a manifest.
 pub(super) enum EarlierVote {
     Absent,
-    /// An equal statement, in this bundle.
-    Same(Box<SignedVoteReport>, Vec<u8>),
+    /// The newest equal statement that counts, or else the newest equal statement.
+    Same(Box<SignedVoteReport>),
     /// Another result of the same build.
     Contradicts(Digest, BuildContent),
 }
@@ -28,13 +29,13 @@ pub(super) enum EarlierVote {
 pub(super) struct OwnVoteRules<'a> {
     pub(super) signers: &'a [(&'a AcceptedSigner, &'a SigstoreTrust)],
     pub(super) agreement: AgreementLevel,
-    /// A statement that this policy waives does not conflict with a new one.
-    pub(super) policy: Option<&'a Policy>,
+    /// A statement that its policy waives does not conflict with a new one.
+    pub(super) judge: VoteJudge<'a>,
 }
 
 pub(super) fn find_earlier_vote(
     attached_votes: &CollectedBundles,
-    OwnVoteRules { signers, agreement, policy }: OwnVoteRules<'_>,
+    OwnVoteRules { signers, agreement, judge }: OwnVoteRules<'_>,
     statement: &Statement,
 ) -> EarlierVote {
     // Parts of the result that builders need not agree on are ignored.
@@ -47,6 +48,7 @@ pub(super) fn find_earlier_vote(
         strip_run_details(&statement)
     };
 
+    let mut equal_votes = Vec::new();
     let mut earlier_vote = EarlierVote::Absent;
     for bytes in &attached_votes.bundles {
         let Ok(bundle) = Bundle::parse(bytes) else { continue };
@@ -54,12 +56,13 @@ pub(super) fn find_earlier_vote(
         let earlier_statement = attestation.statement();
 
         if comparable(earlier_statement) == comparable(statement) {
-            let same = to_signed_vote_report(&attestation, bytes, bundle.log_index(), None);
-            return EarlierVote::Same(Box::new(same), bytes.clone());
+            equal_votes.push(to_signed_vote_report(&attestation, bytes, bundle.log_index(), None));
+            continue;
         }
         // A conflict blocks the release, and that is the purpose of a dissent.
         let is_dissent = matches!(statement.claim, StatementClaim::Dissent { .. });
-        let waiver = policy.and_then(|policy| policy.find_waiver(attestation.payload_digest(), clock::now()));
+        let waiver =
+            judge.policy.and_then(|policy| policy.find_waiver(attestation.payload_digest(), clock::now()));
         if is_dissent || waiver.is_some() {
             continue;
         }
@@ -82,7 +85,12 @@ pub(super) fn find_earlier_vote(
                 EarlierVote::Contradicts(attestation.bundle_digest(), earlier_statement.build.content);
         }
     }
-    earlier_vote
+
+    // A registry lists votes in any order.
+    let best = equal_votes
+        .into_iter()
+        .max_by_key(|vote| (judge.find_rejection(vote).is_none(), vote.time, vote.bundle));
+    best.map_or(earlier_vote, |vote| EarlierVote::Same(Box::new(vote)))
 }
 
 pub(super) fn conflicting_vote_mismatch(

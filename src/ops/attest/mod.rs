@@ -36,6 +36,7 @@ pub(crate) use self::dissent_check::DissentMistake;
 pub(crate) use self::new_votes::sign_new_votes;
 use self::own_builds::OwnBuilds;
 pub(crate) use self::request::{VoteContext, VoteOptions, VoteRequest, needs_contract_signature};
+use self::uncounted_votes::VoteJudge;
 use self::vote_content::VoteInputs;
 #[doc(hidden)]
 pub use crate::compat::{ops::attest::*, renamed::ops::attest::*};
@@ -71,6 +72,9 @@ pub(crate) async fn attest_own_builds(
         check_image_ids().await?;
         Box::pin(explain_mismatches(registry, repository, &own.inputs, &mut outcomes, &warn, &note)).await;
     }
+
+    let judge = VoteJudge { policy: context.policy, trusts: context.policy_trusts, repository };
+    judge.warn_of_uncounted_votes(&outcomes, warn);
     Ok(outcomes)
 }
 

@@ -22,7 +22,7 @@ use super::new_bundle::{sign_and_store_vote, write_bundle_file};
 use super::prepared_vote::PreparedVote;
 use super::request::{VoteContext, VoteRequest};
 use super::room;
-use super::uncounted_votes::mark_uncounted_votes;
+use super::uncounted_votes::VoteJudge;
 
 /// The result of comparing a build with the pushed image.
 enum VotePreparation {
@@ -39,7 +39,7 @@ enum VotePreparation {
 /// After a move, the votes get the repository and source that the existing votes name. `load_trusts` returns the trusts of
 /// the policy, which verify these votes.
 pub(crate) async fn sign_new_votes(
-    VoteContext { registry, signing, policy }: VoteContext<'_>,
+    VoteContext { registry, signing, policy, policy_trusts }: VoteContext<'_>,
     request: &VoteRequest,
     image: &RawManifest,
     load_trusts: impl AsyncFn(&Policy) -> Result<NamedTrusts, Error>,
@@ -88,19 +88,24 @@ pub(crate) async fn sign_new_votes(
     }
 
     let may_sign = AcceptedSigner::from(&signer);
+    let judge = VoteJudge { policy, trusts: policy_trusts, repository: &request.image.repository };
     let own_votes =
-        OwnVoteRules { signers: &[(&may_sign, signing.trust)], agreement: request.agreement, policy };
+        OwnVoteRules { signers: &[(&may_sign, signing.trust)], agreement: request.agreement, judge };
 
     let mut to_sign = Vec::new();
     let mut reports = Vec::new();
     let mut differences = Vec::new();
     for prepared in prepared_votes {
         match find_earlier_vote(&prepared.attached_votes, own_votes, &prepared.statement) {
-            EarlierVote::Absent => to_sign.push(prepared),
-            EarlierVote::Same(..) if request.options.sign_again => to_sign.push(prepared),
-            EarlierVote::Same(attested, bundle) => {
-                write_bundle_file(request, &bundle)?;
-                reports.push(AttestOutcome::Already(*attested));
+            EarlierVote::Absent => to_sign.push((prepared, None)),
+            EarlierVote::Same(earlier) if request.options.sign_again => {
+                to_sign.push((prepared, Some(earlier)));
+            }
+            EarlierVote::Same(earlier) => {
+                write_bundle_file(request, &earlier.bundle_bytes)?;
+                let mut report = AttestOutcome::Already(*earlier);
+                judge.mark_if_uncounted(&mut report, None);
+                reports.push(report);
             }
             EarlierVote::Contradicts(bundle, content) => differences.push(AttestOutcome::Differs(
                 conflicting_vote_mismatch(&prepared.statement, prepared.subject.digest, bundle, content),
@@ -111,6 +116,7 @@ pub(crate) async fn sign_new_votes(
         return Ok(differences);
     }
 
+    let (to_sign, earlier_votes): (Vec<_>, Vec<_>) = to_sign.into_iter().unzip();
     if request.options.attach {
         to_sign.iter().flat_map(|vote| &vote.warnings).for_each(|warning| warn(warning));
         let platforms = room::count_platforms(image, &request.image.repository, policy);
@@ -126,12 +132,10 @@ pub(crate) async fn sign_new_votes(
 
     let signed = to_sign.iter().map(|vote| sign_and_store_vote(registry, &signing, request, &may_sign, vote));
     // All signatures are completed, so that one error does not leave others half done.
-    for report in join_all(signed).await {
-        reports.push(report?);
-    }
-
-    if let Some(policy) = policy {
-        mark_uncounted_votes(policy, &request.image.repository, &mut reports, warn);
+    for (report, earlier) in join_all(signed).await.into_iter().zip(earlier_votes) {
+        let mut report = report?;
+        judge.mark_if_uncounted(&mut report, earlier.as_deref());
+        reports.push(report);
     }
     Ok(reports)
 }

@@ -47,7 +47,7 @@ impl AttestOptions {
         print_note: impl Fn(&str),
         warn: impl Fn(&str),
     ) -> Result<OwnBuilds<'_>, Error> {
-        let VoteContext { registry, signing, policy } = context;
+        let VoteContext { registry, signing, policy, .. } = context;
         let builder = self.find_builder_name(policy, signing.method.public_key())?;
         let pushed = self.read_pushed_builds(context, &print_note, &warn).await?;
 

@@ -85,6 +85,6 @@ pub(super) fn to_signed_vote_report(
         attached,
         attestation: Box::new(attestation.clone()),
         bundle_bytes: bundle_bytes.to_vec(),
-        is_rejected: false,
+        rejection: None,
     }
 }

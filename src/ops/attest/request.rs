@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use quorate_clients::registry::Registry;
 use quorate_types::oci::{Reference, Repository, Slot};
-use quorate_verify::attestation::{BuildPredicate, PublicKey};
+use quorate_verify::attestation::{BuildPredicate, NamedTrusts, PublicKey};
 use quorate_verify::policy::{AgreementLevel, Policy};
 use sigstore_crypto::KeyAlgorithm;
 
@@ -16,6 +16,8 @@ pub(crate) struct VoteContext<'a> {
     pub(crate) registry: &'a Registry,
     pub(crate) signing: SigningContext<'a>,
     pub(crate) policy: Option<&'a Policy>,
+    /// The trusts of the policy, if they may require more than the trust for signing, such as a witness.
+    pub(crate) policy_trusts: Option<&'a NamedTrusts>,
 }
 
 /// The builds to vote for, and where their votes go.

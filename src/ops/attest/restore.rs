@@ -13,7 +13,9 @@ use quorate_verify::gathered_image::VerifiedBundle;
 use quorate_verify::offline::collect_log_proofs;
 use quorate_verify::policy::ReleaseExpectations;
 
+use super::earlier_vote::strip_run_details;
 use super::prepared_vote::to_signed_vote_report;
+use super::uncounted_votes::VoteJudge;
 use crate::ops::anchor::attach_verified_proofs;
 use crate::ops::vote_copy::{TargetImageState, VoteCopyTarget, attach_missing_votes};
 
@@ -64,7 +66,24 @@ pub(crate) async fn restore_votes(
              To restore it, leave out `--votes-to`",
         );
     }
+
+    let judge = VoteJudge { policy: Some(context.policy), trusts: None, repository: &image.repository };
+    mark_uncounted_votes(judge, &mut outcomes);
+    judge.warn_of_uncounted_votes(&outcomes, warn);
     Ok(outcomes)
+}
+
+/// An offline bundle can have an expired vote together with its renewal. Such a vote is not marked.
+fn mark_uncounted_votes(judge: VoteJudge<'_>, outcomes: &mut [AttestOutcome]) {
+    let votes: Vec<_> = outcomes.iter_mut().filter_map(AttestOutcome::as_vote_mut).collect();
+    let counted = votes.iter().filter(|vote| judge.find_rejection(vote).is_none());
+    let counted: Vec<_> = counted.map(|vote| strip_run_details(&vote.statement)).collect();
+
+    for vote in votes {
+        if !counted.contains(&strip_run_details(&vote.statement)) {
+            vote.rejection = judge.find_rejection(vote);
+        }
+    }
 }
 
 /// `None` for a provenance, which the report of `attest` cannot show.

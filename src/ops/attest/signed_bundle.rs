@@ -18,6 +18,7 @@ use super::build_check::{compare_build_with_image, fetch_platform_manifest};
 use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use super::prepared_vote::{PreparedVote, to_signed_vote_report};
 use super::room::count_platforms;
+use super::uncounted_votes::VoteJudge;
 use crate::ops::sign::slot_for_builder;
 
 /// A vote that was signed elsewhere and is to be attached.
@@ -120,12 +121,20 @@ pub(crate) async fn attach_signed_vote(
     let agreement = request.policy.map_or_else(AgreementLevel::default, |policy| {
         policy.agreement_for_target(repository, statement.build.target.as_deref())
     });
-    let own_votes = OwnVoteRules { signers: &own_signers, agreement, policy: request.policy };
-    match find_earlier_vote(&prepared.attached_votes, own_votes, statement) {
-        EarlierVote::Absent => {}
-        EarlierVote::Same(..)
-            if request.attach_again && !prepared.attached_votes.bundles.contains(&request.bundle) => {}
-        EarlierVote::Same(attested, _) => return Ok(AttestOutcome::Already(*attested)),
+    let judge = VoteJudge { policy: request.policy, trusts: None, repository };
+    let own_votes = OwnVoteRules { signers: &own_signers, agreement, judge };
+    let earlier = match find_earlier_vote(&prepared.attached_votes, own_votes, statement) {
+        EarlierVote::Absent => None,
+        EarlierVote::Same(earlier)
+            if request.attach_again && !prepared.attached_votes.bundles.contains(&request.bundle) =>
+        {
+            Some(earlier)
+        }
+        EarlierVote::Same(earlier) => {
+            let mut outcome = AttestOutcome::Already(*earlier);
+            judge.mark_if_uncounted(&mut outcome, None);
+            return Ok(outcome);
+        }
         EarlierVote::Contradicts(earlier_bundle, content) => {
             return Ok(AttestOutcome::Differs(conflicting_vote_mismatch(
                 statement,
@@ -134,7 +143,7 @@ pub(crate) async fn attach_signed_vote(
                 content,
             )));
         }
-    }
+    };
 
     prepared.warnings.iter().for_each(|warning| warn(warning));
     prepared
@@ -142,12 +151,11 @@ pub(crate) async fn attach_signed_vote(
         .await?;
     let attached =
         prepared.attach_vote(registry, &attestation, vote_repository, &slot, &request.bundle).await?;
-    Ok(AttestOutcome::Attested(to_signed_vote_report(
-        &attestation,
-        &request.bundle,
-        bundle.log_index(),
-        Some(attached),
-    )))
+
+    let report = to_signed_vote_report(&attestation, &request.bundle, bundle.log_index(), Some(attached));
+    let mut outcome = AttestOutcome::Attested(report);
+    judge.mark_if_uncounted(&mut outcome, earlier.as_deref());
+    Ok(outcome)
 }
 
 /// The error if a statement is for another manifest than the pushed image has.

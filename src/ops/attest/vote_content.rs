@@ -31,6 +31,8 @@ pub(crate) struct VotedRelease {
     sources: Vec<String>,
     /// The form of git tags, by which a short `--ref` is read.
     git_tags: GitTagTemplate,
+    /// The rules of the policy for the image.
+    rules: Vec<ImageRule>,
     /// The tag by which the request names the image.
     candidate_tag: Option<Tag>,
 }
@@ -70,6 +72,7 @@ impl VotedRelease {
             repositories: names.chain([repository]).cloned().collect(),
             sources: rules.iter().flat_map(|rule| rule.sources.iter().cloned()).collect(),
             git_tags: policy.map(|policy| policy.git_tags_for(repository)).unwrap_or_default(),
+            rules: rules.into_iter().cloned().collect(),
             candidate_tag: match &image.target {
                 TagOrDigest::Tag(tag) => Some(tag.clone()),
                 TagOrDigest::Digest(_) => None,
@@ -220,7 +223,7 @@ impl<'a> VoteInputs<'a> {
         may_use_git: bool,
         warn: &dyn Fn(&str),
     ) -> Option<String> {
-        let finder = VoteRefFinder::new(commit, &self.release.git_tags, warn);
+        let finder = VoteRefFinder::new(commit, &self.release.git_tags, &self.release.rules, warn);
         let git_ref = found.map(|name| finder.expand_ref(name));
         let is_ref_given = self.stated.origin.git_ref.is_some();
 

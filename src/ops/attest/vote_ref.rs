@@ -5,10 +5,12 @@ use quorate_system::ci::git;
 use quorate_types::oci::Tag;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::ImageRule;
 use quorate_verify::policy::decision::promotion::parse_commit_in_candidate_tag;
 use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
 use quorate_verify::policy::model::names::{list_commit_words, list_versions_in_candidate_tag};
 use quorate_verify::policy::model::version::GitTagTemplate;
+use quorate_verify::policy::rebuild::rule_allows_ref;
 use tokio::sync::OnceCell;
 
 use crate::ops::assemble::platform_tags::list_platforms_in_tag;
@@ -21,14 +23,21 @@ const MIN_OWN_HASH_DIGITS: usize = 4;
 pub(super) struct VoteRefFinder<'a> {
     commit: &'a CommitHash,
     git_tags: &'a GitTagTemplate,
+    /// Empty if no policy has a rule for the image.
+    rules: &'a [ImageRule],
     warn: &'a dyn Fn(&str),
     /// Kept for this vote only, because a caller of the library may change its folder or its git tags before the next vote.
     version_tags: OnceCell<Vec<String>>,
 }
 
 impl<'a> VoteRefFinder<'a> {
-    pub(super) fn new(commit: &'a CommitHash, git_tags: &'a GitTagTemplate, warn: &'a dyn Fn(&str)) -> Self {
-        Self { commit, git_tags, warn, version_tags: OnceCell::new() }
+    pub(super) fn new(
+        commit: &'a CommitHash,
+        git_tags: &'a GitTagTemplate,
+        rules: &'a [ImageRule],
+        warn: &'a dyn Fn(&str),
+    ) -> Self {
+        Self { commit, git_tags, rules, warn, version_tags: OnceCell::new() }
     }
 
     /// The full name of a git ref. An unclear name stays as it is, so that it passes neither as a branch nor as a tag.
@@ -58,19 +67,28 @@ impl<'a> VoteRefFinder<'a> {
 
     /// The only version tag of a checkout that is on no branch, as after `git checkout v1.4.2`.
     pub(super) async fn find_only_version_tag(&self) -> Option<String> {
-        let tags = self.list_version_tags().await;
-        if tags.len() > 1 {
-            self.warn(&format!("the vote names no version; choose one with `--ref`: {}", tags.join(", ")));
-            return None;
+        if let [only] = self.list_version_tags().await {
+            return Some(only.clone());
         }
 
-        tags.first().cloned()
+        let allowed = self.list_allowed_version_tags().await.join(", ");
+        if !allowed.is_empty() {
+            self.warn(&format!(
+                "the vote names no version; state the git tag that you have built with `--ref`: {allowed}"
+            ));
+        }
+        None
     }
 
-    /// Warns if a vote for a branch will not count for a version of its commit.
+    /// Warns if a vote for a branch will not count for a version of its commit. A build can read its git ref, so the version
+    /// needs its own build.
     pub(super) async fn warn_of_unnamed_version(&self, branch: &str) {
-        if let Some(tag) = self.list_version_tags().await.last() {
-            self.warn(&format!("the vote names {branch}, and no version; for a release, attest this commit again with `--ref {tag}`"));
+        if let Some(tag) = self.list_allowed_version_tags().await.last() {
+            let tag = quote_for_shell(tag);
+            self.warn(&format!(
+                "the vote names {branch}, and no version; for a release, run `git checkout {tag}`, build again, and attest \
+                 that build with `--ref {tag}`"
+            ));
         }
     }
 
@@ -146,6 +164,13 @@ impl<'a> VoteRefFinder<'a> {
             tags.iter().find(|tag| self.git_tags.parse_version(tag).as_ref() == Some(version))
         })?;
         git::find_commit_of_ref(git_tag).await
+    }
+
+    /// The version tags of the commit that the policy lets a vote state.
+    async fn list_allowed_version_tags(&self) -> Vec<&str> {
+        let is_allowed =
+            |tag: &&str| self.rules.is_empty() || self.rules.iter().any(|rule| rule_allows_ref(rule, tag));
+        self.list_version_tags().await.iter().map(String::as_str).filter(is_allowed).collect()
     }
 
     async fn list_version_tags(&self) -> &[String] {

@@ -18,11 +18,12 @@ use quorate_types::oci::{Digest, NixSystem, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::ownership::list_version_tags_of_ref;
 use quorate_verify::policy::decision::withdrawn_images::find_platform_withdrawal;
+use quorate_verify::policy::moved_git_tag::{ImageUnderTag, find_released_commit};
 use quorate_verify::policy::rebuild::{
     RebuildAction, RebuildOrder, RefToRebuild, plan_rebuild_actions, rule_allows_ref,
 };
 use quorate_verify::policy::rejected_votes::find_rejected_votes;
-use quorate_verify::policy::{AgreementLevel, Glob};
+use quorate_verify::policy::{AgreementLevel, Glob, ReleaseExpectations};
 
 use super::{RebuildProject, RebuildRun, RebuildTask, TagTimeLimit};
 use crate::ops::attest::fetch_platform_manifest;
@@ -30,6 +31,15 @@ use crate::ops::attest::fetch_platform_manifest;
 const MAX_CONCURRENT_CANDIDATES: usize = 4;
 /// The workflows shorten the name of a ref to the same length.
 const MAX_REF_IN_TAG: usize = 50;
+
+/// An image that may be the build of a commit.
+struct FoundImage {
+    /// The tag that the search has tried. `None` if the user has named the image.
+    tag: Option<Tag>,
+    manifest: RawManifest,
+    /// `None` without a policy.
+    votes: Option<GatheredImage>,
+}
 
 impl RebuildRun<'_> {
     /// The tasks for one repository and source, newest first.
@@ -192,19 +202,69 @@ impl RebuildRun<'_> {
         list_version_tags_of_ref(context.policy, repository, &git_ref.name).into_iter().collect()
     }
 
+    /// The first of these tags that exists, with its manifest.
+    async fn fetch_first_manifest(
+        &self,
+        repository: &Repository,
+        tags: impl IntoIterator<Item = Tag>,
+    ) -> Result<Option<(Tag, RawManifest)>, Error> {
+        let registry = self.step_registry();
+        for tag in tags {
+            if let Some(manifest) = registry.fetch_manifest(&repository.at_tag(tag.clone())).await? {
+                return Ok(Some((tag, manifest)));
+            }
+        }
+        Ok(None)
+    }
+
     /// The image under the first of these tags that exists.
     async fn fetch_first_image(
         &self,
         repository: &Repository,
         tags: impl IntoIterator<Item = Tag>,
-    ) -> Result<Option<RawManifest>, Error> {
-        let registry = self.step_registry();
-        for tag in tags {
-            if let Some(image) = registry.fetch_manifest(&repository.at_tag(tag)).await? {
-                return Ok(Some(image));
-            }
-        }
-        Ok(None)
+    ) -> Result<Option<FoundImage>, Error> {
+        let Some((tag, manifest)) = self.fetch_first_manifest(repository, tags).await? else {
+            return Ok(None);
+        };
+        self.fetch_votes(repository, Some(tag), manifest).await.map(Some)
+    }
+
+    async fn fetch_votes(
+        &self,
+        repository: &Repository,
+        tag: Option<Tag>,
+        manifest: RawManifest,
+    ) -> Result<FoundImage, Error> {
+        let Some(context) = &self.context else { return Ok(FoundImage { tag, manifest, votes: None }) };
+        let context = context.with_deadline(self.step_timeout);
+        let (parts, skipped) =
+            Box::pin(context.fetch_image_parts(repository.into(), manifest.clone())).await?;
+
+        let expected = ReleaseExpectations::default();
+        let mut votes = context.judge_own_votes(repository.into(), &parts, &skipped, &expected)?.gathered;
+        votes.add_unproven_votes(&self.voter.name, &parts, context.policy, context.trusts);
+        Ok(FoundImage { tag, manifest, votes: Some(votes) })
+    }
+
+    /// The rows of a git tag whose version is taken, if `image` is the release of an earlier commit of that git tag.
+    fn report_moved_git_tag(
+        &self,
+        project: &RebuildProject,
+        git_ref: &GitRef,
+        image: &FoundImage,
+    ) -> Option<Vec<RebuildTask>> {
+        let policy = self.context.as_ref()?.policy;
+        let tag = image.tag.as_ref()?;
+        let GatheredImage { candidate, evidence, .. } = image.votes.as_ref()?;
+        let image = ImageUnderTag { tag, candidate, evidence };
+        let released = find_released_commit(policy, image, &git_ref.name, &git_ref.commit, clock::now())?;
+
+        let detail = format!(
+            "the git tag has moved, but `{tag}` is already released from commit {:.12}; release this commit under a new version",
+            released.as_str()
+        );
+        let rows = self.scope.systems.iter().map(|system| new_report_row(project, git_ref, Some(*system)));
+        Some(rows.map(|row| RebuildTask::Report(row.with_status(RebuildStatus::Waiting, &detail))).collect())
     }
 
     /// The image of a ref, if the candidate of its commit is the build of another ref. Images that contain their version differ
@@ -214,8 +274,7 @@ impl RebuildRun<'_> {
         repository: &Repository,
         git_ref: &GitRef,
         shared: &GatheredImage,
-    ) -> Result<Option<GatheredImage>, Error> {
-        let Some(context) = &self.context else { return Ok(None) };
+    ) -> Result<Option<FoundImage>, Error> {
         let mut voted_refs =
             shared.evidence.attestations.iter().filter_map(|vote| vote.statement().build.git_ref.as_ref());
         if voted_refs.any(|name| *name == git_ref.name) {
@@ -228,11 +287,13 @@ impl RebuildRun<'_> {
         tags.extend(self.list_version_tags(repository, git_ref));
         tags.extend(self.candidate_tag_of_git_tag(git_ref));
 
-        let found = self.fetch_first_image(repository, tags).await?;
-        let Some(image) = found.filter(|image| image.digest != shared.candidate.digest()) else {
+        let found = self.fetch_first_manifest(repository, tags).await?;
+        let Some((tag, manifest)) =
+            found.filter(|(_, manifest)| manifest.digest != shared.candidate.digest())
+        else {
             return Ok(None);
         };
-        context.with_deadline(self.step_timeout).fetch_verified_votes(repository, image).await.map(Some)
+        self.fetch_votes(repository, Some(tag), manifest).await.map(Some)
     }
 
     /// The tasks for the refs of one commit. `all_ref_names` has all its refs, also those that are not rebuilt.
@@ -244,20 +305,37 @@ impl RebuildRun<'_> {
         all_ref_names: &[&str],
     ) -> Result<Vec<RebuildTask>, Error> {
         let repository = &project.repository;
-        let plan = |image, refs| Box::pin(self.plan_image_tasks(project, image, refs, all_ref_names));
+        let plan = async |image: FoundImage, refs: &[&GitRef]| {
+            Box::pin(self.plan_image_tasks(project, &image, refs, all_ref_names)).await
+        };
         if let Some(candidate) = &project.candidate {
-            return plan(fetch_required_manifest(&self.step_registry(), candidate).await?, refs).await;
+            let manifest = fetch_required_manifest(&self.step_registry(), candidate).await?;
+            return plan(self.fetch_votes(repository, None, manifest).await?, refs).await;
         }
 
         let mut shared_tags = vec![self.candidate_tag(commit)?];
-        shared_tags.extend(refs.iter().flat_map(|git_ref| self.list_version_tags(repository, git_ref)));
         if let Some(image) = self.fetch_first_image(repository, shared_tags.clone()).await? {
             return plan(image, refs).await;
         }
 
         let mut tasks = Vec::new();
+        let mut open_refs = refs.to_vec();
+        for git_ref in refs {
+            let version_tags = self.list_version_tags(repository, git_ref);
+            let Some(image) = self.fetch_first_image(repository, version_tags.clone()).await? else {
+                shared_tags.extend(version_tags);
+                continue;
+            };
+            let Some(rows) = self.report_moved_git_tag(project, git_ref, &image) else {
+                tasks.extend(plan(image, &open_refs).await?);
+                return Ok(tasks);
+            };
+            tasks.extend(rows);
+            open_refs.retain(|open| open.name != git_ref.name);
+        }
+
         // Most branches never get a candidate, so they get no row.
-        for git_ref in refs.iter().filter(|git_ref| git_ref.is_tag()) {
+        for git_ref in open_refs.iter().filter(|git_ref| git_ref.is_tag()) {
             let own_tag = self.candidate_tag_of_git_tag(git_ref);
             if let Some(image) = self.fetch_first_image(repository, own_tag.clone()).await? {
                 tasks.extend(plan(image, std::slice::from_ref(git_ref)).await?);
@@ -275,43 +353,45 @@ impl RebuildRun<'_> {
     async fn plan_image_tasks(
         &self,
         project: &RebuildProject,
-        image: RawManifest,
+        image: &FoundImage,
         refs: &[&GitRef],
         all_ref_names: &[&str],
     ) -> Result<Vec<RebuildTask>, Error> {
-        let registry = self.step_registry();
-        let votes = match &self.context {
-            Some(context) => Some((
-                context.policy,
-                context
-                    .with_deadline(self.step_timeout)
-                    .fetch_verified_votes(&project.repository, image.clone())
-                    .await?,
-            )),
-            None => None,
-        };
-
-        let mut images_of_refs = BTreeMap::new();
-        if project.candidate.is_none()
-            && let Some((_, commit_image)) = &votes
-        {
-            for git_ref in refs {
-                if let Some(ref_image) =
-                    Box::pin(self.fetch_image_of_ref(&project.repository, git_ref, commit_image)).await?
-                {
-                    images_of_refs.insert(&git_ref.name, ref_image);
+        let mut tasks = Vec::new();
+        for git_ref in refs {
+            let of_ref = match image.votes.as_ref().filter(|_| project.candidate.is_none()) {
+                Some(shared) => {
+                    Box::pin(self.fetch_image_of_ref(&project.repository, git_ref, shared)).await?
                 }
-            }
+                None => None,
+            };
+
+            let image = of_ref.as_ref().unwrap_or(image);
+            tasks.extend(match self.report_moved_git_tag(project, git_ref, image) {
+                Some(rows) => rows,
+                None => self.plan_ref_tasks(project, image, git_ref, all_ref_names).await?,
+            });
         }
+        Ok(tasks)
+    }
+
+    /// The tasks for one ref, on each system.
+    async fn plan_ref_tasks(
+        &self,
+        project: &RebuildProject,
+        FoundImage { manifest: image, votes, .. }: &FoundImage,
+        git_ref: &GitRef,
+        all_ref_names: &[&str],
+    ) -> Result<Vec<RebuildTask>, Error> {
+        let registry = self.step_registry();
+        let policy = self.context.as_ref().map(|context| context.policy);
 
         let mut tasks = Vec::new();
-        for (git_ref, system) in
-            refs.iter().flat_map(|one| self.scope.systems.iter().map(move |system| (one, *system)))
-        {
+        for &system in &self.scope.systems {
             let target = self.scope.target.clone();
-            let work = if let Some((policy, commit_image)) = &votes {
-                let GatheredImage { candidate, evidence, .. } =
-                    images_of_refs.get(&git_ref.name).unwrap_or(commit_image);
+            let work = if let (Some(policy), Some(GatheredImage { candidate, evidence, .. })) =
+                (policy, votes)
+            {
                 // A person who names a withdrawn image wants to examine it.
                 if project.candidate.is_none()
                     && let Some(withdrawal) = find_platform_withdrawal(policy, candidate, system)
@@ -344,7 +424,7 @@ impl RebuildRun<'_> {
             } else {
                 // Without a policy, no vote can be verified: every candidate is work.
                 let candidate = project.repository.at_digest(image.digest);
-                let (_, manifest) = fetch_platform_manifest(&registry, &candidate, &image, system).await?;
+                let (_, manifest) = fetch_platform_manifest(&registry, &candidate, image, system).await?;
                 let config_digest = manifest.config.digest;
                 vec![RebuildAction::Build(Box::new(RebuildOrder {
                     target,
@@ -353,6 +433,7 @@ impl RebuildRun<'_> {
                     other_results: [].into(),
                     is_build_of_ref: false,
                     renews_vote: false,
+                    missing_proof: None,
                 }))]
             };
             tasks.extend(work.into_iter().map(|work| self.to_task(project, git_ref, system, work)));
@@ -389,6 +470,10 @@ impl RebuildRun<'_> {
                 )),
             ),
             RebuildAction::Build(order) => {
+                if let Some((reason, detail)) = order.missing_proof.as_ref().filter(|_| !self.retry) {
+                    return RebuildTask::Report(row.with_missing_proof(*reason, detail));
+                }
+
                 let nar_hashes = if self.agreement(&project.repository, order.target.as_deref()) == AgreementLevel::Build {
                     order.other_results.iter().map(|result| result.nar_hash).collect()
                 } else {

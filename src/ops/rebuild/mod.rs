@@ -134,7 +134,7 @@ pub(crate) struct RebuildRun<'a> {
     /// The jobs that the signing half found. With them, no registry is read.
     pub(crate) given_jobs: Option<Vec<RebuildJob>>,
     pub(crate) dry_run: bool,
-    /// Whether to forget all earlier results and failures.
+    /// Whether to forget all earlier results and failures, and to replace votes that lack a proof.
     pub(crate) retry: bool,
     pub(crate) progress: &'a dyn Fn(&str),
     pub(crate) format_request: FormatRequestCallback<'a>,

@@ -114,7 +114,7 @@ impl RebuildRun<'_> {
             |second: BuildContent| agreement.compared_part(second) != agreement.compared_part(first);
         if job.is_expected_result(first) && !record.result(SECOND_BUILD).is_some_and(is_unstable) {
             let row = self.sign_vote(job, statement, row).await?;
-            if matches!(row.status, RebuildStatus::Voted | RebuildStatus::Already) {
+            if matches!(row.status, RebuildStatus::Voted | RebuildStatus::Already | RebuildStatus::Rejected) {
                 warn_if_not_removed(self.remove_builds(&self.build_id(job)).await, self.progress);
             }
             return Ok(row);

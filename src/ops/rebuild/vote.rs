@@ -5,7 +5,7 @@ use quorate_clients::registry::is_denied;
 use quorate_judge::context::JudgingContext;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::mirror::GitMirror;
-use quorate_report::attest::AttestOutcome;
+use quorate_report::attest::{AttestOutcome, SignedVoteReport};
 use quorate_report::rebuild::{RebuildRow, RebuildStatus};
 use quorate_system::clock;
 use quorate_types::error::Error;
@@ -15,6 +15,7 @@ use quorate_types::reason::{BuildMismatchCode, Reason};
 use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, PublicKey};
 use quorate_verify::policy::alarms::is_revocation;
 use quorate_verify::policy::decision::vote::{predict_signer_rejection, predict_vote_rejection};
+use quorate_verify::policy::own_vote::OwnVoteRejection;
 
 use super::RebuildRun;
 use crate::ops::attest::{VoteOptions, VoteRequest, needs_contract_signature};
@@ -109,7 +110,12 @@ impl RebuildRun<'_> {
         let record_dissent = false;
         Ok(match self.attest_if_signing(job, build.clone(), record_dissent).await? {
             None => row.with_status(RebuildStatus::Built, "identical, not signed yet"),
-            Some(AttestOutcome::Attested(_)) => row.with_status(RebuildStatus::Voted, "identical, voted"),
+            Some(AttestOutcome::Attested(vote)) => {
+                self.report_if_uncounted(&vote, row.with_status(RebuildStatus::Voted, "identical, voted"))
+            }
+            Some(AttestOutcome::Already(vote)) => {
+                self.report_if_uncounted(&vote, row.with_status(RebuildStatus::Already, "voted before"))
+            }
             Some(AttestOutcome::Differs(difference)) => {
                 let detail = format!("{} ({})", difference.detail, difference.reason);
                 let row = row.with_status(RebuildStatus::Differs, detail).with_hint(format!(
@@ -122,8 +128,25 @@ impl RebuildRun<'_> {
                     row
                 }
             }
-            Some(_) => row.with_status(RebuildStatus::Already, "voted before"),
+            Some(AttestOutcome::Unfinished(unfinished)) => return Err(unfinished.error),
         })
+    }
+
+    /// Only a missing proof fails the run, because the owner of this machine can fix it. A vote for a withdrawn image, for
+    /// example, can be intended.
+    fn report_if_uncounted(&self, vote: &SignedVoteReport, row: RebuildRow) -> RebuildRow {
+        let Some(OwnVoteRejection { reason, detail, lacks_proof }) = &vote.rejection else { return row };
+        if *lacks_proof {
+            return row.with_missing_proof(*reason, detail);
+        }
+
+        let platform = vote.statement.build.system.platform();
+        (self.progress)(&format!(
+            "warning: the policy will not count this vote on {platform} ({reason}): {detail}"
+        ));
+        let status = row.status;
+        let detail = format!("{}; the vote does not count ({reason})", row.detail);
+        row.with_status(status, detail)
     }
 
     /// With `--record-dissent`, signs a result that differs, which blocks the release. If that fails, the row stays a

@@ -64,6 +64,35 @@ fn each_git_tag_of_a_commit_has_its_own_candidate() {
 }
 
 #[test]
+fn a_git_tag_that_is_moved_after_its_release_needs_a_new_version() {
+    let project = new_project();
+    let released = publish_and_vote(&project, "v1.4.2");
+    project.rebuild(&[]).exits(0);
+    project.env.quorate(&["promote", &project.candidate(&released)]).exits(0);
+
+    project.env.write(IMAGE, build_image("amd64", "fixed").docker_archive());
+    project.commit_and_tag("v1.4.2");
+    publish_as(&project, "v1.4.2", IMAGE, "ci-v1.4.2");
+    let rebuild = || project.rebuild(&OTHER_PREFIX).exits(0);
+    let expected = format!(
+        "the git tag has moved, but `1.4.2` is already released from commit {released:.12}; release this commit under a new version"
+    );
+    assert_eq!(first_build_detail(&rebuild()), expected);
+
+    let config = build_image("amd64", "v1.4.2").config_digest;
+    project.env.edit_policy(
+        "targets",
+        &format!("withdrawn = [{{ configs = ['{config}'], reason = 'bad' }}]\ntargets"),
+    );
+    assert_eq!(first_build_detail(&rebuild()), expected);
+
+    project.git(&["tag", "v1.4.3"]);
+    assert_eq!(list_build_statuses(&rebuild()), ["v1.4.2 waiting", "v1.4.3 waiting"]);
+    publish_as(&project, "v1.4.3", IMAGE, "ci-v1.4.3");
+    assert_eq!(list_build_statuses(&rebuild()), ["v1.4.2 waiting", "v1.4.3 voted"]);
+}
+
+#[test]
 fn since_takes_a_date_or_time_and_includes_it() {
     let project = new_project();
     project.commit_and_tag("v1.0.0");

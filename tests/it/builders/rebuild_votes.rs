@@ -136,3 +136,50 @@ building v1.0.0 for linux/amd64
     project.rebuild(&["--builder", "newcomer"]).exits(2).fails_with("rebuild --check");
     project.rebuild(&["--policy-ref", "origin/main"]).exits(2).notes("only reads a file");
 }
+
+/// Requires this witness for the votes of the second builder.
+fn require_witness(project: &UpstreamProject, policy: &str, key: &str) {
+    let trust = format!("trust = 'witnessed'\n[trust.witnessed]\nwitnesses = 1\nwitness_keys = ['{key}']\n");
+    project.env.write_policy(format!("{policy}{trust}"));
+}
+
+#[test]
+fn a_vote_without_its_witness_is_reported_and_only_replaced_on_request() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    let policy = project.env.read_policy();
+    require_witness(&project, &policy, &quorate_bed::RekorV2::start().add_witness("witness.example"));
+
+    let first = project.rebuild(&[]).exits(3).notes("`--retry`");
+    assert_eq!(list_build_statuses(&first), ["v1.0.0 rejected"]);
+    let detail = first_build_detail(&first);
+    assert!(detail.starts_with("this builder's vote does not count (log-unwitnessed): "), "{detail}");
+
+    project.env.bed.registry.clear_requests();
+    assert_eq!(first_build_detail(&project.rebuild(&["--state", "new"]).exits(3)), detail);
+    assert_eq!(project.read("builds.log").lines().count(), 1);
+
+    project.env.write("hook", "cp ~/other.tar \"$RESULT\"");
+    assert_eq!(
+        first_build_detail(&project.rebuild(&["--retry", "--record-dissent"]).exits(1)),
+        "differs in layer 1 of 1: message; no dissent is signed, because this builder has voted for the image before"
+    );
+    assert!(project.env.bed.registry.writes().is_empty());
+
+    project.env.write("hook", "");
+    require_witness(&project, &policy, &project.env.bed.log.add_witness("witness.example"));
+    for expected in ["identical, voted", "voted before"] {
+        assert_eq!(first_build_detail(&project.rebuild(&["--retry"]).exits(0)), expected);
+    }
+    assert!(project.is_approved(&commit));
+}
+
+#[test]
+fn a_vote_that_a_rule_rejects_gets_a_warning() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.0.0");
+    project.env.edit_policy("targets", "min_sequence = 1763700001\ntargets");
+
+    let run = project.rebuild(&[]).exits(0).notes("warning: the policy will not count this vote");
+    assert_eq!(first_build_detail(&run), "identical, voted; the vote does not count (sequence-too-low)");
+}

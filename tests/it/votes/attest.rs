@@ -1214,7 +1214,7 @@ fn a_rejected_vote_is_not_shown_as_a_success() {
   builder github, commit 5f1c2d9e8b7a of 0000-00-00 00:00 UTC
   signed 0000-00-00T00:00:00Z, log entry 0
 --- stderr
-warning: the policy will not count this vote on linux/amd64 (target-missing): the vote has no `target`. Attest again with `--target app`, if you have built that target
+warning: the policy will not count this vote on linux/amd64 (target-missing): the vote has no `target`. Build one of the policy's `targets`, and attest that build with `--target`
 --- exit code 0
 
 "#]]);

@@ -11,5 +11,6 @@ mod moved_project;
 pub(crate) mod other_tool;
 mod transparency;
 mod tuf_trusted_root;
+mod uncounted_votes;
 mod vote_repositories;
 mod vote_tags;

@@ -854,9 +854,9 @@ codes! {
                 meaning: "A build, git, the registry or a signing service failed.",
                 fix: "read the log of the build; `--retry` builds again at once";
             Rejected = "rejected",
-                meaning: "Another builder has voted, but its vote does not count on this machine.",
+                meaning: "Another builder's vote does not count on this machine, or this builder's vote lacks a log or a witness.",
                 fix: "use the project's current policy, and its `--trusted-root` if it has a private Sigstore; `quorate \
-                    explain` has the fix for the reason in the report";
+                    explain` has the fix for the reason in the report. `--retry` replaces this builder's vote";
         }
     }
 

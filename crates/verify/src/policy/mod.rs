@@ -31,6 +31,7 @@ pub mod consent;
 pub mod decision;
 pub mod forge_patterns;
 pub mod model;
+pub mod moved_git_tag;
 pub mod own_vote;
 pub mod parser;
 pub mod plan;

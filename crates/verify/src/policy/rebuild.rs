@@ -73,8 +73,11 @@ pub struct RebuildOrder {
     /// Whether the image is known to be a build of this ref. If it may be the build of another ref of the commit, a
     /// different result contradicts no builder.
     pub is_build_of_ref: bool,
-    /// Whether this builder's vote for the image has expired.
+    /// Whether this builder has a vote for the image that has expired, or that lacks a proof.
     pub renews_vote: bool,
+    /// The log, witness or timestamp that this builder's vote lacks. Such a vote is only replaced on request: while a witness
+    /// is down, each run would add a vote that does not count.
+    pub missing_proof: Option<(Reason, String)>,
 }
 
 /// Whether a rule lets votes name this git ref.
@@ -320,8 +323,7 @@ impl<'a> RebuildPlanner<'a> {
     ) -> RebuildAction {
         let agree = self.policy.agreement_for_target(self.candidate.repository(), target);
 
-        let mut rule_of_own_votes = None;
-        let mut own_times = Vec::new();
+        let mut own_votes = Vec::new();
         for (vote, rule) in self.votes.iter().filter(|(vote, _)| vote.builder.name == self.checkout.builder) {
             let build = &vote.statement.build;
             let is_same_build = self.is_checkout_source(build.source_uri.as_deref())
@@ -336,24 +338,35 @@ impl<'a> RebuildPlanner<'a> {
             if is_signed_dissent || is_same_build && !agrees {
                 return RebuildAction::Dissented(self.image.digest);
             }
-            let counts = is_same_build
-                && vote.rejection.is_none()
+            let is_vote_for_ref = is_same_build
+                && (vote.rejection.is_none() || vote.lacks_proof)
                 && (other_addresses.is_empty()
                     || other_addresses.contains(&ReleaseAddress::of(vote.statement)))
                 && build.git_ref.as_deref() == Some(self.checkout.git_ref);
-            if counts {
-                rule_of_own_votes = Some(rule);
-                own_times.extend(vote.signed_at);
+            if is_vote_for_ref {
+                own_votes.push((vote, *rule));
             }
         }
 
-        let renews_vote =
-            match rule_of_own_votes.map(|rule| plan_vote_renewal(rule, &own_times, &times, self.now)) {
-                Some(VoteRenewal::Needless) => return RebuildAction::Voted,
-                Some(VoteRenewal::Awaited(reason)) => return RebuildAction::Expired(reason),
-                Some(VoteRenewal::Due) => true,
-                None => false,
-            };
+        let plan_renewal = |votes: &[(&Vote<'_>, &ImageRule)]| {
+            let (_, rule) = votes.last()?;
+            let own_times: Vec<Timestamp> = votes.iter().filter_map(|(vote, _)| vote.signed_at).collect();
+            Some(plan_vote_renewal(rule, &own_times, &times, self.now))
+        };
+        let (unproven, proven): (Vec<_>, Vec<_>) =
+            own_votes.iter().copied().partition(|(vote, _)| vote.lacks_proof);
+        let missing_proof = match (plan_renewal(&proven), plan_renewal(&own_votes)) {
+            (Some(VoteRenewal::Needless), _) => return RebuildAction::Voted,
+            (Some(VoteRenewal::Awaited(reason)), _) | (_, Some(VoteRenewal::Awaited(reason))) => {
+                return RebuildAction::Expired(reason);
+            }
+            // Each vote that is fresh enough lacks a proof.
+            (_, Some(VoteRenewal::Needless)) => {
+                let newest = unproven.iter().max_by_key(|(vote, _)| vote.signed_at);
+                newest.and_then(|(vote, _)| vote.rejection.clone())
+            }
+            (_, Some(VoteRenewal::Due) | None) => None,
+        };
 
         let PlatformImage { digest: manifest, config_digest, .. } = self.image;
         let target = target.map(str::to_owned);
@@ -363,7 +376,8 @@ impl<'a> RebuildPlanner<'a> {
             config_digest,
             other_results: results,
             is_build_of_ref,
-            renews_vote,
+            renews_vote: !own_votes.is_empty(),
+            missing_proof,
         }))
     }
 

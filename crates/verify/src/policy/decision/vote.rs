@@ -129,6 +129,8 @@ pub(crate) struct BuilderStatement<'a, S> {
     pub signed_at: Option<Timestamp>,
     /// Whether the statement is known to be signed between `from` and `until` of its key or identity.
     pub is_within_period: bool,
+    /// Whether the bundle lacks a required log, witness or timestamp. That is then the `rejection`.
+    pub lacks_proof: bool,
     /// Why the statement does not count, if it does not.
     pub rejection: Option<(Reason, String)>,
     /// A remark to show if the statement counts.
@@ -319,21 +321,29 @@ where
         let bundle_digest = attestation.bundle_digest();
         let payload_digest = attestation.payload_digest();
         let signed_at = attestation.earliest_time();
-        let window = &credential.window;
-        let is_within_period = match times {
-            Some((earliest, latest)) => window.contains_range(earliest, latest),
-            None => window.from.is_none() && window.until.is_none(),
-        };
         Ok(Self {
             builder,
             statement,
             bundle_digest,
             payload_digest,
             signed_at,
-            is_within_period,
+            is_within_period: is_signed_within_period(attestation, credential),
+            lacks_proof: attestation.missing_proof().is_some(),
             rejection,
             note,
         })
+    }
+}
+
+/// Whether a statement is known to be signed between `from` and `until` of its key or identity.
+pub(super) fn is_signed_within_period<S>(
+    attestation: &Attestation<S>,
+    credential: &BuilderCredential,
+) -> bool {
+    let window = &credential.window;
+    match attestation.earliest_time().zip(attestation.latest_time()) {
+        Some((earliest, latest)) => window.contains_range(earliest, latest),
+        None => window.from.is_none() && window.until.is_none(),
     }
 }
 
