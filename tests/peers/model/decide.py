@@ -1023,7 +1023,7 @@ class Group:
                 if status:
                     cells[b.name] = status
                 if rule.hear_all and p in found and p in b.platforms and not b.compromised:
-                    silent |= not any(s.heard and s.within_period() or s.waived for s in own)
+                    silent |= not any((s.heard or s.waived) and s.within_period() for s in own)
             self.cells[p] = cells
             if p in found:
                 self.ballots[p] = [

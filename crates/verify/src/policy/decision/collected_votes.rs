@@ -10,7 +10,7 @@ use quorate_types::text::truncate_explanation;
 use super::candidate::{Candidate, PlatformImage};
 use super::tally::{JudgedGroup, PlatformTally};
 use super::verdict::{BuilderCell, IgnoredStatement, VoteStatus, WaivedStatement};
-use super::vote::{NotAVote, ProvenanceVote, Vote, VoteGroup};
+use super::vote::{NotAVote, ProvenanceVote, Vote, VoteGroup, is_signed_within_period};
 use crate::attestation::{Attestation, BundleRejection, CommitHash, Provenance, StatementClaim};
 use crate::policy::model::builder::Builder;
 use crate::policy::model::tag::TagRule;
@@ -51,7 +51,7 @@ pub(super) struct CollectedVotes<'a> {
     pub(super) provenances: Vec<ProvenanceVote<'a>>,
     /// Why statements of a builder about a manifest do not count.
     rejection_reasons: BTreeMap<(&'a str, Digest), (Reason, String)>,
-    /// Waived statements. Those of quorate's own type also have their group and system.
+    /// Waived statements. Those that satisfy `hear_all` also have their group and system.
     waived: Vec<(Option<(VoteGroup, NixSystem)>, WaivedStatement)>,
     ignored: Vec<IgnoredStatement>,
 }
@@ -273,7 +273,10 @@ impl<'a> CollectedVotes<'a> {
                 manifest,
                 detail: not_a_vote.detail.clone(),
             };
-            self.waived.push((group_and_system, waived));
+            let credential = builder.find_credential(attestation.signer());
+            let is_heard =
+                credential.is_some_and(|credential| is_signed_within_period(attestation, credential));
+            self.waived.push((group_and_system.filter(|_| is_heard), waived));
         }
 
         self.record_rejection(
