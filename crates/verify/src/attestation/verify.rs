@@ -198,6 +198,11 @@ impl Attestation<super::Provenance> {
 
 #[cfg(test)]
 impl Attestation {
+    /// The same attestation, as if its bundle lacked a proof.
+    pub(crate) fn with_missing_proof(self, reason: Reason) -> Self {
+        Self { missing_proof: Some((reason, reason.text().to_owned())), ..self }
+    }
+
     /// An attestation that was never signed, for tests of the decision.
     pub(crate) fn unsigned(
         statement: Statement,
@@ -805,7 +810,7 @@ fn is_signer_in_entry(
     pem.filter(|pem| is_one_pem_block(pem)).is_some_and(|pem| match signer {
         Signer::Key(key) => PublicKey::from_pem(&pem).as_ref() == Ok(key),
         Signer::Certificate(_) => {
-            certificate.is_some() && DerCertificate::from_pem(&pem).ok().as_ref() == certificate
+            DerCertificate::from_pem(&pem).is_ok_and(|logged| Some(&logged) == certificate)
         }
     })
 }

@@ -4,6 +4,7 @@ mod check;
 #[cfg(feature = "anchor-evm")]
 mod contract;
 mod log;
+mod protection;
 mod release;
 mod vote;
 

@@ -11,12 +11,15 @@ use super::certificate_fixture::{CertificateFixture, Services};
 use super::samples::{IMAGE_NAME, JudgedImage, commit};
 use super::signing::KeyPair;
 use crate::anchor::{ReleaseLog, ReleaseRecord};
+use crate::attestation::Bundle;
+use crate::attestation::verify::verify_attestation;
 use crate::attestation::{
     BundleRejection, NamedTrusts, SigstoreTrust, Statement, StatementClaim, TransparencyRequirement,
 };
 use crate::checked_release::ReleaseLogCheck;
 use crate::gathered_image::{AnyAttestation, GatheredImage, list_child_manifests, verify_image_parts};
 use crate::offline::{OfflineRequest, judge_offline};
+use crate::policy::own_vote::OwnVoteCheck;
 use crate::policy::tests::samples::{SampleImage, SampleLog, sample_policy, sample_time};
 use crate::policy::tests::vectors::ForeignStatement;
 use crate::policy::{Policy, ReleaseExpectations};
@@ -316,4 +319,56 @@ fn a_malformed_bundle_is_rejected_and_changes_no_verdict() {
     assert_eq!(check.verdict.outcome.as_str(), "met");
     let rejected: Vec<_> = gathered.evidence.rejections.iter().map(|rejection| rejection.bundle).collect();
     assert_eq!(rejected, [Digest::of(b"null")]);
+}
+
+#[test]
+fn a_builder_finds_its_own_unlogged_vote_and_no_other() {
+    let project = Project::new();
+    let policy = project.policy("");
+    let trusts = NamedTrusts::from_default_trust(project.fixture.trust().sigstore);
+    let parts =
+        project.image.to_parts(&[0, 1].map(|builder| project.sign(builder, |_| (), Services::Stamped)));
+
+    let mut image = verify_image_parts(&IMAGE_NAME.parse().unwrap(), &parts, Vec::new(), &policy, &trusts);
+    image.add_unproven_votes("basement", &parts, &policy, &trusts);
+    let [vote] = &image.evidence.attestations[..] else { panic!("{:?}", image.evidence) };
+    assert_eq!(vote.statement().build.builder, "basement");
+    assert_eq!(vote.missing_proof().unwrap().0, Reason::LogMissing);
+}
+
+#[test]
+fn an_own_vote_is_judged_with_the_trust_of_the_policy() {
+    const TWO_LOGS: &str = "[trust.default]\nlogs = 2";
+    const NO_LOG: &str = "[trust.default]\ntransparency = 'none'";
+    let project = Project::new();
+    let load_trusts = |policy: &Policy| {
+        NamedTrusts::from_default_trust(
+            policy.trusts()[NamedTrusts::DEFAULT].to_trust(&project.root()).unwrap(),
+        )
+    };
+    let weak_policy = project.policy(NO_LOG);
+    let weak_trusts = load_trusts(&weak_policy);
+
+    for (lines, services, has_trusts, expected) in [
+        (TWO_LOGS, Services::Both, true, None),
+        (TWO_LOGS, Services::New, true, Some((Reason::LogTooFew, true))),
+        ("targets = ['web']", Services::Nowhere, true, Some((Reason::TargetMissing, false))),
+        // Only the trust of the policy verifies a time.
+        ("epoch = 2020-01-01T00:00:00Z", Services::New, true, None),
+        ("", Services::Nowhere, false, Some((Reason::LogMissing, true))),
+        ("", Services::New, false, None),
+        (NO_LOG, Services::Nowhere, false, None),
+    ] {
+        let policy = &project.policy(lines);
+        let bundle = project.sign(0, |vote| vote.build.target = None, services).to_string().into_bytes();
+        let vote =
+            verify_attestation(&Bundle::parse(&bundle).unwrap(), weak_policy.accepted_signers(&weak_trusts))
+                .unwrap();
+
+        let trusts = has_trusts.then(|| load_trusts(policy));
+        let repository = &vote.statement().name;
+        let check = OwnVoteCheck { policy, trusts: trusts.as_ref(), repository, now: jiff::Timestamp::MAX };
+        let rejection = check.find_rejection(&vote, &bundle);
+        assert_eq!(rejection.map(|found| (found.reason, found.lacks_proof)), expected, "{lines}");
+    }
 }

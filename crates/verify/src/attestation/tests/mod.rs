@@ -29,5 +29,6 @@ mod timestamps;
 mod trusted_roots;
 mod trusts;
 mod upstream_corrections;
+mod watched_signers;
 mod witnesses;
 mod wycheproof;

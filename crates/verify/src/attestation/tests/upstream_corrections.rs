@@ -11,10 +11,10 @@ use serde_json::{Value, json};
 
 use super::edits::{ENTRY, PROOF, edited_bundle, flip_bit, set_field, text_at, with_field};
 use super::key_fixture::{KeyFixture, SignedPayload};
-use super::recorded_bundles::{TestTrust, outcome, verify_and_record};
+use super::recorded_bundles::{Rejection, TestTrust, outcome, verify_and_record};
 use super::samples::payload;
 use super::signing::fetch_timestamp;
-use crate::attestation::{AcceptedSigner, Bundle, PublicKey, TransparencyRequirement, envelope};
+use crate::attestation::{AcceptedSigner, Attestation, Bundle, PublicKey, TransparencyRequirement, envelope};
 
 #[test]
 fn a_trusted_log_cannot_sign_under_the_name_of_another() {
@@ -106,7 +106,7 @@ impl KeyFixture {
         body: &[u8],
         log_key: [u8; 32],
         sign: impl Fn(&[u8]) -> Vec<u8>,
-    ) -> Result<(), Reason> {
+    ) -> Result<Attestation, Rejection> {
         let mut root = trusted_root(&[&self.log], &[&self.tsa]);
         let key_pointer = "/tlogs/0/publicKey/rawBytes";
         let mut key_der = STANDARD.decode(text_at(&root, key_pointer)).unwrap();
@@ -129,7 +129,7 @@ impl KeyFixture {
             entry["canonicalizedBody"] = STANDARD.encode(body).into();
             entry["inclusionProof"] = proof;
         });
-        outcome(self.verify_with_trust(&bundle, &TestTrust::from_root(&root)))
+        self.verify_with_trust(&bundle, &TestTrust::from_root(&root))
     }
 }
 
@@ -145,7 +145,10 @@ fn a_checkpoint_with_ed25519_points_of_small_order_is_refused() {
     let forged = [ED25519_BASE, ED25519_NEUTRAL].concat();
     let small_key = fixture.verify_in_log_with_key(&good, &body, ED25519_NEUTRAL, |_| forged.clone());
 
-    assert_eq!([sound, small_r, small_key], [Ok(()), Err(Reason::LogProof), Err(Reason::LogProof)]);
+    assert_eq!(
+        [sound, small_r, small_key].map(outcome),
+        [Ok(()), Err(Reason::LogProof), Err(Reason::LogProof)]
+    );
 }
 
 #[test]
@@ -176,7 +179,7 @@ fn an_entry_of_rekor_v2_must_describe_its_signer_in_one_way() {
     let verify = |body: &[u8]| {
         fixture.verify_in_log_with_key(&good, body, ED25519_BASE, |note| sign_with_nonce(1, note))
     };
-    assert_eq!(verify(body.to_string().as_bytes()), Ok(()));
+    assert_eq!(outcome(verify(body.to_string().as_bytes())), Ok(()));
 
     for (object, field, value) in [
         ("signature/verifier", "x509Certificate", json!({ "rawBytes": "AAAA" })),
@@ -188,6 +191,8 @@ fn an_entry_of_rekor_v2_must_describe_its_signer_in_one_way() {
         let changed = edited_bundle(&body, |body| {
             body.pointer_mut(&format!("/spec/hashedRekordV002/{object}")).unwrap()[field] = value;
         });
-        assert_eq!(verify(changed.to_string().as_bytes()), Err(Reason::LogEntry), "{field}");
+        let (reason, detail) = verify(changed.to_string().as_bytes()).unwrap_err();
+        assert_eq!(reason, Reason::LogEntry, "{field}");
+        assert_eq!(detail.contains("both a key and a certificate"), field == "x509Certificate", "{detail}");
     }
 }

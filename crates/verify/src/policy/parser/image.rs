@@ -110,7 +110,8 @@ fn count_possible_votes(
     let count_with_compromised = || {
         count_distinct_builders(builders.iter().filter(|builder| builder.can_vote_for(system)), distinct_by)
     };
-    if possible < quorum.get() as usize && count_with_compromised() < quorum.get() as usize {
+    let is_enough = |count| count >= quorum.get() as usize;
+    if !is_enough(possible) && !is_enough(count_with_compromised()) {
         let plural = if possible == 1 { "" } else { "s" };
         let distinctness = distinct_by
             .describe_extra_domains()

@@ -485,6 +485,7 @@ mod tests {
                 "linux/amd64 has builders of 1 operator",
             ),
             (with_builder("revoked = \"yes\""), "yes"),
+            (with_builder("revoked = true"), "use `revoked = \"compromised\"` or"),
             (with_builder("revoked = { from = 2026-01-01 }"), "offset"),
             (with_builder("keys = [{ key = \"c.pub\" }]"), "either `key`, or `keys`"),
             (with_keys("[]"), "there must be `key`, `keys`, `issuer` and `san`, or `identities`"),

@@ -5,6 +5,7 @@ use quorate_types::oci::{Repository, Slot};
 
 use super::samples::{SampleImage, SampleLog, sample_policy};
 use super::vectors::sample_key;
+use crate::policy::parser::error::table_error;
 use crate::policy::question::CommitHints;
 use crate::policy::{AgreementLevel, Policy, ReleaseExpectations, TransparencyLevel, VerdictPurpose};
 
@@ -183,5 +184,15 @@ fn the_tag_in_the_name_of_an_image_reaches_the_decision() {
         let expected = ReleaseExpectations::default().with_tag_of(&image);
         assert_eq!((expected.tag, expected.purpose), (resolved, purpose), "{suffix}");
         assert_eq!(CommitHints::for_image(&image).source_tag, source, "{suffix}");
+    }
+}
+
+#[test]
+fn an_error_does_not_repeat_a_password_in_the_name_of_its_table() {
+    for (table, place) in [
+        ("[[image]] r.example/app", "[[image]] r.example/app"),
+        ("[[image]] me:secret@r.example/app", "[[image]]"),
+    ] {
+        assert_eq!(table_error(table, "wrong").to_string(), format!("{place}: wrong"));
     }
 }

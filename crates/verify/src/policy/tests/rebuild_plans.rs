@@ -1,12 +1,14 @@
 //! What the statements about an image ask of the second builder `garnix`.
 
 use jiff::SignedDuration;
+use quorate_types::reason::Reason;
 
-use super::sample_changes::WITH_PROVENANCES;
+use super::sample_changes::{WITH_PROVENANCES, waive};
 use super::samples::{SampleImage, sample_policy, sample_time};
 use super::vectors::sample_commit;
-use crate::attestation::{Attestation, Statement};
+use crate::attestation::{Attestation, CommitHash, Statement};
 use crate::policy::rebuild::{RebuildAction, RefToRebuild, plan_rebuild_actions, rule_allows_ref};
+use crate::policy::rejected_votes::find_rejected_votes;
 
 const SOURCE: &str = "git+https://git.example/app";
 const TARGETS: &str = "targets = ['app', 'debug']";
@@ -19,6 +21,19 @@ fn statements_of(commit: &str) -> SampleImage {
     image.change_statements(|statement| statement.build.target = Some("app".to_owned()))
 }
 
+fn checkout_of_main(commit: &CommitHash) -> RefToRebuild<'_> {
+    RefToRebuild {
+        builder: "garnix",
+        source: Some(SOURCE),
+        git_ref: "refs/heads/main",
+        commit,
+        refs_of_commit: &["refs/heads/main"],
+        sequence: 1,
+        target: None,
+        system: "x86_64-linux".parse().unwrap(),
+    }
+}
+
 /// The actions for `main`, which is the only ref of the commit `1`.
 fn plan(lines: &str, image: &SampleImage) -> String {
     plan_with(lines, image, &["refs/heads/main"], None)
@@ -26,16 +41,8 @@ fn plan(lines: &str, image: &SampleImage) -> String {
 
 /// The actions for `main`, if the commit `1` has these refs, and the owner of the machine allows this target.
 fn plan_with(lines: &str, image: &SampleImage, refs_of_commit: &[&str], target: Option<&str>) -> String {
-    let checkout = RefToRebuild {
-        builder: "garnix",
-        source: Some(SOURCE),
-        git_ref: "refs/heads/main",
-        commit: &sample_commit('1'),
-        refs_of_commit,
-        sequence: 1,
-        target,
-        system: "x86_64-linux".parse().unwrap(),
-    };
+    let commit = sample_commit('1');
+    let checkout = RefToRebuild { refs_of_commit, target, ..checkout_of_main(&commit) };
     let policy = sample_policy(&format!("quorum = 2\nsources = [{SOURCE:?}]\n{lines}"), "");
 
     let actions = plan_rebuild_actions(&policy, &image.candidate, &image.evidence, checkout, sample_time());
@@ -46,6 +53,7 @@ fn plan_with(lines: &str, image: &SampleImage, refs_of_commit: &[&str], target: 
         RebuildAction::Dissented(_) => "dissented",
         RebuildAction::Contradiction(_) => "contradiction",
         RebuildAction::UnlistedTarget(_) => "unlisted target",
+        RebuildAction::Build(order) if order.renews_vote && order.missing_proof.is_some() => "replace",
         RebuildAction::Build(order) if order.renews_vote => "renew",
         RebuildAction::Build(order) if order.is_build_of_ref => "build",
         RebuildAction::Build(_) => "build, maybe of another ref",
@@ -226,5 +234,99 @@ fn two_second_builders_do_not_renew_each_other_in_turns() {
     for other in [&[9][..], &[11, 9]] {
         let votes = votes_of_ages([&[12], &[11], other]);
         assert_eq!(plan(&format!("{TARGETS}\nmax_age = '10h'"), &votes), "expired", "{other:?}");
+    }
+}
+
+fn without_witnesses(mut image: SampleImage) -> SampleImage {
+    for vote in &mut image.evidence.attestations {
+        *vote = vote.clone().with_missing_proof(Reason::LogUnwitnessed);
+    }
+    image
+}
+
+#[test]
+fn only_an_own_vote_for_this_build_is_replaced_if_it_lacks_a_proof() {
+    for (proven, unproven, expected) in [
+        ("1 main", "1 - main", "replace"),
+        ("1 main main", "1 - main", "voted"),
+        ("1 main", "1 - next", "build"),
+        ("1 main", "2 - main", "build"),
+        ("1 main", "1 - - main", "build"),
+        ("1 main", "1 - !main", "dissented"),
+        ("1 -", "1 main main", "wait"),
+    ] {
+        let image = statements_of(proven).with_statements_of(without_witnesses(statements_of(unproven)));
+        assert_eq!(plan(TARGETS, &image), expected, "{proven}, and {unproven}");
+    }
+
+    let misnamed = statements_of("1 - main").change_statements(|vote| vote.build.builder = "typo".into());
+    assert_eq!(plan(TARGETS, &statements_of("1 main").with_statements_of(misnamed)), "build");
+}
+
+#[test]
+fn a_vote_that_lacks_a_proof_neither_repeats_nor_prevents_a_renewal() {
+    let cases: [([&[i64]; 3], i64, &str); 5] = [
+        ([&[30, 2], &[29], &[]], 1, "replace"),
+        ([&[30, 2], &[28], &[]], 29, "renew"),
+        ([&[30, 2], &[], &[]], 29, "renew"),
+        ([&[30], &[], &[]], 29, "expired"),
+        ([&[30], &[29], &[]], 1, "expired"),
+    ];
+    for (ages, unproven_age, expected) in cases {
+        let unproven = without_witnesses(votes_of_ages([&[], &[unproven_age], &[]]));
+        let image = votes_of_ages(ages).with_statements_of(unproven);
+        assert_eq!(
+            plan(&format!("{TARGETS}\nmax_age = '10h'"), &image),
+            expected,
+            "{ages:?}, {unproven_age}"
+        );
+    }
+}
+
+/// The reason of each rejected vote for `main`, and whether it needs a fix.
+fn list_rejections(lines: &str, image: &SampleImage) -> Vec<(Reason, bool)> {
+    let policy = sample_policy(&format!("quorum = 2\nsources = [{SOURCE:?}]\n{lines}"), "");
+    let commit = sample_commit('1');
+    let rejected = find_rejected_votes(
+        &policy,
+        &image.candidate,
+        &image.evidence,
+        checkout_of_main(&commit),
+        sample_time(),
+    );
+    rejected.iter().map(|vote| (vote.reason, vote.needs_fix())).collect()
+}
+
+#[test]
+fn a_revocation_or_waiver_settles_a_vote_for_another_source() {
+    let fork = statements_of("1 main")
+        .with_source("git+https://git.example/fork")
+        .signed_by("fourth", &[sample_time()]);
+    let builder = "[[builder]]\nname = 'fourth'\noperator = 'fourth'\nkey = 'fourth.pub'";
+
+    for (remedy, action, rejection) in [
+        ("", "contradiction", (Reason::SourceNotAllowed, true)),
+        ("revoked = { from = 2100-01-01T00:00:00Z }", "contradiction", (Reason::SourceNotAllowed, true)),
+        ("revoked = 'compromised'", "wait", (Reason::KeyCompromised, false)),
+        (&waive(&fork.evidence.attestations[0]), "wait", (Reason::Waived, false)),
+    ] {
+        let lines = format!("{TARGETS}\n{builder}\n{remedy}");
+        assert_eq!(plan(&lines, &fork), action, "{remedy}");
+        assert_eq!(list_rejections(&lines, &fork), [rejection], "{remedy}");
+    }
+}
+
+#[test]
+fn a_wait_is_only_explained_by_an_uncorrected_vote_of_another_builder_for_this_build() {
+    for (mistaken, later, count) in [
+        ("1 main", "1 -", 1),
+        ("1 main", "1 main", 0),
+        ("1 - main", "1 -", 0),
+        ("1 next", "1 -", 0),
+        ("2 main", "1 -", 0),
+    ] {
+        let image = statements_of(mistaken).change_statements(|vote| vote.build.target = None);
+        let rejections = list_rejections(TARGETS, &image.with_statements_of(statements_of(later)));
+        assert_eq!(rejections, vec![(Reason::TargetMissing, true); count], "{mistaken}, then {later}");
     }
 }

@@ -1,5 +1,6 @@
 //! Changes of a [`SampleImage`] that its short description cannot express.
 
+use jiff::Timestamp;
 use quorate_types::oci::{Digest, Tag, media_type};
 
 use super::samples::SampleImage;
@@ -17,7 +18,24 @@ pub(super) fn parse_tags<T: FromIterator<Tag>>(names: &str) -> T {
     names.split_whitespace().map(|name| name.parse().unwrap()).collect()
 }
 
+/// The table of a policy that waives this statement.
+pub(super) fn waive(vote: &Attestation) -> String {
+    let statement = vote.payload_digest();
+    format!("[[waive]]\nstatement = '{statement}'\nreason = 'a mistake'\nuntil = 2026-02-01T00:00:00Z")
+}
+
 impl SampleImage {
+    /// Gives all statements to the builder `name`, with these verified times.
+    pub(super) fn signed_by(self, name: &str, times: &[Timestamp]) -> Self {
+        let mut image = self.change_statements(|vote| name.clone_into(&mut vote.build.builder));
+        for vote in &mut image.evidence.attestations {
+            let signer = sample_key(name).into();
+            *vote =
+                Attestation::unsigned(vote.statement().clone(), signer, times.to_vec(), vote.bundle_digest());
+        }
+        image
+    }
+
     /// Changes all votes and dissents. Their signers stay.
     pub(super) fn change_statements(mut self, change: impl Fn(&mut Statement)) -> Self {
         for vote in &mut self.evidence.attestations {

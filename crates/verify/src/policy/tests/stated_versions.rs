@@ -293,3 +293,62 @@ fn a_check_only_raises_the_quorum_of_a_tag_if_it_requires_more_than_the_policy()
         assert_eq!(found, refusal, "{lines}, {quorum:?}");
     }
 }
+
+#[test]
+fn a_vote_for_another_version_does_not_confirm_the_tag_before_a_digest() {
+    let purpose = VerdictPurpose::VerifyPinned("1.4.2".parse().unwrap());
+    let expected = ReleaseExpectations { purpose, ..ReleaseExpectations::default() };
+
+    for (votes, detail) in [
+        ("a v1.4.2 main", None),
+        (
+            "a v1.4.2 v1.3.0",
+            Some("too few votes state the version of `1.4.2`, and the others state another version"),
+        ),
+        (
+            "a v1.3.0 v1.3.0",
+            Some("`1.4.2` needs a release of the version in its name, and the votes state 1.3.0"),
+        ),
+    ] {
+        let verdict = SampleImage::new("app", &[votes]).verdict(&sample_policy("quorum = 2", ""), &expected);
+        assert_eq!(verdict.refusals.first().map(|refusal| refusal.detail.as_str()), detail, "{votes}");
+    }
+}
+
+/// The webhook caches approvals, so the usual one must stay small.
+#[test]
+fn an_approval_only_keeps_single_votes_for_a_version_tag_with_several_stated_versions() {
+    for (votes, expected) in [("a v1.4.2 v1.4.2", 0), ("a v1.4.2 v1.3.0", 1)] {
+        let verdict = promote("", &SampleImage::new("app", &[votes]), "latest");
+        let rules = verdict.approval().unwrap().release.confirmed.by_rule.iter();
+        assert_eq!(rules.filter(|facts| facts.mixed_versions.is_some()).count(), expected, "{votes}");
+    }
+}
+
+#[test]
+fn a_promotion_names_the_version_whose_votes_it_awaits() {
+    let image = SampleImage::new("app", &["a main v2.0.0-rc.1"]);
+    for (tags, version) in
+        [("", Some("2.0.0-rc.1")), ("2.0.0-rc.1 latest", Some("2.0.0-rc.1")), ("latest", None)]
+    {
+        let verdict = promote("", &image, tags);
+        assert_eq!(verdict.outcome.as_str(), "short", "{tags}");
+        assert_eq!(verdict.version.map(|version| version.to_string()).as_deref(), version, "{tags}");
+    }
+}
+
+#[test]
+fn a_vote_for_a_prerelease_does_not_raise_a_promotion_to_the_environment_of_latest() {
+    let rules = "environments = { staging = 2, production = 3 }\ntag = [\
+        { name = 'edge', rule = 'forward', environment = 'staging' }, \
+        { name = 'latest', rule = 'newest', environment = 'production' }]";
+    let policy = sample_policy(rules, "");
+    let purpose = VerdictPurpose::Promote(Vec::new());
+    let expected = ReleaseExpectations { purpose, ..ReleaseExpectations::default() };
+
+    for (third_vote, quorum) in [("main", 3), ("viewer-v2.0.0-rc.1", 2), ("-", 2)] {
+        let image = SampleImage::new("app", &[format!("a main main {third_vote}")]);
+        let verdict = decide_promotion(&image.to_decision_input(&policy, &expected), &CommitHints::default());
+        assert_eq!(verdict.approval().unwrap().quorum().get(), quorum, "{third_vote}");
+    }
+}
