@@ -6,6 +6,7 @@
 mod cache;
 mod config_location;
 mod file;
+mod github_token;
 pub mod program;
 pub mod pull_login;
 mod secret;
@@ -59,20 +60,14 @@ impl Credentials {
     /// The credentials of docker, podman and GitHub Actions in the environment.
     ///
     /// `REGISTRY_AUTH_FILE` replaces docker's `config.json` and podman's `auth.json`. `DOCKER_AUTH_CONFIG`
-    /// comes next. `GITHUB_TOKEN` is used for ghcr.io if there is no other login.
+    /// comes next. `GITHUB_TOKEN` is used for ghcr.io if there is no other login, unless it is a token of Gitea or Forgejo.
     pub fn from_environment() -> Self {
-        let mut credentials =
-            Self { config_locations: AuthConfigLocation::for_this_process(), ..Self::default() };
-
-        if let Ok(token) = std::env::var("GITHUB_TOKEN")
-            && !token.is_empty()
-        {
-            // GitHub only checks the token, but requires a user name.
-            let actor = std::env::var("GITHUB_ACTOR").unwrap_or_default();
-            let actor = if actor.is_empty() { "token" } else { &actor };
-            credentials = credentials.with_fallback("ghcr.io", actor, Secret::new(token));
+        let login = github_token::find_ghcr_login(|name| std::env::var(name).ok());
+        Self {
+            named_sources: Vec::new(),
+            config_locations: AuthConfigLocation::for_this_process(),
+            fallback_logins: login.into_iter().map(|login| ("ghcr.io".to_owned(), login)).collect(),
         }
-        credentials
     }
 
     /// Adds a docker or podman configuration file after the existing ones.
