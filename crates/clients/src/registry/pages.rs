@@ -80,6 +80,12 @@ impl Pagination {
         Ok(self.next_url.is_some())
     }
 
+    /// Whether a response links to a page that was requested before.
+    pub(super) fn links_back(&self, response: &RegistryResponse, request_line: &RequestLine) -> bool {
+        let next_url = find_next_page(&self.first_request.url, response, request_line);
+        matches!(next_url, Ok(Some(url)) if self.requested_urls.contains(&url))
+    }
+
     /// Makes the entries after `last` the next page.
     pub(super) fn continue_after(&mut self, last: &str) {
         let mut url = self.first_request.url.clone();

@@ -61,6 +61,8 @@ impl Registry {
         let mut pages = begin_list(page_size)?;
         let mut listed = BTreeSet::new();
         let mut is_page_guessed = false;
+        let mut are_links_unusable = false;
+        let mut was_page_empty = false;
         while let Some(request) = pages.next_request()? {
             let request_line = request.request_line(&host);
             let malformed = |why: String| RegistryError::Malformed { asked: request_line.clone(), why };
@@ -93,7 +95,16 @@ impl Registry {
             let page: RawTagPage = serde_json::from_slice(&response.body)
                 .map_err(|error| malformed(format!("not a list of tags: {error}")))?;
             let names = page.tags.unwrap_or_default();
-            let Some(last_name) = names.last() else { break };
+            let follows_empty_page = std::mem::replace(&mut was_page_empty, names.is_empty());
+            let Some(last_name) = names.last() else {
+                // A registry that filters its pages can have more tags after an empty one.
+                if are_links_unusable || pages.links_back(&response, &request_line) {
+                    break;
+                }
+                pages.follow_next_link(&response, &request_line)?;
+                is_page_guessed = false;
+                continue;
+            };
 
             let count_before = listed.len();
             // Names that are not valid tags are skipped, because they cannot be requested.
@@ -106,7 +117,10 @@ impl Registry {
             let may_be_full = names.len() == page_size || names.len().is_multiple_of(PAGE_SIZE_UNIT);
             let has_link = pages.follow_next_link(&response, &request_line);
             is_page_guessed = matches!(has_link, Ok(false));
+            are_links_unusable = has_link.is_err();
             match has_link {
+                // Cloudflare's registry links from its last page, which is empty, to the start of the list.
+                _ if follows_empty_page && !has_new_tags => break,
                 Ok(true) if has_new_tags => {}
                 // `Link` is optional (<https://github.com/opencontainers/distribution-spec/pull/470>).
                 // Artifactory's virtual repositories link to another path
