@@ -135,13 +135,22 @@ async fn attach_release_records(
     registry: &Registry,
     repository: &Repository,
     subject: &Descriptor,
-    mut releases: Vec<ReleaseRecord>,
+    releases: Vec<ReleaseRecord>,
 ) -> Result<(), Error> {
-    let old_manifest = registry.fetch_proofs(repository, subject.digest).await?;
+    let merge = |old_manifest| merge_release_records(old_manifest, subject, releases.clone());
+    registry.update_proofs(repository, subject.digest, merge).await
+}
+
+/// The manifest with the old and the new records. `None` if the old manifest has all of them.
+fn merge_release_records(
+    old_manifest: Option<Vec<u8>>,
+    subject: &Descriptor,
+    mut releases: Vec<ReleaseRecord>,
+) -> Result<Option<Manifest>, Error> {
     let known = old_manifest.clone().map(parse_release_records).unwrap_or_default();
     releases.retain(|release| !known.contains(release));
     if releases.is_empty() {
-        return Ok(());
+        return Ok(None);
     }
 
     let old_layers =
@@ -154,10 +163,7 @@ async fn attach_release_records(
         old_layers.unwrap_or_default().into_iter().filter(|layer| layer.data.is_some()).chain(new_layers);
 
     let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
-    let manifest =
-        manifest.map_err(|error| Error::undecided("the record cannot be written").caused_by(error))?;
-    registry.attach_proofs(repository, subject.digest, &manifest).await?;
-    Ok(())
+    manifest.map(Some).map_err(|error| Error::undecided("the record cannot be written").caused_by(error))
 }
 
 /// The public key in a vote for a contract, as x and y.

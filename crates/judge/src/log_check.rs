@@ -343,15 +343,15 @@ pub async fn fetch_release_log(
     registry: &Registry,
     anchor: &ReleaseLogRule,
 ) -> Result<ReleaseLog, ReleaseLogProblem> {
-    fetch_release_log_at(registry, anchor, anchor.reference()).await
+    fetch_release_log_at(registry, anchor, anchor.reference()).await.map(|(log, _)| log)
 }
 
-/// Reads a release log that may be under another tag than the policy names.
+/// Reads a release log that may be under another tag than the policy names. Also returns the digest of its manifest.
 pub async fn fetch_release_log_at(
     registry: &Registry,
     anchor: &ReleaseLogRule,
     location: &Reference,
-) -> Result<ReleaseLog, ReleaseLogProblem> {
+) -> Result<(ReleaseLog, Digest), ReleaseLogProblem> {
     let key = anchor.key();
     let unavailable = |error: Error| {
         let why = format!("the log `{key}`, which the policy requires, could not be read");
@@ -383,5 +383,5 @@ pub async fn fetch_release_log_at(
     });
     let parts = try_join_all(parts).await.map_err(unavailable)?;
     let parts: BTreeMap<Digest, Vec<u8>> = parts.into_iter().flatten().collect();
-    ReleaseLog::parse(&manifest, &parts, &anchor.log).map_err(invalid)
+    Ok((ReleaseLog::parse(&manifest, &parts, &anchor.log).map_err(invalid)?, manifest.digest()))
 }

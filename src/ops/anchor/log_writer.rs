@@ -10,16 +10,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use futures_util::StreamExt as _;
+use futures_util::future::join;
 use futures_util::stream::FuturesUnordered;
 use quorate_clients::http::service::ServiceClient;
-use quorate_clients::registry::Registry;
 use quorate_clients::registry::tag_writer::AttachmentTag;
+use quorate_clients::registry::{AttachmentWrite, Registry, SeenTag};
 use quorate_clients::sigstore::signer::KeyPair;
 use quorate_clients::sigstore::witness::{WitnessResponse, request_cosignature};
-use quorate_judge::log_check::{ReleaseLogProblem, fetch_release_log, fetch_release_log_at};
+use quorate_judge::log_check::{ReleaseLogProblem, fetch_release_log_at};
 use quorate_system::clock;
 use quorate_types::error::Error;
-use quorate_types::oci::{Manifest, Reference, TagOrDigest};
+use quorate_types::oci::{Digest, Manifest, Reference, TagOrDigest};
 use quorate_types::reason::Reason;
 use quorate_verify::anchor::ReleaseRecord;
 use quorate_verify::anchor::log::{ReleaseLog, verify_checkpoint_time};
@@ -46,6 +47,36 @@ pub(super) struct ReleaseLogWriter<'a> {
     pub(super) notes: Vec<String>,
 }
 
+/// The content of the registry at the start of an attempt.
+pub(super) struct StoredLog {
+    pub(super) log: ReleaseLog,
+    /// The tag of the content that witnesses sign next. A failed read only matters if the log grows.
+    seen_pending: Result<SeenTag, Error>,
+}
+
+impl StoredLog {
+    pub(super) async fn fetch(
+        registry: &Registry,
+        anchor: &ReleaseLogRule,
+        may_grow: bool,
+    ) -> Result<Self, Error> {
+        let read_pending = async {
+            if !may_grow {
+                return Ok(SeenTag::Unread);
+            }
+            // Like the log, this content gets a memory limit of its own.
+            let found = registry.with_memory_share(1).fetch_tagged_artifact(anchor.pending_reference()).await;
+            let found = found.map_err(|error| log_write_error(anchor, error.into()))?;
+            Ok(SeenTag::from_read(found.as_deref().map(Digest::of)))
+        };
+
+        let (current, seen_pending) =
+            join(fetch_log_or_empty(registry, anchor), Box::pin(read_pending)).await;
+        let (log, _) = current?;
+        Ok(Self { log, seen_pending })
+    }
+}
+
 /// A witness has seen another history than the registry returned, with this many releases if it reports that.
 pub(super) struct WitnessConflict(pub(super) Option<u64>);
 
@@ -59,6 +90,8 @@ enum CosignOutcome {
 pub(super) enum LogWriteError {
     /// Another attempt may succeed, with the log that the registry has then.
     Conflict(WitnessConflict),
+    /// Another run has stored the log since this run read it. Another attempt may succeed too.
+    Overtaken,
     Failed(Error),
 }
 
@@ -91,7 +124,7 @@ impl<'a> ReleaseLogWriter<'a> {
     /// Returns the index of the release.
     pub(super) async fn write_with_witnesses(
         &mut self,
-        mut log: ReleaseLog,
+        StoredLog { mut log, seen_pending }: StoredLog,
         release: Option<&ReleaseRecord>,
         agreement: AgreementLevel,
     ) -> Result<(ReleaseLog, Option<u64>), LogWriteError> {
@@ -114,9 +147,9 @@ impl<'a> ReleaseLogWriter<'a> {
             // No content that a witness has signed may be lost, or overwritten by another run.
             let mut pending_log = log.clone();
             pending_log.add_checkpoint(self.sign_checkpoint(&log)?, anchor, clock::now());
-            self.store_log(anchor.pending_reference(), &pending_log).await?;
+            self.store_log(anchor.pending_reference(), seen_pending?, &pending_log).await?;
             match fetch_release_log_at(self.registry, anchor, anchor.pending_reference()).await {
-                Ok(stored) if stored.begins_with(&log) => {}
+                Ok((stored, _)) if stored.begins_with(&log) => {}
                 Ok(_) | Err(ReleaseLogProblem::Refused(_)) => return Err(WitnessConflict(None).into()),
                 Err(ReleaseLogProblem::Unavailable(error)) => return Err(error.into()),
             }
@@ -125,12 +158,12 @@ impl<'a> ReleaseLogWriter<'a> {
         }
 
         // Another run may have added releases in the meantime.
-        match fetch_release_log(self.registry, anchor).await {
-            Ok(current) if current.releases().len() > log.releases().len() && current.begins_with(&log) => {
-                log = current;
-            }
-            _ => self.store_log(anchor.reference(), &log).await?,
+        let (current, seen) = fetch_log_or_empty(self.registry, anchor).await?;
+        if current.releases().len() > log.releases().len() && current.begins_with(&log) {
+            return Ok((current, index));
         }
+
+        self.store_log(anchor.reference(), seen, &log).await?;
         Ok((log, index))
     }
 
@@ -151,7 +184,7 @@ impl<'a> ReleaseLogWriter<'a> {
 
         let pending_log = match fetch_release_log_at(self.registry, anchor, anchor.pending_reference()).await
         {
-            Ok(pending_log) => pending_log,
+            Ok((pending_log, _)) => pending_log,
             Err(ReleaseLogProblem::Refused(_)) => ReleaseLog::default(),
             Err(ReleaseLogProblem::Unavailable(_)) => return conflict,
         };
@@ -335,13 +368,39 @@ impl<'a> ReleaseLogWriter<'a> {
         error.hint(hint)
     }
 
-    async fn store_log(&self, location: &Reference, log: &ReleaseLog) -> Result<(), Error> {
+    async fn store_log(
+        &self,
+        location: &Reference,
+        seen: SeenTag,
+        log: &ReleaseLog,
+    ) -> Result<(), LogWriteError> {
         let (manifest, parts) = to_log_manifest(log, self.anchor)?;
 
         let TagOrDigest::Tag(tag) = &location.target else { return Ok(()) };
-        let tag = AttachmentTag::new(tag)?;
-        let stored = self.registry.push_attachment(&location.repository, tag, &manifest, parts).await;
-        stored.map_err(|error| log_write_error(self.anchor, error.into()))
+        let tag = AttachmentTag::new(tag).map_err(Error::from)?;
+        match self.registry.push_attachment(&location.repository, tag, seen, &manifest, parts).await {
+            Ok(AttachmentWrite::Stored) => Ok(()),
+            Ok(AttachmentWrite::Conflict) => Err(LogWriteError::Overtaken),
+            Err(error) => Err(log_write_error(self.anchor, error.into()).into()),
+        }
+    }
+}
+
+/// The current log, or an empty one if the registry has none, and the state of its tag.
+pub(super) async fn fetch_log_or_empty(
+    registry: &Registry,
+    anchor: &ReleaseLogRule,
+) -> Result<(ReleaseLog, SeenTag), Error> {
+    match fetch_release_log_at(registry, anchor, anchor.reference()).await {
+        Ok((log, digest)) => Ok((log, SeenTag::At(digest))),
+        Err(ReleaseLogProblem::Refused(refusal)) if refusal.reason == Reason::AnchorMissing => {
+            Ok((ReleaseLog::default(), SeenTag::Absent))
+        }
+        Err(ReleaseLogProblem::Refused(refusal)) => {
+            Err(Error::undecided(format!("{} ({})", refusal.detail, refusal.reason))
+                .hint("the log was tampered with, or is signed with another key than the policy names"))
+        }
+        Err(ReleaseLogProblem::Unavailable(error)) => Err(error),
     }
 }
 

@@ -28,7 +28,8 @@ use quorate_verify::tlog::InclusionProof;
 
 pub(crate) use self::log_writer::refuse_second_result;
 use self::log_writer::{
-    LogWriteError, ReleaseLogWriter, WitnessConflict, add_release, find_release_index, to_log_manifest,
+    LogWriteError, ReleaseLogWriter, StoredLog, WitnessConflict, add_release, fetch_log_or_empty,
+    find_release_index, to_log_manifest,
 };
 pub(super) use self::promotion::{
     MovingTag, ProtectionGap, ReleaseLogRequest, UnprotectedTag, ensure_release_logged,
@@ -90,7 +91,7 @@ impl ReleaseLogKeys {
         })
     }
 
-    /// Writes the log until the witnesses accept it. `last_conflict` gets the error of the last attempt that they refused.
+    /// Writes the log until the witnesses accept it. `last_conflict` gets the error of the last conflict.
     async fn add_with_retries(
         &self,
         registry: &Registry,
@@ -109,18 +110,19 @@ impl ReleaseLogKeys {
 
         let mut writer = None;
         let mut previous_size = 0;
-        let mut last_growth = Instant::now();
+        let mut last_progress = Instant::now();
         loop {
-            let log = fetch_log_or_empty(registry, anchor).await?;
+            let stored = StoredLog::fetch(registry, anchor, release.is_some()).await?;
+            let log = &stored.log;
             let size = log.releases().len();
-            let existing_index = release.and_then(|release| find_release_index(&log, release));
+            let existing_index = release.and_then(|release| find_release_index(log, release));
             if let Some(index) = existing_index
-                && (is_recently_witnessed(&log, anchor) || self.find_key(anchor).is_none())
+                && (is_recently_witnessed(log, anchor) || self.find_key(anchor).is_none())
             {
                 // The log needs no renewal, or this run has no key to renew it.
                 let notes = writer.map(|writer: ReleaseLogWriter<'_>| writer.notes).unwrap_or_default();
                 return Ok(WrittenReleaseLog {
-                    log,
+                    log: stored.log,
                     index: Some(index),
                     action: ReleaseLogAction::Already,
                     notes,
@@ -141,11 +143,11 @@ impl ReleaseLogKeys {
             };
             if size > previous_size {
                 writer.conflicting_witnesses.clear();
-                last_growth = Instant::now();
+                last_progress = Instant::now();
             }
             previous_size = size;
 
-            let witnessed_size = match writer.write_with_witnesses(log, release, agreement).await {
+            let error = match writer.write_with_witnesses(stored, release, agreement).await {
                 Ok((log, index)) => {
                     let is_new = index.is_some_and(|index| index >= size as u64);
                     let action = if is_new { ReleaseLogAction::Added } else { ReleaseLogAction::Renewed };
@@ -156,13 +158,19 @@ impl ReleaseLogKeys {
                     );
                     return Ok(WrittenReleaseLog { log, index, action, notes });
                 }
-                Err(LogWriteError::Conflict(WitnessConflict(witnessed_size))) => witnessed_size,
+                Err(LogWriteError::Conflict(WitnessConflict(witnessed_size))) => {
+                    witness_conflict_error(anchor, witnessed_size, size)
+                }
+                Err(LogWriteError::Overtaken) => {
+                    // A rate limit may have taken minutes, and the write of the other run is progress.
+                    last_progress = Instant::now();
+                    changed_log_error(anchor)
+                }
                 Err(LogWriteError::Failed(error)) => return Err(error),
             };
 
             let pause = pauses.next().unwrap_or_default();
-            let error = witness_conflict_error(anchor, witnessed_size, size);
-            if pause >= registry.time_left() || last_growth.elapsed() > GIVE_UP_WITHOUT_PROGRESS {
+            if pause >= registry.time_left() || last_progress.elapsed() > GIVE_UP_WITHOUT_PROGRESS {
                 return Err(error);
             }
 
@@ -210,7 +218,8 @@ impl ReleaseLogKeys {
         let anchors = policy.release_logs_for(repository);
         // A log whose key is missing must have the release already. Otherwise no log is written.
         for anchor in anchors.iter().filter(|anchor| self.find_key(anchor).is_none()) {
-            if find_release_index(&fetch_log_or_empty(registry, anchor).await?, &release).is_none() {
+            let (log, _) = fetch_log_or_empty(registry, anchor).await?;
+            if find_release_index(&log, &release).is_none() {
                 return Err(self.missing_key_error(anchor));
             }
         }
@@ -240,10 +249,10 @@ impl ReleaseLogKeys {
             Box::pin(self.add_or_renew(registry, anchor, Some(release), agreement)).await?;
 
         let proof = index.and_then(|index| log.inclusion_proof(index));
-        let held = proof.as_ref().and_then(|proof| to_witnessed_entry(proof, anchor)).ok_or_else(|| {
-            Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
-                .hint("run the same command again")
-        })?;
+        let held = proof
+            .as_ref()
+            .and_then(|proof| to_witnessed_entry(proof, anchor))
+            .ok_or_else(|| changed_log_error(anchor))?;
         Ok((LoggedReleaseReport { held, action, proof: proof.map(|proof| proof.to_string()), notes }, log))
     }
 
@@ -256,7 +265,7 @@ impl ReleaseLogKeys {
         verdict: &Verdict,
         other_commits: &[Verdict],
     ) -> Result<(LoggedReleaseReport, ReleaseLog), Error> {
-        let mut log = fetch_log_or_empty(&context.registry, anchor).await?;
+        let (mut log, _) = fetch_log_or_empty(&context.registry, anchor).await?;
         let existing = find_release_index(&log, &to_release_record(verdict)?)
             .and_then(|index| to_witnessed_entry(&log.inclusion_proof(index)?, anchor));
 
@@ -303,6 +312,11 @@ fn report_without_proof(held: ReleaseLogEntry, action: ReleaseLogAction) -> Logg
     LoggedReleaseReport { held, action, proof: None, notes: Vec::new() }
 }
 
+fn changed_log_error(anchor: &ReleaseLogRule) -> Error {
+    Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
+        .hint("run the same command again")
+}
+
 fn witness_conflict_error(anchor: &ReleaseLogRule, witnessed_size: Option<u64>, size: usize) -> Error {
     let key = anchor.key();
     let size_text = witnessed_size.map(|count| format!(" with {count} releases")).unwrap_or_default();
@@ -315,21 +329,6 @@ fn witness_conflict_error(anchor: &ReleaseLogRule, witnessed_size: Option<u64>, 
         "another run is writing the log, or the registry returned an old copy: run the same command again; \
          if the log is lost, create a key for a new one with `quorate anchor key`",
     )
-}
-
-/// The current log, or an empty one if the registry has none.
-async fn fetch_log_or_empty(registry: &Registry, anchor: &ReleaseLogRule) -> Result<ReleaseLog, Error> {
-    match fetch_release_log(registry, anchor).await {
-        Ok(log) => Ok(log),
-        Err(ReleaseLogProblem::Refused(refusal)) if refusal.reason == Reason::AnchorMissing => {
-            Ok(ReleaseLog::default())
-        }
-        Err(ReleaseLogProblem::Refused(refusal)) => {
-            Err(Error::undecided(format!("{} ({})", refusal.detail, refusal.reason))
-                .hint("the log was tampered with, or is signed with another key than the policy names"))
-        }
-        Err(ReleaseLogProblem::Unavailable(error)) => Err(error),
-    }
 }
 
 /// Whether witnesses signed the log within half of `max_age`.
@@ -371,8 +370,19 @@ async fn attach_log_proofs(
     subject: &Descriptor,
     added: &[LoggedReleaseReport],
 ) -> Result<(), Error> {
+    let merge = |old_manifest| merge_log_proofs(old_manifest, policy, verdict, subject, added);
+    registry.update_proofs(&verdict.repository, subject.digest, merge).await
+}
+
+/// The manifest with the old and the added proofs. `None` if the old manifest has all of them.
+fn merge_log_proofs(
+    old_manifest: Option<Vec<u8>>,
+    policy: &Policy,
+    verdict: &Verdict,
+    subject: &Descriptor,
+    added: &[LoggedReleaseReport],
+) -> Result<Option<Manifest>, Error> {
     let repository = &verdict.repository;
-    let old_manifest = registry.fetch_proofs(repository, subject.digest).await?;
     let old_layers =
         old_manifest.and_then(|bytes| Manifest::parse(bytes).ok()).map(|manifest| manifest.layers);
     let old_proofs: Vec<(Option<InclusionProof>, Descriptor)> =
@@ -389,7 +399,7 @@ async fn attach_log_proofs(
         new.action == ReleaseLogAction::Already && anchor.is_some_and(|anchor| has_valid_proof(anchor))
     };
     if added.iter().all(is_attached) {
-        return Ok(());
+        return Ok(None);
     }
 
     let is_replaced =
@@ -407,8 +417,7 @@ async fn attach_log_proofs(
     let write_error =
         |error| Error::undecided("the proofs of the release cannot be written").caused_by(error);
     let manifest = Manifest::new_referrer_with_layers(LOG_PROOF, layers.collect(), subject, BTreeMap::new());
-    registry.attach_proofs(repository, subject.digest, &manifest.map_err(write_error)?).await?;
-    Ok(())
+    manifest.map(Some).map_err(write_error)
 }
 
 fn parse_proof_layer(layer: &Descriptor) -> Option<InclusionProof> {

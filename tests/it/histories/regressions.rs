@@ -10,8 +10,9 @@ use super::model::TagRules;
 use super::player::play_history;
 use super::promises::Promise;
 use super::steps::{
-    Action, AfterStatus, BUILDERS, Build, Checker, ConcurrentEvent, Content, History, PLATFORMS, PolicyEdit,
-    PromoteOption, Promotion, PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
+    Action, AfterStatus, BUILDERS, Build, Checker, ConcurrentEvent, Content, ContestedTag, History,
+    PLATFORMS, PolicyEdit, PromoteOption, Promotion, PushMethod, RegistryEdit, RepositoryRole, Setup, Step,
+    Tool,
 };
 
 fn build_of(commit: u64, git_ref: &str, content: Content) -> Build {
@@ -666,4 +667,29 @@ fn a_builder_that_replaces_its_vote_renames_no_release() {
 
     let setup = Setup { tag_rules: TagRules::Default, quorum: 2, ..simple_setup() };
     assert_keeps_all_promises(&History { setup, steps: run_jobs(old, actions) });
+}
+
+#[test]
+fn a_retry_keeps_the_write_of_another_job() {
+    let (first, second) = (build_of(0, "refs/tags/v1.4.2", 'A'), build_of(1, "refs/tags/v1.5.0", 'B'));
+    let setup = Setup {
+        tag_rules: TagRules::Default,
+        registry: StoreKind::WithoutReferrers,
+        has_release_log: true,
+        ..simple_setup()
+    };
+    let actions = [
+        Action::FailedWrite(ContestedTag::Vote, Failure::BadGateway),
+        Action::FailedWrite(ContestedTag::Referrers, Failure::ClosedConnection),
+        vote_by(0, second),
+        Action::FailedWrite(ContestedTag::ReleaseLog, Failure::TooManyRequests),
+        Action::FailedWrite(ContestedTag::Version, Failure::SecondaryRateLimit),
+    ];
+    let steps = [run_jobs(first, [vote_by(0, first), promote_candidate(first)]), run_jobs(second, actions)];
+
+    let playback = play_history(&Fixtures::new(), &History { setup, steps: steps.concat() });
+
+    let transcript = playback.transcript.join("\n");
+    assert_eq!(playback.violations, [], "{transcript}");
+    assert_eq!(playback.overtaken_commands, [0, 0, 0, 1].map(Some), "{transcript}");
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_bed::StoreKind;
 
-use super::faults::Fault;
+use super::faults::{Failure, Fault};
 use super::git::{Commit, GitRef};
 use super::model::TagRules;
 
@@ -162,6 +162,21 @@ pub enum Action {
     EditRegistry(RegistryEdit),
     /// The mirror becomes the origin, and both rules list both repositories in `names`.
     MoveRegistry,
+    /// A job's write of a tag fails, and another job runs before the retry. Both work on a copy of the state.
+    FailedWrite(ContestedTag, Failure),
+}
+
+/// A tag that two jobs write.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub enum ContestedTag {
+    /// `anchor renew` and a promotion.
+    ReleaseLog,
+    /// `push` without a policy, and a promotion.
+    Version,
+    /// A vote and a dissent of one builder.
+    Vote,
+    /// The votes of two builders.
+    Referrers,
 }
 
 /// What a user does with the report of `status`.

@@ -17,9 +17,11 @@ pub(crate) mod proxy_server;
 mod quay;
 mod quirks;
 mod redirects;
+mod retries;
 mod round_trips;
 mod strict_registries;
 #[path = "../../../crates/clients/tests/registry/support.rs"]
 mod support;
 mod tags;
 mod tls;
+mod tokens;

@@ -56,6 +56,29 @@ async fn write_tags(
 // ---- several tags at once
 
 #[tokio::test]
+async fn a_failed_write_of_several_tags_leaves_a_taken_version_alone() {
+    let bed = start_registry_with(|options| options.tag_parameters = true);
+    let release = quorate_support::build_image("amd64", "release");
+    release.push_with_authorization(None, &bed.host(), "acme/app", "1.4.2").unwrap();
+    let index = empty_index();
+
+    for (version, is_free) in [("1.4.2", false), ("1.4.3", true)] {
+        // The first read comes before the write of the other job.
+        bed.add_fault(Fault::manifest_unknown().path(version).times(1));
+        bed.add_fault(Fault::status(502).method("PUT").times(1));
+
+        let written = write_tags(&bed, &["git-1", version].map(candidate_tag), &index).await;
+
+        assert_eq!(
+            written.err().map(|error| error.kind()),
+            (!is_free).then_some(quorate_types::error::ErrorKind::No)
+        );
+        let expected = if is_free { index.digest().to_string() } else { release.manifest_digest.clone() };
+        assert_eq!(tag_digest(&bed, version), Some(expected));
+    }
+}
+
+#[tokio::test]
 async fn several_tags_are_written_in_one_request_if_possible() {
     let bed = start_registry_with(|options| options.tag_parameters = true);
     let (index, names) = (empty_index(), ["one", "two", "three"]);
@@ -212,6 +235,29 @@ async fn a_list_may_have_a_link_after_its_end() {
     assert_eq!(list_tag_names(&host).await.unwrap().unwrap(), ["a", "b"]);
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_empty_page_with_a_link_does_not_end_a_list() {
+    let bed = start_registry(true);
+    let page = |tags: &[&str]| {
+        CannedResponse::status(200).body("application/json", serde_json::json!({"tags": tags}).to_string())
+    };
+    let linked = |tags: &[&str], next: &str| page(tags).header("Link", &format!("<{next}>; rel=next"));
+
+    for (pages, expected) in [
+        (vec![linked(&["a"], "?p=1"), linked(&[], "?p=2"), linked(&[], "?p=3"), page(&["b"])], Ok("a b")),
+        (vec![linked(&[], "?p=1"), page(&["a"])], Ok("a")),
+        (vec![linked(&["a"], "?p=1"), linked(&[], "?p=1")], Ok("a")),
+        (vec![linked(&[], "?p=1"), CannedResponse::status(400)], Err("registry-refused")),
+        (vec![linked(&[], "/v2/acme/other/tags/list")], Err("registry-redirect")),
+    ] {
+        for page in pages {
+            bed.add_fault(Fault::new(FaultAction::Status(page)).times(1));
+        }
+        let found = list_tag_names(&bed.host()).await.map(|tags| tags.unwrap().join(" "));
+        assert_eq!(found.as_deref().map_err(RegistryError::reason), expected);
+    }
+}
+
 /// Starts a registry with these sorted tags, and at most `page_size` of them in a page. Each page has these `headers`.
 fn start_paging_server(
     names: Vec<String>,
@@ -289,9 +335,11 @@ async fn malformed_lists_of_tags_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn endless_pages_of_tags_are_refused() {
     use std::sync::atomic::{AtomicUsize, Ordering};
-    // Every page has new tags and another link. A case is the tags on a page, the
+    // Every page has another link. A case is the tags on a page, the
     // requested pages and the reason.
-    for (size, pages, expected) in [(1, 1000, "registry-too-many"), (30_000, 4, "registry-too-many")] {
+    for (size, pages, expected) in
+        [(0, 1000, "registry-too-many"), (1, 1000, "registry-too-many"), (30_000, 4, "registry-too-many")]
+    {
         let asked = std::sync::Arc::new(AtomicUsize::new(0));
         let count = asked.clone();
         let (host, _) = start_raw_server(move |out| {

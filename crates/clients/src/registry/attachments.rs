@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use futures_util::future::try_join;
-use quorate_system::interrupt::Interrupt;
 use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Tag};
 
 use super::Registry;
 use super::error::RegistryError;
-use super::manifest::TagPutRequest;
 use super::referrers::Referrers;
+use super::tag_put::{SeenTag, TagPutError, TagPutRequest};
 use super::tag_writer::AttachmentTag;
 
 impl Registry {
@@ -67,10 +66,18 @@ impl Registry {
             return Ok(existing);
         }
 
-        let write =
-            TagPutRequest { repository, tag, media_type: &manifest.media_type, bytes: manifest.bytes() };
-        self.move_tag(None, write, &Interrupt::default()).await?;
-        Ok(manifest.digest())
+        let write = TagPutRequest {
+            repository,
+            tag,
+            seen: SeenTag::Absent,
+            media_type: &manifest.media_type,
+            bytes: manifest.bytes(),
+        };
+        match self.put_tag(write).await {
+            Ok(()) => Ok(manifest.digest()),
+            Err(TagPutError::Changed { current: Some(existing), .. }) => Ok(existing),
+            Err(error) => Err(error.into_failure()),
+        }
     }
 }
 

@@ -15,10 +15,11 @@ use reqwest::{Method, StatusCode};
 use serde::Deserialize;
 use url::Url;
 
-use super::error::{RegistryError, RequestLine, SENT_WITH_LOGIN};
+use super::error::{LOGIN_NOT_REQUESTED, RegistryError, RequestLine, SENT_WITH_LOGIN};
 use super::host::{Access, Authentication, BearerToken, ReadActions, RegistryHost};
 use super::payload::RequestPayload;
 use super::request::{RegistryRequest, RequestAuthorization};
+use super::token_scopes::{has_room_for, order_scopes};
 use super::transport::unexpected_status_error;
 use super::{Registry, realm};
 use crate::credentials::{FoundLogin, Login, Secret};
@@ -78,7 +79,12 @@ impl Registry {
 
     /// Describes the credentials that were used, for an error after a 401 or 403.
     pub(super) async fn describe_login_for(&self, host: &RegistryHost, path: &str) -> Option<String> {
-        Some(describe_login(&*self.find_login(host, path).await))
+        let found = self.find_login(host, path).await;
+        let was_challenged = matches!(host.authentication(), Some(Authentication::Required(_)));
+        if found.login != Login::Anonymous && !was_challenged {
+            return Some(LOGIN_NOT_REQUESTED.to_owned());
+        }
+        Some(describe_login(&found))
     }
 
     /// The credentials for a repository. They are looked up once, and again if the registry rejects them.
@@ -150,9 +156,12 @@ impl Registry {
         let realm = self.require_trusted_realm(host, realm, found.login == Login::Anonymous)?;
         let required_grants = BTreeMap::from([(path.to_owned(), access)]);
 
-        // Request all access that this run needs at once.
+        // Each further repository in this token saves a request later.
         let mut grants = required_grants.clone();
-        for (other, access) in host.needed_access() {
+        for (other, access) in order_scopes(host.needed_access(), path, &tokens) {
+            if !has_room_for(&grants, &other) {
+                break;
+            }
             if self.find_login(host, &other).await.key == found.key {
                 let entry = grants.entry(other).or_insert(access);
                 *entry = (*entry).max(access);

@@ -29,6 +29,9 @@ const SLOW_UPLOAD_HINT: &str = "if only large layers fail, raise the time limit 
     (Traefik: `respondingTimeouts.readTimeout`); otherwise try again later";
 /// The start of `lookup` in [`RegistryError::Denied`], if the request had a login that no token service has rejected.
 pub(super) const SENT_WITH_LOGIN: &str = "sent with ";
+/// The `lookup` in [`RegistryError::Denied`], if there is a login, but the registry has sent no challenge.
+pub(super) const LOGIN_NOT_REQUESTED: &str =
+    "sent without credentials, because the registry did not request a login";
 /// Harbor has one status for three rules.
 const BLOCKED_IMAGE_HINT: &str = "the registry blocks this image. Keep candidates in a project that blocks no images, and \
     copy releases from there. For a release:\n\
@@ -355,6 +358,11 @@ impl RegistryError {
         )
     }
 
+    /// Whether a write that has failed with this error is worth repeating in this run.
+    pub(super) fn is_transient(&self) -> bool {
+        self.is_outage() && !matches!(self, Self::Timeout { whole_run: true, .. })
+    }
+
     /// Whether the registry refuses to serve content until it is scanned, signed or allowed.
     ///
     /// That can pass by itself, but it is no outage: anyone with push access can cause it, to hide a dissent.
@@ -541,6 +549,9 @@ impl RegistryError {
                 "allow the action in the message in the IAM policy of this login".to_owned()
             }
             Self::Denied { reply, .. } if !reply.is_about_login() => STATED_CAUSE_HINT.to_owned(),
+            Self::Denied { lookup: Some(login), .. } if login == LOGIN_NOT_REQUESTED => {
+                "if this request needs a login, the registry or its proxy must answer it with 401 and `WWW-Authenticate`: contact the operator of the registry".to_owned()
+            }
             Self::Denied { asked, .. } if asked.host.contains(".dkr.ecr.") => {
                 format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", asked.host)
             }

@@ -92,6 +92,8 @@ pub(super) struct RegistryHost {
     authentication: Mutex<Option<Authentication>>,
     /// Whether the last response of the registry came over HTTP/2.
     pub(super) uses_http2: AtomicBool,
+    /// Whether any attempt of a request has failed in this run.
+    pub(super) has_failed: AtomicBool,
     /// When the registry last returned any status. Later runs share this time.
     pub(super) last_answer: Arc<Mutex<Option<Instant>>>,
     /// The last call of [`Self::record_progress`].
@@ -145,6 +147,7 @@ impl RegistryHost {
             first_request: tokio::sync::Mutex::default(),
             authentication: Mutex::default(),
             uses_http2: AtomicBool::default(),
+            has_failed: AtomicBool::default(),
             last_answer: Arc::default(),
             last_progress: Mutex::new(Instant::now()),
             head_reliability: Arc::default(),
@@ -172,6 +175,7 @@ impl RegistryHost {
             first_request: tokio::sync::Mutex::default(),
             authentication: Mutex::new(self.authentication()),
             uses_http2: AtomicBool::default(),
+            has_failed: AtomicBool::default(),
             last_answer: self.last_answer.clone(),
             last_progress: Mutex::new(Instant::now()),
             head_reliability: self.head_reliability.clone(),

@@ -1,12 +1,11 @@
 //! Manifests and tags (distribution-spec, "Pulling manifests", "Pushing manifests").
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use bytes::Bytes;
 use oci_client::errors::OciErrorCode;
-use quorate_system::interrupt::Interrupt;
 use quorate_system::sync::lock;
 use quorate_types::limits::MAX_MANIFEST_BYTES;
 use quorate_types::oci::media_type::MediaTypeError;
@@ -76,15 +75,6 @@ impl FetchedManifest {
 
         Ok(RawManifest { bytes: self.bytes, digest: self.digest, media_type })
     }
-}
-
-/// A manifest, and the tag that is to name it.
-#[derive(Clone, Copy)]
-pub(super) struct TagPutRequest<'a> {
-    pub(super) repository: &'a Repository,
-    pub(super) tag: &'a Tag,
-    pub(super) media_type: &'a str,
-    pub(super) bytes: &'a [u8],
 }
 
 impl Registry {
@@ -285,86 +275,8 @@ impl Registry {
         Ok(confirmed.filter(|tag| tags.contains(&tag)).collect())
     }
 
-    /// Sets a tag. After a failure, the tag is read before the next attempt: the write may have succeeded, or
-    /// another client may have written.
-    pub(super) async fn put_tag(
-        &self,
-        repository: &Repository,
-        tag: &Tag,
-        media_type: &str,
-        bytes: &[u8],
-    ) -> Result<(), RegistryError> {
-        let never_interrupted = Interrupt::default();
-        let write = TagPutRequest { repository, tag, media_type, bytes };
-        self.put_tag_with_retries(OnceLock::new(), write, &never_interrupted).await
-    }
-
-    /// Moves a tag from `before` to a new manifest.
-    ///
-    /// If the tag names another manifest after a failure, another client has moved it, and it is left alone.
-    /// After an interrupt, a failed write is not retried.
-    pub(super) async fn move_tag(
-        &self,
-        before: Option<Digest>,
-        write: TagPutRequest<'_>,
-        interrupt: &Interrupt,
-    ) -> Result<(), RegistryError> {
-        self.put_tag_with_retries(OnceLock::from(before), write, interrupt).await
-    }
-
-    async fn put_tag_with_retries(
-        &self,
-        first_seen_digest: OnceLock<Option<Digest>>,
-        write: TagPutRequest<'_>,
-        interrupt: &Interrupt,
-    ) -> Result<(), RegistryError> {
-        let TagPutRequest { repository, tag, media_type, bytes } = write;
-        let target = tag.as_str();
-        let reference = repository.at_tag(tag.clone());
-
-        let mut backoff = self.new_backoff();
-        let mut last_failure = None;
-        loop {
-            let error = match self.put_manifest(repository, target, media_type, bytes, false).await {
-                Ok(_) => return Ok(()),
-                Err(
-                    error @ (RegistryError::Unreachable { .. }
-                    | RegistryError::NoRegistry { .. }
-                    | RegistryError::Throttled { .. }
-                    | RegistryError::Server { .. }
-                    | RegistryError::Timeout { whole_run: false, .. }),
-                ) => error,
-                Err(error) if is_unknown_blob(&error) => error,
-                Err(error) => return Err(error.or_earlier_failure(last_failure)),
-            };
-
-            let error = error.after_attempts(backoff.attempt_number());
-            if !backoff.wait_for_retry(self.advise_on_manifest_write(repository, bytes, &error)).await {
-                return Err(error);
-            }
-
-            let current_digest =
-                match self.fetch_manifest_uncounted(&reference, MAX_MANIFEST_BYTES, HttpCaches::Bypass).await
-                {
-                    Ok(found) => found.map(|fetched| fetched.digest),
-                    Err(read_error) => return Err(read_error.or_earlier_failure(Some(error))),
-                };
-            if current_digest == Some(Digest::of(bytes)) {
-                return Ok(());
-            }
-
-            // If the tag changed between two attempts, another client is moving it. After an interrupt, no
-            // other write begins.
-            let has_tag_moved = *first_seen_digest.get_or_init(|| current_digest) != current_digest;
-            if has_tag_moved || interrupt.is_interrupted() {
-                return Err(error);
-            }
-            last_failure = Some(error);
-        }
-    }
-
     /// Sends a PUT request for `manifests/<target>`.
-    async fn put_manifest(
+    pub(super) async fn put_manifest(
         &self,
         repository: &Repository,
         target: &str,
@@ -460,131 +372,4 @@ pub(super) fn is_unknown_blob(error: &RegistryError) -> bool {
 
     let RegistryError::Refused { reply, .. } = error else { return false };
     reply.codes().any(|code| matches!(code, BlobUnknown | ManifestBlobUnknown | ManifestUnknown))
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use quorate_bed::{CannedResponse, Fault, FaultAction, Registry as Bed, RegistryOptions};
-
-    use super::*;
-    use crate::registry::RegistryClientOptions;
-
-    /// These tests are here because `put_tag` is not public.
-    struct TagWriteFixture {
-        bed: Bed,
-        registry: Registry,
-        repository: Repository,
-        one: Vec<u8>,
-        two: Vec<u8>,
-    }
-
-    fn start_fixture() -> TagWriteFixture {
-        crate::install_crypto_providers().unwrap();
-        let bed = Bed::start(RegistryOptions::default());
-        let repository: Repository = format!("{}/acme/app", bed.host()).parse().unwrap();
-        let registry = Registry::new(RegistryClientOptions {
-            deadline: Duration::from_secs(20),
-            ..RegistryClientOptions::default()
-        })
-        .unwrap();
-        let index = |name: &str| {
-            format!(
-                r#"{{"schemaVersion":2,"mediaType":"{}","manifests":[],"annotations":{{"a":"{name}"}}}}"#,
-                media_type::INDEX
-            )
-            .into_bytes()
-        };
-        TagWriteFixture { bed, registry, repository, one: index("one"), two: index("two") }
-    }
-
-    fn latest_tag() -> Tag {
-        "latest".parse().unwrap()
-    }
-
-    impl TagWriteFixture {
-        async fn put_latest(&self, bytes: &[u8]) -> Result<(), RegistryError> {
-            self.registry.put_tag(&self.repository, &latest_tag(), media_type::INDEX, bytes).await
-        }
-
-        async fn fetch_latest(&self) -> Option<Vec<u8>> {
-            let reference = self.repository.at_tag(latest_tag());
-            let found = self.registry.fetch_current_manifest(&reference).await.unwrap();
-            found.map(|raw| raw.bytes)
-        }
-
-        fn request_methods(&self) -> Vec<String> {
-            self.bed.requests().into_iter().map(|r| r.method).collect()
-        }
-    }
-
-    #[tokio::test]
-    async fn a_tag_write_is_one_request() {
-        let fixture = start_fixture();
-        fixture.put_latest(&fixture.one).await.unwrap();
-        assert_eq!(fixture.request_methods(), ["PUT"]);
-        assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.one);
-    }
-
-    #[tokio::test]
-    async fn a_push_is_retried_while_a_blob_is_unknown() {
-        let fixture = start_fixture();
-        let body = r#"{"errors":[{"code":"MANIFEST_BLOB_UNKNOWN","message":"blob unknown to registry"}]}"#;
-        let unknown = || FaultAction::Status(CannedResponse::status(404).body("application/json", body));
-        fixture.bed.add_fault(Fault::new(unknown()).method("PUT").times(1));
-        fixture.put_latest(&fixture.one).await.unwrap();
-        assert_eq!(fixture.request_methods(), ["PUT", "GET", "PUT"]);
-        fixture.bed.add_fault(Fault::new(unknown()).method("PUT").times(9));
-        assert!(matches!(fixture.put_latest(&fixture.two).await, Err(RegistryError::Refused { .. })));
-    }
-
-    #[tokio::test]
-    async fn a_successful_write_is_not_repeated() {
-        let fixture = start_fixture();
-        for action in [
-            FaultAction::AfterWriteStatus(CannedResponse::status(500)),
-            FaultAction::AfterWriteStatus(CannedResponse::status(429)),
-        ] {
-            fixture.bed.clear_requests();
-            fixture.bed.add_fault(Fault::new(action).method("PUT").times(1));
-            fixture.put_latest(&fixture.one).await.unwrap();
-            assert_eq!(fixture.request_methods(), ["PUT", "GET"]);
-            fixture.put_latest(&fixture.two).await.unwrap();
-        }
-    }
-
-    #[tokio::test]
-    async fn a_failed_write_is_repeated_after_reading_the_tag() {
-        let fixture = start_fixture();
-        fixture.put_latest(&fixture.one).await.unwrap();
-        for action in [FaultAction::Reset, FaultAction::Status(CannedResponse::status(503))] {
-            fixture.put_latest(&fixture.one).await.unwrap();
-            fixture.bed.clear_requests();
-            fixture.bed.add_fault(Fault::new(action).method("PUT").times(1));
-            fixture.put_latest(&fixture.two).await.unwrap();
-            assert_eq!(fixture.request_methods(), ["PUT", "GET", "PUT"]);
-            assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.two);
-        }
-        fixture.bed.clear_requests();
-        let refuse = Fault::new(FaultAction::Status(CannedResponse::status(403)));
-        fixture.bed.add_fault(refuse.method("PUT"));
-        assert_eq!(fixture.put_latest(&fixture.one).await.unwrap_err().reason(), "registry-denied");
-        assert_eq!(fixture.request_methods(), ["PUT"]);
-        assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.two);
-    }
-
-    #[tokio::test]
-    async fn a_write_is_not_repeated_if_the_tag_cannot_be_read() {
-        let fixture = start_fixture();
-        fixture.put_latest(&fixture.one).await.unwrap();
-        fixture.bed.clear_requests();
-        for method in ["PUT", "GET"] {
-            let fail = Fault::new(FaultAction::Status(CannedResponse::status(500)));
-            fixture.bed.add_fault(fail.method(method));
-        }
-        assert_eq!(fixture.put_latest(&fixture.two).await.unwrap_err().reason(), "registry-server-error");
-        let puts = fixture.request_methods().iter().filter(|m| *m == "PUT").count();
-        assert_eq!(puts, 1);
-    }
 }

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! manifest, blob, presence, upload,    requests of the distribution specification
-//! tag_list, deletion, referrers
+//! tag_list, tag_put, deletion, referrers
 //! bundles, new_bundles, relay          bundles, read and attached; blobs, copied between registries
 //! vote_tags, referrers_tag, late_tags  the tags of bundles, for registries without the referrers API
 //! content_store, stored_content        content that is downloaded once, and when the registry must confirm it
@@ -64,9 +64,11 @@ mod snapshot;
 mod stored_content;
 mod tag_list;
 mod tag_page_size;
+mod tag_put;
 pub mod tag_writer;
 mod tagged_artifacts;
 mod tags;
+mod token_scopes;
 mod transport;
 mod untag_probe;
 mod upload;
@@ -103,6 +105,8 @@ pub use run_error::{
     are_pulls_reserved, find_retry_after, is_denied, is_registry_limit_error, is_unknown_content,
 };
 pub use silence::SilentRegistries;
+pub use tag_put::SeenTag;
+pub use tagged_artifacts::AttachmentWrite;
 pub use tags::UntagResult;
 use tokio::sync::Semaphore;
 
@@ -271,7 +275,7 @@ impl Registry {
         self.memory.add(bytes.len() as u64)
     }
 
-    /// Registers the access that this run needs to a repository, so that the first token covers it.
+    /// Registers the access that this run needs to a repository, so that one token covers several repositories.
     ///
     /// Call this for all repositories before the first request. Credentials without a host are only used if
     /// the run has a single registry.

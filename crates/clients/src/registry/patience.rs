@@ -1,6 +1,7 @@
 //! The waiting rule: a command that writes waits for a busy or late registry within its time limit, and prints why. A
 //! [snapshot](super::snapshot) waits for a short rate limit. Other clients only make a few quick retries.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_types::limits::MAX_MANIFEST_BYTES;
@@ -10,9 +11,9 @@ use super::Registry;
 use super::error::{ErrorResponse, RegistryError};
 use super::host::RegistryHost;
 use super::manifest::FetchedManifest;
-use super::request::HttpCaches;
+use super::request::{HttpCaches, RegistryRequest};
 use super::write_record::WriteRecord;
-use crate::http::retry::{self, Backoff, RetryPolicy};
+use crate::http::retry::{self, Backoff, RetryAdvice, RetryPolicy};
 
 /// How long a snapshot waits for a rate limit. Limits on bursts usually last up to a minute.
 const MAX_SNAPSHOT_WAIT: Duration = Duration::from_secs(70);
@@ -37,6 +38,19 @@ impl Registry {
             return RetryPolicy::QUICK_REGISTRY;
         }
         self.max_wait().map_or(RetryPolicy::REGISTRY, RetryPolicy::patient_registry)
+    }
+
+    /// Whether to repeat a request that has had no answer. The webhook and nodes [record the silence](super::silence)
+    /// instead, and use their kept votes.
+    pub(super) fn advise_on_missing_answer(&self) -> RetryAdvice {
+        if self.silent.is_some() { RetryAdvice::Never } else { RetryAdvice::Soon }
+    }
+
+    /// How long an attempt waits for its response. The repeats of an unanswered request leave some time of the run,
+    /// because a check may go on without the answer, as with `unreachable = "pass"`.
+    pub(super) fn time_for_attempt(&self, request: &RegistryRequest) -> Duration {
+        let limit = self.http.request_timeout();
+        if request.was_unanswered.load(Ordering::Relaxed) { limit.min(self.time_left() / 3) } else { limit }
     }
 
     /// How long this client waits for a busy registry. `None` if it only makes quick retries.

@@ -26,7 +26,8 @@ impl Registry {
         let authorization = begin.authorization.clone();
         let asked = begin.request_line(&host);
 
-        let answer = match self.send(&host, begin).await {
+        // A second empty upload does no harm.
+        let answer = match self.send(&host, RegistryRequest { may_retry: true, ..begin }).await {
             Ok(answer) if answer.status.is_success() => answer,
             Ok(answer) => {
                 return match self.error_for_response(&host, repository.path(), asked, &answer).await {

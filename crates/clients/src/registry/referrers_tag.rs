@@ -19,8 +19,9 @@ use super::error::RegistryError;
 use super::manifest::{FetchedManifest, RawManifest};
 use super::referrers::parse_index_entries;
 use super::request::HttpCaches;
+use super::tag_put::{SeenTag, TagPutError, TagPutRequest};
 use super::write_record::WriteRecord;
-use crate::http::retry::RetryPolicy;
+use crate::http::retry::{RetryAdvice, RetryPolicy};
 
 /// The referrers tag of a subject, `sha256-<hex>`.
 pub fn referrers_tag_for(subject: Digest) -> Option<Tag> {
@@ -77,16 +78,31 @@ impl Registry {
     ) -> Result<usize, RegistryError> {
         let Some(tag) = referrers_tag_for(subject) else { return Ok(0) };
         let reference = repository.at_tag(tag.clone());
-        let Some(found) = self.fetch_tag_or_late_write(&reference).await? else { return Ok(0) };
-        let mut index = parse_strict(&found.bytes, &JsonShape::Any).unwrap_or_default();
-        let Some(entries) = index.get_mut("manifests").and_then(Value::as_array_mut) else { return Ok(0) };
 
-        let removed = entries.extract_if(.., |entry| is_deleted_vote(entry, deleted)).count();
+        let mut removed = 0;
+        let mut backoff = self.new_backoff();
+        while let Some(found) = self.fetch_tag_or_late_write(&reference).await? {
+            let mut index = parse_strict(&found.bytes, &JsonShape::Any).unwrap_or_default();
+            let Some(entries) = index.get_mut("manifests").and_then(Value::as_array_mut) else { break };
+            let count = entries.extract_if(.., |entry| is_deleted_vote(entry, deleted)).count();
+            if count == 0 {
+                break;
+            }
+            // Entries that another job has removed since the first read are gone too.
+            removed = removed.max(count);
 
-        if removed > 0 {
             let bytes = index.to_string().into_bytes();
-            self.put_tag(repository, &tag, media_type::INDEX, &bytes).await?;
-            self.wait_for_tag(&reference, Digest::of(&bytes)).await?;
+            let seen = SeenTag::At(found.digest);
+            let write =
+                TagPutRequest { repository, tag: &tag, seen, media_type: media_type::INDEX, bytes: &bytes };
+            match self.put_tag(write).await {
+                Ok(()) => {
+                    self.wait_for_tag(&reference, Digest::of(&bytes)).await?;
+                    break;
+                }
+                Err(TagPutError::Changed { .. }) if backoff.wait_for_retry(RetryAdvice::Soon).await => {}
+                Err(error) => return Err(error.into_failure()),
+            }
         }
         Ok(removed)
     }
@@ -116,7 +132,17 @@ impl Registry {
         let mut delays = RetryPolicy::REGISTRY.delays();
         while let Some(bytes) = add_missing_entries(index.as_ref(), manifests)? {
             let delay = delays.next().ok_or("other clients write to it at the same time")?;
-            self.put_tag(repository, &tag, media_type::INDEX, &bytes).await.map_err(to_message)?;
+            let seen = SeenTag::from_read(index.as_ref().map(|index| index.digest));
+            let write =
+                TagPutRequest { repository, tag: &tag, seen, media_type: media_type::INDEX, bytes: &bytes };
+            match self.put_tag(write).await {
+                Ok(()) => {}
+                Err(TagPutError::Changed { .. }) => {
+                    index = read_index().await?;
+                    continue;
+                }
+                Err(TagPutError::Failed(error)) => return Err(to_message(error)),
+            }
 
             // A concurrent writer that read the old index may overwrite this entry. The read after the wait detects
             // that.

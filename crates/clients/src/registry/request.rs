@@ -1,6 +1,7 @@
 //! A request to a registry, with its limits and its authentication.
 
 use std::ops::Range;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
@@ -88,6 +89,8 @@ pub(super) struct RegistryRequest {
     /// The other server to which the current attempt was redirected. A time limit ends an attempt from outside, so the attempt
     /// cannot return it.
     pub(super) redirect_origin: Arc<Mutex<Option<String>>>,
+    /// Whether an earlier attempt has had no answer in time.
+    pub(super) was_unanswered: Arc<AtomicBool>,
 }
 
 impl RegistryRequest {
@@ -106,6 +109,7 @@ impl RegistryRequest {
             is_optional_api: false,
             range: None,
             redirect_origin: Arc::default(),
+            was_unanswered: Arc::default(),
             method,
             url,
         }

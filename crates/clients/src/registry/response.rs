@@ -5,7 +5,7 @@ use reqwest::header::{CONTENT_TYPE, HeaderMap};
 use reqwest::{StatusCode, Version};
 use url::Url;
 
-use super::error::RegistryError;
+use super::error::{RegistryError, RequestLine};
 use super::error_document::parse_error_codes;
 use super::host::RegistryHost;
 use super::request::format_origin;
@@ -85,6 +85,8 @@ impl RegistryResponse {
 
 /// Why an attempt failed.
 pub(super) enum AttemptError {
+    /// The time limit of one request has ended before its response was complete.
+    NoAnswer(RequestLine),
     /// A retry does not help.
     Final(RegistryError),
     /// The connection broke.

@@ -19,7 +19,7 @@ use quorate_verify::policy::model::names::is_version_tag;
 use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role};
 use quorate_verify::policy::{Approval, Candidate, ImageRule};
 
-use super::manifest::TagPutRequest;
+use super::tag_put::{SeenTag, TagPutError, TagPutRequest};
 pub use super::tags::TagRemover;
 use super::write_record::WriteRecord;
 use super::{RawManifest, Registry, RegistryError, UntagResult};
@@ -156,16 +156,10 @@ pub async fn write_candidate_tags(
     media_type: &str,
     bytes: &[u8],
 ) -> CandidateTagWrites {
-    match fetch_unused_version_tags(registry, repository, tags, Digest::of(bytes)).await {
-        Ok(new_versions) => {
-            let results = write_all_tags(registry, repository, tags, media_type, bytes).await;
-            CandidateTagWrites { results, new_versions }
-        }
-        Err(error) => {
-            let results = tags.iter().map(|_| Err(error.clone())).collect();
-            CandidateTagWrites { results, new_versions: Vec::new() }
-        }
-    }
+    write_all_tags(registry, repository, tags, media_type, bytes).await.unwrap_or_else(|error| {
+        let results = tags.iter().map(|_| Err(error.clone())).collect();
+        CandidateTagWrites { results, new_versions: Vec::new() }
+    })
 }
 
 /// The version tags that do not exist yet. It is an error if one names another image than `digest`.
@@ -190,16 +184,17 @@ async fn fetch_unused_version_tag(
     match registry.fetch_current_digest(&repository.at_tag(tag.clone())).await {
         Ok(None) => Ok(Some(tag.clone())),
         Ok(Some(current)) if current == digest => Ok(None),
-        Ok(Some(current)) => {
-            let message = format!("`{tag}` names {current}, and is not moved: it may be a release");
-            Err(Error::refusal(message).hint(
-                "only `quorate promote` moves a tag such as `1.4`. Choose a new version; or write a candidate tag such as `git-<commit>`, and `quorate promote` it",
-            ))
-        }
+        Ok(Some(current)) => Err(taken_version_error(tag, current)),
         Err(error) => {
             Err(Error::undecided(format!("cannot find out whether `{tag}` names a release")).caused_by(error))
         }
     }
+}
+
+fn taken_version_error(tag: &Tag, current: Digest) -> Error {
+    Error::refusal(format!("`{tag}` names {current}, and is not moved: it may be a release")).hint(
+        "only `quorate promote` moves a tag such as `1.4`. Choose a new version; or write a candidate tag such as `git-<commit>`, and `quorate promote` it",
+    )
 }
 
 async fn write_all_tags(
@@ -208,45 +203,58 @@ async fn write_all_tags(
     tags: &[CandidateTag],
     media_type: &str,
     bytes: &[u8],
-) -> Vec<Result<(), Error>> {
+) -> Result<CandidateTagWrites, Error> {
+    let digest = Digest::of(bytes);
+    let new_versions = fetch_unused_version_tags(registry, repository, tags, digest).await?;
+
     let names: Vec<&Tag> = tags.iter().map(CandidateTag::tag).collect();
     let written = match names.as_slice() {
-        [] | [_] => BTreeSet::new(),
-        // After an error, each tag is written in a request of its own below.
-        several => {
-            registry.push_manifest_with_tags(repository, several, media_type, bytes).await.unwrap_or_default()
-        }
+        [] | [_] => Ok(BTreeSet::new()),
+        several => registry.push_manifest_with_tags(repository, several, media_type, bytes).await,
     };
+    // After an error, each tag gets a request of its own. That is a second attempt, so a version may be taken by now.
+    if written.is_err() {
+        fetch_unused_version_tags(registry, repository, tags, digest).await?;
+    }
+    let written = written.unwrap_or_default();
 
-    let results = join_all(names.iter().copied().map(|tag| async {
+    let results = join_all(tags.iter().map(|candidate| async {
+        let tag = candidate.tag();
         if written.contains(tag) {
             return Ok(());
         }
-        write_tag(registry, repository, tag, media_type, bytes).await
+
+        let seen = if new_versions.contains(tag) {
+            SeenTag::Absent
+        } else if candidate.is_version {
+            SeenTag::At(digest)
+        } else {
+            SeenTag::Unread
+        };
+        write_tag(registry, TagPutRequest { repository, tag, seen, media_type, bytes }).await
     }))
     .await;
 
-    let digest = Digest::of(bytes);
     for (tag, _) in names.into_iter().zip(&results).filter(|(_, result)| result.is_ok()) {
         registry.record_new_image(&repository.at_tag(tag.clone()), digest);
     }
     if results.is_empty() || results.iter().any(Result::is_ok) {
         registry.record_new_image(&repository.at_digest(digest), digest);
     }
-    results
+    Ok(CandidateTagWrites { results, new_versions })
 }
 
 /// Writes one tag. If the registry refuses the write, a tag that already names the image counts as written.
-async fn write_tag(
-    registry: &Registry,
-    repository: &Repository,
-    tag: &Tag,
-    media_type: &str,
-    bytes: &[u8],
-) -> Result<(), Error> {
-    let refused = match registry.put_tag(repository, tag, media_type, bytes).await {
-        Err(error @ (RegistryError::Refused { .. } | RegistryError::Denied { .. })) => error,
-        written => return Ok(written?),
+async fn write_tag(registry: &Registry, write: TagPutRequest<'_>) -> Result<(), Error> {
+    let TagPutRequest { repository, tag, bytes, .. } = write;
+    let refused = match registry.put_tag(write).await {
+        Err(TagPutError::Failed(error @ (RegistryError::Refused { .. } | RegistryError::Denied { .. }))) => {
+            error
+        }
+        Err(TagPutError::Changed { current: Some(current), .. }) => {
+            return Err(taken_version_error(tag, current));
+        }
+        written => return Ok(written.map_err(TagPutError::into_failure)?),
     };
 
     match registry.fetch_current_digest(&repository.at_tag(tag.clone())).await {
@@ -313,8 +321,9 @@ pub(crate) async fn write_approved_tag(
 
     let repository = approval.repository();
     let media_type = image.media_type();
-    let write = TagPutRequest { repository, tag, media_type, bytes: image.bytes() };
-    registry.move_tag(before, write, interrupt).await?;
+    let write =
+        TagPutRequest { repository, tag, seen: SeenTag::from_read(before), media_type, bytes: image.bytes() };
+    registry.put_tag_until_interrupt(write, interrupt).await.map_err(TagPutError::into_failure)?;
     Ok(())
 }
 
@@ -348,14 +357,14 @@ impl TagRollback {
 
         // The result of the write does not matter, because the tag is read again. Restoring ignores
         // interrupts.
-        let never_interrupted = Interrupt::default();
         let write = TagPutRequest {
             repository: &self.repository,
             tag: &self.tag,
+            seen: SeenTag::At(self.written),
             media_type: &self.previous.media_type,
             bytes: &self.previous.bytes,
         };
-        let _ = registry.move_tag(current, write, &never_interrupted).await;
+        let _ = registry.put_tag(write).await;
 
         let current = registry.fetch_current_digest(&reference).await?;
         Ok(if current == Some(self.previous.digest) {

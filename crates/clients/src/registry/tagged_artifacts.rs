@@ -1,15 +1,28 @@
 //! Artifacts with their own tags: offline bundles, proofs and release logs. The tags are
 //! derived from a digest.
 
+use std::sync::atomic::Ordering;
+
 use futures_util::future::try_join_all;
+use quorate_types::error::Error;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{Digest, Manifest, Reference, Repository, Tag};
 
 use super::Registry;
 use super::error::{RegistryError, RequestLine};
 use super::host::Access;
+use super::tag_put::{SeenTag, TagPutError, TagPutRequest};
 use super::tag_writer::AttachmentTag;
-use crate::http::retry::RetryPolicy;
+use crate::http::retry::{RetryAdvice, RetryPolicy};
+
+/// The result of writing an artifact under its tag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[must_use]
+pub enum AttachmentWrite {
+    Stored,
+    /// Another client has changed the tag since the caller read it. It was left alone.
+    Conflict,
+}
 
 impl Registry {
     /// The offline bundle that is attached to an image, unchanged. `Ok(None)` only if it is known to be absent.
@@ -31,7 +44,7 @@ impl Registry {
         image: Digest,
         pack: &Manifest,
     ) -> Result<Tag, RegistryError> {
-        self.attach_by_tag(repository, artifact_tag(image, "pack")?, pack).await
+        self.replace_artifact(repository, image, "pack", pack).await
     }
 
     /// The release log proofs that are attached to an image.
@@ -43,17 +56,37 @@ impl Registry {
         self.fetch_tagged_artifact(&repository.at_tag(artifact_tag(image, "proof")?)).await
     }
 
-    /// Attaches release log proofs to an image, replaces older ones, and reads them back.
+    /// Changes the release log proofs of an image, and reads them back.
     ///
-    /// # Errors
-    /// [`RegistryError::Malformed`] when the tag names another manifest afterwards.
-    pub async fn attach_proofs(
+    /// `merge` gets the attached manifest, and returns the new one, or `None` to keep it. It runs again after a conflict.
+    #[doc(hidden)]
+    pub async fn update_proofs(
         &self,
         repository: &Repository,
         image: Digest,
-        proofs: &Manifest,
-    ) -> Result<Tag, RegistryError> {
-        self.attach_by_tag(repository, artifact_tag(image, "proof")?, proofs).await
+        merge: impl Fn(Option<Vec<u8>>) -> Result<Option<Manifest>, Error>,
+    ) -> Result<(), Error> {
+        let tag = artifact_tag(image, "proof")?;
+        let mut backoff = self.new_backoff();
+        loop {
+            let attached = self.fetch_proofs(repository, image).await?;
+            let seen = SeenTag::from_read(attached.as_deref().map(Digest::of));
+            let Some(proofs) = merge(attached)? else { return Ok(()) };
+
+            let write = self.push_attachment(
+                repository,
+                AttachmentTag::new(&tag)?,
+                seen,
+                &proofs,
+                list_inline_parts(&proofs),
+            );
+            if write.await? == AttachmentWrite::Stored {
+                return Ok(self.read_artifact_back(repository, &tag, &proofs).await?);
+            }
+            if !backoff.wait_for_retry(RetryAdvice::Soon).await {
+                return Err(other_writer_error(repository, &tag).into());
+            }
+        }
     }
 
     /// Tags the copy of an image in a repository for votes, so that a clean-up of untagged manifests keeps it.
@@ -62,8 +95,7 @@ impl Registry {
         repository: &Repository,
         image: &Manifest,
     ) -> Result<(), RegistryError> {
-        self.put_tag(repository, &artifact_tag(image.digest(), "subject")?, &image.media_type, image.bytes())
-            .await
+        self.replace_tag(repository, &artifact_tag(image.digest(), "subject")?, image).await
     }
 
     /// The current manifest of a tag, without checks of its type.
@@ -77,14 +109,36 @@ impl Registry {
     }
 
     /// Uploads a manifest and its `parts`, and sets the tag.
+    #[doc(hidden)]
     pub async fn push_attachment(
         &self,
         repository: &Repository,
         tag: AttachmentTag<'_>,
+        seen: SeenTag,
         manifest: &Manifest,
         parts: Vec<Vec<u8>>,
-    ) -> Result<(), RegistryError> {
-        self.push_under_any_tag(repository, tag.tag(), manifest, parts).await
+    ) -> Result<AttachmentWrite, RegistryError> {
+        let tag = tag.tag();
+        self.push_parts(repository, parts).await?;
+
+        // The retry of an upload also gives another job the time to write the tag.
+        let may_have_paused = self.host_for(repository)?.has_failed.load(Ordering::Relaxed);
+        if may_have_paused && seen.is_outdated_by(self.fetch_digest_before_write(repository, tag).await?) {
+            return Ok(AttachmentWrite::Conflict);
+        }
+
+        let write = TagPutRequest {
+            repository,
+            tag,
+            seen,
+            media_type: &manifest.media_type,
+            bytes: manifest.bytes(),
+        };
+        match self.put_tag(write).await {
+            Ok(()) => Ok(AttachmentWrite::Stored),
+            Err(TagPutError::Changed { .. }) => Ok(AttachmentWrite::Conflict),
+            Err(TagPutError::Failed(error)) => Err(error),
+        }
     }
 
     pub(crate) async fn push_under_any_tag(
@@ -94,44 +148,79 @@ impl Registry {
         manifest: &Manifest,
         parts: Vec<Vec<u8>>,
     ) -> Result<(), RegistryError> {
-        self.announce_access(repository, Access::Push)?;
-
-        // Registries require all blobs of a manifest, even if their data is inlined.
-        let parts = parts.into_iter().chain([b"{}".to_vec()]);
-        try_join_all(parts.map(|bytes| self.push_blob(repository, bytes))).await?;
-
-        self.put_tag(repository, tag, &manifest.media_type, manifest.bytes()).await
+        self.push_parts(repository, parts).await?;
+        self.replace_tag(repository, tag, manifest).await
     }
 
-    async fn attach_by_tag(
+    /// Attaches an artifact to an image, whatever its tag points to, and reads it back.
+    pub(crate) async fn replace_artifact(
         &self,
         repository: &Repository,
-        tag: Tag,
+        image: Digest,
+        suffix: &str,
         manifest: &Manifest,
     ) -> Result<Tag, RegistryError> {
-        let parts = manifest.layers.iter().filter_map(|part| part.data.clone());
-        self.push_attachment(repository, AttachmentTag::new(&tag)?, manifest, parts.collect()).await?;
+        let tag = artifact_tag(image, suffix)?;
+        self.push_under_any_tag(repository, &tag, manifest, list_inline_parts(manifest)).await?;
+        self.read_artifact_back(repository, &tag, manifest).await?;
+        Ok(tag)
+    }
 
+    /// Registries require all blobs of a manifest, even if their data is inlined.
+    async fn push_parts(&self, repository: &Repository, parts: Vec<Vec<u8>>) -> Result<(), RegistryError> {
+        self.announce_access(repository, Access::Push)?;
+
+        let parts = parts.into_iter().chain([b"{}".to_vec()]);
+        try_join_all(parts.map(|bytes| self.push_blob(repository, bytes))).await?;
+        Ok(())
+    }
+
+    async fn replace_tag(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+        manifest: &Manifest,
+    ) -> Result<(), RegistryError> {
+        let write = TagPutRequest {
+            repository,
+            tag,
+            seen: SeenTag::Unread,
+            media_type: &manifest.media_type,
+            bytes: manifest.bytes(),
+        };
+        self.put_tag(write).await.map_err(TagPutError::into_failure)
+    }
+
+    async fn read_artifact_back(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+        manifest: &Manifest,
+    ) -> Result<(), RegistryError> {
         let reference = repository.at_tag(tag.clone());
         let mut delays = RetryPolicy::REGISTRY.delays();
         loop {
             // A new tag that the registry has confirmed may appear late.
             let current = self.wait_for_tag(&reference, manifest.digest()).await?;
             if current.is_none_or(|current| current == manifest.digest()) {
-                return Ok(tag);
+                return Ok(());
             }
 
-            let Some(delay) = delays.next() else {
-                let url = format!("{repository}:{tag}");
-                let request_line =
-                    RequestLine { method: "GET".into(), url: url.into(), host: repository.host().into() };
-                let why =
-                    "the tag names another manifest after the write; another client writes it too".to_owned();
-                return Err(RegistryError::Malformed { asked: request_line, why });
-            };
+            let delay = delays.next().ok_or_else(|| other_writer_error(repository, tag))?;
             tokio::time::sleep(delay).await;
         }
     }
+}
+
+fn list_inline_parts(manifest: &Manifest) -> Vec<Vec<u8>> {
+    manifest.layers.iter().filter_map(|part| part.data.clone()).collect()
+}
+
+fn other_writer_error(repository: &Repository, tag: &Tag) -> RegistryError {
+    let url = format!("{repository}:{tag}");
+    let asked = RequestLine { method: "GET".into(), url: url.into(), host: repository.host().into() };
+    let why = "the tag names another manifest after the write; another client writes it too".to_owned();
+    RegistryError::Malformed { asked, why }
 }
 
 /// `sha256-<hex>.q-<what>`.

@@ -51,8 +51,10 @@ impl Registry {
         host: &RegistryHost,
         mut request: RegistryRequest,
     ) -> Result<RegistryResponse, RegistryError> {
-        // A copy of a request has its own redirects.
+        // A copy of a request has its own redirects and attempts.
         request.redirect_origin = Arc::default();
+        request.was_unanswered = Arc::default();
+
         let policy = if request.may_retry { self.retry_policy() } else { RetryPolicy::ONE_ATTEMPT };
         let start = Instant::now();
         let timeout = || RegistryError::Timeout { asked: request.request_line(host), whole_run: true };
@@ -116,6 +118,10 @@ impl Registry {
             }
             Ok(response) => return Ok(response),
             Err(AttemptError::Final(error)) => (RetryAdvice::Never, error),
+            Err(AttemptError::NoAnswer(asked)) => {
+                request.was_unanswered.store(true, Ordering::Relaxed);
+                (self.advise_on_missing_answer(), RegistryError::Timeout { asked, whole_run: false })
+            }
             Err(AttemptError::NoRegistry(response)) => {
                 let server = format_origin(&response.url);
                 let reply = parse_error_response(host, &response);
@@ -132,6 +138,7 @@ impl Registry {
                 )
             }
         };
+        host.has_failed.store(true, Ordering::Relaxed);
         Err(FailedAttempt { error, retry })
     }
 
@@ -366,22 +373,26 @@ impl Registry {
             // Like a deadline, this limit is the caller's own. So a snapshot repeats the read for a caller with more time.
             Some(limit) => (limit, true),
             None if is_transfer => (self.time_left(), true),
-            None => (self.http.request_timeout(), false),
+            None => (self.time_for_attempt(request), false),
         };
         let broken = |source| {
             let proxy = UsedProxy::for_url(url).filter(|_| route != ConnectionRoute::Loopback);
             AttemptError::ConnectionBroken { source, proxy }
         };
-        let response = self.receive_response(builder, request, request_line, broken);
+        let response = self.receive_response(host, builder, request, request_line, broken);
         match tokio::time::timeout(time_limit, response).await {
             Ok(result) => result,
-            Err(_) => Err(RegistryError::Timeout { asked: request_line.clone(), whole_run }.into()),
+            Err(_) if whole_run => {
+                Err(RegistryError::Timeout { asked: request_line.clone(), whole_run }.into())
+            }
+            Err(_) => Err(AttemptError::NoAnswer(request_line.clone())),
         }
     }
 
     /// Sends a request and reads the body up to its limit, whatever `Content-Length` is.
     async fn receive_response(
         &self,
+        host: &RegistryHost,
         builder: RequestBuilder,
         request: &RegistryRequest,
         request_line: &RequestLine,
@@ -393,12 +404,13 @@ impl Registry {
         let version = incoming.version();
         let headers = incoming.headers().clone();
 
-        let is_encoded =
-            headers.get_all(CONTENT_ENCODING).iter().any(|value| value.as_bytes() != b"identity");
-        if is_encoded && status.is_success() {
+        let encoding = headers.get_all(CONTENT_ENCODING).iter().find(|value| value.as_bytes() != b"identity");
+        if let Some(encoding) = encoding.filter(|_| status.is_success()) {
+            let encoding = String::from_utf8_lossy(encoding.as_bytes()).into_owned();
+            let encoding = sanitize_server_text(&host.redact_secrets(encoding));
             return Err(RegistryError::Malformed {
                 asked: request_line.clone(),
-                why: "the body is compressed, but the request did not allow that".to_owned(),
+                why: format!("it has the Content-Encoding `{encoding}`, which the request did not allow"),
             }
             .into());
         }

@@ -10,6 +10,7 @@ use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 
 use super::deletion::RemovalFailure;
+use super::tag_put::{SeenTag, TagPutError, TagPutRequest};
 use super::{ErrorResponse, Registry, RegistryError};
 
 const PROBE_TAG_SUFFIX: &str = ".probe";
@@ -52,7 +53,14 @@ impl Registry {
 
         self.push_manifest(repository, media_type::MANIFEST, &manifest).await?;
         let has_manifest = async {
-            self.put_tag(repository, &tag, media_type::MANIFEST, &manifest).await?;
+            let write = TagPutRequest {
+                repository,
+                tag: &tag,
+                seen: SeenTag::Unread,
+                media_type: media_type::MANIFEST,
+                bytes: &manifest,
+            };
+            self.put_tag(write).await.map_err(TagPutError::into_failure)?;
             self.delete_and_confirm(&by_tag).await?;
             Ok::<_, RemovalFailure>(self.has_manifest(&by_digest).await?)
         };

@@ -67,7 +67,9 @@ impl Registry {
 
         match Box::pin(self.send_upload(&host, repository.path(), begin, payload.clone(), digest)).await {
             Ok(()) => Ok(()),
-            Err(error @ (RegistryError::Timeout { .. } | RegistryError::Credentials { .. })) => Err(error),
+            Err(
+                error @ (RegistryError::Timeout { whole_run: true, .. } | RegistryError::Credentials { .. }),
+            ) => Err(error),
             Err(error @ RegistryError::Throttled { .. })
                 if !self.new_backoff().wait_for_retry(error.retry_advice_for_write()).await =>
             {
@@ -107,12 +109,7 @@ impl Registry {
             // A failed PUT may have ended the upload session, so each attempt begins with a new POST.
             let error = match self.upload_once(&host, repository.path(), payload.clone(), digest).await {
                 Ok(()) => return Ok(()),
-                Err(
-                    error @ (RegistryError::Server { .. }
-                    | RegistryError::Throttled { .. }
-                    | RegistryError::Unreachable { .. }
-                    | RegistryError::NoRegistry { .. }),
-                ) => error,
+                Err(error) if error.is_transient() => error,
                 Err(error @ RegistryError::Refused { reply: ErrorResponse { status: 413, .. }, .. }) => {
                     let smaller = CHUNK_SIZES_AFTER_REFUSAL.into_iter().find(|size| *size < largest_request);
                     host.lower_upload_limit(smaller.ok_or(error)?);

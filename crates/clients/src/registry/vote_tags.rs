@@ -15,6 +15,7 @@ use quorate_types::oci::{Digest, Manifest, Repository, Slot, Tag, media_type};
 use super::Registry;
 use super::error::RegistryError;
 use super::manifest::FetchedManifest;
+use super::tag_put::{SeenTag, TagPutError, TagPutRequest};
 
 /// The most bytes of a manifest that contains a bundle as base64.
 pub(super) const MAX_BUNDLE_MANIFEST_BYTES: u64 = 3 * 1024 * 1024 / 2;
@@ -93,11 +94,21 @@ impl SlotTags<'_> {
         for number in first_number..MAX_SLOT_TAGS {
             let tag = self.numbered_tag(number)?;
             let reference = repository.at_tag(tag.clone());
-            let mut current = registry.fetch_tag_or_late_write(&reference).await?.map(|found| found.digest);
+            let mut current = registry.fetch_digest_before_write(repository, &tag).await?;
 
             if current.is_none() {
-                registry.put_tag(repository, &tag, media_type::MANIFEST, manifest.bytes()).await?;
-                current = registry.wait_for_tag(&reference, manifest.digest()).await?;
+                let write = TagPutRequest {
+                    repository,
+                    tag: &tag,
+                    seen: SeenTag::Absent,
+                    media_type: media_type::MANIFEST,
+                    bytes: manifest.bytes(),
+                };
+                current = match registry.put_tag(write).await {
+                    Ok(()) => registry.wait_for_tag(&reference, manifest.digest()).await?,
+                    Err(TagPutError::Changed { current: Some(other_vote), .. }) => Some(other_vote),
+                    Err(error) => return Err(error.into_failure()),
+                };
             }
 
             if current.is_none_or(|current| current == manifest.digest()) {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use quorate_types::error::Error;
-use quorate_types::oci::{Descriptor, Digest, Reference, Repository, Slot, Tag};
+use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository, Slot, Tag};
 
 use crate::registry::tag_writer::{RollbackResult, TagRollback};
 use crate::registry::{
@@ -146,6 +146,19 @@ impl Registry {
     /// The released name of [`Self::is_over_memory_limit`].
     pub fn is_used_up(&self) -> bool {
         self.is_over_memory_limit()
+    }
+
+    /// Attaches release log proofs to an image, replaces older ones, and reads them back.
+    ///
+    /// # Errors
+    /// [`RegistryError::Malformed`] when the tag names another manifest afterwards.
+    pub async fn attach_proofs(
+        &self,
+        repository: &Repository,
+        image: Digest,
+        proofs: &Manifest,
+    ) -> Result<Tag, RegistryError> {
+        self.replace_artifact(repository, image, "proof", proofs).await
     }
 
     /// The released name of [`Self::announce_access`].

@@ -2,6 +2,7 @@
 
 mod choices;
 mod events;
+mod failed_writes;
 mod min_sequence;
 mod mistakes;
 mod moves;
@@ -106,6 +107,7 @@ pub fn generate_history(seed: u64) -> History {
     if seed.is_multiple_of(5) {
         generator.add_min_sequence();
     }
+    generator.add_failed_write();
     History { setup, steps: generator.steps }
 }
 

@@ -70,21 +70,18 @@ impl Player<'_> {
         self.attest(step, builder, stated, &self.policy.setup.platforms[..1], &options);
     }
 
-    fn attest(&mut self, step: &Step, builder: &str, stated: Build, platforms: &[Platform], options: &str) {
+    pub(super) fn list_attest_arguments(
+        &self,
+        tag: &str,
+        builder: &str,
+        stated: Build,
+        platforms: &[Platform],
+        options: &str,
+    ) -> Vec<String> {
         let (fixtures, Build { commit, git_ref, content, .. }) = (self.project.fixtures, stated);
-        let attestation = Attestation {
-            tag: step.build.commit.candidate_tag(),
-            builder,
-            stated,
-            configs: platforms
-                .iter()
-                .map(|platform| fixtures.image(content, *platform).config_digest.as_str())
-                .collect(),
-            is_dissent: content == DISSENT_CONTENT,
-        };
         let line = format!(
             "attest {} --builder {builder} --ref {} --commit {} --sequence {} --source-uri git+{} --target {TARGET} --no-infer {options}",
-            self.project.reference(RepositoryRole::Origin, &attestation.tag),
+            self.project.reference(RepositoryRole::Origin, tag),
             git_ref.full_name(self.policy.setup.tag_rules.git_tag_prefix()),
             commit.hash(),
             commit.sequence(),
@@ -95,6 +92,22 @@ impl Player<'_> {
             arguments
                 .extend(["--result".to_owned(), format!("{system}={}", fixtures.archive(content, platform))]);
         }
+        arguments
+    }
+
+    fn attest(&mut self, step: &Step, builder: &str, stated: Build, platforms: &[Platform], options: &str) {
+        let (fixtures, content) = (self.project.fixtures, stated.content);
+        let attestation = Attestation {
+            tag: step.build.commit.candidate_tag(),
+            builder,
+            stated,
+            configs: platforms
+                .iter()
+                .map(|platform| fixtures.image(content, *platform).config_digest.as_str())
+                .collect(),
+            is_dissent: content == DISSENT_CONTENT,
+        };
+        let arguments = self.list_attest_arguments(&attestation.tag, builder, stated, platforms, options);
         self.run_to_completion(step, |player, fault| {
             let before = player.read_model();
             let outcome = player.run(&arguments, fault);

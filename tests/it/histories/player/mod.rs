@@ -5,6 +5,7 @@ mod build;
 mod check;
 mod disputes;
 mod edit;
+mod failed_write;
 mod moves;
 mod other_tool;
 mod promote;
@@ -14,6 +15,7 @@ mod status;
 mod wait;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::process::Command;
 use std::sync::Arc;
 
 use quorate_bed::Store;
@@ -47,6 +49,8 @@ pub struct Playback {
     pub violations: Vec<(usize, Violation)>,
     /// The successful runs of `publish --all` that wrote a tag.
     pub publications: usize,
+    /// The exit codes of the commands whose tag another job has changed before their retry.
+    pub overtaken_commands: Vec<Option<i32>>,
     /// Whether a time limit may be the cause of a violation.
     needs_more_time: bool,
 }
@@ -158,6 +162,7 @@ impl<'a> Player<'a> {
             Action::EditPolicy(edit) => self.edit_policy(step.build, *edit),
             Action::EditRegistry(edit) => self.edit_registry(step.build, edit),
             Action::MoveRegistry => self.move_registry(),
+            Action::FailedWrite(tag, failure) => self.fail_write(step.build, *tag, *failure),
         }
     }
 
@@ -185,6 +190,11 @@ impl<'a> Player<'a> {
     }
 
     fn start(&mut self, arguments: &[String], fault: Option<Fault>) -> Process {
+        let command = self.prepare_command(arguments);
+        self.switchboard.spawn(command, self.project.addresses, fault)
+    }
+
+    fn prepare_command(&mut self, arguments: &[String]) -> Command {
         self.log(&format!("quorate {}", arguments.join(" ")));
         self.output.clear();
         let mut command = self.project.command(arguments);
@@ -194,7 +204,7 @@ impl<'a> Player<'a> {
         let home = command.get_envs().find(|(name, _)| *name == "HOME").and_then(|(_, home)| home).unwrap();
         let _ = std::fs::remove_dir_all(std::path::Path::new(home).join(".local/state/quorate/new-images"));
 
-        self.switchboard.spawn(command, self.project.addresses, fault)
+        command
     }
 
     fn finish(&mut self, process: Process) -> Outcome {

@@ -18,6 +18,7 @@ pub mod build;
 pub mod check;
 pub mod disputes;
 pub mod dry_run;
+pub mod failed_write;
 pub mod promote;
 pub mod publish;
 pub mod recovery;
@@ -62,6 +63,8 @@ pub enum Promise {
     KeptVotesCount,
     /// A disturbed promotion and one repeat reach the tags of an undisturbed promotion (invariant 34).
     RepeatRecovers,
+    /// The retry of a write keeps what another job has written since the first attempt (invariants 18 and 40).
+    RetryLosesNothing,
     /// After a success, a repeat stores nothing and logs nothing (invariant 14).
     RepeatChangesNothing,
     /// `--dry-run` stores nothing, and predicts the exit code, and exactly the written release tags with their images

@@ -1,0 +1,278 @@
+//! The request that sets a tag, and its retries.
+//!
+//! Registries have no conditional write, and another job may write the tag during the pause before a retry. So each write
+//! states what its caller has read, and a retry first compares the tag with that.
+
+use quorate_system::interrupt::Interrupt;
+use quorate_types::oci::{Digest, Repository, Tag};
+
+use super::Registry;
+use super::error::RegistryError;
+use super::manifest::is_unknown_blob;
+
+/// The state in which a writer has found a tag.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum SeenTag {
+    At(Digest),
+    Absent,
+    /// The write may replace any manifest.
+    Unread,
+}
+
+impl SeenTag {
+    /// The state after a successful read.
+    pub fn from_read(found: Option<Digest>) -> Self {
+        found.map_or(Self::Absent, Self::At)
+    }
+
+    /// Whether another client has changed the tag, which now points to `current`.
+    pub(super) fn is_outdated_by(self, current: Option<Digest>) -> bool {
+        self != Self::Unread && self != Self::from_read(current)
+    }
+}
+
+/// A manifest, and the tag that is to name it.
+#[derive(Clone, Copy)]
+pub(super) struct TagPutRequest<'a> {
+    pub(super) repository: &'a Repository,
+    pub(super) tag: &'a Tag,
+    pub(super) seen: SeenTag,
+    pub(super) media_type: &'a str,
+    pub(super) bytes: &'a [u8],
+}
+
+/// Why a tag was not set.
+#[derive(Debug)]
+pub(super) enum TagPutError {
+    /// An attempt has failed, and another client has changed the tag. It was left alone.
+    Changed {
+        current: Option<Digest>,
+        failure: RegistryError,
+    },
+    Failed(RegistryError),
+}
+
+impl TagPutError {
+    /// The error of the last request.
+    pub(super) fn into_failure(self) -> RegistryError {
+        let (Self::Changed { failure, .. } | Self::Failed(failure)) = self;
+        failure
+    }
+}
+
+impl Registry {
+    /// Sets a tag. After a failure, the tag is read before the next attempt: the write may have succeeded, or
+    /// another client may have written.
+    pub(super) async fn put_tag(&self, write: TagPutRequest<'_>) -> Result<(), TagPutError> {
+        self.put_tag_until_interrupt(write, &Interrupt::default()).await
+    }
+
+    /// Like [`Self::put_tag`], but no retry begins after an interrupt.
+    pub(super) async fn put_tag_until_interrupt(
+        &self,
+        TagPutRequest { repository, tag, seen, media_type, bytes }: TagPutRequest<'_>,
+        interrupt: &Interrupt,
+    ) -> Result<(), TagPutError> {
+        let mut backoff = self.new_backoff();
+        let mut last_failure = None;
+        loop {
+            let failure = match self.put_manifest(repository, tag.as_str(), media_type, bytes, false).await {
+                Ok(_) => return Ok(()),
+                Err(error) if error.is_transient() || is_unknown_blob(&error) => error,
+                Err(error) => return Err(TagPutError::Failed(error.or_earlier_failure(last_failure))),
+            };
+
+            let failure = failure.after_attempts(backoff.attempt_number());
+            if !backoff.wait_for_retry(self.advise_on_manifest_write(repository, bytes, &failure)).await {
+                return Err(TagPutError::Failed(failure));
+            }
+
+            let current = match self.fetch_digest_before_write(repository, tag).await {
+                Ok(current) => current,
+                Err(error) => return Err(TagPutError::Failed(error.or_earlier_failure(Some(failure)))),
+            };
+            if current == Some(Digest::of(bytes)) {
+                return Ok(());
+            }
+            if seen.is_outdated_by(current) {
+                return Err(TagPutError::Changed { current, failure });
+            }
+            if interrupt.is_interrupted() {
+                return Err(TagPutError::Failed(failure));
+            }
+            last_failure = Some(failure);
+        }
+    }
+
+    /// The digest that a write of the tag would replace.
+    pub(super) async fn fetch_digest_before_write(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+    ) -> Result<Option<Digest>, RegistryError> {
+        let found = Box::pin(self.fetch_tag_or_late_write(&repository.at_tag(tag.clone()))).await?;
+        Ok(found.map(|fetched| fetched.digest))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use quorate_bed::{CannedResponse, Fault, FaultAction, Registry as Bed, RegistryOptions};
+    use quorate_types::oci::media_type;
+
+    use super::*;
+    use crate::registry::RegistryClientOptions;
+
+    /// These tests are here because `put_tag` is not public.
+    struct TagWriteFixture {
+        bed: Bed,
+        registry: Registry,
+        repository: Repository,
+        one: Vec<u8>,
+        two: Vec<u8>,
+    }
+
+    fn start_fixture() -> TagWriteFixture {
+        crate::install_crypto_providers().unwrap();
+        let bed = Bed::start(RegistryOptions::default());
+        let repository: Repository = format!("{}/acme/app", bed.host()).parse().unwrap();
+        let registry = Registry::new(RegistryClientOptions {
+            deadline: Duration::from_secs(20),
+            ..RegistryClientOptions::default()
+        })
+        .unwrap();
+        let index = |name: &str| {
+            format!(
+                r#"{{"schemaVersion":2,"mediaType":"{}","manifests":[],"annotations":{{"a":"{name}"}}}}"#,
+                media_type::INDEX
+            )
+            .into_bytes()
+        };
+        TagWriteFixture { bed, registry, repository, one: index("one"), two: index("two") }
+    }
+
+    fn latest_tag() -> Tag {
+        "latest".parse().unwrap()
+    }
+
+    impl TagWriteFixture {
+        async fn put_latest(&self, bytes: &[u8]) -> Result<(), RegistryError> {
+            self.put_latest_after(SeenTag::Unread, bytes).await.map_err(TagPutError::into_failure)
+        }
+
+        async fn put_latest_after(&self, seen: SeenTag, bytes: &[u8]) -> Result<(), TagPutError> {
+            let write = TagPutRequest {
+                repository: &self.repository,
+                tag: &latest_tag(),
+                seen,
+                media_type: media_type::INDEX,
+                bytes,
+            };
+            self.registry.put_tag(write).await
+        }
+
+        async fn fetch_latest(&self) -> Option<Vec<u8>> {
+            let reference = self.repository.at_tag(latest_tag());
+            let found = self.registry.fetch_current_manifest(&reference).await.unwrap();
+            found.map(|raw| raw.bytes)
+        }
+
+        fn request_methods(&self) -> Vec<String> {
+            self.bed.requests().into_iter().map(|r| r.method).collect()
+        }
+    }
+
+    #[tokio::test]
+    async fn a_tag_write_is_one_request() {
+        let fixture = start_fixture();
+        fixture.put_latest_after(SeenTag::Absent, &fixture.one).await.unwrap();
+        assert_eq!(fixture.request_methods(), ["PUT"]);
+        assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.one);
+    }
+
+    #[tokio::test]
+    async fn a_retry_only_replaces_the_manifest_that_its_caller_has_read() {
+        let fixture = start_fixture();
+        for (seen, expected) in [
+            (SeenTag::Absent, &fixture.one),
+            (SeenTag::At(Digest::of(b"earlier")), &fixture.one),
+            (SeenTag::At(Digest::of(&fixture.one)), &fixture.two),
+            (SeenTag::Unread, &fixture.two),
+        ] {
+            fixture.put_latest(&fixture.one).await.unwrap();
+            fixture.bed.add_fault(Fault::status(429).method("PUT").times(1));
+
+            let result = fixture.put_latest_after(seen, &fixture.two).await;
+
+            assert_eq!(
+                matches!(result, Err(TagPutError::Changed { .. })),
+                *expected == fixture.one,
+                "{seen:?}"
+            );
+            assert_eq!(fixture.fetch_latest().await.as_ref(), Some(expected), "{seen:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_push_is_retried_while_a_blob_is_unknown() {
+        let fixture = start_fixture();
+        let body = r#"{"errors":[{"code":"MANIFEST_BLOB_UNKNOWN","message":"blob unknown to registry"}]}"#;
+        let unknown = || FaultAction::Status(CannedResponse::status(404).body("application/json", body));
+        fixture.bed.add_fault(Fault::new(unknown()).method("PUT").times(1));
+        fixture.put_latest(&fixture.one).await.unwrap();
+        assert_eq!(fixture.request_methods(), ["PUT", "GET", "PUT"]);
+        fixture.bed.add_fault(Fault::new(unknown()).method("PUT").times(9));
+        assert!(matches!(fixture.put_latest(&fixture.two).await, Err(RegistryError::Refused { .. })));
+    }
+
+    #[tokio::test]
+    async fn a_successful_write_is_not_repeated() {
+        let fixture = start_fixture();
+        for action in [
+            FaultAction::AfterWriteStatus(CannedResponse::status(500)),
+            FaultAction::AfterWriteStatus(CannedResponse::status(429)),
+        ] {
+            fixture.bed.clear_requests();
+            fixture.bed.add_fault(Fault::new(action).method("PUT").times(1));
+            fixture.put_latest(&fixture.one).await.unwrap();
+            assert_eq!(fixture.request_methods(), ["PUT", "GET"]);
+            fixture.put_latest(&fixture.two).await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn a_failed_write_is_repeated_after_reading_the_tag() {
+        let fixture = start_fixture();
+        fixture.put_latest(&fixture.one).await.unwrap();
+        for action in [FaultAction::Reset, FaultAction::Status(CannedResponse::status(503))] {
+            fixture.put_latest(&fixture.one).await.unwrap();
+            fixture.bed.clear_requests();
+            fixture.bed.add_fault(Fault::new(action).method("PUT").times(1));
+            fixture.put_latest(&fixture.two).await.unwrap();
+            assert_eq!(fixture.request_methods(), ["PUT", "GET", "PUT"]);
+            assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.two);
+        }
+        fixture.bed.clear_requests();
+        let refuse = Fault::new(FaultAction::Status(CannedResponse::status(403)));
+        fixture.bed.add_fault(refuse.method("PUT"));
+        assert_eq!(fixture.put_latest(&fixture.one).await.unwrap_err().reason(), "registry-denied");
+        assert_eq!(fixture.request_methods(), ["PUT"]);
+        assert_eq!(fixture.fetch_latest().await.unwrap(), fixture.two);
+    }
+
+    #[tokio::test]
+    async fn a_write_is_not_repeated_if_the_tag_cannot_be_read() {
+        let fixture = start_fixture();
+        fixture.put_latest(&fixture.one).await.unwrap();
+        fixture.bed.clear_requests();
+        for method in ["PUT", "GET"] {
+            let fail = Fault::new(FaultAction::Status(CannedResponse::status(500)));
+            fixture.bed.add_fault(fail.method(method));
+        }
+        assert_eq!(fixture.put_latest(&fixture.two).await.unwrap_err().reason(), "registry-server-error");
+        let puts = fixture.request_methods().iter().filter(|m| *m == "PUT").count();
+        assert_eq!(puts, 1);
+    }
+}

@@ -1,0 +1,98 @@
+//! Repeated requests: after no answer, and after the write of another job.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use quorate_bed::waiting::with_rising_timeout;
+use quorate_bed::{Fault, FaultAction};
+use quorate_clients::registry::{Registry, RegistryClientOptions, SilentRegistries};
+use quorate_types::oci::media_type::LOG_PROOF;
+use quorate_types::oci::{Descriptor, Manifest};
+use tokio::runtime::Runtime;
+
+use super::support::*;
+
+fn client_with_request_timeout(seconds: u64) -> Registry {
+    Registry::new(RegistryClientOptions { request_timeout: Duration::from_secs(seconds), ..client_options() })
+        .unwrap()
+}
+
+#[test]
+fn reads_and_uploads_without_an_answer_are_repeated() {
+    let runtime = Runtime::new().unwrap();
+    with_rising_timeout(|seconds| {
+        let bed = start_registry(true);
+        let subject = push_subject(&bed);
+        for (method, path) in
+            [("GET", "/manifests/"), ("POST", "/blobs/"), ("PUT", "/blobs/"), ("PUT", "/manifests/")]
+        {
+            bed.add_fault(Fault::new(FaultAction::Hang).method(method).path(path).times(1));
+        }
+
+        let registry = client_with_request_timeout(seconds);
+        let requests = async {
+            registry.fetch_manifest(&tag_reference(&bed, "v1")).await?;
+            registry.push_blob(&repository(&bed), b"config".to_vec()).await?;
+            bed.add_fault(Fault::new(FaultAction::Hang).method("POST").times(1));
+            registry
+                .attach_bundle(
+                    true,
+                    &repository(&bed),
+                    &subject,
+                    &slot("a"),
+                    &bundle("a"),
+                    annotations(BUILD_PREDICATE),
+                )
+                .await
+        };
+        runtime.block_on(Box::pin(requests)).is_ok()
+    });
+}
+
+#[test]
+fn a_command_makes_four_attempts_and_a_cluster_one() {
+    let runtime = Runtime::new().unwrap();
+    for (path, is_cluster, attempts) in [("/token", false, 4), ("/manifests/", true, 1)] {
+        with_rising_timeout(|seconds| {
+            let bed = start_bearer_registry(Duration::from_secs(300), Duration::ZERO);
+            bed.add_fault(Fault::new(FaultAction::Hang).path(path));
+            let mut registry = client_with_request_timeout(seconds);
+            if is_cluster {
+                registry = registry.with_silent_registries(&SilentRegistries::default());
+            }
+
+            let result = runtime.block_on(registry.fetch_manifest(&tag_reference(&bed, "v1")));
+
+            assert_eq!(error_reason(result), "registry-timeout");
+            let count = bed.requests().iter().filter(|request| request.path.contains(path)).count();
+            assert!(count <= attempts, "{path}: {count}");
+            count == attempts
+        });
+    }
+}
+
+#[tokio::test]
+async fn a_retry_merges_its_proof_with_the_proof_of_another_job() {
+    let bed = start_registry(true);
+    let subject = push_subject(&bed);
+    let repository = repository(&bed);
+    let list_layers = |bytes: Option<Vec<u8>>| {
+        bytes.map(|bytes| Manifest::parse(bytes).unwrap().layers).unwrap_or_default()
+    };
+    let proofs = [b"one", b"two"]
+        .map(|text| Descriptor { data: Some(text.to_vec()), ..Descriptor::from_content(LOG_PROOF, text) });
+
+    for proof in &proofs {
+        // The first read comes before the write of the other job.
+        bed.add_fault(Fault::manifest_unknown().path(".q-proof").times(1));
+        bed.add_fault(Fault::status(502).method("PUT").path(".q-proof").times(1));
+        let merge = |attached| {
+            let layers = [list_layers(attached), vec![proof.clone()]].concat();
+            Ok(Manifest::new_referrer_with_layers(LOG_PROOF, layers, &subject, BTreeMap::new()).ok())
+        };
+        anonymous_client().update_proofs(&repository, subject.digest, merge).await.unwrap();
+    }
+
+    let attached = anonymous_client().fetch_proofs(&repository, subject.digest).await.unwrap();
+    assert_eq!(list_layers(attached), proofs);
+}
