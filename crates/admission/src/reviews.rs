@@ -8,7 +8,7 @@ use hyper::StatusCode;
 use quorate_clients::kubernetes::ResourceCollection;
 use quorate_cluster::object_fields::{ObjectFields, describe_too_many_images};
 use quorate_cluster::review::{
-    AdmissionEffect, AdmissionRequest, AdmissionResponse, AdmissionSubject, DecidedImage,
+    AdmissionEffect, AdmissionRequest, AdmissionResponse, DecidedImage, RequestSubject,
 };
 use quorate_cluster::{ClusterSettings, EnforcementMode, ImageUse, Workload, find_image_coverage};
 use quorate_system::clock;
@@ -65,7 +65,7 @@ impl AdmissionWebhook {
         }
 
         let image_count = match &request.subject {
-            AdmissionSubject::Images(workload) => workload.uses.len(),
+            RequestSubject::Images(workload) => workload.uses.len(),
             _ => 0,
         };
         let share = self.shares.get_or_create(&request.namespace, NamespaceShare::default);
@@ -81,21 +81,21 @@ impl AdmissionWebhook {
         let requester = if place.is_some() { requester } else { requester.without_waiting() };
 
         let response = match (&request.subject, phase) {
-            (AdmissionSubject::Nothing(why), _) => {
+            (RequestSubject::Nothing(why), _) => {
                 self.metrics.count_review(phase.metrics_label(), "", "passed", started.elapsed());
                 AdmissionResponse::admit_with_reason(why)
             }
-            (AdmissionSubject::Images(workload), AdmissionPhase::Mutate) => {
+            (RequestSubject::Images(workload), AdmissionPhase::Mutate) => {
                 self.mutate_pod(&request, &workload.kind, requester).await
             }
-            (AdmissionSubject::Images(workload), AdmissionPhase::Validate) => {
+            (RequestSubject::Images(workload), AdmissionPhase::Validate) => {
                 self.validate_workload(&request, workload, requester).await
             }
-            (AdmissionSubject::TooManyImages(workload), AdmissionPhase::Mutate) => {
+            (RequestSubject::TooManyImages(workload), AdmissionPhase::Mutate) => {
                 self.metrics.count_review(phase.metrics_label(), &workload.kind, "passed", started.elapsed());
                 AdmissionResponse::default()
             }
-            (AdmissionSubject::TooManyImages(workload), AdmissionPhase::Validate) => {
+            (RequestSubject::TooManyImages(workload), AdmissionPhase::Validate) => {
                 self.validate_too_many_images(&request, workload, started)
             }
         };
@@ -258,7 +258,7 @@ impl AdmissionWebhook {
 
 /// The images that `/mutate` looks up: the tags in a Pod that is about to start. The mode `audit` never changes objects.
 fn images_to_pin(request: &AdmissionRequest, rules: &AdmissionRules) -> Option<Workload> {
-    let (AdmissionSubject::Images(pod), AdmissionEffect::StartsContainers) =
+    let (RequestSubject::Images(pod), AdmissionEffect::StartsContainers) =
         (&request.subject, &request.effect)
     else {
         return None;

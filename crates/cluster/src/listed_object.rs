@@ -12,8 +12,7 @@ use serde_json::json;
 use crate::document::DocumentNode;
 use crate::event::EventTarget;
 use crate::object::parse_workload;
-use crate::object_fields::ObjectFields;
-use crate::review::REFUSE_ONLY_PODS_ANNOTATION;
+use crate::object_fields::{ObjectFields, REFUSE_ONLY_PODS_ANNOTATION};
 use crate::{ImageRole, ImageUse, Workload};
 
 /// A resource whose objects have a Pod template.

@@ -7,7 +7,9 @@ use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
 use crate::json_shape::JsonShape::{self, Fields, Labels, List, Scalar};
-use crate::review::REFUSE_ONLY_PODS_ANNOTATION;
+
+/// With this annotation set to `true`, a workload only gets warnings. Its Pods are still refused.
+pub(crate) const REFUSE_ONLY_PODS_ANNOTATION: &str = "quorate.dev/refuse-only-pods";
 
 /// One entry more than the limit shows that a list exceeds it.
 const MAX_IMAGE_ENTRIES: usize = MAX_OBJECT_IMAGES + 1;

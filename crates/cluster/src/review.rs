@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::document::DocumentNode;
 use crate::json_shape::JsonShape::{self, Fields, Text};
 use crate::object::parse_workload;
-use crate::object_fields::{ObjectFields, describe_too_many_images};
+use crate::object_fields::{ObjectFields, REFUSE_ONLY_PODS_ANNOTATION, describe_too_many_images};
 use crate::pod_forecast::PodReplacement;
 use crate::{AdmissionDecision, EnforcementMode, ImageCoverage, ImageUse, Workload};
 
@@ -25,8 +25,6 @@ const MAX_WARNING_CHARS: usize = 250;
 const MAX_WARNINGS: usize = 12;
 /// The workloads whose running Pods stay if the template changes.
 const KINDS_THAT_KEEP_PODS: [&str; 4] = ["CronJob", "Job", "ReplicaSet", "ReplicationController"];
-/// With this annotation set to `true`, a workload only gets warnings. Its Pods are still refused.
-pub(crate) const REFUSE_ONLY_PODS_ANNOTATION: &str = "quorate.dev/refuse-only-pods";
 
 /// An admission request of the API server.
 #[derive(Debug)]
@@ -36,7 +34,7 @@ pub struct AdmissionRequest {
     /// The namespace of the object.
     pub namespace: String,
     /// The images to check.
-    pub subject: AdmissionSubject,
+    pub subject: RequestSubject,
     /// What happens if the object is admitted.
     pub effect: AdmissionEffect,
     /// Whether the API server will not store the object.
@@ -95,7 +93,7 @@ impl AdmissionEffect {
 
 /// The images to check for an admission request.
 #[derive(Debug)]
-pub enum AdmissionSubject {
+pub enum RequestSubject {
     /// No check is needed, for this reason.
     Nothing(&'static str),
     /// The images that the object would start.
@@ -116,9 +114,6 @@ pub enum AdmissionReviewError {
     /// The review has no `request`.
     #[error("the review has no `request`")]
     Empty,
-    /// The object has more images than the webhook reads.
-    #[error("{}", describe_too_many_images())]
-    TooManyImages,
 }
 
 #[derive(Deserialize)]
@@ -209,12 +204,12 @@ impl AdmissionRequest {
             ("UPDATE", false) => select_images_to_check(workload, old_workload.as_ref(), &effect),
             // Such an object can be older than the webhook, and must be able to lose its finalizers.
             ("UPDATE", true) if is_unchanged::<WholeSpec>(bytes) => {
-                AdmissionSubject::Nothing("no image changes")
+                RequestSubject::Nothing("no image changes")
             }
             ("CREATE" | "UPDATE", true) => {
-                AdmissionSubject::TooManyImages(Workload { uses: Vec::new(), ..workload.unwrap_or_default() })
+                RequestSubject::TooManyImages(Workload { uses: Vec::new(), ..workload.unwrap_or_default() })
             }
-            _ => AdmissionSubject::Nothing("the operation starts no container"),
+            _ => RequestSubject::Nothing("the operation starts no container"),
         };
         let unpinned_images = list_unpinned_images(&subject, old_workload.as_ref());
         let is_dry_run = request.dry_run == Some(true);
@@ -231,7 +226,7 @@ impl AdmissionRequest {
     /// The label selector of the Pods that this request replaces, if it replaces any.
     pub fn replaced_pods_selector(&self) -> Option<&str> {
         match (&self.subject, &self.effect) {
-            (AdmissionSubject::Images(_), AdmissionEffect::ReplacesPods(pods)) => Some(&pods.selector),
+            (RequestSubject::Images(_), AdmissionEffect::ReplacesPods(pods)) => Some(&pods.selector),
             _ => None,
         }
     }
@@ -242,7 +237,7 @@ impl AdmissionRequest {
         pods: &[Value],
         coverage: impl Fn(&Repository) -> ImageCoverage<'a>,
     ) {
-        let (AdmissionSubject::Images(template), AdmissionEffect::ReplacesPods(replacement)) =
+        let (RequestSubject::Images(template), AdmissionEffect::ReplacesPods(replacement)) =
             (&mut self.subject, &mut self.effect)
         else {
             return;
@@ -258,9 +253,9 @@ impl AdmissionRequest {
 }
 
 /// The images of a Pod that were `TAG@DIGEST` and are `TAG` now, each as a JSON pointer and the previous name.
-fn list_unpinned_images(subject: &AdmissionSubject, old: Option<&Workload>) -> Vec<(String, String)> {
+fn list_unpinned_images(subject: &RequestSubject, old: Option<&Workload>) -> Vec<(String, String)> {
     let old_pod = old.filter(|old| old.kind == "Pod");
-    let (AdmissionSubject::Images(pod), Some(old_pod)) = (subject, old_pod) else { return Vec::new() };
+    let (RequestSubject::Images(pod), Some(old_pod)) = (subject, old_pod) else { return Vec::new() };
 
     let old_images: HashMap<_, _> =
         old_pod.uses.iter().map(|old| ((old.role, &old.name), &old.written)).collect();
@@ -311,12 +306,12 @@ fn select_images_to_check(
     workload: Option<Workload>,
     old_workload: Option<&Workload>,
     effect: &AdmissionEffect,
-) -> AdmissionSubject {
+) -> RequestSubject {
     let Some(mut workload) = workload else {
-        return AdmissionSubject::Nothing("the object uses no image");
+        return RequestSubject::Nothing("the object uses no image");
     };
     if matches!(effect, AdmissionEffect::ReplacesPods(_)) {
-        return AdmissionSubject::Images(workload);
+        return RequestSubject::Images(workload);
     }
 
     let old_uses = old_workload.iter().flat_map(|old_workload| &old_workload.uses);
@@ -327,14 +322,14 @@ fn select_images_to_check(
         !old_uses.contains(&(image_use.role, image_use.name.as_str(), image_use.written.as_str()))
     };
     if !workload.uses.iter().any(is_new) {
-        return AdmissionSubject::Nothing("no image changes");
+        return RequestSubject::Nothing("no image changes");
     }
 
     if workload.kind == "Pod" {
         // Unchanged containers already run, so their current verdict must not block the update.
         workload.uses.retain(is_new);
     }
-    AdmissionSubject::Images(workload)
+    RequestSubject::Images(workload)
 }
 
 /// The decision about one image of an object.
@@ -399,7 +394,7 @@ impl AdmissionResponse {
         Self { refused, warnings, annotations, patches: Vec::new() }
     }
 
-    /// The response of the validating webhook for [`AdmissionSubject::TooManyImages`].
+    /// The response of the validating webhook for [`RequestSubject::TooManyImages`].
     #[doc(hidden)]
     pub fn for_too_many_images(
         mode: EnforcementMode,
@@ -581,9 +576,9 @@ mod tests {
 
     fn images_to_check(operation: &str, object: &Value, old: &Value) -> Result<Vec<String>, &'static str> {
         match AdmissionRequest::parse(&review_json(operation, object, old)).unwrap().subject {
-            AdmissionSubject::Nothing(why) => Err(why),
-            AdmissionSubject::TooManyImages(_) => Err("too many"),
-            AdmissionSubject::Images(workload) => {
+            RequestSubject::Nothing(why) => Err(why),
+            RequestSubject::TooManyImages(_) => Err("too many"),
+            RequestSubject::Images(workload) => {
                 Ok(workload.uses.into_iter().map(|image_use| image_use.written).collect())
             }
         }
@@ -670,7 +665,7 @@ mod tests {
     /// The refusal of the mode `enforce`, and the number of warnings. The name of each image selects its answer.
     fn validate_enforcing(review: &[u8]) -> (Option<String>, usize) {
         let AdmissionRequest { subject, effect, .. } = AdmissionRequest::parse(review).unwrap();
-        let AdmissionSubject::Images(workload) = subject else { return (None, 0) };
+        let RequestSubject::Images(workload) = subject else { return (None, 0) };
         let digest = Digest::of(b"");
         let answer = |image: &str| match image.split(':').next() {
             Some("good") => AdmissionDecision::Met(digest),
@@ -818,7 +813,7 @@ mod tests {
     fn the_response_depends_on_the_mode() {
         let digest = Digest::of(b"");
         let object = pod_json(&[("a", "app:1"), ("b", &format!("app@{digest}")), ("c", "old:1")]);
-        let AdmissionSubject::Images(workload) =
+        let RequestSubject::Images(workload) =
             AdmissionRequest::parse(&review_json("CREATE", &object, &Value::Null)).unwrap().subject
         else {
             panic!("it has images")

@@ -105,17 +105,15 @@ pub mod provider {
 
 /// Requests of the API server (`AdmissionReview`, `admission.k8s.io/v1`) and their responses.
 pub mod review {
-    pub use quorate_cluster::review::{
-        AdmissionResponse, AdmissionReviewError, AdmissionSubject, DecidedImage,
-    };
+    pub use quorate_cluster::review::{AdmissionResponse, AdmissionReviewError, DecidedImage};
     #[doc(hidden)]
     pub use quorate_cluster::review::{
-        AdmissionResponse as Response, AdmissionReviewError as ReviewError, AdmissionSubject as Subject,
-        DecidedImage as Answered,
+        AdmissionResponse as Response, AdmissionReviewError as ReviewError, DecidedImage as Answered,
     };
 
+    pub use crate::cluster_review::AdmissionSubject;
     #[doc(hidden)]
-    pub use crate::cluster_review::Review;
+    pub use crate::cluster_review::{AdmissionSubject as Subject, Review};
 }
 
 /// Writes JSON values as block-style YAML.
