@@ -111,7 +111,7 @@ impl BuildFolder {
         let marker = self.0.join(OLD_NIX_MARKER);
         // The building half could have made the marker a pipe, or a link to the key.
         marker.symlink_metadata().ok().filter(fs::Metadata::is_file)?;
-        NixVersion::parse(&String::from_utf8_lossy(&files::read_file(&marker).ok()?))
+        Some(NixVersion::parse(&String::from_utf8_lossy(&files::read_file(&marker).ok()?)))
     }
 
     pub fn log_path(&self) -> PathBuf {

@@ -14,7 +14,7 @@ use crate::programs::run_for_text;
 
 #[derive(Debug)]
 pub(super) struct NixInstallation {
-    version: Option<NixVersion>,
+    version: NixVersion,
     /// The output of `nix show-config`.
     settings: String,
 }
@@ -26,9 +26,9 @@ impl NixInstallation {
         Ok(Self { version: NixVersion::parse(&version), settings })
     }
 
-    /// The version, if it is Lix or older than Nix 2.20.
+    /// The version, if it is Lix, older than Nix 2.20, or unknown.
     pub(super) fn find_old_version(&self) -> Option<NixVersion> {
-        self.version.filter(|version| version.uses_git_archive())
+        self.version.uses_git_archive().then_some(self.version)
     }
 
     /// A service only warns before its first build.
@@ -110,7 +110,7 @@ mod tests {
             fs::write(&file, machines).unwrap();
             let value = value.replace("FILE", file.path().to_str().unwrap());
             let settings = format!("builders-use-substitutes = false\nbuilders = {value}\n");
-            NixInstallation { version: None, settings }.has_remote_builders()
+            NixInstallation { version: NixVersion::parse(""), settings }.has_remote_builders()
         };
         assert!(has_builders("ssh://arm aarch64-linux", ""));
         assert!(has_builders("@FILE.missing ; @FILE", "# arm\nssh://arm"));

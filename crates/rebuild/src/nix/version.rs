@@ -6,30 +6,39 @@ use std::fmt;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct NixVersion {
     is_lix: bool,
-    numbers: [u16; 3],
+    /// `None` if the version cannot be read.
+    numbers: Option<[u16; 3]>,
 }
 
 impl NixVersion {
     /// Reads the output of `nix --version`, or a version that this type has printed.
-    pub(crate) fn parse(text: &str) -> Option<Self> {
-        let line = text.lines().next()?;
-        let mut numbers = line.split_whitespace().last()?.split(|c: char| !c.is_ascii_digit());
-        let mut next_number = || numbers.next()?.parse().ok();
-        let numbers = [next_number()?, next_number()?, next_number().unwrap_or(0)];
-        Some(Self { is_lix: line.contains("Lix"), numbers })
+    pub(crate) fn parse(text: &str) -> Self {
+        let line = text.lines().next().unwrap_or_default();
+        Self { is_lix: line.contains("Lix"), numbers: parse_numbers(line) }
     }
 
     /// Whether this version reads a commit with `git archive`. That command applies the attributes for archives, adds a
     /// folder for each submodule, and runs the filters of the repository.
+    ///
+    /// An unknown version counts as such a version, so that it gets the warning, and causes no wrong dissent.
     pub(crate) fn uses_git_archive(self) -> bool {
-        self.is_lix || self.numbers < [2, 20, 0]
+        self.is_lix || self.numbers.is_none_or(|numbers| numbers < [2, 20, 0])
     }
+}
+
+fn parse_numbers(line: &str) -> Option<[u16; 3]> {
+    let mut numbers = line.split_whitespace().last()?.split(|c: char| !c.is_ascii_digit());
+    let mut next_number = || numbers.next()?.parse().ok();
+    Some([next_number()?, next_number()?, next_number().unwrap_or(0)])
 }
 
 impl fmt::Display for NixVersion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [major, minor, patch] = self.numbers;
-        write!(f, "{} {major}.{minor}.{patch}", if self.is_lix { "Lix" } else { "Nix" })
+        let name = if self.is_lix { "Lix" } else { "Nix" };
+        match self.numbers {
+            Some([major, minor, patch]) => write!(f, "{name} {major}.{minor}.{patch}"),
+            None => write!(f, "an unknown version of {name}"),
+        }
     }
 }
 
@@ -46,12 +55,16 @@ mod tests {
             ("nix (Determinate Nix 3.8.0) 2.30.1", "Nix 2.30.1", false),
             ("nix (Lix, like Nix) 2.93.3\nSystem type: x86_64-linux", "Lix 2.93.3", true),
         ] {
-            let version = NixVersion::parse(output).unwrap();
+            let version = NixVersion::parse(output);
             assert_eq!((version.to_string().as_str(), version.uses_git_archive()), (name, uses_git_archive));
-            assert_eq!(NixVersion::parse(name), Some(version));
+            assert_eq!(NixVersion::parse(name), version);
         }
         for other in ["", "nix", "nix 2", "nix 2.99999999", "-----BEGIN PRIVATE KEY-----"] {
-            assert_eq!(NixVersion::parse(other), None);
+            let version = NixVersion::parse(other);
+            assert_eq!(
+                (version.to_string().as_str(), version.uses_git_archive()),
+                ("an unknown version of Nix", true)
+            );
         }
     }
 }
