@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use libtest_mimic::Trial;
-use quorate_bed::{Fault, client};
+use quorate_bed::{CannedResponse, Fault, ManualServer, client};
 use quorate_support::peers::api_server::{API_SERVER_PEERS, ApiServer};
 use quorate_support::peers::process::{ServerProcess, free_address};
 use quorate_support::peers::{Peer, Peers};
@@ -448,6 +448,26 @@ fn raise_alerts(chart: &Chart<'_>, prometheus: &Path) {
         list_alerts().iter().eq(["QuorateCertificateExpires", "QuorateUsesKeptVotes", "QuorateUsesOldRules"])
     });
 
+    let status_address = webhook.status_address.to_string();
     drop(webhook);
     poll_until("the alert for the outage", || list_alerts().contains("QuorateIsDown"));
+
+    let api_server = ManualServer::start(|request| request.respond(CannedResponse::status(403)));
+    env.write("quorate.toml", env.policy_text(2));
+    let _webhook = start_listing_webhook(env, &api_server.host(), &status_address);
+    poll_until("the alert for the list", || list_alerts().contains("QuorateCannotListCluster"));
+}
+
+fn start_listing_webhook(env: &TestEnv, api_server: &str, status_address: &str) -> WebhookProcess {
+    let config = json!({
+        "current-context": "a", "contexts": [{ "name": "a", "context": { "cluster": "b" } }],
+        "clusters": [{ "name": "b", "cluster": { "server": format!("http://{api_server}") } }],
+    });
+    env.write("kubeconfig", config.to_string());
+
+    let mut command =
+        env.command(&["webhook", "serve", "--cluster=cluster.toml", "--vote-store=quorate", "--keep=kept"]);
+    command.args(["--certificate=hook/tls.crt", "--certificate-key=hook/tls.key"]);
+    command.args(["--listen=127.0.0.1:0", "--status", status_address]);
+    WebhookProcess::spawn(command.env("KUBECONFIG", "kubeconfig"))
 }

@@ -5,6 +5,7 @@ use quorate_bed::{Fault, Tuf};
 use quorate_support::hostile_tenant::deep_pod;
 use quorate_support::peers::api_server::{ApiServer, CLUSTER_TOML};
 use quorate_support::peers::vote_store::VoteStore;
+use quorate_support::waiting::poll_until;
 use quorate_support::{ProgramOutput, Release, TestEnv};
 use serde_json::{Value, json};
 
@@ -97,6 +98,27 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
     }
 
     check_upgrades_during_outage(cluster, &env, &unapproved);
+    check_upgrades_without_lists(cluster, &env);
+}
+
+/// A list that fails blocks no upgrade, and hides no loss that another list shows.
+fn check_upgrades_without_lists(cluster: &ApiServer, env: &TestEnv) {
+    let wait_for_denial = |resource: &str| {
+        let question = ["auth", "can-i", "list", resource, "--as=system:serviceaccount:quorate:quorate"];
+        poll_until("the denial", || !cluster.kubectl_with_stdin(&question, b"").status.success());
+    };
+    // These settings end the installed exemption.
+    let policy = env.policy_text(2).replace("acme/app", "acme/*");
+    let check = || run_check(env, &policy, CLUSTER_TOML, "--refuse-loss");
+
+    let only_pods = json!({ "rules": [{ "apiGroups": [""], "resources": ["pods"], "verbs": ["list"] }] });
+    cluster.kubectl(&["patch", "clusterrole/quorate", "--patch", &only_pods.to_string()]);
+    wait_for_denial("cronjobs");
+    check().exits(1).notes("warning: idle workloads are not checked");
+
+    cluster.kubectl(&["delete", "clusterrole/quorate"]);
+    wait_for_denial("pods");
+    check().exits(0).notes("warning: the running images are not checked");
 }
 
 fn check_upgrades_during_outage(cluster: &ApiServer, env: &TestEnv, unapproved: &Release) {

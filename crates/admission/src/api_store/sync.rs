@@ -67,7 +67,7 @@ pub(crate) struct VoteStoreSync {
     roots: watch::Receiver<TufCacheArchive>,
     /// Whether the store is known to have `roots`.
     has_stored_roots: bool,
-    /// The key with which the entries in `stored` were checked.
+    /// The key with which the entries in `stored_images` were checked.
     replica_key: Arc<ReplicaKey>,
     stored_images: HashMap<Digest, StoredImageEntry>,
     /// For each image, the latest change of its file that the store does not need.
