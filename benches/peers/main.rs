@@ -15,6 +15,7 @@ mod releases;
 mod sample;
 mod table;
 mod version;
+mod whole_release;
 mod workload;
 
 use std::collections::BTreeSet;
@@ -27,6 +28,7 @@ use quorate_support::peers::clients::{ASSEMBLERS, ImageLocation, RegistryTool};
 use quorate_support::peers::{Peer, Peers};
 use releases::{measure_promotions, measure_pushes, measure_release_tables, measure_votes};
 use table::{FiguresBySetting, Row, Table};
+use whole_release::{PushedImages, measure_whole_release};
 use workload::{Figures, NetworkSetting, Workload};
 
 /// The settings of each measurement: on loopback, and as over a network.
@@ -57,6 +59,7 @@ fn main() {
         Bench { peers: Peers::discover(), workloads: SETTINGS.map(open), names, done: Vec::new() };
     let mut text = format!("{}\n", bench.describe_machine());
     println!("{text}");
+    bench.whole_release();
     bench.assemble(2);
     bench.assemble(8);
     bench.push();
@@ -194,6 +197,23 @@ impl Bench {
         let table = Table { title: title.to_owned(), rows };
         println!("{}", table.to_markdown());
         self.done.push(table);
+    }
+
+    fn whole_release(&mut self) {
+        if !self.is_selected("release") {
+            return;
+        }
+        let ours = self
+            .measure_each_workload(|workload| measure_whole_release(workload, PushedImages::prepare_quorate));
+        let programs = self.peers.path_of(Peer::Oras).zip(self.peers.path_of(Peer::Cosign));
+        let theirs = programs.map(|(oras, cosign)| {
+            self.measure_each_workload(|workload| {
+                measure_whole_release(workload, |pushed| pushed.prepare_peers(oras, cosign))
+            })
+        });
+
+        let rows = vec![("quorate".to_owned(), Some(ours)), ("oras and cosign".to_owned(), theirs)];
+        self.print_table("a whole release: assemble, 2 platforms × 2 votes, 3 tags, verify", rows);
     }
 
     fn assemble(&mut self, count: usize) {
@@ -375,7 +395,7 @@ impl Bench {
         ];
         let cosign = self.peers.path_of(Peer::Cosign).map(|program| {
             self.measure_each_workload(|workload| {
-                workload.measure(&|_| workload.cosign_verify_commands(program))
+                workload.measure(&|_| workload.cosign_verify_commands(program, &workload.images))
             })
         });
         rows.push(("cosign, once a vote".to_owned(), cosign));

@@ -154,7 +154,7 @@ impl Workload {
     }
 
     /// Pushes an image under the tag of a platform.
-    fn push(&self, image: &Image, end: &str) {
+    pub(crate) fn push(&self, image: &Image, end: &str) {
         let authorization = self.registry.authorization();
         image
             .push_with_authorization(
@@ -240,20 +240,20 @@ impl Workload {
         command
     }
 
-    /// `cosign verify-attestation` for each vote of the release.
-    pub(crate) fn cosign_verify_commands(&self, program: &Path) -> Vec<Command> {
-        let each = self.images.iter().flat_map(|image| BUILDERS.map(|builder| (image, builder)));
+    /// A command of cosign that signs or verifies a vote.
+    pub(crate) fn cosign_vote_command(&self, program: &Path, subcommand: &str) -> Command {
+        let mut command = cosign_command(program, &self.project.path(""));
+        command.args([subcommand, "--type", BUILD_PREDICATE, "--trusted-root", "trusted_root.json"]);
+        command.args((!self.setting.tls).then_some("--allow-http-registry"));
+        command
+    }
+
+    /// `cosign verify-attestation` for each vote on these images.
+    pub(crate) fn cosign_verify_commands(&self, program: &Path, images: &[String]) -> Vec<Command> {
+        let each = images.iter().flat_map(|image| BUILDERS.map(|builder| (image, builder)));
         each.map(|(image, builder)| {
-            let mut command = cosign_command(program, &self.project.path(""));
-            command.args([
-                "verify-attestation",
-                "--type",
-                BUILD_PREDICATE,
-                "--trusted-root",
-                "trusted_root.json",
-            ]);
-            command.args(["--key", &format!("{builder}.key.pub")]);
-            command.args((!self.setting.tls).then_some("--allow-http-registry")).arg(image);
+            let mut command = self.cosign_vote_command(program, "verify-attestation");
+            command.args(["--key", &format!("{builder}.key.pub"), image]);
             command
         })
         .collect()
@@ -293,7 +293,11 @@ impl Workload {
     }
 
     pub(crate) fn measure_once(&self, command: Command) -> Figures {
-        self.measure_run(&[&self.registry], &[command])
+        self.measure_in_turn(&[command])
+    }
+
+    pub(crate) fn measure_in_turn(&self, commands: &[Command]) -> Figures {
+        self.measure_run(&[&self.registry], commands)
     }
 
     /// Runs the commands once, and also counts their requests to another registry.

@@ -1,0 +1,115 @@
+//! A whole release: assemble, the votes of two builders, three tags, and the check.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+
+use quorate_support::peers::Peer;
+use quorate_support::peers::project::{ARCHITECTURES, BuiltImage, COMMIT, run_successfully};
+use quorate_support::peers::services::cosign_command;
+
+use crate::BUILDERS;
+use crate::workload::{Figures, Workload};
+
+const TAGS: [&str; 3] = ["1.0.0", "1.0", "latest"];
+const BUILD_OPTIONS: [&str; 4] = ["--commit", COMMIT, "--sequence", "1"];
+
+/// A new registry, to which the build jobs have pushed the image of each platform.
+pub(crate) struct PushedImages {
+    workload: Workload,
+    /// The images, by digest.
+    images: Vec<String>,
+    candidate: String,
+}
+
+/// Measures the commands of a release. What `prepare` runs itself is not measured.
+pub(crate) fn measure_whole_release(
+    workload: &Workload,
+    prepare: impl Fn(&PushedImages) -> Vec<Command>,
+) -> Figures {
+    let measure_run = |_| {
+        let pushed = PushedImages::push_to(workload.start_another());
+        pushed.workload.measure_in_turn(&prepare(&pushed))
+    };
+    Figures::summarize((0..workload.run_count()).map(measure_run).collect())
+}
+
+impl PushedImages {
+    /// The result of each build is an OCI layout with the name of its architecture.
+    fn push_to(workload: Workload) -> Self {
+        let repository = workload.project.repository();
+        let images = ARCHITECTURES.map(|(architecture, _)| {
+            let build = BuiltImage::new(&workload.project.path(""), architecture, "hello");
+            build.write_layout(&workload.project.path(architecture));
+            workload.push(&build.image, architecture);
+            format!("{repository}@{}", build.image.manifest_digest)
+        });
+        Self { workload, images: images.into(), candidate: format!("{repository}:git-1") }
+    }
+
+    pub(crate) fn prepare_quorate(&self) -> Vec<Command> {
+        let project = &self.workload.project;
+        let mut commands = vec![project.command(&["assemble", &self.candidate])];
+
+        for builder in BUILDERS {
+            let mut vote = project.command(&["attest", &self.candidate, "--key", &format!("{builder}.key")]);
+            vote.args(["--builder", builder]).args(BUILD_OPTIONS);
+            vote.args(ARCHITECTURES.map(|(architecture, _)| format!("--result={architecture}")));
+            commands.push(vote);
+        }
+
+        commands.push(project.command(&["promote", &self.candidate, "--tag", &TAGS.join(",")]));
+        commands.push(project.command(&["verify", &format!("{}:latest", project.repository())]));
+
+        // Each step may run on another machine.
+        for (step, command) in commands.iter_mut().enumerate() {
+            command.env("XDG_CACHE_HOME", project.path(&format!("cache-{step}")));
+        }
+        commands
+    }
+
+    /// oras is the fastest other tool in the tables for an index and for tags. Only cosign signs and verifies.
+    pub(crate) fn prepare_peers(&self, oras: &Path, cosign: &Path) -> Vec<Command> {
+        let oras = self.workload.client(Peer::Oras, oras);
+        let sources: Vec<_> = self.workload.sources(self.images.len()).collect();
+        let sources: Vec<_> = sources.iter().map(|(platform, source)| (*platform, &**source)).collect();
+        self.write_signing_config(cosign);
+
+        let mut commands = oras.assemble_commands(&self.candidate, &sources);
+        commands.extend(BUILDERS.into_iter().flat_map(|builder| self.prepare_cosign_votes(cosign, builder)));
+        commands.extend(oras.tag_commands(&self.candidate, &TAGS));
+        commands.extend(self.workload.cosign_verify_commands(cosign, &self.images));
+        commands
+    }
+
+    /// cosign gets the log and the timestamp authority that `quorate` uses.
+    fn write_signing_config(&self, cosign: &Path) {
+        const SERVICE: &str = "start-time=2020-01-01T00:00:00Z,operator=test";
+        let project = &self.workload.project;
+        let mut config = cosign_command(cosign, &project.path(""));
+        config.args(["signing-config", "create", "--rekor-config=ANY", "--tsa-config=ANY"]);
+        config.arg(format!("--rekor=url={},api-version=2,{SERVICE}", project.log.url()));
+        config.arg(format!("--tsa=url={},api-version=1,{SERVICE}", project.tsa.url()));
+        run_successfully(config.arg("--out=signing_config.json"));
+    }
+
+    fn prepare_cosign_votes(&self, cosign: &Path, builder: &str) -> Vec<Command> {
+        let project = &self.workload.project;
+        let key = format!("cosign-{builder}");
+        let mut generate = cosign_command(cosign, &project.path(""));
+        run_successfully(generate.args(["generate-key-pair", "--output-key-prefix", &key]));
+        fs::rename(project.path(&format!("{key}.pub")), project.path(&format!("{builder}.key.pub"))).unwrap();
+
+        let prepare_vote = |(image, (architecture, system)): (&String, (&str, &str))| {
+            let file = format!("{builder}-{architecture}.json");
+            let build = ["predicate", "--builder", builder, "--system", system, "--result", architecture];
+            fs::write(project.path(&file), project.run(0, &[&build[..], &BUILD_OPTIONS].concat())).unwrap();
+
+            let mut vote = self.workload.cosign_vote_command(cosign, "attest");
+            vote.args(["--yes", "--signing-config=signing_config.json", "--predicate", &file]);
+            vote.args(["--key", &format!("{key}.key"), image]);
+            vote
+        };
+        self.images.iter().zip(ARCHITECTURES).map(prepare_vote).collect()
+    }
+}
