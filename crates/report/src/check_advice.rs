@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 
 use quorate_types::error::Error;
 use quorate_types::reason::{Reason, VerdictNoteCode};
+use quorate_verify::policy::decision::outlook::QuorumObstacle;
 use quorate_verify::policy::{BuilderCell, Verdict, VerdictOutcome, VoteStatus};
 
-use crate::missing_votes::{has_revoked_vote, lacks_active_builders, lacks_required_platform};
+use crate::missing_votes::has_revoked_vote;
 use crate::split::advise_on_unread_images;
 use crate::verdict::{
     VerifiedImage, advise_maintainers, has_vote_from_future, may_need_waiver, to_error_with_hint,
@@ -43,24 +44,19 @@ impl VerifiedImage {
 fn advise_image_user(verdict: &Verdict, notes: &[VerdictNoteCode]) -> Option<String> {
     let for_maintainers = advise_maintainers(verdict)?;
     let reason = verdict.refusals.first().map(|refusal| refusal.reason);
-    let lacks_platform = verdict.platforms.iter().any(|row| lacks_required_platform(verdict, row));
+    let obstacle = verdict.quorum_obstacle();
+    let lacks_key = matches!(obstacle, Some(QuorumObstacle::TooFewKeys | QuorumObstacle::SilentBuilder));
 
     Some(match verdict.outcome {
         VerdictOutcome::Short if has_vote_from_future(verdict) => for_maintainers,
-        VerdictOutcome::Short if !lacks_platform && needs_retired_builder(verdict) => {
+        VerdictOutcome::Short if lacks_key => {
             format!("{}. For its maintainers: {for_maintainers}", advise_on_missing_votes(verdict, notes))
         }
-        VerdictOutcome::Short if !lacks_platform => advise_on_missing_votes(verdict, notes),
+        VerdictOutcome::Short if obstacle.is_none() => advise_on_missing_votes(verdict, notes),
         _ if may_need_waiver(verdict) => DISSENT_ADVICE.to_owned(),
         _ if reason.is_some_and(is_fixed_by_another_request) => for_maintainers,
         _ => format!("{DO_NOT_USE}. For its maintainers: {for_maintainers}"),
     })
-}
-
-/// Whether the policy needs the vote of a builder that has no valid key now, so that waiting does not help.
-fn needs_retired_builder(verdict: &Verdict) -> bool {
-    verdict.platforms.iter().any(lacks_active_builders)
-        || list_cells(verdict).any(|cell| cell.reason == Some(Reason::BuilderSilent) && !cell.is_able_now)
 }
 
 /// Whether the fix of this refusal is to check another image, or to use another policy.

@@ -1,19 +1,14 @@
 //! What a platform still needs for its quorum, in words.
 
-use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::alarms::is_revocation;
-use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
+use quorate_verify::policy::decision::outlook::PlatformGap;
+use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 
 use crate::style::join_with_conjunction;
-
-/// Whether the index lacks a platform that this release must have. It is refused as soon as it has enough votes.
-pub(crate) fn lacks_required_platform(verdict: &Verdict, row: &PlatformRow) -> bool {
-    row.digest.is_none() && matches!(verdict.outcome, VerdictOutcome::Short)
-}
 
 /// What a platform still needs. The name of the platform goes between both parts.
 #[derive(PartialEq, Eq)]
@@ -22,84 +17,81 @@ pub(crate) struct MissingVotesText {
     pub(crate) after_platform: String,
 }
 
-/// What a platform still needs, if more votes can help.
+/// What a platform still needs, if the release only lacks votes.
 pub(crate) fn find_missing_votes(verdict: &Verdict, row: &PlatformRow) -> Option<MissingVotesText> {
-    if lacks_required_platform(verdict, row) {
+    let outlook = verdict.vote_outlook()?;
+    if row.digest.is_none() {
         let before_platform = "the index lacks a platform that this release must have:".to_owned();
         return Some(MissingVotesText { before_platform, after_platform: String::new() });
     }
-    row.digest?;
-    if matches!(
-        verdict.outcome,
-        VerdictOutcome::Refused | VerdictOutcome::Dissent | VerdictOutcome::Equivocation
-    ) {
-        return None;
-    }
 
-    if row.have < row.need {
-        return Some(describe_quorum_gap(verdict, row));
-    }
-
-    let silent: Vec<&BuilderCell> =
-        row.cells.iter().filter(|cell| cell.reason == Some(Reason::BuilderSilent)).collect();
-    if !matches!(verdict.outcome, VerdictOutcome::Short) || silent.is_empty() {
-        return None;
-    }
-
-    Some(MissingVotesText {
-        before_platform: "the policy requires a vote from every builder on".to_owned(),
-        after_platform: format!(": {}", join_with_conjunction(&list_builder_names(&silent), "and")),
-    })
-}
-
-/// Describes a platform with fewer votes than its quorum, and names the builders that can still vote.
-fn describe_quorum_gap(verdict: &Verdict, row: &PlatformRow) -> MissingVotesText {
-    let (rejected, silent): (Vec<&BuilderCell>, Vec<&BuilderCell>) =
-        list_builders_to_ask(row).partition(|cell| has_vote_to_fix(cell));
-
-    let missing_count = row.need - row.have;
-    let (votes, each) = if missing_count == 1 { ("vote is", "") } else { ("votes are", "each ") };
-    let mut after_platform = match verdict.distinct_by.describe_extra_domains() {
-        Some(also) => format!(", {each}from another {also}"),
-        None => String::new(),
+    let gap = outlook.gaps.get(&row.platform)?;
+    let mut text = if gap.unheard.len() > gap.missing {
+        MissingVotesText {
+            before_platform: "the policy requires a vote from every builder on".to_owned(),
+            after_platform: format_names(": ", gap.unheard.iter(), "and"),
+        }
+    } else {
+        describe_quorum_gap(verdict, row, gap)
     };
-    if !silent.is_empty() {
-        let conjunction = if missing_count >= silent.len() + rejected.len() { "and" } else { "or" };
-        let _ =
-            write!(after_platform, ": {}", join_with_conjunction(&list_builder_names(&silent), conjunction));
-    }
+
+    let counted = list_helpers(verdict, row).filter(|cell| cell.status == VoteStatus::Counted);
+    let without_version = counted.map(|cell| &cell.builder).filter(|name| !gap.unheard.contains(name));
+    text.after_platform.push_str(&format_names("; without the version: ", without_version, "and"));
+
+    // If no vote can help, the rejected votes may show why.
+    let is_shown = |cell: &&BuilderCell| {
+        outlook.can_help(&cell.builder, &row.platform) || outlook.obstacle.is_some() && cell.can_vote_now()
+    };
+    let rejected = row.cells.iter().filter(|cell| has_vote_to_fix(cell)).filter(is_shown);
+    let rejected: Vec<_> = rejected.map(describe_rejected_vote).collect();
     if !rejected.is_empty() {
-        let rejected = rejected.iter().map(|cell| {
-            let reason = cell.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
-            format!("{}{reason}", to_printable_line(&cell.builder))
-        });
-        let _ = write!(after_platform, "; rejected: {}", rejected.collect::<Vec<_>>().join(", "));
+        let _ = write!(text.after_platform, "; rejected: {}", rejected.join(", "));
     }
-
-    MissingVotesText { before_platform: format!("{missing_count} {votes} missing on"), after_platform }
+    Some(text)
 }
 
-/// The builders whose vote would count now, and would add an operator to the platform.
-fn list_builders_to_ask(row: &PlatformRow) -> impl Iterator<Item = &BuilderCell> {
-    row.cells.iter().filter(|cell| {
-        matches!(cell.status, VoteStatus::Missing | VoteStatus::Waived | VoteStatus::Rejected)
-            && cell.can_vote_now()
-            && !has_counted_vote(row, &cell.operator)
-    })
+/// Describes a platform with fewer votes than its quorum, and names the builders whose first vote would help.
+fn describe_quorum_gap(verdict: &Verdict, row: &PlatformRow, gap: &PlatformGap) -> MissingVotesText {
+    let (votes, each) = if gap.missing == 1 { ("vote is", "") } else { ("votes are", "each ") };
+    let domains =
+        verdict.distinct_by.describe_extra_domains().map(|also| format!(", {each}from another {also}"));
+
+    let silent = list_helpers(verdict, row)
+        .filter(|cell| cell.status != VoteStatus::Counted && !has_vote_to_fix(cell));
+    let conjunction = if gap.are_all_needed || !gap.unheard.is_empty() { "and" } else { "or" };
+    let names = format_names(": ", silent.map(|cell| &cell.builder), conjunction);
+
+    MissingVotesText {
+        before_platform: format!("{} {votes} missing on", gap.missing),
+        after_platform: domains.unwrap_or_default() + &names,
+    }
 }
 
-fn has_counted_vote(row: &PlatformRow, operator: &str) -> bool {
-    row.cells.iter().any(|cell| cell.status == VoteStatus::Counted && cell.operator == operator)
+fn describe_rejected_vote(cell: &BuilderCell) -> String {
+    let reason = cell.reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+    format!("{}{reason}", to_printable_line(&cell.builder))
 }
 
-/// Whether the platform misses its quorum even if each builder votes that can do so now.
-pub(crate) fn lacks_active_builders(row: &PlatformRow) -> bool {
-    let operators: BTreeSet<&str> = list_builders_to_ask(row).map(|cell| cell.operator.as_str()).collect();
-    row.digest.is_some() && row.have + operators.len() < row.need
+/// The cells of the builders whose votes can help a platform.
+pub(crate) fn list_helpers<'v>(
+    verdict: &'v Verdict,
+    row: &'v PlatformRow,
+) -> impl Iterator<Item = &'v BuilderCell> {
+    let outlook = verdict.vote_outlook();
+    row.cells
+        .iter()
+        .filter(move |cell| outlook.is_some_and(|outlook| outlook.can_help(&cell.builder, &row.platform)))
 }
 
-fn list_builder_names(cells: &[&BuilderCell]) -> Vec<String> {
-    cells.iter().map(|cell| to_printable_line(&cell.builder)).collect()
+/// The names after `lead`. Empty if there are none.
+fn format_names<'n>(lead: &str, names: impl Iterator<Item = &'n String>, conjunction: &str) -> String {
+    let names: Vec<_> = names.map(|name| to_printable_line(name)).collect();
+    if names.is_empty() {
+        String::new()
+    } else {
+        format!("{lead}{}", join_with_conjunction(&names, conjunction))
+    }
 }
 
 /// Whether the builder's vote is rejected because the policy revokes its key.

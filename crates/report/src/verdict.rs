@@ -10,14 +10,12 @@ pub use quorate_types::reason::VerdictNoteCode;
 use quorate_types::text::to_printable_line;
 use quorate_verify::anchor::ReleaseLogEntry;
 use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
+use quorate_verify::policy::decision::outlook::QuorumObstacle;
 use quorate_verify::policy::decision::repairs::PolicyRepair;
-use quorate_verify::policy::{
-    BuilderCell, Candidate, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus,
-};
+use quorate_verify::policy::{Candidate, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus};
 
 use crate::missing_votes::{
-    MissingVotesText, find_missing_votes, has_revoked_vote, has_vote_to_fix, lacks_active_builders,
-    lacks_required_platform,
+    MissingVotesText, find_missing_votes, has_revoked_vote, has_vote_to_fix, list_helpers,
 };
 use crate::printed_command::{KEY_PLACEHOLDER, PrintedCommand, UserOptions};
 use crate::split::PlatformDifferences;
@@ -145,7 +143,15 @@ pub fn describe_missing_votes(verdict: &Verdict) -> String {
         let place = if is_all { "each platform".to_owned() } else { join_with_conjunction(platforms, "and") };
         sentences.push(format!("{before_platform} {place}{after_platform}"));
     }
+    if let Some(QuorumObstacle::TakenVersion(tag)) = verdict.quorum_obstacle() {
+        sentences.insert(0, describe_taken_version(tag));
+    }
     sentences.join("; ")
+}
+
+/// Why a candidate cannot get its version tag, whichever votes it gets.
+pub fn describe_taken_version(tag: &Tag) -> String {
+    format!("the immutable tag `{tag}` already points to another release, so this image needs a new version")
 }
 
 /// Why a release is not approved, in one line.
@@ -269,9 +275,6 @@ pub(crate) fn describe_repairs(verdict: &Verdict) -> String {
 /// Why a release is not approved, and the next step; `None` if it is approved.
 pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'static str)> {
     const MISSING: &str = "votes are missing";
-    let rows = &verdict.platforms;
-    let has_rejected_vote =
-        |row: &PlatformRow| row.cells.iter().any(|cell| cell.status == VoteStatus::Rejected);
 
     Some(match verdict.outcome {
         VerdictOutcome::Met(_) => return None,
@@ -290,21 +293,9 @@ pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'sta
         VerdictOutcome::Short if verdict.repairs.is_empty() && has_vote_for_other_source(verdict) => {
             (MISSING, Reason::SourceNotAllowed.hint())
         }
-        VerdictOutcome::Short if verdict.group.is_none() && rows.iter().any(has_rejected_vote) => {
-            (MISSING, FIX_VOTES_HINT)
+        VerdictOutcome::Short => {
+            (MISSING, verdict.quorum_obstacle().map_or_else(|| missing_votes_hint(verdict), obstacle_hint))
         }
-        VerdictOutcome::Short if verdict.group.is_none() => (
-            MISSING,
-            "no builder of the policy has voted for this image: have the builders attest it. If the registry is a cache or a \
-             mirror, `--votes-from REPOSITORY` reads the votes in the original repository",
-        ),
-        VerdictOutcome::Short if rows.iter().any(|row| lacks_required_platform(verdict, row)) => {
-            (MISSING, "assemble an index with all platforms of the policy; more votes do not help")
-        }
-        VerdictOutcome::Short if rows.iter().all(|row| row.have >= row.need) => {
-            (MISSING, silent_builders_hint(verdict))
-        }
-        VerdictOutcome::Short => (MISSING, missing_votes_hint(verdict)),
     })
 }
 
@@ -344,35 +335,54 @@ fn has_vote_for_other_source(verdict: &Verdict) -> bool {
     short.flat_map(|row| &row.cells).any(|cell| cell.reason == Some(Reason::SourceNotAllowed))
 }
 
-/// How to get the missing votes.
-fn missing_votes_hint(verdict: &Verdict) -> &'static str {
-    let short = verdict.platforms.iter().filter(|row| row.have < row.need);
-    let rejected = |cell: &&BuilderCell| has_vote_to_fix(cell) && cell.is_able_now;
-    let mut to_fix = short.flat_map(|row| row.cells.iter().filter(rejected));
-    let reasons: BTreeSet<Reason> = to_fix.clone().filter_map(|cell| cell.reason).collect();
-
-    if reasons.contains(&Reason::VersionMissing) {
-        "these builders must check out the git tag, build, and attest again"
-    } else if to_fix.any(has_revoked_vote) {
-        "attest again with the new key and policy, or have another builder attest"
-    } else if reasons.contains(&Reason::OtherGroup) {
-        "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy or `--source-uri`"
-    } else if !reasons.is_empty() {
-        FIX_VOTES_HINT
-    } else if verdict.platforms.iter().any(lacks_active_builders) {
-        ADD_KEY_HINT
-    } else {
-        "have these builders attest this image, then try again"
+/// The next step if further votes do not help now.
+fn obstacle_hint(obstacle: &QuorumObstacle) -> &'static str {
+    match obstacle {
+        QuorumObstacle::MissingPlatform => {
+            "assemble an index with all platforms of the policy; more votes do not help"
+        }
+        QuorumObstacle::TooFewKeys => ADD_KEY_HINT,
+        QuorumObstacle::SilentBuilder => SILENT_BUILDER_HINT,
+        QuorumObstacle::LowSequence => {
+            "release a newer commit; no vote counts for a build below `min_sequence`"
+        }
+        QuorumObstacle::FutureEpoch => {
+            "the `epoch` of the policy is in the future: correct it, or have the builders attest after that time"
+        }
+        QuorumObstacle::TakenVersion(_) => {
+            "create a git tag with a new version; more votes do not move an immutable tag"
+        }
     }
 }
 
-/// How to get the votes that `hear_all` requires in addition to the quorum.
-fn silent_builders_hint(verdict: &Verdict) -> &'static str {
-    let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
-    if cells.any(|cell| cell.reason == Some(Reason::BuilderSilent) && !cell.is_able_now) {
-        SILENT_BUILDER_HINT
-    } else {
+/// How to get the missing votes.
+fn missing_votes_hint(verdict: &Verdict) -> &'static str {
+    let rows = &verdict.platforms;
+    let helpers = rows.iter().flat_map(|row| list_helpers(verdict, row));
+    let to_fix: Vec<_> = helpers.filter(|cell| has_vote_to_fix(cell)).collect();
+    let reasons: BTreeSet<Reason> = to_fix.iter().filter_map(|cell| cell.reason).collect();
+    let has_rejected_vote =
+        rows.iter().flat_map(|row| &row.cells).any(|cell| cell.status == VoteStatus::Rejected);
+
+    if verdict.group.is_none() && has_rejected_vote {
+        FIX_VOTES_HINT
+    } else if verdict.group.is_none() {
+        "no builder of the policy has voted for this image: have the builders attest it. If the registry is a cache or a \
+         mirror, `--votes-from REPOSITORY` reads the votes in the original repository"
+    } else if rows.iter().all(|row| row.have >= row.need) {
         "the policy requires a vote from every builder: have the missing builders attest"
+    } else if reasons.contains(&Reason::VersionMissing) {
+        "these builders must check out the git tag, build, and attest again"
+    } else if to_fix.into_iter().any(has_revoked_vote) {
+        "attest again with the new key and policy, or have another builder attest"
+    } else if reasons.contains(&Reason::OtherGroup) {
+        "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy or `--source-uri`"
+    } else if verdict.has_expired_quorum() {
+        "have these builders build the release again, and renew their votes with `attest --again`"
+    } else if !reasons.is_empty() {
+        FIX_VOTES_HINT
+    } else {
+        "have these builders attest this image, then try again"
     }
 }
 

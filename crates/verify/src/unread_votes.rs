@@ -88,7 +88,7 @@ pub fn lacks_votes(verdict: &Verdict) -> bool {
 /// Whether a version only waits for the votes of other builders. If a platform has no counted vote, the policy does not fit
 /// the release job itself, and no later vote would repair that.
 pub fn is_pending(verdict: &Verdict) -> bool {
-    matches!(verdict.outcome, VerdictOutcome::Short)
+    verdict.can_still_reach_quorum()
         && verdict.version.is_some()
         && verdict.platforms.iter().all(|platform| platform.have > 0)
 }

@@ -182,7 +182,7 @@ impl PromotionRun<'_> {
                 TagOrDigest::Tag(tag) => Some(tag.clone()),
                 TagOrDigest::Digest(_) => None,
             },
-            vote_commands: VoteCommandSettings::for_policy(self.context.policy, &verdict.repository),
+            vote_commands: VoteCommandSettings::for_policy(self.context.policy),
             are_tags_named,
             unvoted_version: verdict
                 .approval()

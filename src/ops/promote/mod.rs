@@ -13,6 +13,7 @@
 //! | `steps` | the steps after the verdict, and the state that they pass on |
 //! | `tag_write` | the state of one tag, from its planned step to its report |
 //! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
+//! | `taken_version` | a version tag that another release has, while votes are missing |
 //! | `unmoved_tags` | where tags such as `latest` stay after a refusal |
 //! | `preview` | the steps up to the plan, for `status` |
 //! | `advice` | the `promote` commands that reports and hints print |
@@ -32,6 +33,7 @@ mod request;
 mod steps;
 mod tag_write;
 mod tag_writes;
+mod taken_version;
 mod unmoved_tags;
 mod untag;
 mod wait;
@@ -56,9 +58,11 @@ use quorate_verify::policy::{
 };
 pub(crate) use request::PromoteRequest;
 use serde_json::json;
+pub(crate) use taken_version::find_taken_tag;
 
 use self::request::ProgressCallback;
 use self::steps::PlannedPromotion;
+use self::taken_version::ReadVersionTags;
 use self::wait::PromotionWait;
 pub use crate::compat::ops::promote::*;
 use quorate_judge::context::{JudgingContext, VotePurpose};
@@ -195,11 +199,13 @@ impl<'a> PromotionRun<'a> {
         journal: &mut Journal,
     ) -> Result<PromoteReport, Error> {
         let mut earlier: Option<PromoteReport> = None;
+        let mut version_tags = ReadVersionTags::default();
         loop {
             self.context.registry.forget_missing_referrers_apis();
             match Box::pin(self.attempt_promotion(image, journal)).await.map(Box::new) {
                 Ok(report) | Err(PromotionEarlyEnd::Reported(report)) => {
-                    let report = report.merge_earlier_attempt(earlier.take());
+                    let mut report = report.merge_earlier_attempt(earlier.take());
+                    self.note_taken_version(&mut report.verdict, &mut version_tags).await;
                     if !wait.pause_after_report(&report).await {
                         return Ok(report);
                     }

@@ -193,6 +193,7 @@ impl PromotionRun<'_> {
             state.release.report.record = Box::pin(self.sign_record(&promoted, journal)).await?;
             state.release.report.risks.extend(self.warn_of_refused_record(&promoted));
             Box::pin(self.add_to_release_logs(&mut state)).await?;
+            state.release.report.risks.extend(self.warn_of_expired_votes(&state.plan.writes));
             state.release.report.tags_refused_by_verify =
                 self.list_tags_refused_by_verify(&state.plan.writes);
             Box::pin(self.record_newer_releases(&mut state, journal)).await

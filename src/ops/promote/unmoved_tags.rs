@@ -3,14 +3,13 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_judge::tagged_release::TagReader;
 use quorate_types::oci::Tag;
-use quorate_verify::policy::{ImageRule, TagKind, Verdict};
+use quorate_verify::policy::{ImageRule, ReleaseExpectations, TagKind, Verdict};
 
 use super::PromotionRun;
 
 /// A refusal is reported without the tags if they take longer to read.
-const READ_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl PromotionRun<'_> {
     /// The mutable tags of the request, or else of the policy, with the verdicts on their images.
@@ -34,7 +33,17 @@ impl PromotionRun<'_> {
         let repository = self.request.destination();
         let image = context.registry.fetch_manifest(&repository.at_tag(tag.clone())).await.ok()??;
 
-        let verdict = TagReader { context: &context, repository, tag: &tag }.check_votes(image).await.ok()?;
-        Some((tag, verdict))
+        let expected = ReleaseExpectations { tag: Some(tag.clone()), ..ReleaseExpectations::default() };
+        let checked = Box::pin(context.fetch_and_judge(repository.into(), image, &expected)).await.ok()?;
+        if checked.verdict.vote_outlook().is_none() {
+            return Some((tag, checked.verdict));
+        }
+
+        // A tag such as `staging` only needs the quorum of its own environment.
+        let for_tag = context.decide(&checked.gathered, &ReleaseExpectations::for_tagged_release(&tag));
+        let has_own_quorum = for_tag.approval().is_some_and(|approval| {
+            checked.verdict.platforms.iter().all(|row| row.have >= approval.quorum().get() as usize)
+        });
+        Some((tag, if has_own_quorum { for_tag } else { checked.verdict }))
     }
 }

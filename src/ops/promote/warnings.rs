@@ -6,38 +6,69 @@ use quorate_report::printed_command::PrintedCommand;
 use quorate_report::verdict::describe_refusal;
 use quorate_system::clock;
 use quorate_types::oci::{Digest, Tag};
-use quorate_verify::policy::{ReleaseExpectations, decide};
+use quorate_verify::policy::{ReleaseExpectations, Verdict, decide};
 
 use super::tag_write::TagWrite;
 use super::{ApprovedImage, PromotionRun};
 use crate::ops::anchor::{MovingTag, ProtectionGap, UnprotectedTag};
 
+const EXPIRED_VOTES: &str = "the votes are older than `verify_max_age`";
+const RENEWAL_ADVICE: &str =
+    "Have the builders build the release again, and renew their votes with `attest --again`";
+
 impl PromotionRun<'_> {
-    /// With `--record`: a warning if the image only has the quorum of a lower environment. Other tools count no votes.
+    /// With `--record`: a warning if `verify` refuses the image. Other tools count no votes.
     pub(super) fn warn_of_refused_record(&self, image: &ApprovedImage) -> Option<String> {
         self.request.record_signer?;
-        let why = self.find_refusal_of_verify(image, None)?;
+        let refusal = self.find_refusal_of_verify(image, None)?;
+        let (why, advice) = if refusal.has_expired_quorum() {
+            (EXPIRED_VOTES.to_owned(), RENEWAL_ADVICE)
+        } else {
+            let advice = "Sign the records of a lower environment with another key or workflow than releases";
+            (describe_refusal(&refusal), advice)
+        };
+
         Some(format!(
-            "`verify` refuses {} ({why}), but cosign and Kyverno accept its record under any tag. Sign the records of a lower \
-             environment with another key or workflow than releases, or leave out `--record`",
+            "`verify` refuses {} ({why}), but cosign and Kyverno accept its record under any tag. {advice}, or leave out \
+             `--record`",
             image.approval.digest()
         ))
     }
 
-    /// The tags of a copy that `verify` refuses, each with the cause.
-    pub(super) fn list_tags_refused_by_verify(&self, writes: &[TagWrite]) -> Vec<(Tag, String)> {
-        let copied = writes.iter().filter(|write| self.request.to.is_some() && write.is_due());
-        copied
-            .filter_map(|write| {
-                Some((write.tag().clone(), self.find_refusal_of_verify(write.target(), Some(write.tag()))?))
-            })
-            .collect()
+    /// A warning for the tags whose votes are recent enough for a promotion, but not for `verify`.
+    pub(super) fn warn_of_expired_votes(&self, writes: &[TagWrite]) -> Option<String> {
+        let rules = self.context.policy.rules_for_repository(self.request.destination());
+        if rules.iter().all(|rule| rule.verify_max_age.is_none()) {
+            return None;
+        }
+
+        let expired = self.list_refused_writes(writes).filter(|(_, refusal)| refusal.has_expired_quorum());
+        let tags: Vec<_> = expired.map(|(tag, _)| format!("`{tag}`")).collect();
+        (!tags.is_empty()).then(|| {
+            format!("`verify` refuses {}, because {EXPIRED_VOTES}. {RENEWAL_ADVICE}", tags.join(", "))
+        })
     }
 
-    fn find_refusal_of_verify(&self, image: &ApprovedImage, tag: Option<&Tag>) -> Option<String> {
+    /// The tags of a copy that `verify` refuses, each with the cause. Expired votes have their own warning.
+    pub(super) fn list_tags_refused_by_verify(&self, writes: &[TagWrite]) -> Vec<(Tag, String)> {
+        if self.request.to.is_none() {
+            return Vec::new();
+        }
+
+        let refused = self.list_refused_writes(writes).filter(|(_, refusal)| !refusal.has_expired_quorum());
+        refused.map(|(tag, refusal)| (tag, describe_refusal(&refusal))).collect()
+    }
+
+    fn list_refused_writes(&self, writes: &[TagWrite]) -> impl Iterator<Item = (Tag, Verdict)> {
+        writes.iter().filter(|write| write.is_due()).filter_map(|write| {
+            Some((write.tag().clone(), self.find_refusal_of_verify(write.target(), Some(write.tag()))?))
+        })
+    }
+
+    fn find_refusal_of_verify(&self, image: &ApprovedImage, tag: Option<&Tag>) -> Option<Verdict> {
         let expected = ReleaseExpectations { tag: tag.cloned(), ..ReleaseExpectations::default() };
         let verdict = decide(self.context.policy, &image.candidate, &image.evidence, clock::now(), &expected);
-        verdict.approval().is_none().then(|| describe_refusal(&verdict))
+        verdict.approval().is_none().then_some(verdict)
     }
 
     /// One warning for all tags that have the same log, cause and remedy.

@@ -162,12 +162,11 @@ impl PublishRun<'_> {
     }
 }
 
-/// Whether no vote is rejected, and no change of the policy is advised.
+/// Whether further votes would help, no vote is rejected, and no change of the policy is advised.
 fn only_lacks_votes(verdict: &Verdict) -> bool {
     let mut cells = verdict.platforms.iter().flat_map(|platform| &platform.cells);
-    matches!(verdict.outcome, VerdictOutcome::Short)
+    verdict.vote_outlook().is_some_and(|outlook| outlook.obstacle.is_none())
         && verdict.repairs.is_empty()
-        && verdict.platforms.iter().all(|platform| platform.digest.is_some())
         && cells.all(|cell| cell.status != VoteStatus::Rejected)
 }
 

@@ -112,6 +112,9 @@ impl RemedyText<'_, '_> {
                 &format!("{subject} {has} no quorum. If that is a release"),
                 "run `quorate rebuild --since any`",
             ),
+            AlarmRemedy::RenewVotes => {
+                self.advise_renewal(&format!("{subject} {has} votes that are older than `verify_max_age`"))
+            }
             AlarmRemedy::ReplaceVote => self.advise_replacing_vote(&format!("{subject} {has} a revoked vote")),
             AlarmRemedy::VoteForWithdrawn => self.advise_votes(
                 &format!(
@@ -184,6 +187,27 @@ impl RemedyText<'_, '_> {
         (detail, self.run.user_options.format(command))
     }
 
+    fn advise_renewal(&self, problem: &str) -> (String, String) {
+        if self.build.is_some() {
+            return self.advise_votes(&format!("{problem}. If that release is in use"), "attest it again");
+        }
+
+        let tag = &self.tag.name;
+        let (advice, command) = match &self.row.next_vote {
+            Some(vote) => (
+                format!(
+                    "For each release in use, have its builders check it out, build it, and renew their votes. For `{tag}`"
+                ),
+                vote.command.clone(),
+            ),
+            None => (
+                "New votes would not approve that release now. This command shows the cause".to_owned(),
+                to_verify_command(&self.status.repository.at_tag(tag.clone()), self.row),
+            ),
+        };
+        (format!("{problem}. {advice}"), self.run.user_options.format(command))
+    }
+
     /// An offline bundle would not help, because it has the revoked vote.
     fn advise_replacing_vote(&self, problem: &str) -> (String, String) {
         if self.build.is_some() {
@@ -226,7 +250,7 @@ impl RemedyText<'_, '_> {
             let planned = plan.tags.iter().find(|planned| planned.name == *tag);
             planned.is_some_and(|planned| matches!(planned.refusal, Some((Reason::TagNotNewest, _))))
         };
-        let older = self.status.rows.iter().flat_map(|row| &row.promotion).find(is_older)?;
+        let older = list_unexpired_rows(self.status).flat_map(|row| &row.promotion).find(is_older)?;
 
         let detail = format!(
             "`{tag}` is refused, but no approved release is newer. Get the votes for it or for a later candidate, or plan a \
@@ -312,12 +336,18 @@ fn list_alarms(status: &RepositoryStatus) -> impl Iterator<Item = AlarmedTag<'_>
     rows.flat_map(|row| row.tags.iter().filter(|tag| tag.is_alarm()).map(move |tag| (row, tag)))
 }
 
+/// A promotion ignores `verify_max_age`, but moving a tag to expired votes ends no alarm.
+fn list_unexpired_rows(status: &RepositoryStatus) -> impl Iterator<Item = &ReleaseRow> {
+    status.rows.iter().filter(|row| !row.has_expired_quorum())
+}
+
 /// The plans that would give a tag to their release, if nothing blocked it. The newest release comes first.
 fn list_plans_for_tag<'s>(status: &'s RepositoryStatus, tag: &'s Tag) -> impl Iterator<Item = &'s Promotion> {
     let is_stopped = |row: &ReleaseRow| {
         row.job.as_ref().is_some_and(|task| matches!(task.step, JobStep::Skip(SkipCause::GitTagMissing(_))))
     };
-    let plans = status.rows.iter().filter(move |row| !is_stopped(row)).flat_map(|row| &row.promotion);
+    let plans =
+        list_unexpired_rows(status).filter(move |row| !is_stopped(row)).flat_map(|row| &row.promotion);
     plans.filter(move |promotion| {
         let planned = promotion.tags.iter().find(|planned| planned.name == *tag);
         planned.is_some_and(|planned| matches!(planned.action, TagAction::Moved | TagAction::Refused))

@@ -133,6 +133,7 @@ impl<'a> StatusRun<'a> {
             status.keep_gaps.push("`--scheduled-job` reads no attachments".to_owned());
         } else if self.new_context.is_none() {
             Box::pin(self.withhold_commands_for_further_versions(&mut status)).await;
+            Box::pin(self.mark_taken_versions(&mut status, &tags.listed)).await;
         }
         status.remedies = self.list_remedies(&status, public.map(|public| public.build));
         ReadRepository { status, tags }

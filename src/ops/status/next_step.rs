@@ -1,15 +1,18 @@
 //! The command that a release engineer runs next, and the choices that only a person can make.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::status::{ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
 use quorate_report::style::join_with_conjunction;
+use quorate_report::verdict::describe_taken_version;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
+use quorate_verify::policy::decision::outlook::QuorumObstacle;
 use quorate_verify::policy::decision::withdrawn_images::{ReleaseImages, SafeWithdrawal};
 
 use super::StatusRun;
+use crate::ops::promote::find_taken_tag;
 
 impl StatusRun<'_> {
     /// The most urgent command for these repositories. A preview has none, and the plan of the scheduled job replaces it.
@@ -28,6 +31,24 @@ impl StatusRun<'_> {
             self.user_options
                 .complete(command.or_else(|| repositories.iter().find_map(explain_refused_tag))?),
         )
+    }
+
+    /// Marks the candidates whose version another release has. `listed` has all tags of the repository.
+    pub(super) async fn mark_taken_versions(&self, status: &mut RepositoryStatus, listed: &BTreeSet<Tag>) {
+        for row in &mut status.rows {
+            let ReleaseRow { digest: Some(digest), outlook: Some(outlook), refusal: Some(refusal), .. } = row
+            else {
+                continue;
+            };
+            let tags: Vec<_> =
+                outlook.version_tags.iter().filter(|tag| listed.contains(tag)).cloned().collect();
+
+            let context = self.context.with_own_memory();
+            if let Some(tag) = find_taken_tag(&context, &status.repository, &tags, *digest).await {
+                refusal.detail = describe_taken_version(&tag);
+                outlook.obstacle = Some(QuorumObstacle::TakenVersion(tag));
+            }
+        }
     }
 
     /// The command for a candidate that is newer than all releases.
@@ -55,7 +76,7 @@ impl StatusRun<'_> {
             ReleaseState::Waiting
                 if row.commit.is_some()
                     && is_order_known
-                    && row.can_reach_quorum
+                    && row.outlook.as_ref().is_some_and(|outlook| outlook.obstacle.is_none())
                     && row.commit_released_as.is_none()
                     && (row.version.is_none() || row.version.as_ref() > undecided_version) =>
             {

@@ -8,6 +8,7 @@ use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
+use quorate_verify::policy::alarms::CheckedTag;
 use quorate_verify::policy::{Policy, TagKind, Verdict, VerdictOutcome};
 
 use super::judge::{FoundRelease, ImageReleases};
@@ -71,7 +72,7 @@ fn to_row(
         state,
         commit: verdict.group.as_ref().map(|group| group.commit.clone()),
         sequence: verdict.group.as_ref().map(|group| group.sequence),
-        can_reach_quorum: verdict.can_still_reach_quorum(),
+        outlook: verdict.vote_outlook().cloned(),
         has_dissent: verdict.has_any_dispute(),
         ending_waiver: find_ending_waiver(&verdict, policy),
         next_vote: NextVote::find(&verdict, policy),
@@ -93,6 +94,7 @@ fn to_row(
 fn is_kept_without_quorum(tag: &RowTag, promotion: Option<&Promotion>) -> bool {
     let mut planned = promotion.into_iter().flat_map(|promotion| &promotion.tags);
     tag.refusal.as_ref().is_some_and(|refusal| refusal.lacks_votes)
+        && !tag.check.as_ref().is_some_and(CheckedTag::has_expired_quorum)
         && planned.any(|planned| planned.name == tag.name && planned.action == TagAction::Unchanged)
 }
 

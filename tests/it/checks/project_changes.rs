@@ -281,7 +281,7 @@ quorate key generate ../NEW.key
 }
 
 #[test]
-fn without_a_counted_vote_the_policy_gives_the_target() {
+fn without_a_counted_vote_the_builder_states_its_own_target() {
     let project = Project::start("targets = ['app']");
     project.env.edit_policy("quorum = 2", "quorum = 1");
     let release = project.env.assemble_candidate("git-1", "hello");
@@ -293,11 +293,8 @@ fn without_a_counted_vote_the_policy_gives_the_target() {
     project.replace_key();
     for command in ["status", "promote APP:git-1"] {
         let text = project.run(command).stdout;
-        assert!(text.contains("--target app"), "{text}");
+        assert!(text.contains("--target TARGET"), "{text}");
     }
-
-    project.env.edit_policy("['app']", "['app', 'debug']");
-    assert!(!project.run("status").exits(0).stdout.contains("--target"));
 }
 
 #[test]

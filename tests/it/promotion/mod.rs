@@ -23,3 +23,4 @@ mod steps;
 mod tag_roles;
 mod tags;
 mod versions;
+mod vote_advice;

@@ -9,6 +9,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::alarms::{CheckedTag, Excuse};
 use quorate_verify::policy::decision::ended_disputes::EndedDispute;
+use quorate_verify::policy::decision::outlook::VoteOutlook;
 use quorate_verify::policy::decision::withdrawn_images::ReleaseImages;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::release_tags::ReleaseTags;
@@ -41,7 +42,8 @@ pub struct ReleaseRow {
     pub environment: Option<String>,
     /// Whether a builder has signed anything about the image, whether it counts or not.
     pub has_votes: bool,
-    pub can_reach_quorum: bool,
+    /// Which votes would approve the release, if it only lacks votes.
+    pub outlook: Option<VoteOutlook>,
     pub next_vote: Option<NextVote>,
     /// Whether the manifest is no image, as that of a Helm chart.
     pub is_artifact: bool,
@@ -179,6 +181,10 @@ impl ReleaseRow {
     /// Whether the release is from before the quorum was raised, or below `min_sequence`, and none of its tags needs attention.
     pub fn is_history(&self) -> bool {
         self.state == ReleaseState::Unapproved && !self.has_alarm()
+    }
+
+    pub fn has_expired_quorum(&self) -> bool {
+        self.outlook.as_ref().is_some_and(|outlook| outlook.has_expired_quorum)
     }
 
     pub fn has_alarm(&self) -> bool {

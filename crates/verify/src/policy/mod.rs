@@ -19,6 +19,7 @@
 //! Selection            the release that the request means                     (selection, release_names, ownership)
 //!    │
 //! Verdict              `met` contains an Approval, which permits tags to move (verdict, approval)
+//!    │                 `short` contains the votes that would help             (outlook, outlook_finder)
 //!    │
 //! TagPlan              what a promotion does with each tag                    (plan)
 //! ```

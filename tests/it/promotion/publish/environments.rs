@@ -50,3 +50,16 @@ warning: the policy publishes `staging`, although `verify` refuses it (1 vote is
     assert_eq!(project.run(&record).exits(0).stderr, "");
     project.assert_public(&[("staging", Some(&approved))]);
 }
+
+#[test]
+fn expired_votes_are_not_blamed_on_an_environment() {
+    let project =
+        Project::start("quorum = 2\nverify_max_age = '1s'\ntag = [{ name = 'edge', rule = 'forward' }]");
+    let release = project.release_ref(MAIN);
+    std::thread::sleep(std::time::Duration::from_secs(2));
+
+    let run =
+        project.run(&[]).notes("`verify` refuses `edge`, because the votes are older than `verify_max_age`");
+    assert!(!run.stderr.contains("environment"), "{}", run.stderr);
+    project.assert_public(&[("edge", Some(&release))]);
+}

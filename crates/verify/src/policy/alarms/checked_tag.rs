@@ -49,6 +49,7 @@ pub(super) struct RefusedImage {
     /// Set if the replacement of revoked votes helps to end the alarm.
     revoked_votes: Option<Box<RevokedVotes>>,
     only_lacks_revoked_votes: bool,
+    has_expired_quorum: bool,
     pub(super) is_withdrawn_by_digest: bool,
     /// The versions that a quorum states, that fit the tag, and that are withdrawn by digest or by `min_sequence`.
     pub(super) withdrawn_versions: BTreeSet<ReleaseVersion>,
@@ -157,6 +158,11 @@ impl CheckedTag {
     /// revocation, or be excused as a withdrawn version.
     pub fn only_lacks_revoked_votes(&self) -> bool {
         self.refusal.as_ref().is_some_and(|image| image.only_lacks_revoked_votes)
+    }
+
+    /// Whether the quorum of the tag is only short because of `verify_max_age`.
+    pub fn has_expired_quorum(&self) -> bool {
+        self.refusal.as_ref().is_some_and(|image| image.has_expired_quorum)
     }
 
     /// Records that a release log or a contract would not accept the tag, even without the revocation.
@@ -271,6 +277,7 @@ impl TagCheck<'_> {
             cause: RefusalCause::find(verdict, evidence, is_withdrawn_by_digest),
             revoked_votes: None,
             only_lacks_revoked_votes: false,
+            has_expired_quorum: verdict.has_expired_quorum(),
             is_withdrawn_by_digest,
             withdrawn_versions: withdrawn_versions.collect(),
             only_lacks_votes,

@@ -53,6 +53,8 @@ pub enum AlarmRemedy {
     /// Votes are rejected for this reason.
     FixVotes(Reason),
     Vote,
+    /// New votes for a release whose votes are older than `verify_max_age`.
+    RenewVotes,
     /// A vote that replaces the vote of a revoked key.
     ReplaceVote,
     /// A vote that gives a withdrawn release the quorum for its version.
@@ -97,6 +99,7 @@ impl AlarmRemedy {
             | Self::RestoreTag
             | Self::FixVotes(_)
             | Self::Vote
+            | Self::RenewVotes
             | Self::VoteForWithdrawn
             | Self::SettleDispute { .. }
             | Self::CompleteWithdrawal(_)
@@ -159,6 +162,8 @@ impl Alarm<'_> {
             RefusalCause::DeletedImage if self.has_votes && !self.is_public_copy => repairs,
             _ if has_version => [repairs, self.list_removal_steps(image)].concat(),
             RefusalCause::TooFewVotes(Some(reason)) if is_revocation(reason) => repairs,
+            // A rollback would not help, because the votes of an older release expire first.
+            _ if self.tag.has_expired_quorum() => repairs,
             RefusalCause::TooFewVotes(_) if self.has_votes => {
                 [repairs, vec![AlarmRemedy::NextRelease]].concat()
             }
@@ -191,6 +196,7 @@ impl Alarm<'_> {
             RefusalCause::TooFewVotes(Some(reason)) if is_revocation(reason) => {
                 vec![AlarmRemedy::ReplaceVote]
             }
+            RefusalCause::TooFewVotes(_) if self.tag.has_expired_quorum() => vec![AlarmRemedy::RenewVotes],
             RefusalCause::TooFewVotes(rejection) => {
                 rejection.map(AlarmRemedy::FixVotes).into_iter().chain([AlarmRemedy::Vote]).collect()
             }

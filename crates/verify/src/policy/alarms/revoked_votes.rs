@@ -11,6 +11,7 @@ use quorate_types::reason::Reason;
 
 use super::refusal_cause::is_revocation;
 use crate::attestation::StatementClaim;
+use crate::policy::decision::outlook::QuorumObstacle;
 use crate::policy::model::builder::Revocation;
 use crate::policy::model::names::NameGuess;
 use crate::policy::model::tag_role::{accepts_prereleases, find_whole_version, is_tag_for_version};
@@ -44,6 +45,10 @@ impl RevokedVotes {
         {
             verdict.refusals.clear();
             verdict.outcome = VerdictOutcome::Short;
+        }
+        // `min_sequence` withdraws a release too.
+        if let Some(outlook) = &mut verdict.outlook {
+            outlook.obstacle.take_if(|obstacle| *obstacle == QuorumObstacle::LowSequence);
         }
 
         let reason =

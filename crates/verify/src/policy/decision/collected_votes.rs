@@ -330,11 +330,12 @@ impl<'a> CollectedVotes<'a> {
             })
         };
 
-        self.rule.hear_all
-            && builder.has_uncompromised_credential()
-            && builder.can_vote_for(system)
-            && !has_voted()
-            && !is_waived()
+        self.must_vote(builder, system) && !has_voted() && !is_waived()
+    }
+
+    /// Whether `hear_all` requires a vote of this builder for a system.
+    pub(super) fn must_vote(&self, builder: &Builder, system: NixSystem) -> bool {
+        self.rule.hear_all && builder.has_uncompromised_credential() && builder.can_vote_for(system)
     }
 
     /// The detail if a statement is about a manifest of the index, but names the system of another one.

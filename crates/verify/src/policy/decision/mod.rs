@@ -10,6 +10,8 @@ pub mod ended_disputes;
 mod min_sequence;
 mod mixed_versions;
 pub mod new_dissent;
+pub mod outlook;
+mod outlook_finder;
 pub mod ownership;
 mod platforms;
 pub mod promotion;
@@ -36,6 +38,7 @@ use self::candidate::{Candidate, PlatformImage};
 use self::collected_votes::{AwaitedVotes, CollectedVotes, RowInput};
 use self::commits::{judge_commits, list_other_dissents};
 use self::min_sequence::apply_min_sequence;
+use self::outlook_finder::OutlookFinder;
 use self::ownership::limit_to_tagged_versions;
 use self::platforms::PlatformRules;
 use self::refusal::Refusal;
@@ -134,7 +137,7 @@ impl DecisionInput<'_> {
         hints: &CommitHints,
         extra: ExtraRequirements<'_>,
     ) -> Decision {
-        let Self { policy, candidate, expected, .. } = *self;
+        let Self { policy, candidate, now, expected, .. } = *self;
 
         // No vote approves an image that is malformed, or that has the wrong platforms (invariant 8).
         let (images, mut refusals) = candidate.check_platform_images(Some(rule));
@@ -231,6 +234,21 @@ impl DecisionInput<'_> {
         verdict.other_dissents = list_other_dissents(&commits, &releases, verdict.group.as_ref());
         verdict.platforms =
             build_platform_rows(policy, &collected, finder.release_quorum, &platforms, judged, &selector);
+        if verdict.approval().is_none() {
+            let finder = OutlookFinder {
+                policy,
+                rule,
+                now,
+                expected,
+                hints,
+                collected: &collected,
+                platforms: &platforms,
+                commits: &commits,
+                selector: &selector,
+                verdict: &verdict,
+            };
+            verdict.outlook = Some(Box::new(finder.find_outlook()));
+        }
 
         collected.ignore_other_builds(verdict.group.as_ref());
         (verdict.waived, verdict.ignored) = collected.into_waived_and_ignored();
@@ -424,6 +442,7 @@ fn new_verdict(
         commit_versions: Vec::new(),
         other_dissents: Vec::new(),
         repairs: Vec::new(),
+        outlook: None,
         is_withdrawal_disputed: false,
         images: ReleaseImages::from_candidate(candidate),
     }

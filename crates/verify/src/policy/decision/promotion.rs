@@ -22,8 +22,13 @@ pub fn decide_promotion(input: &DecisionInput<'_>, hints: &CommitHints) -> Verdi
     let for_version = awaited.iter().map(|one| (&one.group, AwaitedVotes::ForVersion(&one.version)));
     for (group, votes) in for_version.chain(find_missing_regular_quorum(input, &verdict)) {
         let extra = ExtraRequirements { quorum: None, awaited: Some(votes), group: Some(group) };
-        let waiting = input.decide(&CommitHints::default(), extra).verdict;
+        let mut waiting = input.decide(&CommitHints::default(), extra).verdict;
         if waiting.approval().is_none() {
+            if let Some(outlook) = &mut waiting.outlook {
+                // That decision has no hints, so it does not know which release the request names.
+                outlook.is_reachable &= verdict.vote_outlook().is_none_or(|first| first.is_reachable);
+                outlook.is_version_named |= awaited.as_ref().is_some_and(|one| one.is_named);
+            }
             return Verdict { commit_versions: verdict.commit_versions.clone(), ..waiting };
         }
     }

@@ -31,11 +31,12 @@ use crate::policy::question::{CommitHints, ReleaseExpectations, VerdictPurpose};
 pub(super) struct ReleaseSelector<'a> {
     rule: &'a ImageRule,
     candidate: &'a Candidate,
-    releases: &'a [Release],
+    pub(super) releases: &'a [Release],
     expected: &'a ReleaseExpectations,
     hints: &'a CommitHints,
     ownership: IndexOwnership<'a>,
-    names: Vec<ReleaseName<'a>>,
+    /// The parts of the request that name a release.
+    pub(super) names: Vec<ReleaseName<'a>>,
     has_approved_release: bool,
 }
 
@@ -56,6 +57,8 @@ pub(super) struct Selection {
 pub(crate) struct AwaitedVersion {
     pub version: ReleaseVersion,
     pub group: VoteGroup,
+    /// Whether the request names the version.
+    pub is_named: bool,
 }
 
 /// Sorts the releases of an image for a request. Earlier fields take precedence.
@@ -196,8 +199,13 @@ impl<'a> ReleaseSelector<'a> {
 
         let awaited = (versions.into_iter().max())
             .filter(|_| has_other_versions && release.outcome == GroupOutcome::Short)
-            .map(|version| AwaitedVersion { version, group: release.group.clone() });
+            .map(|version| self.await_version(version, release));
         Selection { release: Some(limited), awaited, ..Selection::default() }
+    }
+
+    fn await_version(&self, version: ReleaseVersion, release: &Release) -> AwaitedVersion {
+        let is_named = self.list_named_versions(release).contains(&version);
+        AwaitedVersion { version, group: release.group.clone(), is_named }
     }
 
     /// Whether a vote for this commit is about the commit that the request names, if it names one.
@@ -421,7 +429,7 @@ impl<'a> ReleaseSelector<'a> {
             let release = selected.first()?;
             let version = self.find_version_of_log_entry(release)?;
             let lacks_votes = !release.confirmed.versions.contains(&version);
-            return lacks_votes.then(|| AwaitedVersion { version, group: release.group.clone() });
+            return lacks_votes.then(|| self.await_version(version, release));
         }
 
         let mut open_tags: Vec<&Tag> =
@@ -433,7 +441,7 @@ impl<'a> ReleaseSelector<'a> {
         selected.iter().find_map(|release| {
             let version = (self.find_unconfirmed_version(release, &open_tags))
                 .or_else(|| self.find_unvoted_version(release, &open_tags))?;
-            Some(AwaitedVersion { version, group: release.group.clone() })
+            Some(self.await_version(version, release))
         })
     }
 

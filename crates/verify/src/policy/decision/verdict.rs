@@ -1,11 +1,12 @@
 //! The verdict, which text, JSON, Markdown and exit codes present in different ways.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use quorate_types::oci::{Digest, NixSystem, Platform, Repository};
 use quorate_types::reason::Reason;
 
 pub use super::approval::Approval;
+use super::outlook::{QuorumObstacle, VoteOutlook};
 use super::refusal::Refusal;
 use super::repairs::PolicyRepair;
 pub use super::tally::VoteStatus;
@@ -54,6 +55,9 @@ pub struct Verdict {
     /// The changes of the policy that may get an earlier release approved again.
     #[doc(hidden)]
     pub repairs: Vec<PolicyRepair>,
+    /// What further votes can do. [`Self::vote_outlook`] has it only if nothing else refuses the release.
+    #[doc(hidden)]
+    pub outlook: Option<Box<VoteOutlook>>,
     /// Whether the image is only withdrawn because too few operators state a withdrawn commit, and others another commit.
     #[doc(hidden)]
     pub is_withdrawal_disputed: bool,
@@ -218,17 +222,27 @@ impl Verdict {
             && self.refusals.iter().any(|refusal| refusal.reason == Reason::Withdrawn)
     }
 
-    /// Whether further votes could complete the quorum. Platforms that the image lacks are not considered,
-    /// because only a quorum proves that the release needs them.
-    pub fn can_still_reach_quorum(&self) -> bool {
-        let may_reach_quorum = |row: &PlatformRow| {
-            let possible_votes =
-                row.cells.iter().filter(|cell| cell.status == VoteStatus::Counted || cell.can_still_count());
-            possible_votes.map(|cell| &cell.operator).collect::<BTreeSet<_>>().len() >= row.need
-        };
+    /// Which votes would approve the release, if it only lacks votes.
+    #[doc(hidden)]
+    pub fn vote_outlook(&self) -> Option<&VoteOutlook> {
+        self.outlook.as_deref().filter(|_| matches!(self.outcome, VerdictOutcome::Short))
+    }
 
-        let mut present = self.platforms.iter().filter(|row| row.digest.is_some());
-        matches!(self.outcome, VerdictOutcome::Short) && present.all(may_reach_quorum)
+    /// Why further votes do not help now, although the release lacks votes.
+    #[doc(hidden)]
+    pub fn quorum_obstacle(&self) -> Option<&QuorumObstacle> {
+        self.vote_outlook()?.obstacle.as_ref()
+    }
+
+    /// Whether further votes could approve the request, now or later. In doubt, the result is true.
+    pub fn can_still_reach_quorum(&self) -> bool {
+        self.vote_outlook().is_some_and(|outlook| outlook.is_reachable)
+    }
+
+    /// Whether the quorum is only short because votes have passed the limit on their age.
+    #[doc(hidden)]
+    pub fn has_expired_quorum(&self) -> bool {
+        self.vote_outlook().is_some_and(|outlook| outlook.has_expired_quorum)
     }
 
     /// Whether the image is refused only because its tag needs another commit, which more votes could approve.

@@ -4,7 +4,7 @@ use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
 
 use super::repository::{LINES, judge_tags, withdraw};
-use crate::attestation::BundleRejection;
+use crate::attestation::{Attestation, BundleRejection};
 use crate::policy::alarms::AlarmRemedy::{
     CompleteWithdrawal, CopyImage, FixVotes, KeepImage, MoveBack, NextRelease, ReadRefusal, RemoveTag,
     RestoreTag, SettleDispute, StopOffers, UseTrustedRoot, Vote, VoteForWithdrawn,
@@ -238,4 +238,25 @@ fn a_public_copy_withdraws_no_line_and_no_image_that_a_release_needs() {
     assert_eq!(choose_remedies("", "1.5", image, as_line), [Vote, RemoveTag]);
     assert_eq!(choose_remedies("", "1.5.0", image, as_shared), [Vote, RemoveTag]);
     assert_eq!(choose_remedies("", "1.5.0", image, as_promotable), [Vote, RemoveTag]);
+}
+
+#[test]
+fn an_expired_quorum_is_renewed_and_not_rolled_back() {
+    let choose = |tag, votes| {
+        let mut image = new_image(&[votes]);
+        for vote in &mut image.evidence.attestations {
+            let times = vec!["2025-01-01T00:00:00Z".parse().unwrap()];
+            *vote = Attestation::unsigned(
+                vote.statement().clone(),
+                vote.signer().clone(),
+                times,
+                vote.bundle_digest(),
+            );
+        }
+        choose_remedies("verify_max_age = '30d'", tag, &image, |_| ())
+    };
+
+    assert_eq!(choose("latest", "5 v1.5.0 v1.5.0"), [AlarmRemedy::RenewVotes]);
+    assert_eq!(choose("1.5.0", "5 v1.5.0 v1.5.0"), [AlarmRemedy::RenewVotes, KeepImage]);
+    assert_eq!(choose("latest", "5 v1.5.0"), [FixVotes(Reason::TooOld), Vote, NextRelease]);
 }

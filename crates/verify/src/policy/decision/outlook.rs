@@ -1,0 +1,85 @@
+//! Which further votes would approve a release. Errors, printed commands, `--wait` and `status` all read this answer.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_types::oci::{Platform, Tag};
+
+use crate::policy::model::OptionalVoteField;
+use crate::policy::model::version::ReleaseVersion;
+
+/// What further votes can do for a release that lacks some. It is advice, and never changes an outcome.
+#[derive(Debug, Clone)]
+pub struct VoteOutlook {
+    /// Why the votes that builders can sign now would not release the judged build.
+    pub obstacle: Option<QuorumObstacle>,
+    /// False only if it is certain that neither votes nor time can approve the request.
+    pub is_reachable: bool,
+    /// Whether the quorum is only short because votes have passed the limit on their age.
+    pub has_expired_quorum: bool,
+    /// The platforms of the index that lack votes.
+    pub gaps: BTreeMap<Platform, PlatformGap>,
+    pub terms: VoteTerms,
+    /// The immutable version tags that the promotion must write once it has its votes.
+    pub version_tags: Vec<Tag>,
+    /// Whether the request names that version. Otherwise, the version may rest on a single vote.
+    pub is_version_named: bool,
+}
+
+/// Why further votes for the judged build do not help now.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum QuorumObstacle {
+    /// `since` requires a platform that the index lacks.
+    MissingPlatform,
+    /// Too few distinct builders have a key that is valid now.
+    TooFewKeys,
+    /// `hear_all` requires the vote of a builder that has no valid key now.
+    SilentBuilder,
+    /// The build is below `min_sequence`.
+    LowSequence,
+    FutureEpoch,
+    /// This immutable tag points to another release. The decision reads no tags, so its caller adds this obstacle.
+    TakenVersion(Tag),
+}
+
+/// The votes that one platform lacks.
+#[derive(Debug, Clone)]
+pub struct PlatformGap {
+    /// How many further distinct builders the quorum needs.
+    pub missing: usize,
+    /// The builders whose votes `hear_all` still requires.
+    pub unheard: Vec<String>,
+    /// Whether the platform needs each of the builders that can help.
+    pub are_all_needed: bool,
+    pub(super) helpers: Vec<String>,
+}
+
+/// What a further vote must state. No value is from a rejected vote, or would give a rejected build another name.
+#[derive(Debug, Clone)]
+pub struct VoteTerms {
+    /// The git ref of a counted vote, or else of the request.
+    pub git_ref: Option<String>,
+    /// The version whose git tag the builder must check out, if `git_ref` is not known.
+    pub version: Option<ReleaseVersion>,
+    /// The patterns in `refs`. Empty if the rule allows any git ref.
+    pub allowed_refs: Vec<String>,
+    pub allows_git_tags: bool,
+    pub target: VoteTarget,
+    pub required_fields: BTreeSet<OptionalVoteField>,
+}
+
+/// The target that a further vote must state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum VoteTarget {
+    None,
+    Known(String),
+    /// The builder must state the target that it has built: one of these, or any if the set is empty.
+    OneOf(BTreeSet<String>),
+}
+
+impl VoteOutlook {
+    /// Whether to ask a builder for its vote on a platform. The votes of all such builders approve the judged build.
+    pub fn can_help(&self, builder: &str, platform: &Platform) -> bool {
+        self.obstacle.is_none()
+            && self.gaps.get(platform).is_some_and(|gap| gap.helpers.iter().any(|name| name == builder))
+    }
+}

@@ -1,0 +1,263 @@
+//! `promote` and `status` only ask for a vote, and only wait for one, if it can help.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use quorate_support::TestEnv;
+use quorate_support::waiting::wait_for_message;
+use serde_json::Value;
+use snapbox::str;
+
+const GIT_TAG: &str = "refs/tags/v1.0.0";
+
+fn start(rules: &str) -> TestEnv {
+    TestEnv::start().with_one_platform().with_rules(rules)
+}
+
+fn read_status(env: &TestEnv) -> Value {
+    env.quorate(&["status", "-o", "json"]).exits(0).json()
+}
+
+/// Sets a limit on the age of votes that all votes so far exceed.
+fn expire_votes(env: &TestEnv, limit: &str) {
+    env.add_rules(&format!("{limit} = '1s'"));
+    std::thread::sleep(Duration::from_secs(2));
+}
+
+#[test]
+fn the_printed_vote_is_from_another_jurisdiction_and_for_an_allowed_branch() {
+    let env = start("distinct_by = 'jurisdiction'\nrefs = ['main']");
+    for (builder, jurisdiction) in [("github", "US"), ("garnix", "US"), ("basement", "CH")] {
+        env.add_builder_fields(builder, &format!("jurisdiction = '{jurisdiction}'"));
+    }
+    let release = env.candidate_with_one_vote("refs/heads/main", "10");
+    env.quorate(&["promote", &release.reference]).shows(str![[r#"
+--- stdout
+✗ not promoted: votes are missing  server1.example/acme/app
+  commit 4a44dc153642, sequence 10
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
+
+To add a vote, build this commit and run, with your own file names:
+quorate attest server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb \
+  --builder basement --key basement.key --platform amd64 --ref refs/heads/main \
+  --result result-amd64
+--- stderr
+error: 1 vote is missing on linux/amd64, from another jurisdiction: basement
+
+hint: have these builders attest this image, then try again
+--- exit code 1
+
+"#]]);
+
+    env.vote(&release, "basement", "refs/heads/main", "10");
+    env.promote(&release, &[]).exits(0);
+}
+
+#[test]
+fn a_rejected_build_gets_no_other_name_and_the_command_has_the_required_fields() {
+    let env = start(
+        "refs = ['v*']\ntargets = ['app']\n\
+         required_fields = ['builtAt', 'flakeLockHash', 'closureManifest', 'substituters', 'invocation']",
+    );
+    let release = env.assemble_commit("10");
+    let promote = || env.quorate(&["promote", &release.reference, "--ref", GIT_TAG]);
+    promote().shows(str![[r#"
+--- stdout
+✗ not promoted: votes are missing  server1.example/acme/app
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  0 (2 needed)  · missing  · missing  · missing
+
+To add a vote, build after `git checkout v1.0.0`, and run with your file names:
+quorate attest server1.example/acme/app:git-10 \
+  --builder github --key github.key --platform amd64 --target app \
+  --ref refs/tags/v1.0.0 --result result-amd64 --built-at TIME \
+  --flake-lock flake.lock --closure-manifest 'amd64=closure-amd64' \
+  --substituters URLS --invocation URI
+--- stderr
+error: 2 votes are missing on linux/amd64: github, garnix or basement
+
+hint: no builder of the policy has voted for this image: have the builders attest it. If the registry is a cache or a mirror, `--votes-from REPOSITORY` reads the votes in the original repository
+--- exit code 1
+
+"#]]);
+
+    env.attest_platforms(&release, "github", &["--target", "debug", "--ref", "refs/heads/feature"]).exits(0);
+    promote().shows(str![[r#"
+--- stdout
+✗ not promoted: votes are missing  server1.example/acme/app
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github      garnix     basement
+linux/amd64  0 (2 needed)  ✗ rejected  · missing  · missing
+
+linux/amd64 github: target-not-allowed: `target` is "debug"
+
+Build a target that the policy allows (`app`), and state it as TARGET. To add a
+vote, check out a git ref that the policy allows (`refs/tags/v*`), build it, and
+run with your file names:
+quorate attest server1.example/acme/app:git-10 \
+  --builder garnix --key garnix.key --platform amd64 --target TARGET \
+  --result result-amd64 --built-at TIME --flake-lock flake.lock \
+  --closure-manifest 'amd64=closure-amd64' --substituters URLS \
+  --invocation URI
+--- stderr
+error: 2 votes are missing on linux/amd64: garnix or basement; rejected: github (target-not-allowed)
+
+hint: fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and the fix of each code in the report
+--- exit code 1
+
+"#]]);
+}
+
+#[test]
+fn no_command_waits_for_a_vote_that_cannot_help() {
+    let env = start("hear_all = true");
+    let release = env.candidate_with_one_vote(GIT_TAG, "10");
+    let waiting = env.promote(&release, &[]).exits(1).notes("garnix and basement");
+    assert_eq!(waiting.json()["pending"], true);
+    assert!(read_status(&env)["next"].as_str().unwrap().contains("--wait"));
+
+    for (rules, hint) in [
+        ("min_sequence = 11", "release a newer commit"),
+        ("since = { 'linux/arm64' = 10 }", "more votes do not help"),
+        ("hear_all = true", "has no valid key now"),
+    ] {
+        env.set_rules(rules);
+        env.add_builder_fields("basement", "revoked = { from = 2020-01-01T00:00:00Z }");
+
+        let run = env
+            .quorate(&["promote", &release.reference, "--ref", GIT_TAG, "--wait", "30s"])
+            .exits(1)
+            .fails_with(hint);
+        assert!(!run.stderr.contains("waiting") && !run.stdout.contains("quorate attest"), "{rules}");
+        assert_eq!(env.promote(&release, &["--ref", GIT_TAG]).json()["pending"], false, "{rules}");
+        assert_eq!(read_status(&env)["next"], Value::Null, "{rules}");
+    }
+}
+
+#[test]
+fn a_taken_version_is_reported_before_the_wait() {
+    const TAKEN: &str = "the immutable tag `1.0.0` already points to another release";
+    let env = start("");
+    let first = env.release_version("1.0.0", "10");
+    let moved = env.candidate_with_one_vote(GIT_TAG, "20");
+    let promote = ["promote", &moved.reference, "--ref", GIT_TAG, "--wait", "10m"];
+
+    let mut waiting = env.command(&promote).stderr(Stdio::piped()).spawn().unwrap();
+    wait_for_message(&mut waiting, TAKEN);
+    waiting.kill().unwrap();
+    waiting.wait().unwrap();
+    env.quorate(&promote[..4]).shows(str![[r#"
+--- stdout
+✗ not promoted: votes are missing  server1.example/acme/app
+  version 1.0.0, commit f5ca38f748a1, sequence 20
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
+
+`latest` stays on 1.0.0
+--- stderr
+error: the immutable tag `1.0.0` already points to another release, so this image needs a new version; 1 vote is missing on linux/amd64
+
+hint: create a git tag with a new version; more votes do not move an immutable tag
+--- exit code 1
+
+"#]]);
+    env.quorate(&["status"]).shows(str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state     tags
+1.0.0    f5ca38f  -    1 (2 needed)  waiting   git-20
+  the immutable tag `1.0.0` already points to another release, so this image
+    needs a new version
+1.0.0    4a44dc1  -    2 (2 needed)  released  latest, 1.0.0
+--- exit code 0
+
+"#]]);
+
+    env.withdraw(&first);
+    env.quorate(&promote[..4]).exits(1).fails_with(TAKEN);
+
+    // Anyone with push access can create such a tag, and the maintainers would remove it.
+    env.assemble_commit("30");
+    env.move_tag_by_hand("1.0.0", "git-30");
+    env.quorate(&promote[..4]).exits(1).fails_with("have these builders attest");
+}
+
+#[test]
+fn expired_votes_get_a_command_that_renews_them() {
+    let env = start("");
+    let release = env.approved_version("1.0.0", "10");
+    expire_votes(&env, "max_age");
+
+    let run = env.quorate(&["promote", &release.reference]).exits(1).fails_with("renew their votes");
+    assert!(
+        run.stdout.contains("check out the git tag of 1.0.0") && run.stdout.contains("--again"),
+        "{}",
+        run.stdout
+    );
+}
+
+#[test]
+fn votes_that_are_too_old_for_verify_get_a_renewal_and_no_rollback() {
+    let env = start("");
+    let old = env.release_version("1.0.0", "10");
+    env.release_version("1.1.0", "20");
+    expire_votes(&env, "verify_max_age");
+    env.quorate(&["status"]).shows(str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state       tags
+1.1.0    f5ca38f  -    0 (2 needed)  unapproved  latest, 1.1.0, git-20
+  2 votes are missing on linux/amd64: basement; rejected: github (too-old),
+    garnix (too-old)
+  ✗ `latest` and `1.1.0` name an unapproved image
+1.0.0    4a44dc1  -    0 (2 needed)  unapproved  1.0.0, git-10
+  2 votes are missing on linux/amd64: basement; rejected: github (too-old),
+    garnix (too-old)
+  ✗ `1.0.0` names an unapproved image
+
+if `1.1.0` is no release, or you give it up, remove only this tag. The registry
+  must permit deletions. Other tools may delete the image with all its tags:
+regctl tag delete server1.example/acme/app:1.1.0
+
+`1.1.0` and 2 more tags have votes that are older than `verify_max_age`. For
+  each release in use, have its builders check it out, build it, and renew their
+  votes. For `1.1.0`:
+quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
+  --builder github --key github.key --platform amd64 --result result-amd64 \
+  --again
+--- exit code 0
+
+"#]]);
+
+    env.quorate(&["key", "generate", "gate.key"]).exits(0);
+    let rollback = ["--tag", "latest", "--allow-rollback", "--record", "--key", "gate.key"];
+    let run = env.promote(&old, &rollback).exits(0);
+    assert!(!run.stderr.contains("environment"), "{}", run.stderr);
+    run.notes("`verify` refuses `latest`, because the votes are older than `verify_max_age`")
+        .notes("(the votes are older than `verify_max_age`), but cosign");
+}
+
+#[test]
+fn the_tag_of_a_lower_environment_is_judged_by_its_own_quorum() {
+    let env = start(
+        "tag = [{ name = 'staging', rule = 'forward', environment = 'staging' }, \
+         { name = 'latest', rule = 'newest', environment = 'production' }]",
+    );
+    env.edit_policy("quorum = 2", "environments = { staging = 1, production = 2 }");
+    let release = env.release_with_one_vote(GIT_TAG, "10");
+    env.move_tag_by_hand("latest", "git-10");
+
+    let text = env.quorate(&["promote", &release.reference, "--environment", "production"]).exits(1).stdout;
+    assert!(
+        text.contains("`staging` stays on 1.0.0\n`latest` stays on 1.0.0, which is not approved\n"),
+        "{text}"
+    );
+}
