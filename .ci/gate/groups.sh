@@ -21,7 +21,7 @@ declare -rA GROUP_TOOLS=(
         rekor-v1 trillian tar-entries redis-server softhsm2-util pkcs11-tool"
     [forge]='golang npm docker-registry gitea gitea-runner act node forge-modules workflow-parser zizmor check-jsonschema
         buildkit runc bwrap newuidmap mount nix skopeo cosign git-lfs rsync zip unzip wget ssh-keygen buildx nix2container
-        rekor-server timestamp-server'
+        nix2container-data rekor-server timestamp-server'
     [dockerfiles]="golang npm docker-registry gitea gitea-runner node forge-modules buildah buildkit runc bwrap newuidmap
         mount nix $NEWER_NIX nix2container skopeo git-lfs mmdebstrap base-images go other-go dpkg rpm zip jar ssh-keygen gpg
         dbus-uuidgen ko goreleaser dockerfile-parser docker-engine buildx busybox ip"

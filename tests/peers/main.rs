@@ -87,6 +87,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             jobs::first_releases::trials,
             jobs::printed_jobs::trials,
             jobs::merge_job::trials,
+            jobs::nix_matrix::trials,
             jobs::late_votes::trials,
             jobs::page_upload::trials,
             registries::publisher::workflow::trials,

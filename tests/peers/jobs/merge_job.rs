@@ -110,9 +110,8 @@ fn follow_guide_with_flake(
 ) {
     let mut project = MergeProject::new([act, registry, buildx]);
     project.add_flake(nix, nix2container);
-    // The runners of both platforms are this machine.
-    let build = "nix build --system ${{ matrix.arch == 'arm64' && 'aarch64' || 'x86_64' }}-linux";
-    let steps = replace_printed(&read_block("nix build"), "nix build", build);
+    let steps = read_printed_block(super::nix_matrix::PAGE, "quorate push");
+    let steps = replace_printed(&steps, "$CANDIDATE", "$IMAGE:git-$GITHUB_REF_NAME");
     let workflow = release_twice_with_one_vote(
         &mut project,
         &replace_build_steps(&read_block("imagetools create"), &steps),

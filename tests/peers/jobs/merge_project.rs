@@ -80,7 +80,13 @@ impl<'a> MergeProject<'a> {
     pub(super) fn add_flake(&mut self, nix: &Path, nix2container: &Path) {
         let checkout = &mut self.checkout;
         let flake = r#"{ outputs = _: { packages = builtins.mapAttrs (system: _: with import ./tools.nix system; {
-            image = imageJson [ (step "app" "mkdir $out; cp ${./version} $out/version") ];
+            image = let json = imageJson [ (step "app" "mkdir $out; cp ${./version} $out/version") ]; in json // {
+                copyTo = step "copy-to" ''
+                    mkdir -p $out/bin
+                    printf '#!/bin/sh\nexec copy-to ${json} "$@"' >$out/bin/copy-to
+                    chmod +x $out/bin/copy-to
+                '';
+            };
         }) { x86_64-linux = null; aarch64-linux = null; }; }; }"#;
         checkout.env.write("repository/flake.nix", flake);
 
@@ -108,12 +114,19 @@ impl<'a> MergeProject<'a> {
     pub(super) fn commit(&mut self, workflow: &str, version: &str) {
         let mut workflow = self.fill_in_registry(workflow);
         workflow = workflow.replace("OWNER/quorate/", "./").replace("@COMMIT", "");
-        for (action, version) in [("checkout", "v7"), ("upload-artifact", "v7"), ("download-artifact", "v8")]
-        {
-            let name = format!("actions/{action}@");
-            let pin = pinned_actions().into_iter().find(|pin| pin.starts_with(&name)).unwrap();
+        for (name, version) in [
+            ("actions/checkout@", "v7"),
+            ("actions/upload-artifact@", "v7"),
+            ("actions/download-artifact@", "v8"),
+            ("cachix/install-nix-action@", "v31"),
+        ] {
+            let pin = pinned_actions().into_iter().find(|pin| pin.starts_with(name)).unwrap();
             workflow = workflow.replace(&format!("{name}{version}"), &pin);
         }
+
+        // The runners of both platforms are this machine.
+        let system = "--system ${{ matrix.arch == 'arm64' && 'aarch64' || 'x86_64' }}-linux";
+        workflow = workflow.replace(" .#image", &format!(" {system} .#image"));
 
         self.checkout.env.write(WORKFLOW, workflow);
         self.checkout.env.write("repository/version", version);
@@ -134,6 +147,11 @@ impl<'a> MergeProject<'a> {
 
     /// Runs the workflow for the git tag of the last commit, or else for the branch.
     pub(super) fn run_workflow(&self) -> WorkflowResult {
+        self.run_workflow_for("")
+    }
+
+    /// Runs the workflow for a ref of the last commit. If `git_ref` is empty, act looks for one, but misses signed git tags.
+    pub(super) fn run_workflow_for(&self, git_ref: &str) -> WorkflowResult {
         let checkout = &self.checkout;
         // Each run has its own artifacts.
         fs::remove_dir_all(checkout.path("artifacts")).unwrap();
@@ -141,9 +159,9 @@ impl<'a> MergeProject<'a> {
 
         let stubs =
             DOCKER_ACTIONS.map(|(action, stub)| format!("--local-repository={action}={STUBS}/{stub}"));
-        checkout
-            .env
-            .write("event.json", json!({ "repository": { "description": self.description } }).to_string());
+        let repository =
+            json!({ "description": self.description, "default_branch": checkout.default_branch });
+        checkout.env.write("event.json", json!({ "ref": git_ref, "repository": repository }).to_string());
         let payload = format!("--eventpath={}", checkout.path("event.json").display());
         let event: Vec<&str> =
             ["push", &payload].into_iter().chain(stubs.iter().map(String::as_str)).collect();

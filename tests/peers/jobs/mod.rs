@@ -18,6 +18,7 @@ pub(crate) mod manual;
 pub(crate) mod merge_job;
 mod merge_project;
 pub(crate) mod next_recipe;
+pub(crate) mod nix_matrix;
 pub(crate) mod page_upload;
 pub(crate) mod printed_jobs;
 mod raised_quorum;

@@ -36,10 +36,11 @@ const MANUAL_JOBS: [PrintedJob; 6] = [
 ];
 
 const PULL_REQUEST_JOB: (&str, &str) = ("guides/reproducible.md", "on: pull_request");
-/// The jobs of the manual that have a test of their own: here, in `gitlab.rs`, `late_votes.rs` and `merge_job.rs`.
-const OTHER_JOBS: [(&str, &str); 4] = [
+/// The jobs of the manual that have a test of their own: here, in `gitlab.rs`, `late_votes.rs`, `merge_job.rs` and `nix_matrix.rs`.
+const OTHER_JOBS: [(&str, &str); 5] = [
     PULL_REQUEST_JOB,
     (super::merge_job::PAGE, "imagetools create"),
+    (super::nix_matrix::PAGE, "copyTo"),
     ("guides/late-votes.md", "needs: release"),
     ("guides/other-ci.md", "component:"),
 ];
