@@ -245,7 +245,7 @@ fn prepare_trial(trial: &Project) {
     println!("export IMAGE={}", trial.image);
     print_service_variables(trial.bed);
     println!("export QUORATE_COMMIT={} QUORATE_SEQUENCE={}", FIRST.commit, FIRST.sequence);
-    println!("export QUORATE_SOURCE_URI={SOURCE}");
+    println!("export QUORATE_SOURCE_URI={SOURCE} QUORATE_REF=refs/tags/v{}", FIRST.version);
 }
 
 /// Scripts read these lines, so their form stays. They work in any folder.
@@ -303,18 +303,7 @@ impl<'a> Project<'a> {
     }
 
     fn format_policy(&self) -> String {
-        let builders =
-            [("github", "GitHub"), ("garnix", "Garnix"), ("basement", "Acme")].map(|(name, operator)| {
-                format!(
-                    "\n[[builder]]\nname = \"{name}\"\noperator = \"{operator}\"\nkey = \"{name}.key.pub\"\n"
-                )
-            });
-        format!(
-            "version = 1\n\n[[image]]\nrepository = \"{}\"\nplatforms = [\"linux/amd64\", \"linux/arm64\"]\nquorum = 2\n\
-             sources = [\"{SOURCE}\"]\n{}",
-            self.image,
-            builders.concat()
-        )
+        include_str!("policy.toml").replace("ghcr.io/acme/app", &self.image)
     }
 
     /// Does the work of a build tool: writes an image archive to `result-SYSTEM`.

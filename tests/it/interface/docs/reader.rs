@@ -90,6 +90,7 @@ impl Reader {
         reader.export(&[
             ("QUORATE_COMMIT", COMMIT),
             ("QUORATE_SEQUENCE", &FIRST_COMMIT_TIME.to_string()),
+            ("QUORATE_REF", "refs/tags/v1.4.2"),
             ("QUORATE_SOURCE_URI", "git+https://github.com/acme/app"),
         ]);
         assert_eq!(reader.follow(&read(FIRST_RELEASE)), 10);

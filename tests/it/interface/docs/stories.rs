@@ -86,9 +86,7 @@ fn split_page(page: &str, text: &str) -> (String, String) {
 
 fn release_nix_images(page: &str, is_github_job: bool) -> usize {
     let mut reader = Reader::in_checkout();
-    let whole_policy = blocks(&read(FIRST_RELEASE), "toml").remove(0);
-    let other_builders = &whole_policy[whole_policy.find("[[builder]]\nname = \"garnix\"").unwrap()..];
-    reader.write("quorate.toml", &format!("{}\n{other_builders}", blocks(&read(page), "toml")[0]));
+    reader.write("quorate.toml", &blocks(&read(page), "toml")[0]);
 
     let commit = reader.tag_commit("1.4.2");
     if is_github_job {
@@ -104,7 +102,28 @@ fn release_nix_images(page: &str, is_github_job: bool) -> usize {
     reader.prepare("git checkout v1.4.2");
     let commands = reader.follow(&votes);
     reader.prepare("git switch main");
-    commands + reader.follow(&release)
+    let commands = commands + reader.follow(&release);
+
+    let table_of_votes = blocks(&votes, "text").remove(0);
+    assert!(reader.last_output.contains(&table_of_votes), "{}", reader.last_output);
+    commands
+}
+
+/// The trial only adds a third builder.
+#[test]
+fn the_first_pages_teach_one_policy_without_a_warning() {
+    let [readme, guide, trial] = [README, "docs/guides/nix2container.md", FIRST_RELEASE]
+        .map(|page| blocks(&read(page), "toml").remove(0));
+    let common_tables: Vec<&str> = trial.split("\n\n").filter(|table| !table.contains("garnix")).collect();
+    assert_eq!(readme, common_tables.join("\n\n"));
+    assert_eq!(readme, guide);
+    assert_eq!(trial, read("examples/quickstart/policy.toml").trim_end());
+
+    let reader = Reader::in_checkout();
+    for policy in [readme, trial] {
+        reader.write("quorate.toml", &policy);
+        assert_eq!(reader.run_in_shell("quorate policy check --strict").exits(0).stderr, "");
+    }
 }
 
 fn vote_in_job(page: &str) -> usize {
