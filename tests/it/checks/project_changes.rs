@@ -307,8 +307,8 @@ fn a_tested_build_gets_its_version_by_new_votes() {
 server1.example/acme/app
 version  commit   age  votes         state       tags
 -        6b86b27  -    2 (2 needed)  no version  git-1
-  to release this build, create its git tag, and have each builder attest again
-    with `--ref GIT_TAG`
+  to release this build, create its git tag, and have each builder build it and
+    attest again with `--ref GIT_TAG`
 --- exit code 0
 
 "#]]);

@@ -124,7 +124,7 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 --- stderr
 error: the image is refused (tag-version)
 
-hint: do not use this image unless the project's current policy approves it. For its maintainers: use the release of that version. To give this image the version, create its git tag, and have each builder attest again with `--ref GIT_TAG`. For another form of git tags, set `git_tags` in the policy. If you changed the tag of a pinned image, delete the digest and pin again (if the policy is already changed, push and fetch it). To see the releases:
+hint: do not use this image unless the project's current policy approves it. For its maintainers: use the release of that version. To give this image the version, create its git tag, and have each builder build it and attest again with `--ref GIT_TAG`. For another form of git tags, set `git_tags` in the policy. If you changed the tag of a pinned image, delete the digest and pin again (if the policy is already changed, push and fetch it). To see the releases:
 quorate status server1.example/acme/app --policy quorate.toml
 --- exit code 1
 

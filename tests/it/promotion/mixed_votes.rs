@@ -26,7 +26,7 @@ linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 --- stderr
 error: the image is refused (tag-version)
 
-hint: do not use this image unless the project's current policy approves it. For its maintainers: use the release of that version. To give this image the version, create its git tag, and have each builder attest again with `--ref GIT_TAG`. For another form of git tags, set `git_tags` in the policy. If you changed the tag of a pinned image, delete the digest and pin again (if the policy is already changed, push and fetch it). To see the releases:
+hint: do not use this image unless the project's current policy approves it. For its maintainers: use the release of that version. To give this image the version, create its git tag, and have each builder build it and attest again with `--ref GIT_TAG`. For another form of git tags, set `git_tags` in the policy. If you changed the tag of a pinned image, delete the digest and pin again (if the policy is already changed, push and fetch it). To see the releases:
 quorate status server1.example/acme/app
 --- exit code 1
 
@@ -95,8 +95,8 @@ version     commit   age  votes         state       tags
     vote that states one
   ✗ `latest` names an unapproved image
 -           4a44dc1  -    2 (2 needed)  no version  git-10
-  to release this build, create its git tag, and have each builder attest again
-    with `--ref GIT_TAG`
+  to release this build, create its git tag, and have each builder build it and
+    attest again with `--ref GIT_TAG`
 
 `latest` is refused, but no approved release is newer. Get the votes for it or
   for a later candidate, or plan a rollback:

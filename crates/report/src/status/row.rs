@@ -209,7 +209,7 @@ impl ReleaseRow {
         match (&self.error, self.state) {
             (Some(error), _) => Some(error.to_string_with_causes()),
             (None, _) if self.lacks_version => Some(
-                "to release this build, create its git tag, and have each builder attest again with `--ref GIT_TAG`"
+                "to release this build, create its git tag, and have each builder build it and attest again with `--ref GIT_TAG`"
                     .to_owned(),
             ),
             (None, ReleaseState::Superseded) => Some("no tag of the policy would move to it".to_owned()),

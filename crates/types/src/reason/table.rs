@@ -423,7 +423,7 @@ codes! {
                 cause: "another release, votes for a branch or a pre-release, another form of git tags, or a suffix \
                     without a tag rule such as `{version}-alpine`",
                 fix: "use the release of that version. To give this image the version, create its git tag, and have each \
-                    builder attest again with `--ref GIT_TAG`. For another form of git tags, set `git_tags` in the policy. \
+                    builder build it and attest again with `--ref GIT_TAG`. For another form of git tags, set `git_tags` in the policy. \
                     If you changed the tag of a pinned image, delete the digest and pin again",
                 see: "reference/policy.md#versions";
             TagRaced = "tag-raced",
@@ -955,7 +955,7 @@ codes! {
             Superseded = "superseded",
                 meaning: "A candidate is approved, but `promote` would move no tag to it.",
                 cause: "newer releases have its tags, or its votes state no version",
-                fix: "none needed. To release a build without a version, create its git tag, and have each builder attest \
+                fix: "none needed. To release a build without a version, create its git tag, and have each builder build it and attest \
                     again with `--ref GIT_TAG`";
             Unreadable = "unreadable",
                 meaning: "`status` could not read an image or its votes (exit code 3).",
