@@ -68,7 +68,11 @@ fn rotate_key(project: &mut Project<'_>) {
     project.env.edit_policy(r#"key = "garnix-2.key.pub""#, &line.replace("TIME", &until.to_string()));
     // The earlier vote of the old key still counts. Verified times have whole seconds.
     quorate_bed::waiting::poll_until("the next second", || Timestamp::now().as_second() > until.as_second());
-    project.vote_with(project.newest(), "garnix", &["--again"]).notes("key-outside-window");
+    let repeated = project.vote_with(project.newest(), "garnix", &["--again"]).exits(0).stderr;
+    assert!(!repeated.contains("warning"), "{repeated}");
+
+    let next = project.build();
+    project.vote(&next, "garnix").notes("key-outside-window");
 }
 
 fn revoke_stolen_key(project: &mut Project<'_>) {
