@@ -311,8 +311,8 @@ fn has_only_equal_images(row: &PlatformRow) -> bool {
 
 const DISSENT_HINT: &str = "find the cause before you trust either build. If the dissent is a mistake, add a waiver \
                             (`[[waive]]`) to the policy";
-const FIX_VOTES_HINT: &str = "fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and \
-                         the fix of each code in the report";
+const FIX_VOTES_HINT: &str =
+    "fix the rejected votes; `quorate explain CODE` has the cause and the fix of each code in the report";
 
 const AGREE_HINT: &str = "the images are equal. To ignore narHashes, set this in `[[image]]`:\n\
     agree = \"image\"";
@@ -374,7 +374,7 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     } else if reasons.contains(&Reason::VersionMissing) {
         "these builders must check out the git tag, build, and attest again"
     } else if to_fix.into_iter().any(has_revoked_vote) {
-        "attest again with the new key and policy, or have another builder attest"
+        "attest again with the new key and policy"
     } else if reasons.contains(&Reason::OtherGroup) {
         "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy or `--source-uri`"
     } else if verdict.has_expired_quorum() {

@@ -337,7 +337,7 @@ quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 note: using the policy `quorate.toml`
 error: 1 vote is missing on each platform: basement; rejected: garnix (key-compromised)
 
-hint: attest again with the new key and policy, or have another builder attest
+hint: attest again with the new key and policy
 --- exit code 1
 
 "#]])

@@ -65,7 +65,7 @@ quorate attest server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
 --- stderr
 error: 1 vote is missing on linux/amd64: basement; rejected: garnix (tag-prerelease)
 
-hint: fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and the fix of each code in the report
+hint: fix the rejected votes; `quorate explain CODE` has the cause and the fix of each code in the report
 --- exit code 1
 
 "#]]);

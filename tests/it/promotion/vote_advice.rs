@@ -108,7 +108,7 @@ quorate attest server1.example/acme/app:git-10 \
 --- stderr
 error: 2 votes are missing on linux/amd64: garnix or basement; rejected: github (target-not-allowed)
 
-hint: fix the rejected votes, or have another builder attest; `quorate explain CODE` has the cause and the fix of each code in the report
+hint: fix the rejected votes; `quorate explain CODE` has the cause and the fix of each code in the report
 --- exit code 1
 
 "#]]);
