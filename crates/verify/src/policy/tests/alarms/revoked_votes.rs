@@ -3,6 +3,7 @@
 use super::repository::{LINES, judge_tags, withdraw};
 use crate::attestation::Attestation;
 use crate::policy::alarms::{Alarm, RemedyRank, RevokedVotes, Successor};
+use crate::policy::decision::outlook::QuorumObstacle;
 use crate::policy::model::builder::Revocation;
 use crate::policy::tests::samples::{SampleImage, sample_policy};
 use crate::policy::tests::vectors::sample_key;
@@ -215,4 +216,19 @@ fn a_tag_that_a_log_refuses_lacks_more_than_revoked_votes() {
     assert!(check.only_lacks_revoked_votes());
     check.record_refusal_by_log();
     assert!(!check.only_lacks_revoked_votes());
+}
+
+#[test]
+fn a_low_sequence_is_no_obstacle_to_replacing_a_revoked_vote() {
+    let image = &new_image(&["5 v1.5.0"], &["5 v1.5.0"]);
+    for (line, obstacle) in [
+        ("min_sequence = 6", None),
+        ("since = { 'linux/arm64' = 1 }", Some(&QuorumObstacle::MissingPlatform)),
+    ] {
+        let policy = sample_policy(&format!("quorum = 2\n{line}\n{REVOKED}"), "");
+        let results = judge_tags(&policy, &[("1.5.0", image)], &[]);
+
+        let revoked = results["1.5.0"].check.revoked_votes().unwrap();
+        assert_eq!(revoked.verdict.quorum_obstacle(), obstacle, "{line}");
+    }
 }
