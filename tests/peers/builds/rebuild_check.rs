@@ -27,7 +27,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("rebuild_check::drifting_inputs_are_warnings", [Peer::Bwrap], |_| warn_about_drift()),
         peers.trial("rebuild_check::a_failure_names_the_next_step", [Peer::Bwrap], |_| fail_to_build()),
         peers.trial("rebuild_check::one_result_can_have_all_platforms", [Peer::Bwrap], |_| {
-            build_two_platforms()
+            build_two_platforms();
         }),
     ]
 }
