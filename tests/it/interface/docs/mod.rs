@@ -169,6 +169,11 @@ fn the_figures_in_the_readme_are_measured() {
     let nix_image = "push releases of 120 MB in 100 layers";
     // Each figure with its table, and a part of the names of its rows.
     for (what, table, work) in [
+        (
+            "a whole release: assemble, 4 votes, 3 tags, verify",
+            "a whole release: assemble, 2 platforms × 2 votes, 3 tags, verify",
+            "",
+        ),
         ("push a Nix-built image, 120 MB in 100 layers", nix_image, ", first push |"),
         (
             "push its next release, with the [layer cache](docs/reference/images.md#the-layer-cache)",
