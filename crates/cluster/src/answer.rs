@@ -40,6 +40,11 @@ impl AdmissionDecision {
         matches!(self, Self::Met(_) | Self::Exempt(_))
     }
 
+    /// Whether the image may not run, and a retry does not change that.
+    pub(crate) fn is_lasting_refusal(self) -> bool {
+        matches!(self, Self::Refused(_) | Self::Uncovered | Self::Undecided(ErrorKind::Request))
+    }
+
     /// The next step for a user whose image may not run. `image` is the name in the manifest.
     pub fn hint_text(self, image: &str) -> Option<String> {
         Some(match self {

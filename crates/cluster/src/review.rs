@@ -23,6 +23,8 @@ const API_VERSION_AND_KIND: (&str, &str) = ("admission.k8s.io/v1", "AdmissionRev
 const MAX_WARNING_CHARS: usize = 250;
 /// The maximum number of images with a warning. It keeps the total length below the limit of the API server.
 const MAX_WARNINGS: usize = 12;
+/// Ends the warning about a workload that the mode `enforce` admits, although one of its images may not run.
+const PODS_WILL_BE_REFUSED: &str = "; its Pods will be refused, unless another webhook replaces the image";
 /// The workloads whose running Pods stay if the template changes.
 const KINDS_THAT_KEEP_PODS: [&str; 4] = ["CronJob", "Job", "ReplicaSet", "ReplicationController"];
 
@@ -56,15 +58,21 @@ pub enum AdmissionEffect {
     },
     /// A controller replaces running Pods, and may delete them first.
     ReplacesPods(PodReplacement),
-    /// The object is only warned about: it is scaled to zero, has the annotation for that, or is the mirror of a static Pod.
+    /// The workload is only warned about: it is scaled to zero, or has the annotation for that.
     Harmless,
+    /// The object only shows a static Pod, which runs whatever the answer is.
+    MirrorsStaticPod,
 }
 
 impl AdmissionEffect {
     /// This effect for a webhook that refuses only Pods.
     #[must_use]
     pub fn restrict_to_pods(self) -> Self {
-        if self == Self::StartsContainers { self } else { Self::Harmless }
+        if self.is_for_pod() { self } else { Self::Harmless }
+    }
+
+    fn is_for_pod(&self) -> bool {
+        matches!(self, Self::StartsContainers | Self::MirrorsStaticPod)
     }
 
     /// Whether the mode `enforce` refuses the object because of an image that may not run.
@@ -81,7 +89,7 @@ impl AdmissionEffect {
                 let replaces_image = old_image.is_some_and(|old| *old != image_use.written);
                 !may_be_replaced || !image_use.is_placeholder() || replaces_image
             }
-            Self::Harmless => false,
+            Self::Harmless | Self::MirrorsStaticPod => false,
         }
     }
 
@@ -273,7 +281,7 @@ fn determine_effect(request: &RawAdmissionRequest, old: Option<&Workload>, revie
     if kind == "Pod" {
         let node = request.user_info.username.strip_prefix("system:node:");
         let is_mirror = node.is_some_and(|node| is_mirror_pod(object, node));
-        return if is_mirror { AdmissionEffect::Harmless } else { AdmissionEffect::StartsContainers };
+        return if is_mirror { AdmissionEffect::MirrorsStaticPod } else { AdmissionEffect::StartsContainers };
     }
 
     if object["spec"]["replicas"] == 0
@@ -385,8 +393,7 @@ impl AdmissionResponse {
         let refused =
             if mode == EnforcementMode::Enforce { describe_refusal(effect, decisions) } else { None };
         let warnings = if refused.is_none() && mode != EnforcementMode::Audit {
-            let outage_warnings = decisions.iter().filter(|decided| decided.late).flat_map(describe_outage);
-            limit_warnings(&problems.into_iter().chain(outage_warnings).collect::<Vec<_>>())
+            list_warnings(mode, effect, decisions)
         } else {
             Vec::new()
         };
@@ -409,7 +416,8 @@ impl AdmissionResponse {
         ];
         let mut response = Self { annotations, ..Self::default() };
 
-        if mode == EnforcementMode::Enforce && *effect != AdmissionEffect::Harmless {
+        let only_warns = matches!(effect, AdmissionEffect::Harmless | AdmissionEffect::MirrorsStaticPod);
+        if mode == EnforcementMode::Enforce && !only_warns {
             response.refused = Some(format!("{problem}\nnext: divide the work among several Pods"));
         } else if mode != EnforcementMode::Audit {
             response.warnings.push(problem);
@@ -461,6 +469,29 @@ fn to_patch(decided: &DecidedImage<'_>) -> Option<(String, String)> {
         }
         _ => None,
     }
+}
+
+/// The warnings about an admitted object. The warnings that announce a refusal come first, so that no limit removes them.
+fn list_warnings(
+    mode: EnforcementMode,
+    effect: &AdmissionEffect,
+    decisions: &[DecidedImage<'_>],
+) -> Vec<String> {
+    let mut refusals = Vec::new();
+    let mut others = Vec::new();
+    for decided in decisions {
+        let Some(problem) = describe_problem(decided, effect) else { continue };
+
+        if mode == EnforcementMode::Enforce && !effect.is_for_pod() && decided.answer.is_lasting_refusal() {
+            let problem = truncate_warning(&problem, MAX_WARNING_CHARS - PODS_WILL_BE_REFUSED.len());
+            refusals.push(problem + PODS_WILL_BE_REFUSED);
+        } else {
+            others.push(problem);
+        }
+    }
+
+    others.extend(decisions.iter().filter(|decided| decided.late).flat_map(describe_outage));
+    limit_warnings(&[refusals, others].concat())
 }
 
 /// The warnings for a decision by kept votes. A digest would leave no room for the cause, so it has its own warning.
@@ -535,16 +566,20 @@ fn describe_problem(
 
 /// Limits the number and the length of warnings.
 fn limit_warnings(problems: &[String]) -> Vec<String> {
-    let truncate = |line: &String| match line.char_indices().nth(MAX_WARNING_CHARS) {
-        Some((end, _)) => format!("{}…", line.get(..end).unwrap_or_default()),
-        None => line.clone(),
-    };
-
+    let truncate = |line: &String| truncate_warning(line, MAX_WARNING_CHARS);
     let mut warnings: Vec<String> = problems.iter().take(MAX_WARNINGS).map(truncate).collect();
     if problems.len() > MAX_WARNINGS {
         warnings.push(format!("and {} more images", problems.len() - MAX_WARNINGS));
     }
     warnings
+}
+
+/// The line with at most `max_chars` characters, including the mark of a cut.
+fn truncate_warning(line: &str, max_chars: usize) -> String {
+    if line.chars().nth(max_chars).is_none() {
+        return line.to_owned();
+    }
+    line.chars().take(max_chars - 1).chain(['…']).collect()
 }
 
 #[cfg(test)]
@@ -885,6 +920,44 @@ mod tests {
         assert!(refused(Some(digest)).unwrap().contains("only this digest is exempt"));
         assert_eq!(refused(None), None);
         assert_eq!(AdmissionResponse::for_mutation(&exempt(Some(digest))).patches.len(), 1);
+    }
+
+    #[test]
+    fn a_warning_announces_that_the_pods_will_be_refused() {
+        use AdmissionDecision::{Refused, Uncovered, Undecided};
+        use AdmissionEffect::{CreatesPods, Harmless, MirrorsStaticPod};
+        use EnforcementMode::{Enforce, Warn};
+
+        let digest = Digest::of(b"");
+        let object = serde_json::from_value::<DocumentNode>(pod_json(&[("a", "redis:7")])).unwrap();
+        let workload = parse_workload("Pod", &object).unwrap();
+        let warn = |mode, effect: &AdmissionEffect, answers: &[AdmissionDecision], why: &str| {
+            let one = &workload.uses[0];
+            let decide = |&answer| DecidedImage { one, answer, why: why.to_owned(), late: false };
+            let decisions: Vec<_> = answers.iter().map(decide).collect();
+            AdmissionResponse::for_validation(mode, effect, digest, &decisions).warnings
+        };
+
+        let creates_pods = CreatesPods { old_images: HashSet::new() };
+        let outage = Undecided(ErrorKind::Undecided);
+        let plain = "redis:7: why";
+        let announced = "redis:7: why; its Pods will be refused, unless another webhook replaces the image";
+        for (mode, effect, answer, expected) in [
+            (Enforce, &creates_pods, Uncovered, announced),
+            (Enforce, &Harmless, Refused(digest), announced),
+            (Enforce, &Harmless, Undecided(ErrorKind::Request), announced),
+            (Enforce, &Harmless, outage, plain),
+            (Enforce, &MirrorsStaticPod.restrict_to_pods(), Refused(digest), plain),
+            (Warn, &creates_pods, Uncovered, plain),
+        ] {
+            assert_eq!(warn(mode, effect, &[answer], "why"), [expected], "{mode:?} {effect:?} {answer:?}");
+        }
+
+        // Neither the length nor the number of the warnings removes the announcement.
+        let answers = [vec![outage; MAX_WARNINGS], vec![Uncovered]].concat();
+        let first = &warn(Enforce, &Harmless, &answers, &"ä".repeat(300))[0];
+        assert!(first.ends_with(&format!("ä…{PODS_WILL_BE_REFUSED}")), "{first}");
+        assert_eq!(first.chars().count(), MAX_WARNING_CHARS);
     }
 
     #[test]

@@ -142,8 +142,9 @@ fn admit_only_judged_digest(cluster: &ApiServer) {
     // Another webhook may replace an image without a rule, so its Deployment only gets a warning.
     let heard =
         cluster.kubectl_output(&["create", "deployment", "web", "--image=quay.io/acme/db:1", "-n=shop"]);
-    let uncovered = "quay.io/acme/db:1: neither the policy nor an exemption of the cluster matches it\n";
-    assert_eq!(heard, format!("deployment.apps/web created\nWarning: {uncovered}"));
+    let uncovered = "quay.io/acme/db:1: neither the policy nor an exemption of the cluster matches it";
+    let result = "its Pods will be refused, unless another webhook replaces the image";
+    assert_eq!(heard, format!("deployment.apps/web created\nWarning: {uncovered}; {result}\n"));
 
     // An ephemeral container is added through its own subresource.
     let pod = cluster.kubectl(&["get", "pod", "good", "--namespace=shop", "--output=json"]);
