@@ -11,6 +11,7 @@ use quorate_image::place::normalize_image_name;
 use quorate_judge::shared_checks::RunLogCache;
 use quorate_report::verdict::{VerifiedImage, to_refusal_error};
 use quorate_system::files;
+use quorate_system::messages::{Messages, NoMessages};
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::reference::contains_login;
@@ -108,18 +109,18 @@ impl Verifier {
 
         let locations = locate_trusted_roots(&policy, || Ok(given_root.clone()), &[])?;
         let loader = TrustedRootLoader::with_client(registry.http(), false);
-        Self::load_with_client(registry, policy, &loader, &locations, |_| {}).await
+        Self::load_with_client(registry, policy, &loader, &locations, &NoMessages).await
     }
 
-    /// Loads the trusts of `policy` from their `locations`. `note` receives messages for the user.
+    /// Loads the trusts of `policy` from their `locations`.
     pub(crate) async fn load_with_client(
         registry: Registry,
         policy: Policy,
         loader: &TrustedRootLoader,
         locations: &[TrustedRootLocation],
-        note: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<Self, Error> {
-        let (trusts, _) = load_policy_trusts(loader, &policy, locations, note).await?;
+        let (trusts, _) = load_policy_trusts(loader, &policy, locations, messages).await?;
         Ok(Self { registry, policy, trusts, vote_repositories: Vec::new() })
     }
 

@@ -17,9 +17,9 @@ const BRANCH_PLACEHOLDER: &str = "DEFAULT BRANCH";
 #[derive(Default)]
 pub(super) struct DefaultBranchCheck {
     pub(super) later_policy: Option<LaterPolicy>,
-    /// The note for a checkout without a default branch. Many CI jobs have such a checkout, so the note is only printed if a
+    /// The warning for a checkout without a default branch. Many CI jobs have such a checkout, so it is only printed if a
     /// moving tag is written.
-    pub(super) missing_branch_note: Option<String>,
+    pub(super) missing_branch_warning: Option<String>,
 }
 
 /// Warns if no option names the policy, and the policy in the current folder is outdated. Printed commands then do not name that
@@ -31,18 +31,18 @@ pub(super) async fn warn_of_outdated_policy(
     let mut check = DefaultBranchCheck::default();
     let Some(path) = files::find_default_policy().filter(|_| !is_policy_named) else { return check };
     let local = format_path(&path);
-    let format_note = |why: &str| format!("`{local}` is not compared with the default branch: {why}");
+    let format_warning = |why: &str| format!("`{local}` is not compared with the default branch: {why}");
 
     match Box::pin(compare_with_default_branch(&path)).await {
         Ok(None) => {}
         Ok(Some(comparison)) if comparison.branches.is_empty() => {
-            check.missing_branch_note = Some(format_note(&format!(
+            check.missing_branch_warning = Some(format_warning(&format!(
                 "this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Name the current \
                  policy with `--policy`, or fetch that branch, for example:\n{FETCH_MAIN}"
             )));
         }
         Ok(Some(comparison)) => check.later_policy = warn_of_later_changes(&local, comparison, session),
-        Err(why) => session.print_note(&format_note(&to_printable_line(&why))),
+        Err(why) => session.warn(&format_warning(&to_printable_line(&why))),
     }
     check
 }

@@ -31,9 +31,7 @@ impl CliCommand for PredicateArgs {
         let registry = &session.registry_client(timeouts::TRANSFER_SECONDS)?;
         let inputs =
             VoteInputs::read(registry, self.build.to_stated_build(), None, VotedRelease::default()).await?;
-        let builds = inputs
-            .resolve_builds(registry, |text| session.print_note(text), |text| session.warn(text))
-            .await?;
+        let builds = inputs.resolve_builds(registry, session).await?;
         self.build.print_derived_values(&builds, None, session.printer);
 
         let [build] = &builds[..] else {

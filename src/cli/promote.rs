@@ -192,9 +192,8 @@ impl CliCommand for PromoteArgs {
             interrupt: &session.interrupt,
         };
 
-        let progress = |text: &str| session.printer.print_message(text);
         let result = tokio::select! {
-            result = promote_release(&registry, &policy, &trusts, &request, &progress) => result,
+            result = promote_release(&registry, &policy, &trusts, &request, session) => result,
             never = acknowledge_interrupt(&session.interrupt, session.printer) => match never {},
         };
 
@@ -229,9 +228,10 @@ impl CliCommand for PromoteArgs {
 
         let is_platform_image =
             report.verdict.refusals.iter().any(|refusal| refusal.reason == Reason::NotAnIndex);
-        let branch_note = default_branch.missing_branch_note.filter(|_| report.writes_moving_tag());
+        let branch_warning = default_branch.missing_branch_warning.filter(|_| report.writes_moving_tag());
         let warnings = report.list_warnings();
-        let mut output = to_command_output(report, &policy).with_notes(branch_note).with_warnings(warnings);
+        let mut output =
+            to_command_output(report, &policy).with_warnings(branch_warning).with_warnings(warnings);
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
         }
@@ -242,7 +242,7 @@ impl CliCommand for PromoteArgs {
 fn to_command_output(report: PromoteReport, policy: &Policy) -> CommandOutput {
     let error = match report.outcome() {
         PromotionOutcome::Moved | PromotionOutcome::Unchanged => {
-            let mut notes = report.notes();
+            let mut notes = report.list_notes();
             notes.extend(report.record.iter().flat_map(|record| record.notes().to_vec()));
             return CommandOutput::success(report).with_notes(notes);
         }

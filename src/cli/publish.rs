@@ -135,7 +135,7 @@ impl CliCommand for PublishArgs {
                 session.typed.with_replaced_option("--adopt", Some(images))
             },
             interrupt: &session.interrupt,
-            progress: &|text: &str| session.printer.print_message(text),
+            messages: session,
             evidence_from,
             quorum: self.quorum.0,
             environment: self.environment.clone(),

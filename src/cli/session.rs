@@ -14,6 +14,7 @@ use quorate_report::style::TextStyle;
 use quorate_report::style::quote_for_shell;
 use quorate_report::vote_command::VoteCommandSettings;
 use quorate_system::interrupt::Interrupt;
+use quorate_system::messages::{MessageLevel, Messages};
 use quorate_system::sync::lock;
 use quorate_system::{ci, files};
 use quorate_terminal::{ColorChoice, Printer, is_interactive};
@@ -98,6 +99,15 @@ pub(super) struct CommandSession {
     pub(super) repository: Option<Repository>,
     /// The warnings that will follow the report. With `None`, each warning is printed at once.
     pub(super) held_warnings: Mutex<Option<Vec<String>>>,
+}
+
+impl Messages for CommandSession {
+    fn send_message(&self, level: MessageLevel, text: &str) {
+        match level {
+            MessageLevel::Warning => Self::warn(self, text),
+            MessageLevel::Progress | MessageLevel::Note => self.printer.send_message(level, text),
+        }
+    }
 }
 
 impl CommandSession {
@@ -263,8 +273,7 @@ impl CommandSession {
 
         let http = self.http_client_with(default_timeout, ca_file)?;
         let registry = Registry::with_client(http, credentials, flatten_lists(&self.options.token_realm));
-        let printer = self.printer;
-        Ok(registry.with_notes(move |note| printer.print_note(note)))
+        Ok(registry.with_notes(self.printer))
     }
 }
 

@@ -189,8 +189,8 @@ impl SigningArgs {
             None => match (published_config, trusted_instance) {
                 (Some(config), _) => SigningServices::parse_config(&String::from_utf8_lossy(config), now)?,
                 (None, Some(instance)) => {
-                    printer.print_message(
-                        "note: the TUF repository has no list of signing services, so the built-in list is used, which may be \
+                    printer.print_note(
+                        "the TUF repository has no list of signing services, so the built-in list is used, which may be \
                          outdated",
                     );
                     SigningServices::from_instance(instance, now)?

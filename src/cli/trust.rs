@@ -198,7 +198,7 @@ impl TrustArgs {
     ) -> Result<Verifier, Error> {
         let sources = self.resolve_trust_sources(&policy, session).await?;
         let loader = self.root_loader(&registry);
-        Verifier::load_with_client(registry, policy, &loader, &sources, |text| session.print_note(text)).await
+        Verifier::load_with_client(registry, policy, &loader, &sources, session).await
     }
 
     /// Every trust of the policy. The options apply if the policy does not name a trusted root.
@@ -219,8 +219,7 @@ impl TrustArgs {
         session: &CommandSession,
     ) -> Result<(NamedTrusts, TrustedRootFiles), Error> {
         let sources = self.resolve_trust_sources(policy, session).await?;
-        load_policy_trusts(&self.root_loader(registry), policy, &sources, |text| session.print_note(text))
-            .await
+        load_policy_trusts(&self.root_loader(registry), policy, &sources, session).await
     }
 
     /// The trust of the options, for signatures of this level.
@@ -234,7 +233,9 @@ impl TrustArgs {
             TransparencyLevel::None => TrustedRootLocation::empty(),
             _ => self.resolve_trust_source(session).await?,
         };
-        self.root_loader(registry).load(&source, to_requirement(level), |text| session.print_note(text)).await
+        self.root_loader(registry)
+            .load_trust(&source, to_requirement(level), &LogOperators::default(), session)
+            .await
     }
 
     /// The trust of the options, and the signing services. They come from the TUF repository unless `signing` names them.
@@ -253,13 +254,12 @@ impl TrustArgs {
             ));
         }
 
-        let note = |text: &str| session.print_note(text);
         let uses_published_services = !signing.has_explicit_services();
         let only_v2 = self.only_v2 || signing.transparency == Some(TransparencyLevel::RekorV2);
         let roots = self.root_loader(registry);
         let roots = if only_v2 { roots.with_only_rekor_v2() } else { roots };
         let files = roots
-            .load_files(&self.resolve_trust_source(session).await?, uses_published_services, &note)
+            .load_files(&self.resolve_trust_source(session).await?, uses_published_services, session)
             .await?;
 
         let published = files.signing_config.as_deref();
@@ -280,7 +280,7 @@ impl TrustArgs {
         // A known log is used even if this policy needs none: the policy of a cluster may need it.
         let default_level = if services.logs.is_empty() { required } else { TransparencyLevel::Rekor };
         let level = signing.transparency.unwrap_or(default_level);
-        let trust = files.to_trust(to_requirement(level), &LogOperators::default(), note)?;
+        let trust = files.to_trust(to_requirement(level), &LogOperators::default(), session)?;
         Ok((trust.for_signing(), services.select_for(level)?))
     }
 }

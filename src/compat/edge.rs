@@ -38,9 +38,8 @@ pub mod ci {
 
     /// The source, commit and ref of a build.
     pub mod origin {
-        pub use quorate_system::ci::origin::{
-            BuildOrigin as Origin, GivenBuildOrigin as Given, complete_build_origin as complete,
-        };
+        pub use quorate_system::ci::origin::{BuildOrigin as Origin, GivenBuildOrigin as Given};
+        pub use quorate_system::released::complete_build_origin as complete;
     }
 }
 

@@ -7,6 +7,7 @@ use quorate_clients::registry::{CollectedBundles, UnlistedVotes, VoteSearch};
 use quorate_clients::sigstore::pending_bundle::PendingBundleFile;
 use quorate_report::promote::PromotionRecordOutcome;
 use quorate_system::clock;
+use quorate_system::messages::Messages;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{Descriptor, Digest};
 use quorate_types::reason::Reason;
@@ -42,7 +43,7 @@ pub(super) async fn sign_and_attach_record(
     release: &Candidate,
     recording: &RecordSigner<'_>,
     dry_run: bool,
-    warn: impl Fn(&str),
+    messages: &(dyn Messages + Sync),
 ) -> Result<PromotionRecordOutcome, Error> {
     let recorded = async {
         let summary = approval.to_verification_summary(&recording.verifier.without_login(), clock::now());
@@ -74,7 +75,7 @@ pub(super) async fn sign_and_attach_record(
                     Box::pin(registry.relist_tagged_bundle(repository, subject.digest, &slot, record.bundle))
                         .await
             {
-                warn(&note);
+                messages.note(&note);
             }
             return Ok(PromotionRecordOutcome::Already { bundle: record.bundle, time: record.time });
         }
@@ -83,11 +84,11 @@ pub(super) async fn sign_and_attach_record(
         }
 
         if let Some(warning) = summary.verifier.find_query_warning() {
-            warn(&warning);
+            messages.warn(&warning);
         }
         if collected.bundles.is_empty() && collected.others.is_empty() {
             for warning in find_legacy_signatures(registry, repository, subject.digest).await? {
-                warn(&warning);
+                messages.warn(&warning);
             }
         }
 

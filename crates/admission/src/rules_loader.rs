@@ -173,7 +173,7 @@ impl<'a> AdmissionRulesLoader<'a> {
             self.source.is_offline,
         )
         .with_cache(&self.tuf_cache, max_age);
-        let json = roots.load_json(source, |text| self.printer.print_note(text)).await?;
+        let json = roots.load_json(source, &self.printer).await?;
         Ok(LoadedTrustedRoot { source: source.clone(), json })
     }
 
@@ -189,7 +189,7 @@ impl<'a> AdmissionRulesLoader<'a> {
             let source =
                 loaded.map_or_else(|| source.clone(), |root| TrustedRootLocation::Json(root.json.clone()));
             let (trust, _) = TrustedRootLoader::with_client(self.registry.http(), true)
-                .load_for_rule(&source, rule, |text| self.printer.print_note(text))
+                .load_for_rule(&source, rule, &self.printer)
                 .await?;
             trusts.push((name.clone(), trust));
         }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 
 use crate::machine::{BuildMachine, BuildRecipe};
@@ -52,7 +53,7 @@ impl BuildMachine {
     }
 
     /// Removes files from each disk that has less than `min_free_gb`. The files that are easiest to spare go first.
-    pub async fn free_space(&self, removable: &RemovableFiles, progress: &dyn Fn(&str)) {
+    pub async fn free_space(&self, removable: &RemovableFiles, messages: &dyn Messages) {
         let count_missing_bytes =
             |path: &Path| count_free_bytes(path).map_or(0, |free| self.bytes_to_start().saturating_sub(free));
         // The path itself may be a link to another disk.
@@ -60,21 +61,21 @@ impl BuildMachine {
 
         for path in &removable.leftovers {
             if lacks_space(path) {
-                warn_if_not_removed(self.remove_folder(path, progress).await, progress);
+                warn_if_not_removed(self.remove_folder(path, messages).await, messages);
             }
         }
 
         if let BuildRecipe::Flake(flake) = &self.recipe {
             let freed =
-                Box::pin(flake.free_space(self.sandbox.as_ref(), count_missing_bytes, progress)).await;
-            warn_if_not_removed(freed, progress);
+                Box::pin(flake.free_space(self.sandbox.as_ref(), count_missing_bytes, messages)).await;
+            warn_if_not_removed(freed, messages);
         }
 
         for images in &removable.differences {
             if images.iter().any(|image| lacks_space(image)) {
-                progress("note: the images of an earlier difference are removed, to free disk space");
+                messages.note("the images of an earlier difference are removed, to free disk space");
                 for image in images {
-                    warn_if_not_removed(self.remove_folder(image, progress).await, progress);
+                    warn_if_not_removed(self.remove_folder(image, messages).await, messages);
                 }
             }
         }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jiff::SignedDuration;
 use quorate_clients::credentials::pull_login::PullLogin;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::git_address::GitHost;
 use quorate_types::oci::{Digest, NixSystem};
@@ -110,7 +111,7 @@ impl BuildMachine {
     }
 
     /// Checks that this machine can build, isolated from the key.
-    pub async fn check(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+    pub async fn check(&self, messages: &dyn Messages) -> Result<(), Error> {
         require_program("git", "git")?;
         match (&self.sandbox, &self.recipe) {
             (None, _) => Ok(()),
@@ -118,9 +119,7 @@ impl BuildMachine {
             (Some(sandbox), BuildRecipe::Command(_)) => {
                 sandbox.check_isolation().await?;
                 if let Some(IdMapping::Unusable { fix }) = &sandbox.ids {
-                    progress(&format!(
-                        "warning: builds get no subordinate IDs, so most Dockerfiles fail: {fix}"
-                    ));
+                    messages.warn(&format!("builds get no subordinate IDs, so most Dockerfiles fail: {fix}"));
                 }
                 Ok(())
             }
@@ -128,21 +127,21 @@ impl BuildMachine {
     }
 
     /// Removes the paths that Nix may not use in this run, before any program reads them.
-    pub fn prepare(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+    pub fn prepare(&self, messages: &dyn Messages) -> Result<(), Error> {
         match &self.recipe {
-            BuildRecipe::Flake(flake) => flake.restrict_store(progress),
+            BuildRecipe::Flake(flake) => flake.restrict_store(messages),
             BuildRecipe::Command(_) => Ok(()),
         }
     }
 
     /// Removes a folder with builds, or renames it with a warning. Subordinate IDs may own its files.
-    pub async fn remove_folder(&self, folder: &Path, progress: &dyn Fn(&str)) -> Result<(), Error> {
+    pub async fn remove_folder(&self, folder: &Path, messages: &dyn Messages) -> Result<(), Error> {
         if force_remove_folder(folder).is_ok() {
             return Ok(());
         }
         // If this fails, the removal names the cause.
         let _ = self.take_ownership(folder).await;
-        discard_folder(folder, progress)
+        discard_folder(folder, messages)
     }
 
     /// Makes this user the owner of all files that a build has left in a folder.
@@ -158,14 +157,14 @@ impl BuildMachine {
         &self,
         order: &BuildOrder<'_>,
         folder: &BuildFolder,
-        progress: &dyn Fn(&str),
+        messages: &dyn Messages,
     ) -> Result<Option<BuildCaveat>, Error> {
-        self.remove_folder(folder.path(), progress).await?;
+        self.remove_folder(folder.path(), messages).await?;
         fs::create_dir_all(folder.out_folder()).map_err(unwritable_path_error(folder.path()))?;
 
         let disk_is_full = self.wait_for_full_disk(folder.path());
         let built = tokio::select! {
-            built = Box::pin(self.run_recipe(order, folder, progress)) => built,
+            built = Box::pin(self.run_recipe(order, folder, messages)) => built,
             error = disk_is_full => Err(error),
             () = tokio::time::sleep(self.timeout) => {
                 let limit = SignedDuration::try_from(self.timeout).unwrap_or_default();
@@ -177,13 +176,13 @@ impl BuildMachine {
         let built =
             built.map_err(|error| self.require_space_to_continue(folder.path()).err().unwrap_or(error));
 
-        warn_if_not_removed(self.remove_folder(&folder.scratch_folder(), progress).await, progress);
+        warn_if_not_removed(self.remove_folder(&folder.scratch_folder(), messages).await, messages);
         if let BuildRecipe::Flake(flake) = &self.recipe {
-            warn_if_not_removed(flake.remove_temporary_files(progress), progress);
+            warn_if_not_removed(flake.remove_temporary_files(messages), messages);
         }
         let Err(error) = built else { return built };
 
-        warn_if_not_removed(self.remove_folder(&folder.out_folder(), progress).await, progress);
+        warn_if_not_removed(self.remove_folder(&folder.out_folder(), messages).await, messages);
         Err(match self.find_cause_in_log(&folder.last_log_lines()) {
             Some(cause) if error.causes().is_empty() => error.caused_by(cause),
             _ => error,
@@ -202,11 +201,11 @@ impl BuildMachine {
         &self,
         order: &BuildOrder<'_>,
         folder: &BuildFolder,
-        progress: &dyn Fn(&str),
+        messages: &dyn Messages,
     ) -> Result<Option<BuildCaveat>, Error> {
         order.mirror.checkout(order.git_ref, order.commit, &folder.source_folder()).await?;
         let complete_checkout =
-            |parts| order.mirror.complete_checkout(order.commit, folder, &self.git_hosts, parts, progress);
+            |parts| order.mirror.complete_checkout(order.commit, folder, &self.git_hosts, parts, messages);
 
         match &self.recipe {
             BuildRecipe::Command(script) => {
@@ -227,7 +226,7 @@ impl BuildMachine {
                 } else {
                     order.mirror.add_origin(&folder.source_folder()).await?;
                 }
-                flake.build(&installable, order, folder, self.sandbox.as_ref(), progress).await
+                flake.build(&installable, order, folder, self.sandbox.as_ref(), messages).await
             }
         }
     }

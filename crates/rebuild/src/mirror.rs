@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_system::ci::git::find_origin_url_in;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 use quorate_types::oci::Digest;
@@ -172,7 +173,7 @@ impl GitMirror {
         folder: &BuildFolder,
         other_hosts: &[GitHost],
         parts: CheckoutParts,
-        progress: &dyn Fn(&str),
+        messages: &dyn Messages,
     ) -> Result<MissingSubmodules, Error> {
         let own_hosts = self.origin.iter().filter_map(GitAddress::host).chain(&self.named_host);
         let hosts = own_hosts.chain(other_hosts).cloned().collect();
@@ -185,7 +186,7 @@ impl GitMirror {
         };
 
         let staging = folder.scratch_folder().join("fetched.git");
-        let completion = CheckoutCompletion { hosts, staging, parts, progress };
+        let completion = CheckoutCompletion { hosts, staging, parts, messages };
         completion.complete(project).await
     }
 

@@ -5,6 +5,7 @@ use std::fs;
 use std::os::fd::{AsFd as _, BorrowedFd, OwnedFd};
 use std::path::Path;
 
+use quorate_system::messages::Messages;
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use rustix::fs::{AtFlags, CWD, Dir, FileType, Mode, OFlags, chmodat, openat, renameat, statat, unlinkat};
@@ -31,7 +32,7 @@ pub(crate) fn force_remove_folder(folder: &Path) -> Result<(), Error> {
 
 /// Frees the name of a folder. If its content cannot be removed, the folder is renamed with a warning, so that it stops no
 /// later build.
-pub fn discard_folder(folder: &Path, progress: &dyn Fn(&str)) -> Result<(), Error> {
+pub fn discard_folder(folder: &Path, messages: &dyn Messages) -> Result<(), Error> {
     let Err(error) = force_remove_folder(folder) else { return Ok(()) };
 
     let mut aside = folder.as_os_str().to_owned();
@@ -40,8 +41,8 @@ pub fn discard_folder(folder: &Path, progress: &dyn Fn(&str)) -> Result<(), Erro
         return Err(error);
     }
 
-    progress(&format!(
-        "warning: cannot remove `{}`: {}; remove it by hand",
+    messages.warn(&format!(
+        "cannot remove `{}`: {}; remove it by hand",
         aside.display(),
         error.causes().join(": ")
     ));
@@ -49,9 +50,9 @@ pub fn discard_folder(folder: &Path, progress: &dyn Fn(&str)) -> Result<(), Erro
 }
 
 /// Prints the error of a removal on which no build depends.
-pub fn warn_if_not_removed(removed: Result<(), Error>, progress: &dyn Fn(&str)) {
+pub fn warn_if_not_removed(removed: Result<(), Error>, messages: &dyn Messages) {
     if let Err(error) = removed {
-        progress(&format!("warning: files of an earlier build stay: {}", error.to_string_with_causes()));
+        messages.warn(&format!("files of an earlier build stay: {}", error.to_string_with_causes()));
     }
 }
 
@@ -109,6 +110,8 @@ fn open_folder(parent: BorrowedFd<'_>, name: impl rustix::path::Arg + Copy) -> S
 mod tests {
     use std::os::unix::fs::{PermissionsExt as _, symlink};
 
+    use quorate_system::messages::TextCallback;
+
     use super::*;
 
     #[test]
@@ -133,7 +136,7 @@ mod tests {
         }
 
         for path in [&build, &link, &build] {
-            discard_folder(path, &|warning| panic!("{warning}")).unwrap();
+            discard_folder(path, &TextCallback(|warning: &str| panic!("{warning}"))).unwrap();
         }
         assert_eq!(fs::read_dir(&parent).unwrap().count(), 1);
         assert!(kept.join("file").exists());

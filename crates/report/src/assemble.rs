@@ -64,9 +64,10 @@ impl AssembledIndex {
         })
     }
 
-    /// Notes on problems that did not stop the command.
-    pub fn notes(&self) -> impl Iterator<Item = String> {
-        self.warnings.iter().cloned().chain(describe_skipped_attachments(&self.attachments))
+    /// A warning for each problem that did not stop the command.
+    #[doc(hidden)]
+    pub fn list_warnings(&self) -> Vec<String> {
+        self.warnings.iter().cloned().chain(describe_skipped_attachments(&self.attachments)).collect()
     }
 
     /// The reference of the index by digest.
@@ -149,6 +150,8 @@ json_types! {
         manifests: Vec<ChildJson>,
         left_out: Vec<String> as Digest,
         attachments: Vec<AttachmentJson> as Attachments and AddedLater,
+        /// The warnings about this index and its tags. Their wording can change.
+        warnings: Vec<String> as AddedLater,
     }
     struct ChildJson {
         platform: String as Platform,
@@ -190,6 +193,7 @@ pub fn render_assemble_json(report: &AssembleOutcome) -> Value {
         manifests: manifests.collect(),
         left_out: to_strings(&assembled.left_out),
         attachments: assembled.attachments.iter().map(AttachmentJson::from).collect(),
+        warnings: assembled.list_warnings(),
     };
     to_json_document(MEDIA_TYPE, body)
 }

@@ -193,7 +193,7 @@ pub(crate) fn render_attachments_markdown(text: &mut String, results: &[Attachme
     }
 }
 
-/// The note for stderr, if an attachment was not copied.
+/// The warning if an attachment was not copied.
 pub(crate) fn describe_skipped_attachments(results: &[AttachmentResult]) -> Option<String> {
     let obstacles: Vec<_> = results
         .iter()

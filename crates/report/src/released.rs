@@ -117,3 +117,21 @@ impl PlatformDifferences {
         self.format_builders()
     }
 }
+
+#[doc(hidden)]
+impl AssembledIndex {
+    /// Notes on problems that did not stop the command.
+    pub fn notes(&self) -> impl Iterator<Item = String> {
+        self.list_warnings().into_iter()
+    }
+}
+
+#[doc(hidden)]
+impl PromoteReport {
+    /// Advice on the tags, attachments and release logs of an approved release. Empty without an approval.
+    pub fn notes(&self) -> Vec<String> {
+        let mut notes = self.list_notes();
+        notes.extend(self.list_release_warnings());
+        notes
+    }
+}

@@ -10,6 +10,7 @@ pub mod clock;
 pub mod files;
 pub mod git_remote;
 pub mod interrupt;
+pub mod messages;
 pub mod open_files;
 pub mod process;
 pub mod program_messages;

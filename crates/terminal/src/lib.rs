@@ -15,6 +15,7 @@ use std::io::{IsTerminal as _, Write as _};
 use anstyle::AnsiColor;
 use quorate_report::style::{STDOUT_COLUMNS, TextStyle};
 use quorate_system::ci;
+use quorate_system::messages::{MessageLevel, Messages};
 use quorate_types::error::Error;
 use quorate_types::text::strip_hidden_chars;
 use tracing_subscriber::filter::{LevelFilter, Targets};
@@ -190,6 +191,16 @@ impl Printer {
         write_stderr(&self.neutralize_in_ci(&text));
         if self.ci {
             write_stderr(&ci::format_error_annotation(error));
+        }
+    }
+}
+
+impl Messages for Printer {
+    fn send_message(&self, level: MessageLevel, text: &str) {
+        match level {
+            MessageLevel::Progress => self.print_message(text),
+            MessageLevel::Note => self.print_note(text),
+            MessageLevel::Warning => self.print_warning(text),
         }
     }
 }

@@ -272,7 +272,7 @@ impl CliCommand for AssembleArgs {
         };
 
         self.check_argument_order(&rules, session)?;
-        let (mut request, mut notes) = match options.build_request(&rules, |text| session.print_note(text)) {
+        let (mut request, mut notes) = match options.build_request(&rules, session) {
             Ok(built) => built,
             Err(error) => return Err(self.add_working_command(error, &rules, session).await),
         };
@@ -301,7 +301,7 @@ impl CliCommand for AssembleArgs {
             request.expected.platforms.as_ref().is_some_and(|platforms| !platforms.optional.is_empty());
         let has_ambiguous_platforms =
             options.sources.follows_policy() && !have_same_required_platforms(&rules);
-        let result = match assemble_index(&registry, request).await {
+        let mut result = match assemble_index(&registry, request).await {
             Err(error) if error.kind() == ErrorKind::Request && has_ambiguous_platforms => {
                 return Err(error.hint(AMBIGUOUS_PLATFORMS_HINT));
             }
@@ -319,7 +319,8 @@ impl CliCommand for AssembleArgs {
             result => result?,
         };
 
-        let error = match &result {
+        let mut warnings = Vec::new();
+        let error = match &mut result {
             AssembleOutcome::Assembled(assembled) => {
                 if self.index_type.is_none() && assembled.index.media_type == media_type::DOCKER_INDEX {
                     notes.push(
@@ -330,22 +331,18 @@ impl CliCommand for AssembleArgs {
                 }
                 let describe =
                     if self.dry_run { describe_planned_version_tag } else { describe_unapproved_version_tag };
-                for version in &assembled.new_versions {
-                    session.warn(&describe(version));
-                }
+                assembled.warnings.extend(assembled.new_versions.iter().map(describe));
                 if let Some(guess) = &assembled.guessed_variant {
-                    session.warn(&format!(
+                    assembled.warnings.push(format!(
                         "{guess}. To choose the variant, list either `arm/v6` or `arm/v7` in `--platform` or the policy"
                     ));
                 }
                 if has_optional_platforms {
                     let omitted = OmittedPlatforms::describe(&assembled.index, &rules, options.commit_time);
-                    for warning in &omitted.warnings {
-                        session.warn(warning);
-                    }
+                    assembled.warnings.extend(omitted.warnings);
                     notes.extend(omitted.notes);
                 }
-                notes.extend(assembled.notes());
+                warnings = assembled.list_warnings();
                 if self.dry_run { None } else { self.write_output_files(assembled).err() }
             }
             AssembleOutcome::Refused(refusal) => Some(self.to_refusal_error(refusal, &rules, session)),
@@ -356,7 +353,7 @@ impl CliCommand for AssembleArgs {
             prints_raw_index: self.raw,
             is_written: error.is_none() && !self.dry_run,
         };
-        Ok(CommandOutput::new(report, error).with_notes(notes))
+        Ok(CommandOutput::new(report, error).with_notes(notes).with_warnings(warnings))
     }
 }
 

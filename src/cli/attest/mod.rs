@@ -254,16 +254,14 @@ impl AttestArgs {
         self.announce_access(registry, vote_repository)?;
         let signing = signer.to_signing_context(&service);
         let context = VoteContext { registry, signing, policy, policy_trusts: policy_trusts.as_ref() };
-        let warn = |text: &str| session.warn(text);
-        let note = |text: &str| session.print_note(text);
         let options = self.to_attest_options(vote_repository);
-        let own = options.read_own_builds(context, note, warn).await?;
+        let own = options.read_own_builds(context, session).await?;
         let found_policy = policy.filter(|_| !self.is_policy_named()).and_then(|_| find_default_policy());
         self.build.print_derived_values(&own.builds, found_policy.as_deref(), session.printer);
 
         let load_trusts =
             async |policy: &Policy| self.trust.load_policy_trusts(policy, registry, session).await;
-        let reports = Box::pin(attest_own_builds(context, &own, load_trusts, warn, note)).await?;
+        let reports = Box::pin(attest_own_builds(context, &own, load_trusts, session)).await?;
 
         if !reports.iter().any(has_failed)
             && let Some(warning) = self.signing.token_exposure_warning(key, &signer.services)
@@ -340,8 +338,7 @@ impl AttestArgs {
 
         self.announce_access(registry, vote_repository)?;
         let context = JudgingContext::new(registry, &policy, &trusts, &[], VotePurpose::Check);
-        let outcomes =
-            restore_votes(&context, &self.image, vote_repository, parts, |text| session.warn(text)).await?;
+        let outcomes = restore_votes(&context, &self.image, vote_repository, parts, session).await?;
 
         // The report has the name that the votes state, which differs in a copy of the repository.
         session.print_note(&format!("the votes are now in `{vote_repository}`"));
@@ -388,15 +385,14 @@ impl AttestArgs {
             policy,
             slot: self.slot.clone(),
         };
-        let warn = |text: &str| session.warn(text);
-        let mut outcome = Box::pin(attach_signed_vote(registry, &request, warn)).await?;
+        let mut outcome = Box::pin(attach_signed_vote(registry, &request, session)).await?;
 
         let judge =
             VoteJudge { policy: named_policy.as_ref(), trusts: None, repository: &self.image.repository };
         if policy.is_none() {
             judge.mark_if_uncounted(&mut outcome, None);
         }
-        judge.warn_of_uncounted_votes(std::slice::from_ref(&outcome), warn);
+        judge.warn_of_uncounted_votes(std::slice::from_ref(&outcome), session);
         Ok(outcome)
     }
 

@@ -7,9 +7,9 @@ use quorate_rebuild::committed_files::{has_uncommitted_changes, read_committed_f
 use quorate_rebuild::mirror::GitMirror;
 use quorate_rebuild::state::StateFolder;
 use quorate_system::clock;
+use quorate_system::messages::PrintableLines;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository};
-use quorate_types::text::to_printable_line;
 
 use super::RebuildArgs;
 use super::logins::LoginCheck;
@@ -38,11 +38,9 @@ impl RebuildArgs {
                 .hint("run it once for each `--platform`"));
         };
 
-        let print_line = |text: &str| session.printer.print_message(&to_printable_line(text));
         if has_uncommitted_changes().await {
-            print_line(
-                "warning: only the commit HEAD is built, and this checkout has changes that are not committed",
-            );
+            session
+                .warn("only the commit HEAD is built, and this checkout has changes that are not committed");
         }
 
         // Each checkout has a folder and a lock of its own, so a running second builder does not block the check.
@@ -72,7 +70,7 @@ impl RebuildArgs {
             registry,
             timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
             started_at: clock::now(),
-            progress: &print_line,
+            messages: &PrintableLines(session),
         };
         // The first signal ends the build.
         let report = session.interrupt.run_with_grace_period(Duration::ZERO, Box::pin(check.run())).await;

@@ -27,6 +27,7 @@ use quorate_rebuild::work_list::RebuildWorkList;
 use quorate_report::attest::AttestOutcome;
 use quorate_report::rebuild::RebuildReport;
 use quorate_report::{RenderReport as _, rebuild, rebuild_check};
+use quorate_system::messages::PrintableLines;
 use quorate_system::process::hide_open_files_from_children;
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
@@ -316,7 +317,7 @@ impl RebuildArgs {
             },
             dry_run: self.dry_run,
             retry,
-            progress: &|text| session.printer.print_message(&quorate_types::text::to_printable_line(text)),
+            messages: &PrintableLines(session),
             format_request: &|image, request| format_working_request(image, request, session),
         };
 
@@ -508,7 +509,7 @@ impl RebuildArgs {
             async |policy: &Policy| self.rules.trust.load_policy_trusts(policy, &registry, session).await;
         let context = VoteContext { registry: &registry, signing, policy, policy_trusts };
         let image = fetch_required_manifest(&registry, &request.image).await?;
-        sign_new_votes(context, &request, &image, load_trusts, |text| session.warn(text)).await
+        sign_new_votes(context, &request, &image, load_trusts, session).await
     }
 }
 

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use quorate_clients::registry::Registry;
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_report::attest::AttestOutcome;
+use quorate_system::messages::TextCallback;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, Slot, Tag};
 use quorate_verify::attestation::{AcceptedSigner, BuildPredicate, NamedTrusts, SigstoreTrust};
@@ -75,8 +76,14 @@ pub async fn attest_builds(
 ) -> Result<Vec<AttestOutcome>, Error> {
     let context = VoteContext { registry, signing: signing.into(), policy: None, policy_trusts: None };
     let image = fetch_required_manifest(registry, &request.image).await?;
-    sign_new_votes(context, &request.into(), &image, async |_: &Policy| Ok(NamedTrusts::default()), warn)
-        .await
+    sign_new_votes(
+        context,
+        &request.into(),
+        &image,
+        async |_: &Policy| Ok(NamedTrusts::default()),
+        &TextCallback(warn),
+    )
+    .await
 }
 
 /// A bundle that was signed elsewhere and is to be attached.
@@ -116,5 +123,5 @@ pub async fn attach_signed_bundle(
         policy: request.policy,
         slot: request.slot.clone(),
     };
-    attach_signed_vote(registry, &request, warn).await
+    attach_signed_vote(registry, &request, &TextCallback(warn)).await
 }

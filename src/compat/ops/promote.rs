@@ -9,6 +9,7 @@ use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_report::printed_command::UserOptions;
 use quorate_report::promote::PromoteReport;
 use quorate_system::interrupt::Interrupt;
+use quorate_system::messages::TextCallback;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_verify::attestation::{CommitHash, NamedTrusts};
@@ -91,7 +92,7 @@ impl<'a> PromoteRequest<'a> {
     }
 }
 
-/// Promotes the image. `tell` receives progress messages and notes.
+/// Promotes the image. `tell` receives progress messages, notes and warnings.
 ///
 /// # Errors
 /// When no decision was reached. Failures after the decision are in the report.
@@ -104,5 +105,5 @@ pub async fn run(
 ) -> Result<PromoteReport, Error> {
     let record_signer = request.recording.as_ref().map(RecordSigner::from);
     let request = PromoteRequest::from_released(request, record_signer.as_ref());
-    promote_release(registry, policy, trusts, &request, tell).await
+    promote_release(registry, policy, trusts, &request, &TextCallback(tell)).await
 }

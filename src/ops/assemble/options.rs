@@ -9,6 +9,7 @@ use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_image::Annotations;
 use quorate_image::release::{ReleaseRequirements, RequiredPlatforms};
 use quorate_system::files::build_outputs;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::{Tag, annotation};
 use quorate_verify::attestation::CommitHash;
@@ -41,7 +42,7 @@ impl AssembleOptions<'_> {
     pub(crate) fn build_request(
         &self,
         rules: &[&ImageRule],
-        print_note: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<(AssembleRequest, Vec<String>), Error> {
         let mut annotations = self.collect_annotations()?;
         let SelectedSources { sources, planned_annotations, mut notes } =
@@ -71,7 +72,7 @@ impl AssembleOptions<'_> {
         let mut seen = BTreeSet::new();
         tags.retain(|tag| seen.insert(tag.tag().clone()));
 
-        let platform_rules = self.select_rules_for_platforms(&tags, rules, print_note);
+        let platform_rules = self.select_rules_for_platforms(&tags, rules, messages);
         let request = AssembleRequest {
             store: self.sources.target_store.clone(),
             tags,
@@ -151,7 +152,7 @@ impl AssembleOptions<'_> {
         &self,
         tags: &[CandidateTag],
         rules: &'a [&'a ImageRule],
-        print_note: impl Fn(&str),
+        messages: &impl Messages,
     ) -> &'a [&'a ImageRule] {
         if self.needs_policy() || rules.is_empty() {
             return rules;
@@ -164,7 +165,7 @@ impl AssembleOptions<'_> {
             return &[];
         }
 
-        print_note("using the policy `quorate.toml`");
+        messages.note("using the policy `quorate.toml`");
         rules
     }
 

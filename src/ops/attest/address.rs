@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use quorate_system::clock;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::text::to_printable_line;
@@ -26,13 +27,13 @@ pub(super) async fn join_existing_votes(
     policy: Option<&Policy>,
     signer: &Signer,
     load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
-    warn: impl Fn(&str),
+    messages: &impl Messages,
 ) {
     let Some(statement) = votes.first().map(|vote| vote.statement.clone()) else { return };
     let own_address = ReleaseAddress::of(&statement);
 
     if let Some(error) = &existing.failure {
-        warn(&describe_unread_votes(error));
+        messages.warn(&describe_unread_votes(error));
     }
     let stated = list_stated_addresses(&existing.list_statements(), &statement);
 
@@ -45,7 +46,7 @@ pub(super) async fn join_existing_votes(
         {
             match load_trusts(new_vote.policy).await {
                 Ok(trusts) => evidence = existing.verify(new_vote.policy, &trusts),
-                Err(error) => warn(&describe_unread_votes(&error)),
+                Err(error) => messages.warn(&describe_unread_votes(&error)),
             }
         }
         address = new_vote.choose_address(&evidence, clock::now());
@@ -56,7 +57,7 @@ pub(super) async fn join_existing_votes(
         && !stated.contains(&address)
         && let Some(theirs) = stated.iter().find(|theirs| !new_vote.is_some_and(|vote| vote.can_name(theirs)))
     {
-        warn(&to_printable_line(&advise_on_other_address(&address, theirs, new_vote, signer)));
+        messages.warn(&to_printable_line(&advise_on_other_address(&address, theirs, new_vote, signer)));
     }
 
     if address != own_address {

@@ -2,6 +2,7 @@
 
 use quorate_clients::registry::Registry;
 use quorate_system::clock;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, TagOrDigest};
 use quorate_types::reason::Reason;
@@ -44,7 +45,7 @@ impl DissentCheck<'_> {
     pub(super) async fn run(
         &self,
         load_trusts: impl AsyncFnOnce(&Policy) -> Result<NamedTrusts, Error>,
-        warn: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<(), Error> {
         let Some(PreparedVote { statement, repository, .. }) = self.dissents.first() else { return Ok(()) };
         let refuse = |mistake| {
@@ -59,7 +60,7 @@ impl DissentCheck<'_> {
         }
 
         if self.policy.is_some_and(|policy| policy.rules_for_repository(repository).is_empty()) {
-            warn(&format!(
+            messages.warn(&format!(
                 "the policy has no `[[image]]` for `{repository}`, so this dissent may block nothing; check the name of the \
                  image, and `--policy`"
             ));
@@ -74,7 +75,7 @@ impl DissentCheck<'_> {
         if voted.is_meant && self.existing.is_complete_for(self.dissents) {
             return Err(refuse(mistake));
         }
-        warn(&to_printable_line(&format!(
+        messages.warn(&to_printable_line(&format!(
             "this dissent blocks none of the votes that were found: {mistake}"
         )));
         Ok(())

@@ -25,6 +25,7 @@ use quorate_clients::registry::Registry;
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_report::attest::AttestOutcome;
 use quorate_storage::store_origin::describe_downloaded_paths;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_verify::attestation::NamedTrusts;
@@ -46,13 +47,12 @@ pub(crate) async fn attest_own_builds(
     context: VoteContext<'_>,
     own: &OwnBuilds<'_>,
     load_trusts: impl AsyncFn(&Policy) -> Result<NamedTrusts, Error>,
-    warn: impl Fn(&str),
-    note: impl Fn(&str),
+    messages: &impl Messages,
 ) -> Result<Vec<AttestOutcome>, Error> {
     let registry = context.registry;
     for path in own.inputs.stated.list_result_paths() {
         if let Some(warning) = describe_downloaded_paths(path).await {
-            warn(&warning);
+            messages.warn(&warning);
         }
     }
 
@@ -67,14 +67,14 @@ pub(crate) async fn attest_own_builds(
         check_image_ids().await?;
     }
 
-    let mut outcomes = sign_new_votes(context, &request, &image, load_trusts, &warn).await?;
+    let mut outcomes = sign_new_votes(context, &request, &image, load_trusts, messages).await?;
     if outcomes.iter().any(|outcome| matches!(outcome, AttestOutcome::Differs(_))) {
         check_image_ids().await?;
-        Box::pin(explain_mismatches(registry, repository, &own.inputs, &mut outcomes, &warn, &note)).await;
+        Box::pin(explain_mismatches(registry, repository, &own.inputs, &mut outcomes, messages)).await;
     }
 
     let judge = VoteJudge { policy: context.policy, trusts: context.policy_trusts, repository };
-    judge.warn_of_uncounted_votes(&outcomes, warn);
+    judge.warn_of_uncounted_votes(&outcomes, messages);
     Ok(outcomes)
 }
 
@@ -84,8 +84,7 @@ async fn explain_mismatches(
     repository: &Repository,
     inputs: &VoteInputs<'_>,
     outcomes: &mut [AttestOutcome],
-    warn: impl Fn(&str),
-    note: impl Fn(&str),
+    messages: &impl Messages,
 ) {
     for outcome in outcomes {
         let AttestOutcome::Differs(mismatch) = outcome else { continue };
@@ -97,11 +96,12 @@ async fn explain_mismatches(
 
         // The time limit can end a long comparison, and with it the report.
         let platform = mismatch.system.platform();
-        note(&format!("the build for {platform} differs from the pushed image; looking for the cause"));
+        messages
+            .note(&format!("the build for {platform} differs from the pushed image; looking for the cause"));
 
         if let Err(error) = explain_mismatch(registry, repository, &built, mismatch).await {
             let why = error.to_string_with_causes();
-            warn(&format!("the files of the images for {platform} cannot be compared: {why}"));
+            messages.warn(&format!("the files of the images for {platform} cannot be compared: {why}"));
         }
     }
 }

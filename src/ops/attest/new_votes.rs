@@ -6,6 +6,7 @@ use futures_util::future::{join, join_all, try_join_all};
 use quorate_clients::registry::{CollectedBundles, RawManifest, Registry};
 use quorate_report::attest::{AttestOutcome, BuildMismatch};
 use quorate_storage::layer_cache::LayerCache;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::anchor::release::hash_image_leaf;
@@ -43,7 +44,7 @@ pub(crate) async fn sign_new_votes(
     request: &VoteRequest,
     image: &RawManifest,
     load_trusts: impl AsyncFn(&Policy) -> Result<NamedTrusts, Error>,
-    warn: impl Fn(&str),
+    messages: &impl Messages,
 ) -> Result<Vec<AttestOutcome>, Error> {
     let cache = if request.options.use_layer_cache { LayerCache::open() } else { LayerCache::default() };
     let compared = request.builds.iter().map(|build| prepare_vote(registry, image, request, build, &cache));
@@ -76,7 +77,7 @@ pub(crate) async fn sign_new_votes(
         policy,
         &signer,
         &load_trusts,
-        &warn,
+        messages,
     ))
     .await;
 
@@ -84,7 +85,7 @@ pub(crate) async fn sign_new_votes(
         let by_digest = request.image.repository.at_digest(image.digest);
         let check =
             DissentCheck { request, by_digest, dissents: &prepared_votes, existing, policy, signer: &signer };
-        Box::pin(check.run(&load_trusts, &warn)).await?;
+        Box::pin(check.run(&load_trusts, messages)).await?;
     }
 
     let may_sign = AcceptedSigner::from(&signer);
@@ -118,16 +119,16 @@ pub(crate) async fn sign_new_votes(
 
     let (to_sign, earlier_votes): (Vec<_>, Vec<_>) = to_sign.into_iter().unzip();
     if request.options.attach {
-        to_sign.iter().flat_map(|vote| &vote.warnings).for_each(|warning| warn(warning));
+        to_sign.iter().flat_map(|vote| &vote.warnings).for_each(|warning| messages.warn(warning));
         let platforms = room::count_platforms(image, &request.image.repository, policy);
         let checks = to_sign.iter().map(|vote| vote.make_room(registry, &request.vote_repository, platforms));
-        try_join_all(checks).await?.iter().flatten().for_each(|warning| warn(warning));
+        try_join_all(checks).await?.iter().flatten().for_each(|warning| messages.warn(warning));
     }
 
     let builds = to_sign.iter().map(|vote| &vote.statement.build);
     let queries: BTreeSet<String> = builds.flat_map(BuildPredicate::list_query_warnings).collect();
     for warning in &queries {
-        warn(warning);
+        messages.warn(warning);
     }
 
     let signed = to_sign.iter().map(|vote| sign_and_store_vote(registry, &signing, request, &may_sign, vote));

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use quorate_clients::registry::RawManifest;
 use quorate_system::ci;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, Slot};
 use quorate_types::policy_change::remind_of_changed_policy;
@@ -44,17 +45,16 @@ impl AttestOptions {
     pub(crate) async fn read_own_builds(
         &self,
         context: VoteContext<'_>,
-        print_note: impl Fn(&str),
-        warn: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<OwnBuilds<'_>, Error> {
         let VoteContext { registry, signing, policy, .. } = context;
         let builder = self.find_builder_name(policy, signing.method.public_key())?;
-        let pushed = self.read_pushed_builds(context, &print_note, &warn).await?;
+        let pushed = self.read_pushed_builds(context, messages).await?;
 
         let stated = StatedBuild { builder, ..self.build.clone() };
         let release = VotedRelease::new(&self.image, policy);
         let inputs = VoteInputs::read(registry, stated, pushed, release).await?;
-        let builds = inputs.resolve_builds(registry, print_note, warn).await?;
+        let builds = inputs.resolve_builds(registry, messages).await?;
         Ok(OwnBuilds { options: self, inputs, builds })
     }
 
@@ -84,8 +84,7 @@ impl AttestOptions {
     async fn read_pushed_builds(
         &self,
         VoteContext { registry, policy, .. }: VoteContext<'_>,
-        print_note: impl Fn(&str),
-        warn: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<Option<PushedBuilds<'_>>, Error> {
         let Some(folder) = &self.digest_folder else { return Ok(None) };
         let repository = &self.image.repository;
@@ -93,18 +92,18 @@ impl AttestOptions {
 
         match policy.map(|policy| policy.agreement_for_target(repository, self.build.target.as_deref())) {
             Some(AgreementLevel::Image) => {}
-            Some(AgreementLevel::Build) => warn(&remind_of_changed_policy(
+            Some(AgreementLevel::Build) => messages.warn(&remind_of_changed_policy(
                 "the policy compares the narHashes of build results, and `--digests` only shows the image. So the vote of a \
                  builder with `--result` would be a dissent; add `agree = \"image\"` to `[[image]]`",
             )),
-            None => print_note("votes from `--digests` need `agree = \"image\"` in the policy"),
+            None => messages.note("votes from `--digests` need `agree = \"image\"` in the policy"),
         }
 
         if let Some(system) = self.build.system {
             pushed = pushed.select_system(system)?;
         }
         if let Some(warning) = pushed.describe_guessed_variant() {
-            warn(&warning);
+            messages.warn(&warning);
         }
         Ok(Some(pushed))
     }

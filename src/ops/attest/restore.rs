@@ -3,6 +3,7 @@
 use quorate_judge::context::JudgingContext;
 use quorate_judge::image_parts::{AnyAttestation, fetch_required_manifest, verify_image_parts};
 use quorate_report::attest::{AttachedBundleReport, AttestOutcome};
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Descriptor, Reference, Repository};
@@ -25,7 +26,7 @@ pub(crate) async fn restore_votes(
     image: &Reference,
     vote_repository: &Repository,
     parts: &ImageParts,
-    warn: impl Fn(&str),
+    messages: &impl Messages,
 ) -> Result<Vec<AttestOutcome>, Error> {
     let digest = fetch_required_manifest(&context.registry, image).await?.digest;
     if digest != parts.digest() {
@@ -35,7 +36,7 @@ pub(crate) async fn restore_votes(
 
     let gathered = verify_image_parts(&image.repository, parts, Vec::new(), context.policy, context.trusts);
     for BundleRejection { bundle, reason, detail, .. } in &gathered.evidence.rejections {
-        warn(&to_printable_line(&format!("{bundle} is not restored ({reason}): {detail}")));
+        messages.warn(&to_printable_line(&format!("{bundle} is not restored ({reason}): {detail}")));
     }
     if gathered.verified_bundles.is_empty() {
         return Err(Error::refusal("the offline bundle has no vote that the policy verifies")
@@ -61,7 +62,7 @@ pub(crate) async fn restore_votes(
         let subject = Descriptor::from_content(gathered.candidate.media_type(), gathered.candidate.bytes());
         Box::pin(attach_verified_proofs(context, &verdict, &subject, &proofs)).await?;
     } else if !proofs.is_empty() {
-        warn(
+        messages.warn(
             "the proof of the release log is not restored, because checks only read it in the repository of the image. \
              To restore it, leave out `--votes-to`",
         );
@@ -69,7 +70,7 @@ pub(crate) async fn restore_votes(
 
     let judge = VoteJudge { policy: Some(context.policy), trusts: None, repository: &image.repository };
     mark_uncounted_votes(judge, &mut outcomes);
-    judge.warn_of_uncounted_votes(&outcomes, warn);
+    judge.warn_of_uncounted_votes(&outcomes, messages);
     Ok(outcomes)
 }
 

@@ -4,6 +4,7 @@ use quorate_clients::registry::Registry;
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_report::attest::AttestOutcome;
 use quorate_storage::layer_cache::LayerCache;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Repository, Slot};
 use quorate_types::reason::Reason;
@@ -57,7 +58,7 @@ pub(crate) fn list_accepted_signers<'a>(
 pub(crate) async fn attach_signed_vote(
     registry: &Registry,
     request: &SignedVoteRequest<'_>,
-    warn: impl Fn(&str),
+    messages: &impl Messages,
 ) -> Result<AttestOutcome, Error> {
     let bundle =
         Bundle::parse(&request.bundle).map_err(|(reason, detail)| bundle_refusal(reason, &detail))?;
@@ -145,7 +146,7 @@ pub(crate) async fn attach_signed_vote(
         }
     };
 
-    prepared.warnings.iter().for_each(|warning| warn(warning));
+    prepared.warnings.iter().for_each(|warning| messages.warn(warning));
     prepared
         .make_room(registry, vote_repository, count_platforms(&image, repository, request.policy))
         .await?;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_report::attest::{AttestOutcome, SignedVoteReport};
 use quorate_system::clock;
+use quorate_system::messages::Messages;
 use quorate_types::oci::Repository;
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
@@ -45,7 +46,7 @@ impl VoteJudge<'_> {
     }
 
     /// Warns once for each cause of the marked votes, with the next step for a user of `attest`.
-    pub(crate) fn warn_of_uncounted_votes(&self, outcomes: &[AttestOutcome], warn: impl Fn(&str)) {
+    pub(crate) fn warn_of_uncounted_votes(&self, outcomes: &[AttestOutcome], messages: &impl Messages) {
         let Some(check) = self.start_check() else { return };
 
         let mut platforms_by_cause: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
@@ -60,7 +61,7 @@ impl VoteJudge<'_> {
 
         for (cause, platforms) in platforms_by_cause {
             let platforms = Vec::from_iter(platforms).join(", ");
-            warn(&format!("the policy will not count this vote on {platforms} {cause}"));
+            messages.warn(&format!("the policy will not count this vote on {platforms} {cause}"));
         }
     }
 }

@@ -8,6 +8,7 @@ use quorate_storage::build_output::BuildOutput;
 use quorate_storage::{pushed_config, tree};
 use quorate_system::ci::git;
 use quorate_system::ci::origin::{self, BuildOrigin};
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
 use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag, TagOrDigest};
@@ -131,10 +132,10 @@ impl<'a> VoteInputs<'a> {
     pub(crate) async fn resolve_builds(
         &self,
         registry: &Registry,
-        print_note: impl Fn(&str),
-        warn: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<Vec<BuildPredicate>, Error> {
-        let origin = origin::complete_build_origin(self.stated.origin.clone(), self.stated.may_infer).await;
+        let origin =
+            origin::derive_build_origin(self.stated.origin.clone(), self.stated.may_infer, messages).await;
         self.require_options(origin.as_ref().err())?;
 
         if let Some(target) =
@@ -145,16 +146,13 @@ impl<'a> VoteInputs<'a> {
         }
 
         let origin = origin?;
-        for note in &origin.notes {
-            print_note(note);
-        }
         let may_use_git = self.stated.may_infer && git::has_repository().await;
         if may_use_git && let Some(mistake) = origin::describe_origin_mistake(&origin).await {
-            warn(&mistake);
+            messages.warn(&mistake);
         }
 
         let BuildOrigin { commit, sequence, source_uri, git_ref, .. } = origin;
-        let git_ref = self.resolve_ref(git_ref, &commit, may_use_git, &warn).await;
+        let git_ref = self.resolve_ref(git_ref, &commit, may_use_git, messages).await;
 
         let mut builds = Vec::new();
         for system in self.list_systems() {
@@ -221,9 +219,9 @@ impl<'a> VoteInputs<'a> {
         found: Option<String>,
         commit: &CommitHash,
         may_use_git: bool,
-        warn: &dyn Fn(&str),
+        messages: &dyn Messages,
     ) -> Option<String> {
-        let finder = VoteRefFinder::new(commit, &self.release.git_tags, &self.release.rules, warn);
+        let finder = VoteRefFinder::new(commit, &self.release.git_tags, &self.release.rules, messages);
         let git_ref = found.map(|name| finder.expand_ref(name));
         let is_ref_given = self.stated.origin.git_ref.is_some();
 

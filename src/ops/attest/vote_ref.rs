@@ -2,6 +2,7 @@
 
 use quorate_report::style::quote_for_shell;
 use quorate_system::ci::git;
+use quorate_system::messages::Messages;
 use quorate_types::oci::Tag;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
@@ -25,7 +26,7 @@ pub(super) struct VoteRefFinder<'a> {
     git_tags: &'a GitTagTemplate,
     /// Empty if no policy has a rule for the image.
     rules: &'a [ImageRule],
-    warn: &'a dyn Fn(&str),
+    messages: &'a dyn Messages,
     /// Kept for this vote only, because a caller of the library may change its folder or its git tags before the next vote.
     version_tags: OnceCell<Vec<String>>,
 }
@@ -35,9 +36,9 @@ impl<'a> VoteRefFinder<'a> {
         commit: &'a CommitHash,
         git_tags: &'a GitTagTemplate,
         rules: &'a [ImageRule],
-        warn: &'a dyn Fn(&str),
+        messages: &'a dyn Messages,
     ) -> Self {
-        Self { commit, git_tags, rules, warn, version_tags: OnceCell::new() }
+        Self { commit, git_tags, rules, messages, version_tags: OnceCell::new() }
     }
 
     /// The full name of a git ref. An unclear name stays as it is, so that it passes neither as a branch nor as a tag.
@@ -183,6 +184,6 @@ impl<'a> VoteRefFinder<'a> {
     }
 
     fn warn(&self, text: &str) {
-        (self.warn)(&to_printable_line(text));
+        self.messages.warn(&to_printable_line(text));
     }
 }

@@ -24,6 +24,7 @@ use quorate_cluster::{
 };
 use quorate_report::webhook::{AffectedImage, UpgradeFindings};
 use quorate_system::clock;
+use quorate_system::messages::NoMessages;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
@@ -124,7 +125,7 @@ impl ComparedSettings {
     }
 
     pub(crate) async fn load_trusts(&self, loader: &TrustedRootLoader) -> Result<NamedTrusts, Error> {
-        Ok(load_policy_trusts(loader, &self.policy, &self.trust_sources, |_| {}).await?.0)
+        Ok(load_policy_trusts(loader, &self.policy, &self.trust_sources, &NoMessages).await?.0)
     }
 
     /// Whether these settings need a TUF repository that the `installed` webhook does not have a copy of.

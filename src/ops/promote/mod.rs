@@ -48,6 +48,7 @@ pub(crate) use preview::{PromoteArguments, preview_promotion};
 use quorate_clients::registry::{RawManifest, Registry};
 use quorate_report::promote::PromoteReport;
 use quorate_system::files::journal::{Journal, JournalSubject, TagsBeforeInterruption};
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_verify::attestation::NamedTrusts;
@@ -60,7 +61,6 @@ pub(crate) use request::PromoteRequest;
 use serde_json::json;
 pub(crate) use taken_version::find_taken_tag;
 
-use self::request::ProgressCallback;
 use self::steps::PlannedPromotion;
 use self::taken_version::ReadVersionTags;
 use self::wait::PromotionWait;
@@ -77,7 +77,7 @@ struct PromotionRun<'a> {
     /// The tags of the request, and how each may move. Empty if the policy derives them from the votes.
     named_tags: Vec<(Tag, TagKind)>,
     copy_totals: Mutex<copy::CopyTotals>,
-    progress: ProgressCallback<'a>,
+    messages: &'a (dyn Messages + Sync),
 }
 
 /// An image that tags may move to.
@@ -110,9 +110,9 @@ pub(crate) async fn promote_release(
     policy: &Policy,
     trusts: &NamedTrusts,
     request: &PromoteRequest<'_>,
-    progress: ProgressCallback<'_>,
+    messages: &(dyn Messages + Sync),
 ) -> Result<PromoteReport, Error> {
-    Box::pin(promote_below_ceilings(registry, policy, trusts, request, TagCeilings::NONE, progress)).await
+    Box::pin(promote_below_ceilings(registry, policy, trusts, request, TagCeilings::NONE, messages)).await
 }
 
 /// Like [`promote_release`], but a release does not count for a tag whose ceiling it exceeds.
@@ -122,7 +122,7 @@ pub(crate) async fn promote_below_ceilings(
     trusts: &NamedTrusts,
     request: &PromoteRequest<'_>,
     ceilings: &TagCeilings,
-    progress: ProgressCallback<'_>,
+    messages: &(dyn Messages + Sync),
 ) -> Result<PromoteReport, Error> {
     let context = JudgingContext::new(
         &registry.with_download_cache(),
@@ -131,12 +131,12 @@ pub(crate) async fn promote_below_ceilings(
         &request.evidence_from,
         VotePurpose::LastingResult,
     );
-    let promotion = PromotionRun::new(context.with_ceilings(ceilings), request, progress)?;
+    let promotion = PromotionRun::new(context.with_ceilings(ceilings), request, messages)?;
     if request.is_copy() && request.destination().host() != request.image.repository.host() {
         registry.start_login(request.destination());
     }
 
-    let mut wait = PromotionWait::new(request, progress);
+    let mut wait = PromotionWait::new(request, messages);
     let image = promotion.wait_for_image(&mut wait).await?;
     let mut journal = promotion.open_journal(&image)?;
     let mut report = promotion.promote_until_done(&image, &mut wait, &mut journal).await?;
@@ -156,7 +156,7 @@ impl<'a> PromotionRun<'a> {
     fn new(
         context: JudgingContext<'a>,
         request: &'a PromoteRequest<'a>,
-        progress: ProgressCallback<'a>,
+        messages: &'a (dyn Messages + Sync),
     ) -> Result<Self, Error> {
         let purpose = VerdictPurpose::Promote(request.tags.clone());
         Ok(Self {
@@ -172,7 +172,7 @@ impl<'a> PromotionRun<'a> {
             context: context.with_purpose(VotePurpose::LastingResult),
             commit_hints: request.commit_hints(),
             copy_totals: Mutex::default(),
-            progress,
+            messages,
         })
     }
 
@@ -249,7 +249,7 @@ impl<'a> PromotionRun<'a> {
         let (journal, earlier) =
             Journal::open(path, JournalSubject { repository, digest: image.digest, policy })?;
         if !earlier.is_empty() {
-            (self.progress)(&describe_interrupted_run(&earlier));
+            self.messages.progress(&describe_interrupted_run(&earlier));
         }
         Ok(journal)
     }

@@ -8,6 +8,7 @@ use quorate_report::printed_command::{PrintedCommand, UserOptions};
 use quorate_report::promote::PromoteReport;
 use quorate_system::files::journal::Journal;
 use quorate_system::interrupt::Interrupt;
+use quorate_system::messages::NoMessages;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
@@ -92,7 +93,7 @@ pub(crate) async fn preview_promotion(
     let interrupt = Interrupt::default();
     let request =
         PromoteRequest { step_timeout: context.registry.time_left(), ..arguments.to_dry_run(&interrupt) };
-    let promotion = PromotionRun::new(context.clone(), &request, &|_| {})?;
+    let promotion = PromotionRun::new(context.clone(), &request, &NoMessages)?;
     let image = fetch_required_manifest(&context.registry, &request.image).await?;
 
     let journal = &mut Journal::default();

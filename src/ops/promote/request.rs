@@ -23,9 +23,6 @@ use super::LaterPolicy;
 use crate::ops::anchor::ReleaseLogKeys;
 use crate::ops::record::RecordSigner;
 
-/// A receiver of progress messages and notes.
-pub(super) type ProgressCallback<'a> = &'a (dyn Fn(&str) + Sync);
-
 /// The inputs of `promote`.
 pub(crate) struct PromoteRequest<'a> {
     /// The image; a tag is resolved once.

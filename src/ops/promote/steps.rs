@@ -258,7 +258,7 @@ impl PromotionRun<'_> {
             candidate,
             recording,
             self.request.dry_run,
-            self.progress,
+            self.messages,
         )
         .await?;
         journal.append_step("recorded", signed.to_json())?;

@@ -10,13 +10,14 @@ use quorate_clients::registry::{RawManifest, RegistryError, find_retry_after};
 use quorate_report::promote::PromoteReport;
 use quorate_report::verdict::describe_missing_votes;
 use quorate_system::interrupt::Interrupt;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use tokio::time::Instant;
 
 use super::PromotionRun;
 use super::copy::list_manifests;
-use super::request::{ProgressCallback, PromoteRequest};
+use super::request::PromoteRequest;
 
 /// The pause between attempts is this fraction of `--wait`, within [`MIN_PAUSE`] and [`MAX_PAUSE`].
 const PAUSES_PER_WAIT: u32 = 40;
@@ -30,14 +31,14 @@ pub(super) struct PromotionWait<'a> {
     /// The reason for waiting that was printed last.
     last_reason: String,
     interrupt: &'a Interrupt,
-    progress: ProgressCallback<'a>,
+    messages: &'a (dyn Messages + Sync),
 }
 
 impl<'a> PromotionWait<'a> {
-    pub(super) fn new(request: &PromoteRequest<'a>, progress: ProgressCallback<'a>) -> Self {
+    pub(super) fn new(request: &PromoteRequest<'a>, messages: &'a (dyn Messages + Sync)) -> Self {
         let limit = request.wait.unwrap_or_default();
         let interrupt = request.interrupt;
-        Self { limit, start: Instant::now(), last_reason: String::new(), interrupt, progress }
+        Self { limit, start: Instant::now(), last_reason: String::new(), interrupt, messages }
     }
 
     /// Pauses if more votes can approve the release, or if its failure can pass. Returns whether another attempt follows.
@@ -71,7 +72,7 @@ impl<'a> PromotionWait<'a> {
 
         if reason != self.last_reason {
             let limit = SignedDuration::try_from(self.limit).unwrap_or_default();
-            (self.progress)(&format!("waiting: {reason} (up to {limit:#})"));
+            self.messages.progress(&format!("waiting: {reason} (up to {limit:#})"));
             self.last_reason = reason;
         }
 

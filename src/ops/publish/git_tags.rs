@@ -24,8 +24,8 @@ impl PublishRequest<'_> {
                     .hint("check that `git ls-remote` works for this user; `--source URL` names another address")
             })?;
             if listing.is_empty {
-                (self.progress)(&format!(
-                    "warning: {} has no branch and no git tag, so no version is published: check the address",
+                self.messages.warn(&format!(
+                    "{} has no branch and no git tag, so no version is published: check the address",
                     source.name
                 ));
             }

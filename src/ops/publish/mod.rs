@@ -29,6 +29,7 @@ use quorate_report::printed_command::UserOptions;
 use quorate_report::publish::{OfferReport, OfferResult, PublishReport};
 use quorate_system::files;
 use quorate_system::interrupt::Interrupt;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::limits::MAX_OFFERED_VERSIONS;
 use quorate_types::oci::{Digest, Repository, Tag};
@@ -69,7 +70,7 @@ pub(crate) struct PublishRequest<'a> {
     /// The typed command with another value for `--adopt`. `None` if it may contain a secret.
     pub(crate) format_adopting_command: &'a (dyn Fn(&str) -> Option<String> + Sync),
     pub(crate) interrupt: &'a Interrupt,
-    pub(crate) progress: &'a (dyn Fn(&str) + Sync),
+    pub(crate) messages: &'a (dyn Messages + Sync),
     // The options that each promotion gets.
     pub(crate) evidence_from: Vec<Repository>,
     pub(crate) quorum: Option<NonZeroU32>,
@@ -209,7 +210,7 @@ impl PublishRun<'_> {
 
     /// Keeps the result of an offer, and prints it at once.
     fn record_offer(&mut self, offer: OfferReport) {
-        (self.request.progress)(&offer.to_log_line(self.request.dry_run));
+        self.request.messages.progress(&offer.to_log_line(self.request.dry_run));
         self.offers.push(offer);
     }
 

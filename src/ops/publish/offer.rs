@@ -219,7 +219,7 @@ impl PublishRun<'_> {
             request.trusts,
             &promotion,
             &self.ceilings,
-            request.progress,
+            request.messages,
         );
 
         let result = match Box::pin(promoted).await {

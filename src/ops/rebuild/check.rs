@@ -21,6 +21,7 @@ use quorate_rebuild::output::BuildFolder;
 use quorate_rebuild::sandbox::BuildConditions;
 use quorate_report::rebuild_check::{CheckReport, FileWarning};
 use quorate_storage::build_output::BuildOutput;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Reference};
 
@@ -55,15 +56,15 @@ pub(crate) struct CheckoutCheck<'a> {
     /// The time limit for the requests of one step.
     pub(crate) timeout: Duration,
     pub(crate) started_at: Timestamp,
-    pub(crate) progress: &'a dyn Fn(&str),
+    pub(crate) messages: &'a dyn Messages,
 }
 
 impl CheckoutCheck<'_> {
     pub(crate) async fn run(&self) -> Result<CheckReport, Error> {
-        self.machine.check(self.progress).await?;
-        self.machine.prepare(self.progress)?;
+        self.machine.check(self.messages).await?;
+        self.machine.prepare(self.messages)?;
         let folders = [1, 2].map(|number| BuildFolder::new(self.builds, CHECK_BUILD_ID, number));
-        self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID), self.progress).await?;
+        self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID), self.messages).await?;
         let (sources, warnings) = self.read_sources().await?;
 
         let interval = tokio::time::sleep(BUILD_INTERVAL);
@@ -82,14 +83,14 @@ impl CheckoutCheck<'_> {
             return Err(error);
         }
 
-        (self.progress)("comparing the images");
+        self.messages.progress("comparing the images");
         let ImageComparison { mut causes, is_built_by_nix, .. } =
             first.compare_with(&registry, &second, 1).await?;
         sources.skip_applied_fixes(&mut causes);
 
         let warnings = self.find_drift(&registry, &first, warnings).await?;
         if is_same {
-            self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID), self.progress).await?;
+            self.machine.remove_folder(&self.builds.join(CHECK_BUILD_ID), self.messages).await?;
         }
 
         let images = folders.iter().map(BuildFolder::image_path).filter(|image| image.exists()).collect();
@@ -107,7 +108,7 @@ impl CheckoutCheck<'_> {
         self.free_space().await;
         self.machine.require_space_to_start(self.builds)?;
         let number = if attempt == BuildAttempt::First { 1 } else { 2 };
-        (self.progress)(&format!("build {number} of 2; its log is {}", folder.log_path().display()));
+        self.messages.progress(&format!("build {number} of 2; its log is {}", folder.log_path().display()));
 
         let GitRef { name: git_ref, commit, committer_time, .. } = self.head;
         // With an earlier day as the epoch, the image shows each step that writes the current day instead.
@@ -116,10 +117,10 @@ impl CheckoutCheck<'_> {
         let order =
             BuildOrder { mirror, git_ref, commit, committer_time, system, job: None, attempt, conditions };
 
-        let built = self.machine.build(&order, folder, self.progress).await;
+        let built = self.machine.build(&order, folder, self.messages).await;
         self.free_space().await;
         let caveat = built.inspect_err(|_| {
-            folder.last_log_lines().iter().for_each(|line| (self.progress)(&format!("| {line}")));
+            folder.last_log_lines().iter().for_each(|line| self.messages.progress(&format!("| {line}")));
         })?;
         folder.read_result(&self.registry.with_deadline(self.timeout), system, &[]).await?;
         Ok(caveat)
@@ -127,7 +128,7 @@ impl CheckoutCheck<'_> {
 
     /// Only the Nix store can shrink, because a check keeps no earlier builds.
     async fn free_space(&self) {
-        self.machine.free_space(&RemovableFiles::default(), self.progress).await;
+        self.machine.free_space(&RemovableFiles::default(), self.messages).await;
     }
 
     fn yesterday(&self) -> Timestamp {

@@ -66,7 +66,7 @@ impl RebuildRun<'_> {
             && has_image
             && self.download_published_image(job, &published).await.inspect_err(report_fault).is_ok()
         {
-            (self.progress)("comparing the build with the published image");
+            self.messages.progress("comparing the build with the published image");
             let found = self.compare_images(built, &published).await;
             // Without the file, the next run compares again.
             let _ = serde_json::to_vec(&found.causes).map(|bytes| files::write_file(&cache, &bytes));
@@ -100,7 +100,7 @@ impl RebuildRun<'_> {
     fn report_folder_fault(&self, error: &Error) {
         if files::is_folder_fault(error) {
             let hint = error.hint_text().unwrap_or_default();
-            (self.progress)(&format!("{}; {hint}", error.to_string_with_causes()));
+            self.messages.progress(&format!("{}; {hint}", error.to_string_with_causes()));
         }
     }
 

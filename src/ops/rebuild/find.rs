@@ -107,9 +107,8 @@ impl RebuildRun<'_> {
             } else {
                 format!("; `--ref` means {}", patterns.join(", "))
             };
-            (self.progress)(&format!(
-                "warning: no branch or tag matches both `--ref` and `refs` of the policy{read_as}"
-            ));
+            self.messages
+                .warn(&format!("no branch or tag matches both `--ref` and `refs` of the policy{read_as}"));
         }
 
         let tag_time =
@@ -127,8 +126,8 @@ impl RebuildRun<'_> {
         let (tags, branches): (Vec<_>, Vec<_>) = refs.into_iter().partition(|git_ref| git_ref.is_tag());
         let limit = self.scope.max_refs;
         if tags.len().max(branches.len()) > limit {
-            (self.progress)(&format!(
-                "note: only the newest {limit} tags and branches are checked; `--newest N` checks more"
+            self.messages.note(&format!(
+                "only the newest {limit} tags and branches are checked; `--newest N` checks more"
             ));
         }
         [self.take_newest(branches, project, mirror).await, self.take_newest(tags, project, mirror).await]
@@ -145,10 +144,10 @@ impl RebuildRun<'_> {
 
         if refs.len() < earlier_count {
             let tags = format_count(earlier_count - refs.len(), "git tag");
-            (self.progress)(&match self.scope.since {
-                TagTimeLimit::Fixed(time) => format!("note: `--since` leaves out {tags} from before {time}"),
+            self.messages.note(&match self.scope.since {
+                TagTimeLimit::Fixed(time) => format!("`--since` leaves out {tags} from before {time}"),
                 TagTimeLimit::MaxAge(_) => {
-                    format!("note: the age limit leaves out {tags}; `--since any` lifts it")
+                    format!("the age limit leaves out {tags}; `--since any` lifts it")
                 }
             });
         }

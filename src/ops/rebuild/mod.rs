@@ -27,6 +27,7 @@ use quorate_rebuild::source_check::{SourceCheck, SourceProof, SourceRequirements
 use quorate_rebuild::state::StateFolder;
 use quorate_report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, RebuildSubject};
 use quorate_system::clock;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_verify::policy::{AgreementLevel, Glob};
@@ -136,7 +137,7 @@ pub(crate) struct RebuildRun<'a> {
     pub(crate) dry_run: bool,
     /// Whether to forget all earlier results and failures, and to replace votes that lack a proof.
     pub(crate) retry: bool,
-    pub(crate) progress: &'a dyn Fn(&str),
+    pub(crate) messages: &'a dyn Messages,
     pub(crate) format_request: FormatRequestCallback<'a>,
 }
 
@@ -156,8 +157,8 @@ impl RebuildRun<'_> {
 
         if !others.is_empty() {
             let others = Vec::from_iter(others).join(",");
-            (self.progress)(&format!(
-                "note: this run does not build {others}: use `--platform`, here or on another machine"
+            self.messages.note(&format!(
+                "this run does not build {others}: use `--platform`, here or on another machine"
             ));
         }
     }
@@ -168,9 +169,9 @@ impl RebuildRun<'_> {
         folder: &mut StateFolder,
     ) -> Result<(RebuildReport, Vec<RebuildJob>), Error> {
         if let Some(machine) = &self.machine {
-            machine.check(self.progress).await?;
+            machine.check(self.messages).await?;
             if !self.dry_run {
-                machine.prepare(self.progress)?;
+                machine.prepare(self.messages)?;
             }
         }
         self.forget_old_builds(&mut folder.state).await;

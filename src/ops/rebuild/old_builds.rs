@@ -30,10 +30,10 @@ impl RebuildRun<'_> {
             |used| !self.dry_run && (self.retry || now.duration_since(used) > REMOVE_UNUSED_BUILD_AFTER);
         for (id, _) in state.builds.iter().filter(|(_, record)| is_old(record.used)) {
             warn_if_not_removed(
-                discard_folder(&self.published_folder.join(id), self.progress),
-                self.progress,
+                discard_folder(&self.published_folder.join(id), self.messages),
+                self.messages,
             );
-            warn_if_not_removed(self.remove_builds(id).await, self.progress);
+            warn_if_not_removed(self.remove_builds(id).await, self.messages);
         }
         state.builds.retain(|_, record| !is_old(record.used));
     }
@@ -41,7 +41,7 @@ impl RebuildRun<'_> {
     /// Removes the builds of a job, unless they belong to the building half.
     pub(super) async fn remove_builds(&self, id: &str) -> Result<(), Error> {
         match &self.machine {
-            Some(machine) => machine.remove_folder(&self.builds_folder.join(id), self.progress).await,
+            Some(machine) => machine.remove_folder(&self.builds_folder.join(id), self.messages).await,
             None => Ok(()),
         }
     }
@@ -56,7 +56,7 @@ impl RebuildRun<'_> {
         if machine.require_space_to_start(&self.builds_folder).is_err() {
             let leftovers = self.list_leftovers(state);
             let differences = self.list_images_of_differences(state, current_id);
-            machine.free_space(&RemovableFiles { leftovers, differences }, self.progress).await;
+            machine.free_space(&RemovableFiles { leftovers, differences }, self.messages).await;
         }
         machine.require_space_to_start(&self.builds_folder)
     }
@@ -72,7 +72,7 @@ impl RebuildRun<'_> {
         if machine.require_space_to_start(&self.builds_folder).is_err() {
             let mut leftovers = self.list_leftovers(state);
             leftovers.retain(|path| *path != built.log_path());
-            machine.free_space(&RemovableFiles { leftovers, differences: Vec::new() }, self.progress).await;
+            machine.free_space(&RemovableFiles { leftovers, differences: Vec::new() }, self.messages).await;
         }
     }
 

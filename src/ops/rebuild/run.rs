@@ -115,7 +115,7 @@ impl RebuildRun<'_> {
         if job.is_expected_result(first) && !record.result(SECOND_BUILD).is_some_and(is_unstable) {
             let row = self.sign_vote(job, statement, row).await?;
             if matches!(row.status, RebuildStatus::Voted | RebuildStatus::Already | RebuildStatus::Rejected) {
-                warn_if_not_removed(self.remove_builds(&self.build_id(job)).await, self.progress);
+                warn_if_not_removed(self.remove_builds(&self.build_id(job)).await, self.messages);
             }
             return Ok(row);
         }
@@ -196,7 +196,7 @@ impl RebuildRun<'_> {
                 .map_err(JobFailure::MissingSpace)?;
             // The next shortage is a new finding.
             state.notified.remove(MISSING_SPACE_FINDING);
-            (self.progress)(&format!(
+            self.messages.progress(&format!(
                 "building {} for {}",
                 short_ref_name(&job.git_ref),
                 job.system.platform()
@@ -220,7 +220,7 @@ impl RebuildRun<'_> {
         };
 
         let built = async {
-            let caveat = if must_build { machine.build(&order, &folder, self.progress).await? } else { None };
+            let caveat = if must_build { machine.build(&order, &folder, self.messages).await? } else { None };
             let result = folder.read_result(&self.step_registry(), job.system, &job.nar_hashes).await?;
 
             // If a fault of this machine may explain a differing image, the build fails, so it causes no dissent.

@@ -53,9 +53,8 @@ impl RebuildRun<'_> {
                 predict_signer_rejection(context.policy, &key.clone().into(), clock::now())
             && is_revocation(reason)
         {
-            (self.progress)(&format!(
-                "warning: the policy has revoked this builder's key ({reason}): use a new `--key`"
-            ));
+            self.messages
+                .warn(&format!("the policy has revoked this builder's key ({reason}): use a new `--key`"));
         }
     }
 
@@ -141,9 +140,8 @@ impl RebuildRun<'_> {
         }
 
         let platform = vote.statement.build.system.platform();
-        (self.progress)(&format!(
-            "warning: the policy will not count this vote on {platform} ({reason}): {detail}"
-        ));
+        self.messages
+            .warn(&format!("the policy will not count this vote on {platform} ({reason}): {detail}"));
         let status = row.status;
         let detail = format!("{}; the vote does not count ({reason})", row.detail);
         row.with_status(status, detail)

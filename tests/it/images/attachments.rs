@@ -594,8 +594,8 @@ fn a_failed_attachment_does_not_stop_a_promotion() {
     source.put_cosign_signature(&release.digest, "signature");
     target_registry.add_fault(Fault::status(400).method("PUT").path(&sbom).times(1));
     env.bed.registry.add_fault(Fault::status(403).path(&format!("referrers/{}", release.digest)).times(1));
-    let run = promotion.run(&["-o", "json"]);
+    let run = promotion.run(&["-o", "json", "--quiet"]);
     assert_eq!(list_actions(&run.json()["copied"]["attachments"]), ["copied", "failed", "failed"]);
-    assert!(run.stderr.contains("some attachments were not copied"), "{}", run.stderr);
+    assert!(run.stderr.contains("warning: some attachments were not copied"), "{}", run.stderr);
     assert_eq!(list_actions(&promotion.copy_attachments()), ["copied", "copied", "present"]);
 }

@@ -16,6 +16,7 @@ mod new_user;
 mod open_files;
 mod printed_commands;
 mod private_keys;
+mod quiet;
 pub(crate) mod renamed_options;
 mod schemas;
 mod short_help;

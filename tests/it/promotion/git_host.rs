@@ -54,7 +54,7 @@ fn a_project_needs_no_git_tag_but_an_empty_repository_gets_a_warning() {
     assert!(!output.stderr.contains("no git tag"), "{}", output.stderr);
 
     run_git(env.folder(), &["init", "--quiet", "empty"]);
-    publish(&env, "empty", &[]).exits(0).notes("has no branch and no git tag");
+    publish(&env, "empty", &["--quiet"]).exits(0).notes("has no branch and no git tag");
 }
 
 #[test]

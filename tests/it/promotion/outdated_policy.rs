@@ -359,13 +359,13 @@ fn a_stale_local_branch_does_not_renew_a_lifted_withdrawal() {
 }
 
 #[test]
-fn a_checkout_without_the_default_branch_gets_a_note_if_a_moving_tag_is_written() {
-    const NOTE: &str = "is not compared with the default branch";
+fn a_checkout_without_the_default_branch_gets_a_warning_if_a_moving_tag_is_written() {
+    const WARNING: &str = "is not compared with the default branch";
     let hotfix = Hotfix::start();
     hotfix.withdraw();
     hotfix.git(".", "clone -q --single-branch --branch v1.4.3 project clone");
 
-    for (folder, line, has_note) in [
+    for (folder, line, has_warning) in [
         ("clone", "quorate promote APP:git-30 --dry-run", true),
         ("clone", "quorate promote APP:git-30 --dry-run --policy quorate.toml", false),
         (".", "quorate promote APP:git-30 --dry-run", false),
@@ -373,7 +373,11 @@ fn a_checkout_without_the_default_branch_gets_a_note_if_a_moving_tag_is_written(
         ("clone", "quorate promote APP:1.4.3", false),
         ("clone", "quorate status", false),
     ] {
-        assert_eq!(hotfix.run(folder, line).exits(0).stderr.contains(NOTE), has_note, "{folder}: {line}");
+        assert_eq!(
+            hotfix.run(folder, line).exits(0).stderr.contains(WARNING),
+            has_warning,
+            "{folder}: {line}"
+        );
     }
     hotfix.run("clone", "quorate promote APP:git-30").shows(str![[r#"
 --- stdout
@@ -388,7 +392,7 @@ linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ latest  1.4.3 → 1.5.0 (newer than this release)
 --- stderr
 note: using the policy `quorate.toml`
-note: `quorate.toml` is not compared with the default branch: this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Name the current policy with `--policy`, or fetch that branch, for example:
+warning: `quorate.toml` is not compared with the default branch: this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Name the current policy with `--policy`, or fetch that branch, for example:
 git fetch origin +refs/heads/main:refs/remotes/origin/main
 warning: `latest` moved to 1.5.0, the newest approved release. A rollback only lasts with a withdrawal: if 1.5.0 is broken, withdraw it, and promote again. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb

@@ -184,7 +184,7 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ latest  1.5.0 → 1.4.3 (`--allow-rollback`)
 --- stderr
 note: using the policy `quorate.toml`
-note: a later promotion, also of a fix for this release, can move `1`, `latest` to a newer release again. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
+warning: a later promotion, also of a fix for this release, can move `1`, `latest` to a newer release again. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
 --- exit code 0
 
@@ -205,7 +205,7 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ latest  1.5.0 → 1.4.3 (`--allow-rollback`)
 --- stderr
 note: using the policy `quorate.toml`
-note: a later promotion, also of a fix for this release, can move `1`, `latest` to a newer release again. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
+warning: a later promotion, also of a fix for this release, can move `1`, `latest` to a newer release again. To make the rollback last, withdraw each newer release. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
 --- exit code 0
 

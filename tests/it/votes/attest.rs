@@ -459,8 +459,11 @@ fn commit_sequence_source_and_ref_come_from_the_checkout() {
         .exits(2)
         .fails_with("has changes that are not in")
         .fails_with(": `flake.nix`");
-    let output = run_inferring_predicate(&env, &["--commit", &commit], &[]).exits(0);
-    assert!(output.stderr.contains("were they built?"), "{}", output.stderr);
+    let output = run_inferring_predicate(&env, &["--commit", &commit, "--quiet"], &[]).exits(0);
+    assert_eq!(
+        output.stderr,
+        "warning: the checkout has changes that are not in the commit: were they built?\n"
+    );
 }
 
 #[test]

@@ -211,7 +211,7 @@ fn offline_uses_the_built_in_root_and_prints_a_note() {
         };
         let run = verify(&["--offline"]).exits(1);
         assert_eq!(describe_cell(&run.json(), "linux/amd64", "github"), "rejected log-unknown");
-        assert!(run.stderr.contains("note: the TUF repository is not cached"), "{}", run.stderr);
+        assert!(run.stderr.contains("warning: the TUF repository is not cached"), "{}", run.stderr);
         assert_eq!(passed.swap(0, Ordering::SeqCst), 0, "a request was sent to another host");
         // Without the option, the repository is asked, and the built-in root does not replace it.
         let run = verify(&[]).exits(3).fails_with("cannot get the trusted root from https://tuf-repo-cdn.");
@@ -566,7 +566,7 @@ fn an_unreadable_entry_of_a_trusted_root_is_reported_and_ignored() {
     (log["baseUrl"], log["publicKey"]["rawBytes"]) = ("https://new.test".into(), "AAAA".into());
     root["tlogs"].as_array_mut().unwrap().push(log);
     tuf_env.tuf.publish(&root);
-    let run = tuf_env.verify().exits(0);
+    let run = tuf_env.verify().exits(0).notes("warning: an entry of the trusted root");
     assert!(
         run.stderr.contains("cannot be read and is ignored: `tlogs[1]` (https://new.test)"),
         "{}",

@@ -3,25 +3,26 @@
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
+use quorate_system::messages::Messages;
 use quorate_system::sync::lock;
 
 use super::Registry;
 
 pub(super) struct NotePrinter {
-    print: Box<dyn Fn(&str) + Send + Sync>,
+    messages: Box<dyn Messages + Send + Sync>,
     claimed_topics: Mutex<BTreeSet<String>>,
 }
 
 impl NotePrinter {
     pub(super) fn print(&self, note: &str) {
-        (self.print)(note);
+        self.messages.note(note);
     }
 }
 
 impl Registry {
-    /// A client that passes its notes to `print`.
-    pub fn with_notes(self, print: impl Fn(&str) + Send + Sync + 'static) -> Self {
-        let printer = NotePrinter { print: Box::new(print), claimed_topics: Mutex::default() };
+    /// A client that passes its notes to `messages`.
+    pub fn with_notes(self, messages: impl Messages + Send + Sync + 'static) -> Self {
+        let printer = NotePrinter { messages: Box::new(messages), claimed_topics: Mutex::default() };
         Self { notes: Some(Arc::new(printer)), ..self }
     }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use quorate_system::messages::TextCallback;
 use quorate_types::error::Error;
 use quorate_verify::attestation::{
     CertificateIdentity, LogOperators, SigstoreTrust, TransparencyRequirement,
@@ -135,6 +136,34 @@ impl TrustedRootLoader {
         self.with_cache(folder, lifetime)
     }
 
+    /// Loads a trusted root. `note` receives messages for the user.
+    ///
+    /// # Errors
+    /// When the root is unavailable or fails verification. Offline, an invalid cache is an error: the
+    /// built-in root does not replace it.
+    pub async fn load(
+        &self,
+        source: &TrustedRootLocation,
+        transparency: TransparencyRequirement,
+        note: impl Fn(&str),
+    ) -> Result<SigstoreTrust, Error> {
+        self.load_with_operators(source, transparency, &LogOperators::default(), note).await
+    }
+
+    /// Like [`load`](Self::load), with requirements on the operators of the logs.
+    ///
+    /// # Errors
+    /// As [`load`](Self::load).
+    pub async fn load_with_operators(
+        &self,
+        source: &TrustedRootLocation,
+        transparency: TransparencyRequirement,
+        operators: &LogOperators,
+        note: impl Fn(&str),
+    ) -> Result<SigstoreTrust, Error> {
+        self.load_trust(source, transparency, operators, &TextCallback(note)).await
+    }
+
     /// The released name of [`Self::load_with_operators`].
     pub async fn load_with(
         &self,
@@ -155,9 +184,10 @@ impl TrustedRootLoader {
         source: &TrustedRootLocation,
         note: impl Fn(&str),
     ) -> Result<(SigstoreTrust, Option<Vec<u8>>), Error> {
-        let trust_files = self.load_files(source, true, &note).await?;
+        let messages = TextCallback(note);
+        let trust_files = self.load_files(source, true, &messages).await?;
         let trust =
-            trust_files.to_trust(TransparencyRequirement::default(), &LogOperators::default(), note)?;
+            trust_files.to_trust(TransparencyRequirement::default(), &LogOperators::default(), &messages)?;
         Ok((trust, trust_files.signing_config))
     }
 

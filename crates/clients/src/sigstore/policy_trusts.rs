@@ -1,5 +1,6 @@
 //! Loads all trusts of a policy. A builder whose trust is missing could neither vote nor dissent.
 
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_verify::attestation::{NamedTrusts, TransparencyRequirement};
 use quorate_verify::policy::{Policy, TrustedRootSource};
@@ -49,12 +50,12 @@ pub async fn load_policy_trusts(
     loader: &TrustedRootLoader,
     policy: &Policy,
     locations: &[TrustedRootLocation],
-    note: impl Fn(&str),
+    messages: &impl Messages,
 ) -> Result<(NamedTrusts, TrustedRootFiles), Error> {
     let mut trusts = Vec::new();
     let mut root_files = Vec::new();
     for ((name, rule), location) in policy.trusts().iter().zip(locations) {
-        let (trust, json) = loader.load_for_rule(location, rule, &note).await?;
+        let (trust, json) = loader.load_for_rule(location, rule, messages).await?;
         root_files.push((name.clone(), json));
         trusts.push((name.clone(), trust));
     }

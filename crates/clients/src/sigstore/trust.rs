@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use quorate_system::messages::{Messages, NoMessages};
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
@@ -174,32 +175,20 @@ impl TrustedRootLoader {
         Self { cache: Some(folder.to_owned()), cache_lifetime: Some(lifetime), ..self }
     }
 
-    /// Loads a trusted root. `note` receives messages for the user.
+    /// Loads a trusted root.
     ///
     /// # Errors
     /// When the root is unavailable or fails verification. Offline, an invalid cache is an error: the
     /// built-in root does not replace it.
-    pub async fn load(
-        &self,
-        source: &TrustedRootLocation,
-        transparency: TransparencyRequirement,
-        note: impl Fn(&str),
-    ) -> Result<SigstoreTrust, Error> {
-        self.load_with_operators(source, transparency, &LogOperators::default(), note).await
-    }
-
-    /// Like [`load`](Self::load), with requirements on the operators of the logs.
-    ///
-    /// # Errors
-    /// As [`load`](Self::load).
-    pub async fn load_with_operators(
+    #[doc(hidden)]
+    pub async fn load_trust(
         &self,
         source: &TrustedRootLocation,
         transparency: TransparencyRequirement,
         operators: &LogOperators,
-        note: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<SigstoreTrust, Error> {
-        self.load_files(source, false, &note).await?.to_trust(transparency, operators, note)
+        self.load_files(source, false, messages).await?.to_trust(transparency, operators, messages)
     }
 
     /// Loads a trusted root with the requirements of a policy, and also returns its JSON.
@@ -207,10 +196,10 @@ impl TrustedRootLoader {
         &self,
         source: &TrustedRootLocation,
         rule: &TrustRule,
-        note: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<(SigstoreTrust, Vec<u8>), Error> {
-        let trust_files = self.load_files(source, false, &note).await?;
-        let trust = trust_files.report_problems(rule.to_trust(&trust_files.trusted_root), note)?;
+        let trust_files = self.load_files(source, false, messages).await?;
+        let trust = trust_files.report_problems(rule.to_trust(&trust_files.trusted_root), messages)?;
         Ok((trust, trust_files.trusted_root))
     }
 
@@ -218,16 +207,16 @@ impl TrustedRootLoader {
     pub async fn load_json(
         &self,
         source: &TrustedRootLocation,
-        note: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<Vec<u8>, Error> {
-        Ok(self.load_files(source, false, note).await?.trusted_root)
+        Ok(self.load_files(source, false, messages).await?.trusted_root)
     }
 
     pub async fn load_files(
         &self,
         source: &TrustedRootLocation,
         wants_signing_config: bool,
-        note: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<TrustFiles, Error> {
         let config_target = wants_signing_config.then_some(self.signing_config_target);
         let (url, initial_root) = match source {
@@ -266,7 +255,7 @@ impl TrustedRootLoader {
                     .await?
             }
             (None, TrustedRootLocation::Instance(instance)) => {
-                note(
+                messages.warn(
                     "the TUF repository is not cached: the trusted root that is built in \
                      is used, and may contain keys that have been replaced",
                 );
@@ -360,17 +349,17 @@ impl TrustFiles {
         &self,
         transparency: TransparencyRequirement,
         operators: &LogOperators,
-        note: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<SigstoreTrust, Error> {
         let trust = SigstoreTrust::with_operators(&self.trusted_root, transparency, operators);
-        Ok(self.report_problems(trust, note)?.with_tuf_url(self.tuf_url.as_ref().map(Url::as_str)))
+        Ok(self.report_problems(trust, messages)?.with_tuf_url(self.tuf_url.as_ref().map(Url::as_str)))
     }
 
-    /// Names the source in the error about an unusable trusted root, and in a note for each ignored entry.
+    /// Names the source in the error about an unusable trusted root, and in a warning for each ignored entry.
     fn report_problems(
         &self,
         trust: Result<SigstoreTrust, TrustError>,
-        note: impl Fn(&str),
+        messages: &impl Messages,
     ) -> Result<SigstoreTrust, Error> {
         let from = &self.description;
         let trust = trust.map_err(|error| {
@@ -385,7 +374,8 @@ impl TrustFiles {
         })?;
 
         for entry in trust.ignored_entries() {
-            note(&format!("an entry of the trusted root {from} cannot be read and is ignored: {entry}"));
+            messages
+                .warn(&format!("an entry of the trusted root {from} cannot be read and is ignored: {entry}"));
         }
         Ok(trust)
     }
@@ -400,7 +390,7 @@ pub fn check_local_trusted_roots(policy: &Policy, given_file: Option<&Path>) -> 
             (TrustedRootSource::Given, Some(path)) => TrustFiles::read_root_file(path)?,
             _ => continue,
         };
-        files.report_problems(rule.to_trust(&files.trusted_root), |_| {})?;
+        files.report_problems(rule.to_trust(&files.trusted_root), &NoMessages)?;
     }
     Ok(())
 }

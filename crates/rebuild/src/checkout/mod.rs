@@ -8,6 +8,7 @@ mod submodules;
 
 use std::path::{Path, PathBuf};
 
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::git_address::{GitAddress, GitAddressError, GitHost};
 
@@ -60,7 +61,7 @@ pub(crate) struct CheckoutCompletion<'a> {
     /// The folder for one bare repository at a time.
     pub(crate) staging: PathBuf,
     pub(crate) parts: CheckoutParts,
-    pub(crate) progress: &'a dyn Fn(&str),
+    pub(crate) messages: &'a dyn Messages,
 }
 
 impl CheckoutCompletion<'_> {

@@ -48,9 +48,8 @@ impl CheckoutCompletion<'_> {
                 .as_ref()
                 .and_then(|found| find_git_setting(&settings, &format!("{}.update", found.section)));
             if update == Some("none") {
-                (self.progress)(&format!(
-                    "note: {description} stays empty, because `.gitmodules` sets `update = none`"
-                ));
+                self.messages
+                    .note(&format!("{description} stays empty, because `.gitmodules` sets `update = none`"));
                 continue;
             }
 
@@ -59,9 +58,7 @@ impl CheckoutCompletion<'_> {
                 Err(error) if self.parts.needs_all_submodules => return Err(error),
                 Err(error) => {
                     let hint = error.hint_text().unwrap_or_default();
-                    (self.progress)(&format!(
-                        "warning: {error}; the build continues without it\nhint: {hint}"
-                    ));
+                    self.messages.warn(&format!("{error}; the build continues without it\nhint: {hint}"));
                     missing.0.push(error);
                 }
             }

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use quorate_system::files;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 
 use super::folder::{NixFolder, UNCHECKED_FILE};
@@ -38,18 +39,15 @@ pub(super) fn is_unchecked(folder: &NixFolder) -> bool {
 pub(super) async fn remove_store_if_changed(
     store: &NixStore<'_>,
     links_input_files: bool,
-    progress: &dyn Fn(&str),
+    messages: &dyn Messages,
 ) -> Result<(), Error> {
     if !is_unchecked(&store.folder) {
         return Ok(());
     }
 
     if let Err(error) = check_touched_paths(store, links_input_files).await {
-        progress(&format!(
-            "warning: the Nix store of `rebuild` is emptied: {}",
-            error.to_string_with_causes()
-        ));
-        store.folder.remove_store(progress)?;
+        messages.warn(&format!("the Nix store of `rebuild` is emptied: {}", error.to_string_with_causes()));
+        store.folder.remove_store(messages)?;
     }
     fs::remove_file(marker_path(&store.folder)).map_err(unwritable_path_error(store.folder.path()))
 }

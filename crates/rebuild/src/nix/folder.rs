@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_system::files;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -75,18 +76,18 @@ impl NixFolder {
     ///
     /// The folder is emptied if it was used with a cache that is no longer allowed: Nix does not record which outputs
     /// were built from the paths of that cache.
-    pub(super) fn restrict_to(&self, caches: &AllowedCaches, progress: &dyn Fn(&str)) -> Result<(), Error> {
+    pub(super) fn restrict_to(&self, caches: &AllowedCaches, messages: &dyn Messages) -> Result<(), Error> {
         // Version 0.4.0 called the folder `nix`, as Nix and many projects call theirs. It is only ours if it has our record.
         let former = Self(self.0.with_file_name("nix"));
         if former.read_record::<AllowedCaches>(FORMER_CACHES_FILE).is_some() {
-            former.remove_store_and_records(progress)?;
+            former.remove_store_and_records(messages)?;
         }
 
         let is_from_earlier_version = !files::is_absent(&self.0.join(FORMER_CACHES_FILE));
         let earlier: Option<AllowedCaches> =
             self.read_record(CACHES_FILE).filter(|_| !is_from_earlier_version);
         if !earlier.as_ref().is_some_and(|earlier| caches.includes(earlier)) {
-            self.remove(progress)?;
+            self.remove(messages)?;
         }
         if earlier.as_ref() == Some(caches) { Ok(()) } else { self.write_record(CACHES_FILE, caches) }
     }
@@ -94,13 +95,13 @@ impl NixFolder {
     /// Removes what `rebuild` has put into the folder.
     ///
     /// The record of the caches is removed first, so that no run uses what an interrupted removal has left.
-    pub(super) fn remove(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
-        self.remove_entries(&[CACHES_FILE, DATA_FOLDER, TEMPORARY_FOLDER], progress)?;
-        self.remove_store_and_records(progress)
+    pub(super) fn remove(&self, messages: &dyn Messages) -> Result<(), Error> {
+        self.remove_entries(&[CACHES_FILE, DATA_FOLDER, TEMPORARY_FOLDER], messages)?;
+        self.remove_store_and_records(messages)
     }
 
     /// Removes the entries that all versions have. Other programs may have added files to the folder `nix`.
-    fn remove_store_and_records(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+    fn remove_store_and_records(&self, messages: &dyn Messages) -> Result<(), Error> {
         let names = [
             OUTPUTS_FILE,
             UNCHECKED_FILE,
@@ -109,23 +110,23 @@ impl NixFolder {
             REMOVED_STORE_FOLDER,
             FORMER_CACHES_FILE,
         ];
-        self.remove_entries(&names, progress)
+        self.remove_entries(&names, messages)
     }
 
-    fn remove_entries(&self, names: &[&str], progress: &dyn Fn(&str)) -> Result<(), Error> {
-        names.iter().try_for_each(|name| discard_folder(&self.0.join(name), progress))
+    fn remove_entries(&self, names: &[&str], messages: &dyn Messages) -> Result<(), Error> {
+        names.iter().try_for_each(|name| discard_folder(&self.0.join(name), messages))
     }
 
     /// The store is renamed first, so that an interrupt leaves no part of it in use.
-    pub(super) fn remove_store(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
+    pub(super) fn remove_store(&self, messages: &dyn Messages) -> Result<(), Error> {
         let removed = self.0.join(REMOVED_STORE_FOLDER);
-        discard_folder(&removed, progress)?;
+        discard_folder(&removed, messages)?;
         if files::is_absent(&self.store_root()) {
             return Ok(());
         }
 
         fs::rename(self.store_root(), &removed).map_err(unwritable_path_error(&removed))?;
-        discard_folder(&removed, progress)
+        discard_folder(&removed, messages)
     }
 
     /// `None` if the record is missing or cannot be read. The builds that it stands for are then repeated.
@@ -143,6 +144,8 @@ impl NixFolder {
 
 #[cfg(test)]
 mod tests {
+    use quorate_system::messages::NoMessages;
+
     use super::*;
 
     #[test]
@@ -152,7 +155,9 @@ mod tests {
         let is_kept_with = |urls: &[&str], keys: &[&str]| {
             let to_strings = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
             fs::create_dir_all(folder.store_root()).unwrap();
-            folder.restrict_to(&AllowedCaches::new(&to_strings(urls), to_strings(keys)), &|_| {}).unwrap();
+            folder
+                .restrict_to(&AllowedCaches::new(&to_strings(urls), to_strings(keys)), &NoMessages)
+                .unwrap();
             folder.store_root().exists()
         };
 
@@ -177,7 +182,7 @@ mod tests {
         let record = former.path().join(FORMER_CACHES_FILE);
         let prepare = || {
             let caches = AllowedCaches::new(&[], Vec::new());
-            NixFolder::below(state.path()).restrict_to(&caches, &|_| {}).unwrap();
+            NixFolder::below(state.path()).restrict_to(&caches, &NoMessages).unwrap();
         };
         for folder in others.iter().chain([&former.store_root()]) {
             fs::create_dir_all(folder).unwrap();

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Once;
 
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 
 use super::command::{nix_command_without_store, store_directory};
@@ -32,7 +33,7 @@ impl NixInstallation {
     }
 
     /// A service only warns before its first build.
-    pub(super) fn warn_once_of_old_version(&self, progress: &dyn Fn(&str)) {
+    pub(super) fn warn_once_of_old_version(&self, messages: &dyn Messages) {
         static WARNING: Once = Once::new();
 
         let Some(version) = self.find_old_version() else { return };
@@ -42,8 +43,8 @@ impl NixInstallation {
             "They can read this user's files, and change later builds"
         };
         WARNING.call_once(|| {
-            progress(&format!(
-                "warning: with {version}, a flake can run programs outside the sandbox of Nix. {reach}. Install a current Nix"
+            messages.warn(&format!(
+                "with {version}, a flake can run programs outside the sandbox of Nix. {reach}. Install a current Nix"
             ));
         });
     }

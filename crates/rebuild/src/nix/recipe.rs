@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use quorate_system::files;
+use quorate_system::messages::Messages;
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::nix::{Installable, Installables};
 use quorate_types::oci::NixSystem;
@@ -99,8 +100,8 @@ impl FlakeRecipe {
     }
 
     /// Empties the store and the caches of Nix, unless this version has filled them with only the allowed caches.
-    pub(crate) fn restrict_store(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
-        self.folder.restrict_to(&self.caches, progress)
+    pub(crate) fn restrict_store(&self, messages: &dyn Messages) -> Result<(), Error> {
+        self.folder.restrict_to(&self.caches, messages)
     }
 
     fn temporary_folder(&self) -> PathBuf {
@@ -109,12 +110,12 @@ impl FlakeRecipe {
     }
 
     /// A Nix that is stopped leaves the files of its steps behind.
-    pub(crate) fn remove_temporary_files(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
-        discard_folder(&self.temporary_folder(), progress)
+    pub(crate) fn remove_temporary_files(&self, messages: &dyn Messages) -> Result<(), Error> {
+        discard_folder(&self.temporary_folder(), messages)
     }
 
-    fn reset_temporary_folder(&self, progress: &dyn Fn(&str)) -> Result<(), Error> {
-        self.remove_temporary_files(progress)?;
+    fn reset_temporary_folder(&self, messages: &dyn Messages) -> Result<(), Error> {
+        self.remove_temporary_files(messages)?;
         fs::create_dir_all(self.temporary_folder()).map_err(unwritable_path_error(self.folder.path()))
     }
 
@@ -123,9 +124,9 @@ impl FlakeRecipe {
         &self,
         sandbox: Option<&Sandbox>,
         count_missing_bytes: impl Fn(&Path) -> u64,
-        progress: &dyn Fn(&str),
+        messages: &dyn Messages,
     ) -> Result<(), Error> {
-        self.remove_temporary_files(progress)?;
+        self.remove_temporary_files(messages)?;
 
         let missing = count_missing_bytes(self.folder.path());
         if missing > 0 && !files::is_absent(&self.folder.store_root()) {
@@ -137,12 +138,12 @@ impl FlakeRecipe {
                 || run_for_text(&mut collect).await.is_err()
                 || count_missing_bytes(self.folder.path()) > 0
             {
-                self.folder.remove_store(progress)?;
+                self.folder.remove_store(messages)?;
             }
         }
 
         if count_missing_bytes(self.folder.path()) > 0 {
-            discard_folder(&self.folder.cache_folder(), progress)?;
+            discard_folder(&self.folder.cache_folder(), messages)?;
         }
         Ok(())
     }
@@ -154,10 +155,10 @@ impl FlakeRecipe {
         order: &BuildOrder<'_>,
         folder: &BuildFolder,
         sandbox: Option<&Sandbox>,
-        progress: &dyn Fn(&str),
+        messages: &dyn Messages,
     ) -> Result<Option<BuildCaveat>, Error> {
-        let choice = self.choose_store(order, sandbox, progress).await?;
-        self.reset_temporary_folder(progress)?;
+        let choice = self.choose_store(order, sandbox, messages).await?;
+        self.reset_temporary_folder(messages)?;
         let first_store = NixStore {
             kind: choice.kind,
             sandbox_paths: &choice.sandbox_paths,
@@ -179,7 +180,7 @@ impl FlakeRecipe {
         }
 
         // The first check is for a build that was interrupted.
-        let check_store = || remove_store_if_changed(&first_store, choice.links_input_files, progress);
+        let check_store = || remove_store_if_changed(&first_store, choice.links_input_files, messages);
         check_store().await?;
         mark_as_unchecked(&self.folder)?;
         let built = build_in(&first_store).await;
@@ -206,18 +207,18 @@ impl FlakeRecipe {
         &self,
         order: &BuildOrder<'_>,
         sandbox: Option<&Sandbox>,
-        progress: &dyn Fn(&str),
+        messages: &dyn Messages,
     ) -> Result<&StoreChoice, Error> {
         let choose = async || {
             if order.attempt == BuildAttempt::Retry {
-                self.folder.remove(progress)?;
-                self.restrict_store(progress)?;
+                self.folder.remove(messages)?;
+                self.restrict_store(messages)?;
             }
-            self.reset_temporary_folder(progress)?;
+            self.reset_temporary_folder(messages)?;
 
             let store = self.own_store(sandbox).await?;
-            store.installation.warn_once_of_old_version(progress);
-            StoreChoice::make(&store, order.job.is_some(), progress).await
+            store.installation.warn_once_of_old_version(messages);
+            StoreChoice::make(&store, order.job.is_some(), messages).await
         };
         self.choice.get_or_try_init(choose).await
     }

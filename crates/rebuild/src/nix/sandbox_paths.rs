@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use quorate_system::messages::Messages;
+
 use super::command::{command_without_secrets, store_directory};
 use crate::programs::run_for_text;
 
@@ -26,7 +28,7 @@ impl SandboxPaths {
     }
 
     /// A path whose references cannot be read only gives a warning, because most builds do not use it.
-    pub(super) async fn resolve(setting: &str, progress: &dyn Fn(&str)) -> Self {
+    pub(super) async fn resolve(setting: &str, messages: &dyn Messages) -> Self {
         let mut paths = Self::default();
         for (place, file) in parse_sandbox_paths(setting).filter(|(_, file)| Path::new(file).exists()) {
             if Path::new(place).starts_with(EMULATOR_FOLDER) {
@@ -39,8 +41,8 @@ impl SandboxPaths {
             let mut query = command_without_secrets("nix-store", None);
             match run_for_text(query.args(["--query", "--requisites", file])).await {
                 Ok(lines) => paths.closure.extend(lines.lines().map(str::to_owned)),
-                Err(error) => progress(&format!(
-                    "warning: builds do not get the references of `{file}` in `sandbox-paths`: {}",
+                Err(error) => messages.warn(&format!(
+                    "builds do not get the references of `{file}` in `sandbox-paths`: {}",
                     error.to_string_with_causes()
                 )),
             }

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use quorate_system::clock;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use tempfile::TempDir;
 
@@ -43,7 +44,7 @@ impl StoreChoice {
     pub(super) async fn make(
         own_store: &NixStore<'_>,
         is_for_vote: bool,
-        progress: &dyn Fn(&str),
+        messages: &dyn Messages,
     ) -> Result<Self, Error> {
         let installation = own_store.installation;
         let setting = |name| installation.find_setting(name).unwrap_or_default();
@@ -73,7 +74,7 @@ impl StoreChoice {
                     kind: StoreKind::Own,
                     links_input_files,
                     shows_location: shows_store_location(own_store).await?,
-                    sandbox_paths: SandboxPaths::resolve(setting("sandbox-paths"), progress).await,
+                    sandbox_paths: SandboxPaths::resolve(setting("sandbox-paths"), messages).await,
                     ..in_machine_store
                 });
             }
@@ -85,8 +86,8 @@ impl StoreChoice {
         } else {
             "only the outputs of this check"
         };
-        progress(&format!(
-            "warning: flakes are built in the Nix store of the machine, and {deleted} are deleted from it. A store of \
+        messages.warn(&format!(
+            "flakes are built in the Nix store of the machine, and {deleted} are deleted from it. A store of \
              `rebuild` is not possible, because {obstacle}"
         ));
 

@@ -1,4 +1,4 @@
-//! The notes of `promote`: what users should know about the tags, and what to do next.
+//! The notes and warnings of `promote`: what users should know about the tags, and what to do next.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::policy::TagKind;
 use quorate_verify::policy::model::version::ReleaseVersion;
 
-use super::{PromoteReport, TagAction, TagRemoval, TagReport, UntagReport};
+use super::{PromoteReport, PromotionOutcome, TagAction, TagRemoval, TagReport, UntagReport};
 use crate::attachments;
 
 /// The tag rules for a policy in which `1.4` and `1` follow the newest release.
@@ -24,8 +24,9 @@ pub const RELEASE_LINE_RULES_HINT: &str = "without tag rules, a version tag neve
      ]";
 
 impl PromoteReport {
-    /// Advice on the tags, attachments and release logs of an approved release. Empty without an approval.
-    pub fn notes(&self) -> Vec<String> {
+    /// Advice on the tags and release logs of an approved release. Empty without an approval.
+    #[doc(hidden)]
+    pub fn list_notes(&self) -> Vec<String> {
         let mut notes = self.list_release_notes();
         notes.extend(self.advise_on_omitted_tags());
         notes
@@ -54,7 +55,17 @@ impl PromoteReport {
                 self.advise_on_withdrawal(image)
             ));
         }
+
+        if matches!(self.outcome(), PromotionOutcome::Moved | PromotionOutcome::Unchanged) {
+            warnings.extend(self.list_release_warnings());
+        }
         warnings
+    }
+
+    /// The warnings about a finished promotion that also apply to `publish`.
+    pub(crate) fn list_release_warnings(&self) -> Vec<String> {
+        let skipped = attachments::describe_skipped_attachments(&self.attachments);
+        skipped.into_iter().chain(self.advise_on_rollbacks()).collect()
     }
 
     /// The notes that also apply to `publish`, which chooses the tags itself.
@@ -62,7 +73,6 @@ impl PromoteReport {
         let Some(approval) = self.verdict.approval() else { return Vec::new() };
 
         let mut notes = self.remarks.clone();
-        notes.extend(attachments::describe_skipped_attachments(&self.attachments));
         notes.extend(self.describe_left_releases());
         if let Some(line) = approval.suggest_git_tags_setting() {
             notes.push(format!(
@@ -110,7 +120,6 @@ impl PromoteReport {
 
         notes.extend(self.explain_kept_tags());
         notes.extend(self.advise_on_missing_version());
-        notes.extend(self.advise_on_rollbacks());
         notes.extend(self.anchored.iter().flat_map(|anchored| anchored.notes.clone()));
         notes
     }

@@ -214,6 +214,11 @@ impl PublishReport {
                 )
             }));
         }
+        for offer in &self.offers {
+            if let OfferResult::Published(promotion) = &offer.result {
+                warnings.extend(promotion.list_release_warnings());
+            }
+        }
         warnings.dedup();
         warnings
     }

@@ -10,6 +10,7 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{CommitHash, remove_url_logins, to_source_uri};
 
 use super::git::{self, GitCheckout};
+use crate::messages::Messages;
 
 /// The parts of a build's origin that the user gave.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -35,7 +36,7 @@ pub struct BuildOrigin {
     pub source_uri: Option<String>,
     /// The git ref that was built.
     pub git_ref: Option<String>,
-    /// Messages about a checkout that cannot be read, or that has changes.
+    /// Messages about a checkout that cannot be read, or that has changes. Only the released function fills them in.
     pub notes: Vec<String>,
 }
 
@@ -72,7 +73,11 @@ struct CiJob {
 /// - The commit or the release order is neither given nor found.
 /// - The commit is not given, and the job and the checkout have different commits, or the checkout has
 ///   changes.
-pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Result<BuildOrigin, Error> {
+pub async fn derive_build_origin(
+    given: GivenBuildOrigin,
+    infer: bool,
+    messages: &impl Messages,
+) -> Result<BuildOrigin, Error> {
     let is_complete = given.commit.is_some()
         && given.sequence.is_some()
         && given.source_uri.is_some()
@@ -81,7 +86,6 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
 
     let job = if needs_lookup { detect_ci_job(read_variable) } else { None };
     let checkout = if needs_lookup { git::find_current_checkout().await } else { Ok(None) };
-    let mut notes = Vec::new();
 
     let commit = if let Some(commit) = given.commit {
         commit
@@ -114,12 +118,12 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
     let checkout = match checkout {
         Ok(checkout) => checkout.filter(|checkout| checkout.head == commit),
         Err(why) => {
-            notes.push(format!("nothing was taken from the checkout: {why}"));
+            messages.note(&format!("nothing was taken from the checkout: {why}"));
             None
         }
     };
     if checkout.as_ref().is_some_and(|checkout| checkout.changed) {
-        notes.push("the checkout has changes that are not in the commit: were they built?".to_owned());
+        messages.warn("the checkout has changes that are not in the commit: were they built?");
     }
 
     let job_uri = job.as_ref().and_then(|job| job.source_uri.clone());
@@ -135,7 +139,7 @@ pub async fn complete_build_origin(given: GivenBuildOrigin, infer: bool) -> Resu
     let needs_full_ref = given.git_ref.is_none() || given.git_ref.as_deref() == built_name;
     let git_ref = if needs_full_ref { job_ref.or(checkout_ref) } else { given.git_ref };
 
-    Ok(BuildOrigin { commit, sequence, source_uri, git_ref, notes })
+    Ok(BuildOrigin { commit, sequence, source_uri, git_ref, notes: Vec::new() })
 }
 
 /// A warning if the checkout shows that a vote with this origin is unlikely to count together with other votes.

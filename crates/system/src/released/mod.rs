@@ -4,4 +4,5 @@ mod ci;
 mod files;
 mod interrupt;
 
+pub use ci::complete_build_origin;
 pub use interrupt::ErrorPrinter;
