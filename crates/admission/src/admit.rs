@@ -33,7 +33,7 @@ use super::requester::{Caller, Requester};
 use super::rules::{AdmissionRules, digest_in};
 use super::used_images::UsedImages;
 use super::vote_cache::{
-    CachedImage, ImageVotes, READ_TIMEOUT, ReadCompleteness, RulesGeneration, VoteCache, find_exempt_digest,
+    CachedImage, ImageVotes, READ_TIMEOUT, ReadCompleteness, ReadOutcome, RulesGeneration, VoteCache,
 };
 use super::vote_store::VoteFolder;
 
@@ -261,14 +261,18 @@ impl AdmissionGuard {
         // A version in the tag selects the votes that must be found, also if a node has resolved the tag.
         let pinned_tag = digest_in(image).and(requested_name.tag()).cloned();
         let name = ImageName { reference: image.clone(), pinned_tag };
-        match self.votes.get_or_fetch_votes(generation, &name, requester).await {
-            Ok(votes) => self.decide_by_votes(generation, request, &votes).await,
-            Err(error) => {
-                let admission = generation.rules.admission_for(&image.repository);
-                let exempt = admission.decide_without_votes(find_exempt_digest(&error));
-                let (decision, reason) = exempt.unwrap_or_else(|| answer_from_error(&error));
-                ImageDecision::new(decision, reason, None)
+        match self.votes.get_or_fetch_unless_exempt(generation, &name, requester).await {
+            Ok(ReadOutcome::Votes(votes)) => self.decide_by_votes(generation, request, &votes).await,
+            Ok(ReadOutcome::Exempt(digest)) => {
+                let AdmissionRules { policy, cluster, .. } = &*generation.rules;
+                ImageDecision::without_votes(policy, cluster.as_ref(), &image.repository.at_digest(digest))
+                    .unwrap_or_else(|| {
+                        let message =
+                            "the exemption of its digest has just ended; the next request may succeed";
+                        ImageDecision::from_error(&Error::undecided(message))
+                    })
             }
+            Err(error) => ImageDecision::from_error(&error),
         }
     }
 

@@ -36,7 +36,7 @@ const LOG_RETRY_AFTER: Duration = Duration::from_secs(30);
 #[derive(Default)]
 struct CachedLog {
     log: Option<(Arc<ReleaseLog>, Instant)>,
-    pending_read: Option<SharedRead<ReleaseLog, ReleaseLogProblem>>,
+    pending_read: Option<SharedRead<Arc<ReleaseLog>, ReleaseLogProblem>>,
     /// When its registry was last down, if it has not answered since.
     last_outage: Option<Instant>,
 }
@@ -104,7 +104,7 @@ fn start_log_read(
     registry: Registry,
     anchor: &ReleaseLogRule,
     cached: Arc<Mutex<CachedLog>>,
-) -> SharedRead<ReleaseLog, ReleaseLogProblem> {
+) -> SharedRead<Arc<ReleaseLog>, ReleaseLogProblem> {
     let anchor = anchor.clone();
     let task = async move {
         let found = fetch_release_log(&registry, &anchor).await.map(Arc::new);

@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
+use quorate_clients::registry::SILENT_AFTER;
 use tokio::time::Instant;
 
 /// A registry or log is down if a read has taken this long.
 const DOWN_AFTER: Duration = Duration::from_secs(3);
-/// The same for a registry with a mirror, whose origin is only asked after five seconds.
-const DOWN_AFTER_WITH_MIRROR: Duration = Duration::from_secs(7);
-/// The same for Gatekeeper, which needs its answer after 1.75 seconds.
+/// The time for the origin of a mirror, which is only asked when the mirror counts as silent.
+const TIME_FOR_ORIGIN: Duration = Duration::from_secs(2);
+/// A registry with a mirror is down if a read has taken this long.
+const DOWN_AFTER_WITH_MIRROR: Duration = SILENT_AFTER.saturating_add(TIME_FOR_ORIGIN);
+/// A registry or log is down after this time for Gatekeeper, which needs its answer after 1.75 seconds.
 pub(crate) const DOWN_AFTER_FOR_GATEKEEPER: Duration = Duration::from_millis(1_250);
 
 /// The program that needs an answer.

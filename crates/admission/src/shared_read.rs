@@ -7,7 +7,7 @@ use futures_util::future::{BoxFuture, Shared};
 use quorate_system::clock;
 use tokio::time::Instant;
 
-type SharedResult<T, E> = Shared<BoxFuture<'static, Result<Arc<T>, Arc<E>>>>;
+type SharedResult<T, E> = Shared<BoxFuture<'static, Result<T, Arc<E>>>>;
 
 /// A read that all requests for one object share. It continues if no request waits for it any more.
 pub(super) struct SharedRead<T, E> {
@@ -21,10 +21,10 @@ impl<T, E> Clone for SharedRead<T, E> {
     }
 }
 
-impl<T: Send + Sync + 'static, E: Send + Sync + 'static> SharedRead<T, E> {
+impl<T: Clone + Send + Sync + 'static, E: Send + Sync + 'static> SharedRead<T, E> {
     /// Starts a read. `cancellation_error` makes the error for a read that the runtime ends.
     pub(super) fn start(
-        read: impl Future<Output = Result<Arc<T>, Arc<E>>> + Send + 'static,
+        read: impl Future<Output = Result<T, Arc<E>>> + Send + 'static,
         cancellation_error: fn() -> E,
     ) -> Self {
         let start_time = clock::monotonic_now();
@@ -39,7 +39,7 @@ impl<T: Send + Sync + 'static, E: Send + Sync + 'static> SharedRead<T, E> {
     }
 
     /// The result, or `None` if the read takes longer than `deadline`.
-    pub(super) async fn wait_until(&self, deadline: Instant) -> Option<Result<Arc<T>, Arc<E>>> {
+    pub(super) async fn wait_until(&self, deadline: Instant) -> Option<Result<T, Arc<E>>> {
         tokio::time::timeout_at(deadline, self.result.clone()).await.ok()
     }
 }
@@ -51,7 +51,7 @@ mod tests {
     #[tokio::test]
     async fn a_read_ends_without_a_waiting_request() {
         let (ended, has_ended) = tokio::sync::oneshot::channel();
-        let read = SharedRead::start(async { ended.send(()).map(Arc::new).map_err(Arc::new) }, || ());
+        let read = SharedRead::start(async { ended.send(()).map_err(Arc::new) }, || ());
         assert!(read.is_pending());
 
         has_ended.await.unwrap();

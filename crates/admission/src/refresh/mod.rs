@@ -32,7 +32,7 @@ use super::admit::AdmissionGuard;
 use super::rules::AdmissionRules;
 use super::used_images::UsedImage;
 use super::vote_cache::{
-    CachedImage, NameKind, READ_TIMEOUT, RulesGeneration, find_exempt_digest, is_access_failure,
+    CachedImage, NameKind, READ_TIMEOUT, ReadOutcome, RulesGeneration, is_access_failure,
 };
 
 /// If the cluster cannot be listed, an image counts as used for this long after its last request.
@@ -252,12 +252,15 @@ impl ImageRefresher {
         name: &ImageName,
         tag: &Tag,
         running_digest: Option<Digest>,
-    ) -> Result<Arc<CachedImage>, Arc<Error>> {
+    ) -> Result<ReadOutcome, Arc<Error>> {
         let votes = &self.guard.votes;
         let find_kept_digest = || votes.folder.find_tag_digest(&name.reference).map(|(digest, _)| digest);
 
         let kept_digest = find_kept_digest();
-        let current = votes.refresh_votes(generation, name, READ_TIMEOUT).await?;
+        let current = match votes.refresh_votes(generation, name, READ_TIMEOUT).await? {
+            ReadOutcome::Votes(current) => current,
+            exempt @ ReadOutcome::Exempt(_) => return Ok(exempt),
+        };
 
         let mut image = None;
         for digest in [kept_digest, running_digest].into_iter().flatten() {
@@ -275,7 +278,7 @@ impl ImageRefresher {
         if let Some(image) = image.filter(|_| find_kept_digest() == kept_digest) {
             votes.keep_tag(&generation.rules, tag, &image.reference(), clock::now()).await;
         }
-        Ok(current)
+        Ok(ReadOutcome::Votes(current))
     }
 
     /// Gives each tag the digest of its newest running Pod, if that is approved. Admission also records Pods that never
@@ -314,14 +317,17 @@ impl ImageRefresher {
             pinned_tag: tag.tag().cloned(),
         };
         let result = if digest == current.candidate.digest() {
-            Ok(current.clone())
+            Ok(ReadOutcome::Votes(current.clone()))
         } else {
             self.guard.votes.refresh_votes(generation, &pinned, READ_TIMEOUT).await
         };
 
         match result {
+            Ok(ReadOutcome::Votes(image)) => {
+                Ok(image.is_approved_as(&generation.rules, tag).then_some(image))
+            }
             Err(error) if is_access_failure(&error) => Err(error),
-            result => Ok(result.ok().filter(|image| image.is_approved_as(&generation.rules, tag))),
+            Ok(ReadOutcome::Exempt(_)) | Err(_) => Ok(None),
         }
     }
 
@@ -329,37 +335,33 @@ impl ImageRefresher {
         &self,
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
-        result: Result<Arc<CachedImage>, Arc<Error>>,
+        result: Result<ReadOutcome, Arc<Error>>,
     ) {
         let last_read = self.guard.vote_folder().last_read(&name.reference);
         let is_bridged = last_read.is_some_and(|time| generation.rules.is_usable_in_outage(time));
-
-        let exempt_digest = result.as_ref().err().and_then(|error| find_exempt_digest(error));
 
         let mut is_needed = false;
         self.guard.used_images.update(name, |used| {
             is_needed = used.is_needed();
             used.last_attempt = Some(clock::monotonic_now());
-            match (&result, exempt_digest) {
-                (_, Some(digest)) => {
+            match &result {
+                Ok(ReadOutcome::Exempt(digest)) => {
                     used.last_answer = used.last_attempt;
                     used.judgement = None;
-                    used.record_answer(Ok(digest));
+                    used.record_answer(Ok(*digest));
                 }
-                (Err(error), _) if is_access_failure(error) => {
+                Err(error) if is_access_failure(error) => {
                     used.read_failure = (!is_bridged).then(|| error.to_string_with_causes().into());
                 }
-                (answer, _) => {
+                answer => {
                     used.last_answer = used.last_attempt;
-                    used.record_answer(
-                        answer.as_ref().map(|image| image.candidate.digest()).map_err(|error| &**error),
-                    );
+                    used.record_answer(answer.as_ref().map(ReadOutcome::digest).map_err(|error| &**error));
                 }
             }
         });
 
         // An image without votes has no file that could be judged later.
-        if let (Ok(image), true) = (result, is_needed) {
+        if let (Ok(ReadOutcome::Votes(image)), true) = (result, is_needed) {
             self.judge_image(generation, name, name, image).await;
         }
         // A refusal that this read has found needs no second read.

@@ -20,7 +20,9 @@ use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Reference, Repository, media_type};
 use quorate_verify::policy::VerdictPurpose;
 
-use super::memory::{CacheFreshness, CachedImage, ReadCompleteness, RulesGeneration, VoteSource};
+use super::memory::{
+    CacheFreshness, CachedImage, ReadCompleteness, ReadOutcome, RulesGeneration, VoteSource,
+};
 use super::read_turns::{MAX_CONCURRENT_READS, NameKind};
 use super::registry_state::is_access_failure;
 use super::{PROBE_TIMEOUT, READ_TIMEOUT, VoteCache};
@@ -30,24 +32,9 @@ use crate::vote_import::import_foreign_dissent;
 use crate::vote_store::{NewVotes, VoteFileRevision, VoteOrigin};
 use crate::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
 
-/// Why a read has returned no votes, although the registry has resolved its tag.
-#[derive(Debug, thiserror::Error)]
-#[error("the tag points to the exempt digest {0}")]
-struct ExemptDigest(Digest);
-
-/// The digest of a tag, if its read has ended with `error` because that digest needs no votes.
-pub(crate) fn find_exempt_digest(error: &Error) -> Option<Digest> {
-    error.find_cause().map(|ExemptDigest(digest)| *digest)
-}
-
-/// Ends the read of a tag that points to `image`, if that image is exempt.
-fn stop_at_exempt_digest(rules: &AdmissionRules, name: &ImageName, image: &Reference) -> Result<(), Error> {
-    match digest_in(image) {
-        Some(digest) if name.resolved_tag().is_some() && !rules.needs_votes_on(image) => {
-            Err(Error::undecided("no votes were read").caused_by(ExemptDigest(digest)))
-        }
-        _ => Ok(()),
-    }
+/// The digest of `image`, if `name` is a tag that points to it, and that digest is exempt.
+fn find_exempt_digest(rules: &AdmissionRules, name: &ImageName, image: &Reference) -> Option<Digest> {
+    digest_in(image).filter(|_| name.resolved_tag().is_some() && !rules.needs_votes_on(image))
 }
 
 impl VoteCache {
@@ -56,7 +43,7 @@ impl VoteCache {
         &self,
         generation: &RulesGeneration,
         name: &ImageName,
-    ) -> Result<Arc<CachedImage>, Error> {
+    ) -> Result<ReadOutcome, Error> {
         let new_client = || {
             let client = self.client(generation, READ_TIMEOUT).with_mirror_time_limit();
             if self.classify_name(name) == NameKind::Kept { client.with_quick_retries() } else { client }
@@ -67,9 +54,8 @@ impl VoteCache {
         let mut image = name.reference.clone();
         if self.folder.find_tag_digest(&image).is_some() {
             image = self.fetch_tag(&registry, &image).await?;
-            stop_at_exempt_digest(&generation.rules, name, &image)?;
-            if let Some(cached) = self.find_fresh(generation, &image, name) {
-                return Ok(cached);
+            if let Some(known) = self.find_known_outcome(generation, &image, name) {
+                return Ok(known);
             }
         }
 
@@ -91,18 +77,15 @@ impl VoteCache {
         generation: &RulesGeneration,
         name: &ImageName,
         image: &Reference,
-    ) -> Result<Arc<CachedImage>, Error> {
+    ) -> Result<ReadOutcome, Error> {
         let (registry, index) = self.fetch_index(registry, &generation.rules, image).await?;
         let image = image.repository.at_digest(index.digest);
-        stop_at_exempt_digest(&generation.rules, name, &image)?;
-
-        match self.find_fresh(generation, &image, name) {
-            Some(cached) => Ok(cached),
-            None => {
-                Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index, OriginWait::Admission))
-                    .await
-            }
+        if let Some(known) = self.find_known_outcome(generation, &image, name) {
+            return Ok(known);
         }
+
+        let fetch = self.fetch_and_keep_votes(&registry, generation, name, index, OriginWait::Admission);
+        Box::pin(fetch).await.map(ReadOutcome::Votes)
     }
 
     /// Reads an image, even if it is in memory.
@@ -111,7 +94,7 @@ impl VoteCache {
         registry: &Registry,
         generation: &RulesGeneration,
         name: &ImageName,
-    ) -> Result<Arc<CachedImage>, Error> {
+    ) -> Result<ReadOutcome, Error> {
         let image = match name.resolved_tag() {
             Some(_) => self.fetch_tag(registry, &name.reference).await?,
             None => name.reference.clone(),
@@ -125,24 +108,28 @@ impl VoteCache {
         };
 
         // The votes on an exempt digest keep its tag for an outage. But its Pods also start without them.
-        let result = fetch.await;
-        if result.is_err() {
-            stop_at_exempt_digest(&generation.rules, name, &image)?;
-        }
-        result
+        fetch.await.map(ReadOutcome::Votes).or_else(|error| {
+            find_exempt_digest(&generation.rules, name, &image).map(ReadOutcome::Exempt).ok_or(error)
+        })
     }
 
-    /// The votes in memory for a tag that the registry has resolved to `image`, if they need no refresh.
-    fn find_fresh(
+    /// The outcome for a tag that the registry has resolved to `image`, if that image is exempt, or if its votes in memory
+    /// need no refresh.
+    fn find_known_outcome(
         &self,
         generation: &RulesGeneration,
         image: &Reference,
         name: &ImageName,
-    ) -> Option<Arc<CachedImage>> {
+    ) -> Option<ReadOutcome> {
         name.resolved_tag()?;
+        if let Some(digest) = find_exempt_digest(&generation.rules, name, image) {
+            return Some(ReadOutcome::Exempt(digest));
+        }
+
         let reload = || self.reload_approved_votes(generation, image, name);
         let cached = self.find_in_memory(generation, image).or_else(reload)?;
-        (cached.freshness(&generation.rules, name) == CacheFreshness::Fresh).then_some(cached)
+        let is_fresh = cached.freshness(&generation.rules, name) == CacheFreshness::Fresh;
+        is_fresh.then_some(ReadOutcome::Votes(cached))
     }
 
     /// The image that a tag names. Docker Hub does not count this HEAD request as a pull.

@@ -12,7 +12,7 @@ use quorate_types::oci::Reference;
 use quorate_types::oci::image_name::ImageName;
 use tokio::time::{Instant, timeout_at};
 
-use super::{ImageVotes, RulesGeneration, VoteCache, is_access_failure};
+use super::{ImageVotes, ReadOutcome, RulesGeneration, VoteCache, is_access_failure};
 use crate::api_store::KubernetesVoteStore;
 use crate::requester::Requester;
 
@@ -48,20 +48,37 @@ impl VoteCache {
     }
 
     /// The votes on an image, by the deadline of the request, with all votes that the cluster has kept.
+    pub(crate) async fn get_or_fetch_unless_exempt(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        requester: Requester<'_>,
+    ) -> Result<ReadOutcome<ImageVotes>, Arc<Error>> {
+        let import = self.first_import.borrow().clone();
+        let outcome = match import {
+            None => self.find_votes(generation, name, requester).await,
+            Some(import) => Box::pin(self.find_during_import(&import, generation, name, requester)).await,
+        }?;
+
+        if let ReadOutcome::Votes(votes) = &outcome {
+            generation.remember_approval(name, &votes.image);
+        }
+        Ok(outcome)
+    }
+
+    /// Like [`Self::get_or_fetch_unless_exempt`], for a caller that needs votes. A read by digest ignores exemptions.
     pub(crate) async fn get_or_fetch_votes(
         self: &Arc<Self>,
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
         requester: Requester<'_>,
     ) -> Result<ImageVotes, Arc<Error>> {
-        let import = self.first_import.borrow().clone();
-        let votes = match import {
-            None => self.find_votes(generation, name, requester).await,
-            Some(import) => Box::pin(self.find_during_import(&import, generation, name, requester)).await,
-        }?;
-
-        generation.remember_approval(name, &votes.image);
-        Ok(votes)
+        match self.get_or_fetch_unless_exempt(generation, name, requester).await? {
+            ReadOutcome::Votes(votes) => Ok(votes),
+            ReadOutcome::Exempt(digest) => Err(Arc::new(Error::undecided(format!(
+                "the votes on the exempt digest {digest} were not read"
+            )))),
+        }
     }
 
     async fn find_during_import(
@@ -70,7 +87,7 @@ impl VoteCache {
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
         requester: Requester<'_>,
-    ) -> Result<ImageVotes, Arc<Error>> {
+    ) -> Result<ReadOutcome<ImageVotes>, Arc<Error>> {
         let find_votes = |requester| self.find_votes(generation, name, requester);
         let deadline = requester.deadline;
 
@@ -79,7 +96,8 @@ impl VoteCache {
             // If the registry hangs, the other half of the time is for the store.
             let first_half = requester.with_time_share(2);
             image = match find_votes(first_half).await {
-                Ok(ImageVotes { image, access_failure: None }) => Some(image.reference()),
+                Ok(ReadOutcome::Votes(ImageVotes { image, access_failure: None })) => Some(image.reference()),
+                exempt @ Ok(ReadOutcome::Exempt(_)) => return exempt,
                 // Half of the time can be too short to show an outage.
                 Err(error) if !is_access_failure(&error) && !first_half.time_left().is_zero() => {
                     return Err(error);
@@ -93,10 +111,10 @@ impl VoteCache {
 
         if let Some(image) = image
             && self.try_import(import, generation, &image, deadline).await
-            && let Ok(votes) = find_votes(requester).await
+            && let Ok(ReadOutcome::Votes(votes)) = find_votes(requester).await
             && votes.image.reference() == image
         {
-            return Ok(votes);
+            return Ok(ReadOutcome::Votes(votes));
         }
 
         let mut state = self.first_import.subscribe();

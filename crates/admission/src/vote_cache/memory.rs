@@ -43,7 +43,24 @@ const MAX_APPROVED_IMAGES: usize = 14_000;
 const MAX_APPROVED_NAMES: usize = 8;
 
 /// A read of an image that has started.
-pub(super) type ImageRead = SharedRead<CachedImage, Error>;
+pub(super) type ImageRead = SharedRead<ReadOutcome, Error>;
+
+/// The result of a read that has not failed.
+#[derive(Clone)]
+pub(crate) enum ReadOutcome<V = Arc<CachedImage>> {
+    Votes(V),
+    /// The tag points to this exempt digest, so the read has ended without votes.
+    Exempt(Digest),
+}
+
+impl ReadOutcome {
+    pub(crate) fn digest(&self) -> Digest {
+        match self {
+            Self::Votes(image) => image.candidate.digest(),
+            Self::Exempt(digest) => *digest,
+        }
+    }
+}
 
 /// An image with its verified votes.
 pub(crate) struct CachedImage {

@@ -5,7 +5,7 @@
 //! 1. The memory, if the registry was read recently.
 //! 2. The kept votes, if the repository is known to fail. If the whole registry is down, no request goes further.
 //! 3. The mirror, or else the registry. Requests for the same image share one read, which adds its votes to the kept votes.
-//! 4. The kept votes, if that read gets no access.
+//! 4. The kept votes, if that read gets no access, or if [`outage_rule`] finds an outage when the time has ended.
 //!
 //! Kept votes only grow, so a dissent still counts if the registry no longer returns it. Other replicas add votes at
 //! any time, and the memory is used only until that happens.
@@ -14,6 +14,7 @@ mod fetch;
 mod first_import;
 mod kept;
 mod memory;
+mod outage_rule;
 mod read_turns;
 mod reads;
 mod registry_state;
@@ -31,10 +32,9 @@ use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository};
 
-pub(super) use self::fetch::find_exempt_digest;
 use self::first_import::FirstImport;
 use self::memory::CacheFreshness;
-pub(super) use self::memory::{CachedImage, ReadCompleteness, RulesGeneration};
+pub(super) use self::memory::{CachedImage, ReadCompleteness, ReadOutcome, RulesGeneration};
 pub(super) use self::read_turns::NameKind;
 pub(super) use self::registry_state::is_access_failure;
 use self::registry_state::{Outage, RegistryState};
@@ -112,11 +112,11 @@ impl VoteCache {
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
         requester: Requester<'_>,
-    ) -> Result<ImageVotes, Arc<Error>> {
+    ) -> Result<ReadOutcome<ImageVotes>, Arc<Error>> {
         if let Some(image) = self.resolve_in_memory(generation, name)
             && self.use_unless_expired(generation, name, image.freshness(&generation.rules, name))
         {
-            return Ok(ImageVotes { image, access_failure: None });
+            return Ok(ReadOutcome::Votes(ImageVotes { image, access_failure: None }));
         }
 
         let outage = self.find_outage(&generation.rules, &name.reference.repository);
@@ -124,7 +124,7 @@ impl VoteCache {
             && let Some(image) = self.find_kept_votes(generation, &name.reference)
         {
             self.read_in_background(generation, name);
-            return Ok(ImageVotes { image, access_failure: Some(outage.cause.clone()) });
+            return Ok(ReadOutcome::Votes(ImageVotes { image, access_failure: Some(outage.cause.clone()) }));
         }
 
         let result = match outage {
@@ -135,10 +135,13 @@ impl VoteCache {
             _ => self.wait_for_read(generation, name, requester).await,
         };
         match result {
-            Ok(image) => Ok(ImageVotes { image, access_failure: None }),
+            Ok(ReadOutcome::Votes(image)) => {
+                Ok(ReadOutcome::Votes(ImageVotes { image, access_failure: None }))
+            }
+            Ok(ReadOutcome::Exempt(digest)) => Ok(ReadOutcome::Exempt(digest)),
             Err(error) if is_access_failure(&error) => {
                 match self.find_kept_votes(generation, &name.reference) {
-                    Some(image) => Ok(ImageVotes { image, access_failure: Some(error) }),
+                    Some(image) => Ok(ReadOutcome::Votes(ImageVotes { image, access_failure: Some(error) })),
                     None => Err(self.explain_expired_votes(&name.reference, &error).map_or(error, Arc::new)),
                 }
             }
@@ -220,7 +223,7 @@ impl VoteCache {
         generation: &RulesGeneration,
         name: &ImageName,
         time_limit: Duration,
-    ) -> Result<Arc<CachedImage>, Arc<Error>> {
+    ) -> Result<ReadOutcome, Arc<Error>> {
         let registry = self.client(generation, time_limit);
         let fetch = self.fetch_for_refresh(&registry, generation, name).boxed();
         self.record_read(&generation.rules, name, fetch).await
@@ -244,8 +247,8 @@ impl VoteCache {
         &self,
         rules: &AdmissionRules,
         name: &ImageName,
-        fetch: impl Future<Output = Result<Arc<CachedImage>, Error>>,
-    ) -> Result<Arc<CachedImage>, Arc<Error>> {
+        fetch: impl Future<Output = Result<ReadOutcome, Error>>,
+    ) -> Result<ReadOutcome, Arc<Error>> {
         let start = clock::monotonic_now();
         let result = fetch.await.map_err(Arc::new);
 

@@ -12,6 +12,7 @@ use quorate_system::sync::lock;
 use quorate_types::oci::Reference;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::outage_rule::RegistryReads;
 use crate::namespace_share::ByNamespace;
 use crate::requester::DOWN_AFTER_FOR_GATEKEEPER;
 
@@ -23,8 +24,6 @@ const MAX_NEW_READS: usize = 6;
 const MAX_READS_PER_QUEUE: usize = 2;
 /// No read starts in the background while this many of its kind run. After an outage, requests need the other turns.
 const MAX_BACKGROUND_READS: usize = 3;
-/// A new name only shows silence after this time, in which the probe beside its read has had its chance.
-const NEW_NAME_SILENT_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum NameKind {
@@ -149,21 +148,20 @@ impl ReadTurns {
         ReadTurn { read, times: self.times.clone(), _permits: permits }
     }
 
-    /// The start of the newest running read that shows silence, unless the registry has returned a status since.
-    pub(super) fn find_last_slow_start(&self, down_after: Duration) -> Option<Instant> {
-        let is_slow = |read: &&RunningRead| {
-            let age = clock::age_of(read.start);
-            age >= down_after && (read.kind == NameKind::Kept || age >= NEW_NAME_SILENT_AFTER)
-        };
-        lock(&self.times).running.iter().filter(is_slow).map(|read| read.start).max()
-    }
-
-    /// Whether a read of a kept name has taken `down_after`, and was still running at the time `since`.
-    pub(super) fn had_slow_kept_read(&self, since: Instant, down_after: Duration) -> bool {
+    /// The reads for a request that has waited `since` this time. `last_answer` is the time of the registry's last status.
+    pub(super) fn measure_reads(&self, since: Instant, last_answer: Option<Instant>) -> RegistryReads {
         let times = lock(&self.times);
-        let is_slow =
-            |read: &RunningRead| read.kind == NameKind::Kept && clock::age_of(read.start) >= down_after;
-        times.running.iter().any(is_slow)
-            || times.last_slow_read.is_some_and(|(end, duration)| end >= since && duration >= down_after)
+        let find_longest = |kind: NameKind, begun_after: Option<Instant>| {
+            let reads =
+                times.running.iter().filter(|read| read.kind == kind && Some(read.start) > begun_after);
+            reads.map(|read| clock::age_of(read.start)).max()
+        };
+        let ended = times.last_slow_read.filter(|(end, _)| *end >= since).map(|(_, duration)| duration);
+
+        RegistryReads {
+            unanswered_kept: find_longest(NameKind::Kept, last_answer),
+            unanswered_new: find_longest(NameKind::New, last_answer),
+            longest_kept: find_longest(NameKind::Kept, None).max(ended),
+        }
     }
 }

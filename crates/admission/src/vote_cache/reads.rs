@@ -11,8 +11,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use tokio::time::timeout_at;
 
-use super::fetch::find_exempt_digest;
-use super::memory::{CacheFreshness, CachedImage, ImageRead, RulesGeneration};
+use super::memory::{CacheFreshness, ImageRead, ReadOutcome, RulesGeneration};
 use super::read_turns::{NameKind, ReadTurn};
 use super::registry_state::{UnansweredWait, too_many_reads_error};
 use super::{READ_TIMEOUT, VoteCache};
@@ -25,7 +24,7 @@ impl VoteCache {
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
         requester: Requester<'_>,
-    ) -> Result<Arc<CachedImage>, Arc<Error>> {
+    ) -> Result<ReadOutcome, Arc<Error>> {
         if !requester.may_queue {
             return Err(too_many_reads_error());
         }
@@ -36,7 +35,7 @@ impl VoteCache {
             let Ok(read) = timeout_at(requester.deadline, read).await else { break None };
             match read.wait_until(requester.deadline).await {
                 // Votes of another replica arrived during the read.
-                Some(Ok(image)) if !self.has_all_kept_votes(&image) => {}
+                Some(Ok(ReadOutcome::Votes(image))) if !self.has_all_kept_votes(&image) => {}
                 Some(result) => return result,
                 None => break Some(read.start_time),
             }
@@ -133,30 +132,26 @@ impl VoteCache {
         generation: Arc<RulesGeneration>,
         name: ImageName,
         _turn: ReadTurn,
-    ) -> Result<Arc<CachedImage>, Arc<Error>> {
+    ) -> Result<ReadOutcome, Arc<Error>> {
         // Another read may have ended since the request looked into the memory.
         if let Some(image) = self.resolve_in_memory(&generation, &name)
             && image.freshness(&generation.rules, &name) == CacheFreshness::Fresh
         {
             generation.lock_memory().pending_reads.remove(&name);
-            return Ok(image);
+            return Ok(ReadOutcome::Votes(image));
         }
 
         let fetch = self.fetch_for_request(&generation, &name).boxed();
         let result = self.record_read(&generation.rules, &name, fetch).await;
 
-        let digest = match &result {
-            Ok(image) => {
-                generation.lock_memory().insert_image(image);
-                generation.remember_approval(&name, image);
-                Some(image.candidate.digest())
-            }
-            Err(error) => find_exempt_digest(error),
-        };
+        if let Ok(ReadOutcome::Votes(image)) = &result {
+            generation.lock_memory().insert_image(image);
+            generation.remember_approval(&name, image);
+        }
 
         let mut memory = generation.lock_memory();
-        if let Some(digest) = digest.filter(|_| name.resolved_tag().is_some()) {
-            memory.insert_tag(&name.reference, digest);
+        if let (Ok(outcome), Some(_)) = (&result, name.resolved_tag()) {
+            memory.insert_tag(&name.reference, outcome.digest());
         }
         memory.pending_reads.remove(&name);
         result

@@ -15,6 +15,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::oci::image_name::ImageName;
 
+use super::outage_rule::{OutageScope, WaitFacts, WaitVerdict, judge_wait};
 use super::read_turns::{NameKind, ReadTurns};
 
 /// The failure of a repository is forgotten if no read and no probe has repeated it for this long.
@@ -116,8 +117,7 @@ impl RegistryState {
         self.lock_failures().retain(|failure| failure.name.reference.repository != *repository);
     }
 
-    /// Records that a request has waited for a read in vain, and returns its error. That is only an outage if reads have
-    /// taken long: neither a short time limit nor a flood of requests must bring back an old approval.
+    /// Records that a request has waited for a read in vain, and returns its error. Kept votes may replace an outage.
     pub(super) fn record_timeout(
         &self,
         wait: &UnansweredWait<'_>,
@@ -125,31 +125,32 @@ impl RegistryState {
     ) -> Arc<Error> {
         let UnansweredWait { name, kind, since, read_start, down_after, .. } = *wait;
         let repository = &name.reference.repository;
-        let is_long_ago = |time: Instant| clock::age_of(time) >= down_after;
-
-        // A read that waits to repeat a request after status 429 or 5xx is slow, but has had an answer.
-        let is_slow = read_start.is_some_and(is_long_ago);
-        let is_silent = self.turns.find_last_slow_start(down_after) > last_answer;
-        let was_behind_slow_read = is_long_ago(since) && self.turns.had_slow_kept_read(since, down_after);
-        let is_down = is_slow
-            || is_silent
-            || was_behind_slow_read
-            || self.find_outage(repository, || last_answer).is_some();
-        if !is_down && read_start.is_none() {
-            return too_many_reads_error();
-        }
+        let verdict = judge_wait(WaitFacts {
+            kind,
+            down_after,
+            waited: clock::age_of(since),
+            own_read: read_start.map(clock::age_of),
+            has_known_outage: self.find_outage(repository, || last_answer).is_some(),
+            reads: self.turns.measure_reads(since, last_answer),
+        });
 
         let problem = match &wait.mirror {
             Some(mirror) => format!("`{repository}` and its mirror `{mirror}` could not be read in time"),
             None => "its registry has not answered in time".to_owned(),
         };
         let message = format!("{problem}; reading goes on, and the next request may succeed");
-        let error = Arc::new(if is_down { Error::outage(message) } else { Error::undecided(message) });
 
-        if is_silent || (is_slow && kind == NameKind::Kept) {
-            self.record_failure(name, &error, is_silent);
+        match verdict {
+            WaitVerdict::Queued => too_many_reads_error(),
+            WaitVerdict::Reading => Arc::new(Error::undecided(message)),
+            WaitVerdict::Outage(scope) => {
+                let error = Arc::new(Error::outage(message));
+                if scope != OutageScope::Request {
+                    self.record_failure(name, &error, scope == OutageScope::Registry);
+                }
+                error
+            }
         }
-        error
     }
 
     fn record_failure(&self, name: &ImageName, cause: &Arc<Error>, is_silent: bool) {

@@ -104,7 +104,7 @@ use reqwest::Method;
 pub use run_error::{
     are_pulls_reserved, find_retry_after, is_denied, is_registry_limit_error, is_unknown_content,
 };
-pub use silence::SilentRegistries;
+pub use silence::{SILENT_AFTER, SilentRegistries};
 pub use tag_put::SeenTag;
 pub use tagged_artifacts::AttachmentWrite;
 pub use tags::UntagResult;

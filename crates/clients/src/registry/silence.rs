@@ -18,7 +18,7 @@ use super::Registry;
 use super::error::RegistryError;
 
 /// A registry that returns no status for this long is silent. An API server only waits twice as long.
-pub(super) const SILENT_AFTER: Duration = Duration::from_secs(5);
+pub const SILENT_AFTER: Duration = Duration::from_secs(5);
 /// A silence ends if no probe has confirmed it for this long.
 const SILENCE_FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
 /// A read that has had no status for this long gets a probe beside it.

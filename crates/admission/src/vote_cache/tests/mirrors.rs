@@ -397,7 +397,8 @@ async fn a_refresh_renews_kept_votes_if_its_time_ends_at_the_origin() {
     skip_time(rules.rules.refresh_period());
     let image = cache.refresh_votes(rules, &release.image.clone().into(), Duration::from_secs(5)).await;
 
-    assert_eq!(image.unwrap().source.completeness, ReadCompleteness::WithoutOrigin);
+    let ReadOutcome::Votes(image) = image.unwrap() else { panic!("nothing is exempt") };
+    assert_eq!(image.source.completeness, ReadCompleteness::WithoutOrigin);
     assert!(cache.folder.last_read(&release.image) > first_read);
 }
 
