@@ -62,6 +62,7 @@ in
   };
 
   config = lib.mkIf cfg.enable {
+    # A flake may run programs as this user, so it has no other task and no further group.
     # With `DynamicUser`, the state folder would be mounted `noexec`, and could not contain a Nix store.
     users.groups.${name} = { };
     users.users.${name} = {
