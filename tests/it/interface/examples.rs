@@ -310,13 +310,16 @@ fn the_forgejo_example_needs_the_vote_of_a_friend() {
     let variables = job.lines().skip_while(|line| line.trim() != "env:").skip(1);
     let variables: Vec<(&str, &str)> = variables.map_while(|line| line.trim().split_once(": ")).collect();
     let lines: Vec<&str> = job.lines().filter_map(|line| line.trim().strip_prefix("- run: ")).collect();
-    let [assemble, promote] = lines[..] else { panic!("{lines:?}") };
+    let [assemble, wait, promote] = lines[..] else { panic!("{lines:?}") };
     let shell = |line: &str| project.run(Runner::Forgejo, line, &variables);
     shell(assemble).exits(0);
-    let at_once = promote.strip_suffix(" --wait 1h").unwrap();
-    shell(at_once).exits(1).fails_with("missing on");
+    let wait = wait.replace("--wait 1h", "--wait 1s");
+    shell(&wait).exits(0);
+    shell(promote).exits(1).fails_with("missing on");
     assert_eq!(project.resolve(&format!("{repository}:main")), None);
     attest(Runner::OwnMachine, "friend");
+    shell(&wait).exits(0);
+    assert_eq!(project.resolve(&format!("{repository}:main")), None);
     shell(promote).exits(0);
     assert_eq!(project.resolve(&format!("{repository}:main")), project.resolve(&candidate));
 }
@@ -344,6 +347,12 @@ fn nix_seed_needs_two_jurisdictions() {
     };
     let promote = || project.run(Runner::GitHub, &format!("DEADLINE=1s {}", script("promote")), &login);
 
+    // The checkout stands in for its own forge.
+    let git = |arguments: &[&str]| run_git(project.env.folder(), arguments);
+    let forge = project.source.trim_start_matches("git+");
+    let redirect = format!("url.{}.insteadOf", project.env.folder().display());
+    git(&["config", &redirect, forge]);
+
     publish(Runner::GitHub, "github");
     publish(Runner::GitLab, "gitlab");
     let run = promote().exits(1);
@@ -352,16 +361,23 @@ fn nix_seed_needs_two_jurisdictions() {
     publish(Runner::OwnMachine, "scaleway");
 
     // The default branch withdraws the release, and the checkout stays at the released commit.
-    let git = |arguments: &[&str]| run_git(project.env.folder(), arguments);
     let withdraw = format!("quorate policy withdraw {image}:git-{commit} >>quorate.toml");
     project.run(Runner::OwnMachine, &withdraw, &[]).exits(0);
     git(&["commit", "--quiet", "--all", "--message", "Withdraw"]);
     git(&["checkout", "--quiet", commit]);
     let with_policy = format!("QUORATE_POLICY=quorate.toml {}", script("promote"));
-    project.run(Runner::GitHub, &with_policy, &login).exits(2).notes("(withdrawn)");
+    project.run(Runner::GitHub, &with_policy, &login).exits(1).notes("withdrawn");
     assert_eq!(project.resolve(&format!("{image}:latest")), None);
 
     git(&["checkout", "--quiet", "-B", "main"]);
+    git(&["update-ref", "refs/remotes/origin/main", commit]);
+
+    // If the fetch fails, the result of an earlier fetch does not decide.
+    git(&["remote", "set-url", "origin", &format!("{forge}/missing")]);
+    promote().exits(128);
+    assert_eq!(project.resolve(&format!("{image}:latest")), None);
+
+    git(&["remote", "set-url", "origin", forge]);
     promote().exits(0);
     assert_eq!(
         project.resolve(&format!("{image}:latest")),

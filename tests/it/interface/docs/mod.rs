@@ -1,5 +1,6 @@
 //! Checks the documentation: links work, policies load, tables are complete, and examples parse. [`stories`] runs its commands.
 
+mod guides;
 mod pages;
 mod project_life;
 mod reader;

@@ -226,8 +226,17 @@ impl Project {
         ];
         let steps = replace_names(&chapter(CHANGE_POLICY, "Revoke a stolen key"), &names);
         let (steps, _) = split_before(&steps, "### Vote again");
+        let (revocation, steps) = split_before(steps, "### Add the new key");
         let (generation, steps) = split_before(steps, "**The maintainer**");
         let (edit, steps) = split_before(steps, "If the builder already has `keys`");
+
+        // The stolen key stops counting before a new key exists.
+        let revoked = self.enter(MAINTAINER).revoke_builder(revocation, builder);
+        self.follow_with_preview(revocation, builder).exits(1);
+        for state in self.releases.values_mut().filter(|state| **state == ReleaseState::Approved) {
+            *state = ReleaseState::LacksRevokedVote;
+        }
+        self.assert_verdicts();
 
         self.follow(generation, builder);
         self.send_public_key(builder);
@@ -238,12 +247,9 @@ impl Project {
             let old_pem = self.reader.read(&format!("{old_key}.key.pub"));
             let entries = edit.split_once("keys = [").unwrap().1.split(']').next().unwrap();
             self.edit_policy(&format!("{{ key = \"\"\"\n{old_pem}\"\"\" }}"), entries);
+            self.edit_policy(&revoked, "");
         }
-        self.follow_with_preview(steps, builder).exits(1);
-
-        for state in self.releases.values_mut().filter(|state| **state == ReleaseState::Approved) {
-            *state = ReleaseState::LacksRevokedVote;
-        }
+        self.follow_with_preview(steps, builder).exits(3).notes("neither policy approves");
         self.assert_verdicts();
     }
 

@@ -230,6 +230,15 @@ impl Reader {
         text.replace("OLD_KEY…", &old).replace("NEW_KEY…", &new)
     }
 
+    /// Adds the line of a text that revokes a whole builder to the policy. Returns that line.
+    pub(super) fn revoke_builder(&self, text: &str, builder: &str) -> String {
+        let line = text.split('`').find(|span| span.starts_with("revoked = ")).unwrap();
+        let name = format!("name = \"{builder}\"\n");
+        let policy = self.read("quorate.toml").replace(&name, &format!("{name}{line}\n"));
+        self.write("quorate.toml", policy.trim_end());
+        format!("{line}\n")
+    }
+
     pub(super) fn read(&self, name: &str) -> String {
         fs::read_to_string(self.folder.join(name)).unwrap()
     }

@@ -207,6 +207,9 @@ fn make_each_policy_change(page: &str) -> usize {
         let mut reader = Reader::after_releases(&["1.4.2"]);
         let steps = chapter(page, heading);
         let (introduction, edit) = split_before(&steps, "```toml");
+        if introduction.contains("`revoked = ") {
+            reader.revoke_builder(introduction, "garnix");
+        }
         let mut commands = reader.follow(introduction);
         reader.prepare(steps_before_edit);
         let edit = if edit.contains("PUBLIC KEY") {

@@ -1,0 +1,105 @@
+//! The safeguards that the printed policies and jobs must keep: protected refs, a hidden key, and a current policy after a wait.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use quorate_support::source_tree::list_files_below;
+
+use super::pages::{README, blocks, list_blocks, list_pages, path, read, split_before};
+use super::reader::Reader;
+
+const DOCKER_GUIDE: &str = "docs/guides/merge-job.md";
+const NIX_GUIDE: &str = "docs/guides/nix2container.md";
+
+fn list_code_spans(text: &str) -> BTreeSet<&str> {
+    text.split('`').skip(1).step_by(2).collect()
+}
+
+/// The patterns of git tags in the first paragraph that has `words`.
+fn list_protected_patterns<'a>(text: &'a str, words: &str) -> BTreeSet<&'a str> {
+    let (_, rest) = split_before(text, words);
+    let spans = list_code_spans(rest.split("\n\n").next().unwrap());
+    spans.into_iter().filter(|span| span.contains("v*")).collect()
+}
+
+#[test]
+fn each_guide_protects_all_refs_that_its_policy_accepts() {
+    let reader = Reader::in_checkout();
+    let generated = reader.read("quorate.toml");
+
+    for (page, start, protection) in [
+        (README, "## Release an image", "[protect the git tags]"),
+        (NIX_GUIDE, "## Before you begin", "**Protect the git tags"),
+        (DOCKER_GUIDE, "## Before you begin", "**Protect the git tags"),
+        (DOCKER_GUIDE, "### Git tags with a prefix", "**Protect each pattern"),
+    ] {
+        let text = read(page);
+        let (_, text) = split_before(&text, start);
+        let lines = blocks(text, "toml").remove(0);
+        let policy = if lines.starts_with("version = ") {
+            lines
+        } else {
+            generated.replace("[[image]]\n", &format!("[[image]]\n{lines}\n"))
+        };
+        reader.write("quorate.toml", &policy);
+
+        let report = reader.prepare("quorate policy check");
+        let required = report.lines().find(|line| line.trim_start().starts_with("protect ")).unwrap();
+        assert_eq!(list_protected_patterns(text, protection), list_code_spans(required), "{page}: {start}");
+    }
+}
+
+#[test]
+fn only_the_protected_git_tags_can_use_the_key_of_a_merge_job() {
+    for page in [NIX_GUIDE, DOCKER_GUIDE] {
+        let text = read(page);
+        let (_, setting) = split_before(&text, "create the environment `release`");
+        let allowed = list_protected_patterns(setting, "allow only");
+        assert!(!allowed.is_empty(), "{page}");
+        assert!(allowed.is_subset(&list_protected_patterns(&text, "**Protect the git tags")), "{page}");
+
+        let with_key: Vec<String> =
+            blocks(&text, "yaml").into_iter().filter(|block| block.contains("secrets.BUILDER_KEY")).collect();
+        let [workflow] = &with_key[..] else { panic!("{page}: {with_key:?}") };
+        let (other_jobs, merge_job) = split_before(workflow, "  merge:\n");
+        assert!(!other_jobs.contains("secrets."), "{page}");
+        assert!(merge_job.contains("\n    environment: release\n"), "{page}");
+    }
+}
+
+/// The scripts and jobs of the manual and the examples, each with its file. The generated pages only show the options.
+fn list_printed_jobs() -> Vec<(String, String)> {
+    let mut jobs = Vec::new();
+    for page in list_pages().into_iter().filter(|page| !page.starts_with("docs/reference/cli/")) {
+        for (language, block) in list_blocks(&read(&page)) {
+            let commands: Vec<&str> =
+                block.lines().filter(|line| language != "console" || line.starts_with("$ ")).collect();
+            jobs.push((page.clone(), commands.join("\n")));
+        }
+    }
+
+    let examples = list_files_below(&path("examples")).into_iter();
+    jobs.extend(examples.map(|file| (file.display().to_string(), fs::read_to_string(file).unwrap())));
+    jobs
+}
+
+#[test]
+fn each_printed_job_reads_the_policy_again_after_its_wait() {
+    let mut waits = 0;
+    for (file, job) in list_printed_jobs() {
+        let job = job.replace("\\\n", " ");
+        let is_fetch = |line: &&str| line.contains("git fetch ") || line.contains("uses: actions/checkout@");
+        let steps: Vec<&str> =
+            job.lines().filter(|line| is_fetch(line) || line.contains("quorate promote ")).collect();
+
+        for (place, wait) in steps.iter().enumerate().filter(|(_, step)| step.contains(" --wait ")) {
+            let [fetch, promote, ..] = &steps[place + 1..] else { panic!("{file}: nothing follows {wait}") };
+            assert!(wait.contains(" --dry-run"), "{file}: {wait}");
+            assert!(is_fetch(fetch) && !fetch.contains("||"), "{file}: {fetch}");
+            // A fetch leaves the files of the checkout as they were.
+            assert!(!fetch.contains("git fetch ") || promote.contains(" --policy-ref "), "{file}: {promote}");
+            waits += 1;
+        }
+    }
+    assert!(waits >= 9, "only {waits} jobs wait");
+}
