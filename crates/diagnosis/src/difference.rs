@@ -47,12 +47,20 @@ pub(crate) fn cut_differing_values(values: [&str; 2]) -> [String; 2] {
     })
 }
 
-/// The fields in which two documents differ, as JSON pointers (RFC 6901). At most 20 are returned.
+/// The fields in which two documents differ, as JSON pointers (RFC 6901). At most 20 are returned, and times give
+/// way to other fields.
 pub fn diff_json_fields(document_name: &str, ours: &Value, theirs: &Value) -> Vec<BuildDifference> {
-    let mut found = Vec::new();
+    let mut found: Vec<BuildDifference> = Vec::new();
     visit_differing_fields(document_name, ours, theirs, &mut |at, ours, theirs| {
         // `created` of the configuration and of its history (image-spec, `config.md`).
         let is_time = at.ends_with("/created") || at.ends_with("/org.opencontainers.image.created");
+        if found.len() == MAX_FIELDS
+            && !is_time
+            && let Some(time) = found.iter().rposition(|other| other.cause == DifferenceCauseCode::Timestamps)
+        {
+            found.remove(time);
+        }
+
         if found.len() < MAX_FIELDS {
             let [ours, theirs] = cut_differing_values([&ours.to_string(), &theirs.to_string()]);
             found.push(BuildDifference {

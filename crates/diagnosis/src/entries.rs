@@ -10,7 +10,7 @@ use crate::difference::DifferenceCauseCode;
 use crate::fix::FixAction;
 use crate::groups::CauseFinding;
 use crate::history::copies_files;
-use crate::listing::{EntryType, Fingerprint, LayerListing, ListedEntry, list_folders_above};
+use crate::listing::{EntryType, Fingerprint, LayerListing, ListedEntry, is_whiteout, list_folders_above};
 use crate::packages::ChangedPackages;
 use crate::path_rules::{ProgramFolders, find_path_rule};
 use crate::table::{DifferenceCause, FixLine, UV_FIXES};
@@ -118,7 +118,7 @@ fn describe_side(entry: &ListedEntry, kind: DifferenceCauseCode, has_other_attri
         (DifferenceCauseCode::Permissions, _) => {
             let mode = entry.mode;
             let (user, group) = entry.owner;
-            let has_attributes = has_other_attributes && entry.attributes.iter().any(|byte| *byte != 0);
+            let has_attributes = has_other_attributes && entry.has_attributes();
             let more = if has_attributes {
                 format!(", further attributes {}", to_short_hex(entry.attributes))
             } else {
@@ -149,13 +149,34 @@ fn to_short_hex(fingerprint: Fingerprint) -> String {
 /// A cause of an entry, with the value of each side.
 pub(super) type EntryCause = (CauseFinding, [String; 2]);
 
+/// What two entries must share to be one entry in two folders, as in a cache with random names.
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct MovedEntry<'a> {
+    name: &'a str,
+    content: Digest,
+    attributes: Fingerprint,
+    /// The target of a hard link, with the mode and the owner that it gets.
+    link: Option<(&'a str, u64, (u64, u64))>,
+}
+
+impl<'a> MovedEntry<'a> {
+    fn new(path: &'a str, entry: &'a ListedEntry) -> Self {
+        Self {
+            name: file_name_of(path),
+            content: entry.content,
+            attributes: entry.attributes,
+            link: entry.link_target().map(|target| (target, entry.mode, entry.owner)),
+        }
+    }
+}
+
 /// The rules, with what they know about all entries of two listings.
 #[derive(Debug)]
 pub(super) struct EntryRules<'a> {
     listings: [&'a LayerListing; 2],
     packages: ChangedPackages,
-    /// The names and contents of the programs that only one side has, below the paths of the table.
-    moved_programs: [HashSet<(&'a str, Digest)>; 2],
+    /// The entries other than plain data that only one side has, below the paths of the table.
+    moved_entries: [HashSet<MovedEntry<'a>>; 2],
     program_folders: ProgramFolders,
     /// Whether each side has one owner for all entries, and the owners differ.
     has_builder_owners: bool,
@@ -164,11 +185,13 @@ pub(super) struct EntryRules<'a> {
 
 impl<'a> EntryRules<'a> {
     pub(super) fn new(listings: [&'a LayerListing; 2], has_other_tools: bool) -> Self {
-        let moved_programs = [0, 1].map(|side| {
-            let programs = listings[side].entries().filter(|(path, entry)| {
-                entry.is_program && listings[1 - side].get(path).is_none() && find_path_rule(path).is_some()
+        let moved_entries = [0, 1].map(|side| {
+            let only_here = listings[side].entries().filter(|(path, entry)| {
+                !is_plain_data(path, entry)
+                    && listings[1 - side].get(path).is_none()
+                    && find_path_rule(path).is_some()
             });
-            programs.map(|(path, entry)| (file_name_of(path), entry.content)).collect()
+            only_here.map(|(path, entry)| MovedEntry::new(path, entry)).collect()
         });
 
         let installed =
@@ -179,7 +202,7 @@ impl<'a> EntryRules<'a> {
         let has_builder_owners = ours.zip(theirs).is_some_and(|(ours, theirs)| ours != theirs);
 
         let packages = ChangedPackages::find(listings);
-        Self { listings, packages, moved_programs, program_folders, has_builder_owners, has_other_tools }
+        Self { listings, packages, moved_entries, program_folders, has_builder_owners, has_other_tools }
     }
 
     /// The causes of all differences between two entries. `None` if a difference has no cause.
@@ -215,13 +238,15 @@ impl<'a> EntryRules<'a> {
             group_and_other_rights & !owner_rights == 0
         };
         let changed_bits = ours.mode ^ theirs.mode;
-        let opens_system_path = changed_bits & WRITE_BIT_OF_OTHERS != 0 && is_system_path(pair.path);
+        // A hard link also sets the mode of its target.
+        let paths = || pair.present().filter_map(ListedEntry::link_target).chain([pair.path]);
+        let opens_system_path = changed_bits & WRITE_BIT_OF_OTHERS != 0 && paths().any(is_system_path);
         let is_umask = !opens_system_path
             && changed_bits & !GROUP_AND_OTHER_BITS == 0
             && (ours.mode | theirs.mode) & SET_ID_BITS == 0
             && grants_no_more_than_owner(ours.mode)
             && grants_no_more_than_owner(theirs.mode)
-            && !ACCOUNT_FILES.contains(&pair.path);
+            && !paths().any(|path| ACCOUNT_FILES.contains(&path));
 
         let is_owned_by_builder = self.has_builder_owners && ours.mode & SET_ID_BITS == 0;
         let has_other_mode = ours.mode != theirs.mode;
@@ -254,15 +279,25 @@ impl<'a> EntryRules<'a> {
         Some(causes)
     }
 
-    /// The cause by the paths of the table. It never applies to a link, a device or a changed program.
+    /// The cause by the paths of the table. It never applies to a symbolic link, a device, a changed program, or an entry that
+    /// changes another file in only one image.
     fn match_path(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
         let is_harmless = match pair.find_missing_side() {
-            Some((side, entry)) if entry.is_program => {
-                // Git never runs its sample hooks. Caches keep equal programs in folders with random names.
-                entry.is_script && pair.path.contains(".git/hooks/") && extension_of(pair.path) == "sample"
-                    || self.moved_programs[side].contains(&(file_name_of(pair.path), entry.content))
+            Some((side, entry)) => {
+                // Git never runs its sample hooks.
+                let is_sample = entry.is_script
+                    && pair.path.contains(".git/hooks/")
+                    && extension_of(pair.path) == "sample";
+                let has_moved = || self.moved_entries[side].contains(&MovedEntry::new(pair.path, entry));
+
+                is_plain_data(pair.path, entry)
+                    || is_sample && is_self_contained(pair.path, entry)
+                    || !is_whiteout(pair.path) && has_moved()
             }
-            _ => !pair.is_program(),
+            None => {
+                let [ours, theirs] = pair.sides.map(|entry| entry?.link_target());
+                !pair.is_program() && ours == theirs
+            }
         };
         if !is_harmless || !pair.present().all(is_plain_file_or_folder) {
             return None;
@@ -298,7 +333,7 @@ impl<'a> EntryRules<'a> {
     fn find_leftover_cause(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
         let (_, entry) = pair
             .find_missing_side()
-            .filter(|(_, entry)| is_plain_file_or_folder(entry) && !entry.is_program)?;
+            .filter(|(_, entry)| is_plain_file_or_folder(entry) && is_plain_data(pair.path, entry))?;
 
         if self.has_other_tools && entry.size == 0 && MOUNT_POINTS.contains(&pair.path) {
             return Some(CauseFinding::from_cause(DifferenceCause::BuildTool));
@@ -349,6 +384,15 @@ fn is_plain_file_or_folder(entry: &ListedEntry) -> bool {
         EntryType::File => entry.mode & SET_ID_BITS == 0,
         EntryType::Symlink | EntryType::HardLink | EntryType::Special => false,
     }
+}
+
+/// Whether an entry changes no other file, and has no attributes whose effect is unknown.
+fn is_self_contained(path: &str, entry: &ListedEntry) -> bool {
+    entry.link_target().is_none() && !entry.has_attributes() && !is_whiteout(path)
+}
+
+fn is_plain_data(path: &str, entry: &ListedEntry) -> bool {
+    !entry.is_program && is_self_contained(path, entry)
 }
 
 fn is_system_path(path: &str) -> bool {

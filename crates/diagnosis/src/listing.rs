@@ -123,7 +123,8 @@ pub(super) struct ListedEntry {
     pub(super) owner: (u64, u64),
     /// The modification time in seconds and nanoseconds.
     pub(super) mtime: (i64, u32),
-    /// Everything else that changes the unpacked file: extended attributes, device numbers, entries that it replaces.
+    /// Everything else that changes the unpacked file: extended attributes, device numbers, entries that it replaces,
+    /// and the target to which a hard link gives other permissions.
     pub(super) attributes: Fingerprint,
     /// Everything else in the headers: their format, names of owners, the spelling of the path.
     pub(super) format: Fingerprint,
@@ -139,6 +140,10 @@ impl ListedEntry {
             FileFacts::Link(target) => Some(target),
             _ => None,
         }
+    }
+
+    pub(super) fn has_attributes(&self) -> bool {
+        self.attributes != Fingerprint::default()
     }
 
     /// A copy of bounded size.
@@ -340,6 +345,12 @@ impl LayerListing {
             link.size = target.size;
             link.timeless = target.timeless;
             link.is_program |= target.is_program;
+
+            // A runtime applies the header of a link to the file that both paths share.
+            if (link.mode, link.owner) != (target.mode, target.owner) {
+                let changed = format!("{:?} {:?}", link.link_target(), link.attributes);
+                link.attributes = to_fingerprint(Digest::of(changed.as_bytes()));
+            }
         }
     }
 }
@@ -421,6 +432,11 @@ fn parse_time(text: &str) -> Option<(i64, u32)> {
     let (seconds, fraction) = text.split_once('.').unwrap_or((text, ""));
     let nanoseconds = if fraction.is_empty() { 0 } else { format!("{fraction:0<9.9}").parse().ok()? };
     Some((seconds.parse().ok()?, nanoseconds))
+}
+
+/// Whether an entry with this path deletes other files (image-spec, `layer.md`).
+pub(super) fn is_whiteout(path: &str) -> bool {
+    path.rsplit('/').next().is_some_and(|name| name.starts_with(".wh."))
 }
 
 /// The folders above a path, from the nearest.

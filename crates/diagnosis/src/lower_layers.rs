@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::listing::{EntryType, LayerListing, ListedEntry, PathSelection, list_folders_above};
+use crate::listing::{EntryType, LayerListing, ListedEntry, PathSelection, is_whiteout, list_folders_above};
 
 /// The most entries of a layer that are looked up in the lower layers.
 pub(super) const MAX_LOOKUPS: usize = 300;
@@ -44,14 +44,13 @@ pub(super) fn has_equal_entry(layers: &LayerListing, path: &str, entry: &ListedE
     let is_replaced = list_folders_above(path)
         .filter_map(|path| layers.get(path))
         .any(|above| above.kind != EntryType::Folder);
-    // A whiteout deletes again what later layers have added.
-    let is_whiteout = path.rsplit('/').next().is_some_and(|name| name.starts_with(".wh."));
 
     let unpacked =
         |entry: &ListedEntry| (entry.kind, entry.content, entry.mode, entry.owner, entry.attributes);
     !is_deleted
         && !is_replaced
-        && !is_whiteout
+        // A whiteout deletes again what later layers have added.
+        && !is_whiteout(path)
         && entry.kind != EntryType::HardLink
         && unpacked(lower) == unpacked(entry)
 }

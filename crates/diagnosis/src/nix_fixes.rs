@@ -35,7 +35,8 @@ fn explain_store_paths(groups: &mut [CauseGroup]) {
         split_store_path(path).and_then(|(_, name)| hashes.get(name)).is_some_and(|found| found.len() > 1)
     };
     for group in groups.iter_mut().filter(|group| group.cause == DifferenceCause::Unexplained) {
-        if group.entries.iter().all(|entry| has_two_paths(&entry.path)) {
+        let is_listed_whole = group.entries.len() == group.count;
+        if is_listed_whole && group.entries.iter().all(|entry| has_two_paths(&entry.path)) {
             group.cause = DifferenceCause::StorePaths;
         }
     }

@@ -11,6 +11,7 @@ use crate::*;
 
 mod advice;
 mod build_tools;
+mod disguises;
 mod removals;
 
 pub(crate) fn seeded_config() -> ProptestConfig {
