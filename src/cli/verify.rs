@@ -7,6 +7,7 @@ use clap::builder::BoolishValueParser;
 use clap::{Args, ValueEnum};
 use quorate_clients::registry::{Access, Registry};
 use quorate_report::printed_command::PrintedCommand;
+use quorate_report::split::may_offer_waivers;
 use quorate_report::verdict as report;
 use quorate_report::verify::VerifyReport;
 use quorate_report::waivers::add_waivers_to_hint;
@@ -153,7 +154,7 @@ impl CliCommand for VerifyArgs {
                     Some(add_parent_index_hint(error, &registry, &verified.verdict).await)
                 }
                 // The maintainers run `--explain-dissent`. Other readers cannot change the policy.
-                Some(error) if self.explain_dissent => {
+                Some(error) if verified.split.as_deref().is_some_and(may_offer_waivers) => {
                     Some(add_waivers_to_hint(error, &verified.verdict, clock::now()))
                 }
                 error => error,

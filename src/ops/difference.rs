@@ -43,6 +43,12 @@ impl ImageComparison {
     pub(super) fn of_equal_images(differences: Vec<BuildDifference>) -> Self {
         Self { differences, ..Self::default() }
     }
+
+    /// Adds an unexplained difference that the reader must see before all others.
+    pub(super) fn put_first(&mut self, difference: BuildDifference) {
+        self.causes.splice(..0, CauseGroup::of_unexplained(std::slice::from_ref(&difference)));
+        self.differences.insert(0, difference);
+    }
 }
 
 /// An image whose configuration could be read.
@@ -165,8 +171,15 @@ impl ComparedImage {
     }
 
     fn field_differences(&self, theirs: &Self) -> Vec<BuildDifference> {
-        let mut found = diff_json_fields("config", &self.config_json, &theirs.config_json);
-        found.retain(|difference| !difference.at.starts_with("config/rootfs/"));
+        // The layers are compared by their files, so their digests must not use up the list of fields.
+        let [our_fields, their_fields] = [self, theirs].map(|image| {
+            let mut fields = image.config_json.clone();
+            if let Some(fields) = fields.as_object_mut() {
+                fields.remove("rootfs");
+            }
+            fields
+        });
+        let mut found = diff_json_fields("config", &our_fields, &their_fields);
 
         let [ours, theirs] = [self, theirs].map(|image| image.config.diff_ids.len().to_string());
         if ours != theirs {
@@ -180,7 +193,7 @@ impl ComparedImage {
         found
     }
 
-    /// Compares the stored layers with the configuration. Returns the cause and the description of a mismatch.
+    /// [`check_stored_layers`] for the content of the layers, if this image is stored with its manifest.
     async fn check_layers(
         &self,
         registry: &Registry,
@@ -191,18 +204,7 @@ impl ComparedImage {
 
         // Only the content is compared, so annotations for lazy pullers are no mismatch.
         manifest.layers.iter_mut().for_each(|layer| layer.annotations.clear());
-        let checked =
-            layers::check_layers(registry, store, &manifest, &self.config, LayerCheckDepth::Bind).await?;
-
-        let Err(mismatch) = checked.into_result() else { return Ok(None) };
-        let differs =
-            [BuildMismatchCode::LayerDiffers, BuildMismatchCode::LayersDiffer].map(BuildMismatchCode::code);
-        let cause = if differs.contains(&mismatch.reason) {
-            DifferenceCauseCode::Files
-        } else {
-            DifferenceCauseCode::Unknown
-        };
-        Ok(Some((cause, mismatch.detail)))
+        check_stored_layers(registry, store, &manifest, &self.config).await
     }
 
     fn name_layers(&self, pair: &LayerPair) -> String {
@@ -246,7 +248,7 @@ impl ComparedImage {
     }
 
     /// The differences between two manifests with the same configuration.
-    pub(super) fn compare_manifests(&self, theirs: &Manifest) -> Vec<BuildDifference> {
+    fn compare_manifests(&self, theirs: &Manifest) -> Vec<BuildDifference> {
         let Some(manifest) = &self.manifest else { return Vec::new() };
 
         let pairs = manifest.layers.iter().zip(&theirs.layers).enumerate();
@@ -272,6 +274,26 @@ impl ComparedImage {
             |manifest: &Manifest| parse_strict(manifest.bytes(), &JsonShape::Any).unwrap_or_default();
         diff_json_fields("manifest", &document(manifest), &document(theirs))
     }
+}
+
+/// Compares stored layers with their configuration. Returns the cause and the description of a mismatch.
+pub(super) async fn check_stored_layers(
+    registry: &Registry,
+    store: &ImageStore,
+    manifest: &Manifest,
+    config: &ImageConfig,
+) -> Result<Option<(DifferenceCauseCode, String)>, Error> {
+    let checked = layers::check_layers(registry, store, manifest, config, LayerCheckDepth::Bind).await?;
+    let Err(mismatch) = checked.into_result() else { return Ok(None) };
+
+    let differs =
+        [BuildMismatchCode::LayerDiffers, BuildMismatchCode::LayersDiffer].map(BuildMismatchCode::code);
+    let cause = if differs.contains(&mismatch.reason) {
+        DifferenceCauseCode::Files
+    } else {
+        DifferenceCauseCode::Unknown
+    };
+    Ok(Some((cause, mismatch.detail)))
 }
 
 /// Adds the entries of a pair of layers to a diagnosis. Returns the difference of the blobs and that of the most important

@@ -8,7 +8,7 @@ use quorate_verify::policy::decision::outlook::QuorumObstacle;
 use quorate_verify::policy::{BuilderCell, Verdict, VerdictOutcome, VoteStatus};
 
 use crate::missing_votes::has_revoked_vote;
-use crate::split::advise_on_unread_images;
+use crate::split::{advise_on_own_layers, advise_on_unread_images};
 use crate::verdict::{
     VerifiedImage, advise_maintainers, has_vote_from_future, may_need_waiver, to_error_with_hint,
 };
@@ -33,6 +33,9 @@ impl VerifiedImage {
             return Some(error);
         };
 
+        if let Some(advice) = advise_on_own_layers(splits) {
+            return Some(error.hint(advice));
+        }
         Some(match advise_on_unread_images(splits, &self.verdict, options) {
             Some(advice) => error.hint(format!("{hint}. {advice}")),
             None => error.hint(hint),

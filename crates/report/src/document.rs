@@ -8,7 +8,7 @@ use quorate_verify::policy::decision::verdict::OtherDissent;
 use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 
 use crate::anchor::describe_log_entry;
-use crate::split::PlatformDifferences;
+use crate::split::{PlatformDifferences, list_disputing_builders};
 use crate::style::{ReportHeadline, ResultTone, format_commit, join_with_conjunction};
 use crate::verdict::{VerifiedImage, format_vote_count, to_refusal_error_at, verdict_headline};
 use crate::vote_command::{VoteAdvice, VoteCommandSettings, VoteCommands};
@@ -111,7 +111,9 @@ impl<'a> VerdictDocument<'a> {
     pub(crate) fn from_verified(verified: &'a VerifiedImage) -> Self {
         let splits = verified.split.as_deref();
         let mut notes = Vec::new();
-        if let Some([]) = splits {
+        let is_disputed =
+            verified.verdict.platforms.iter().any(|row| !list_disputing_builders(row).is_empty());
+        if splits.is_some_and(<[_]>::is_empty) && !is_disputed {
             notes.push("all builders that voted got this image".to_owned());
         }
         notes.extend(verified.anchors.iter().map(describe_log_entry));

@@ -1,18 +1,22 @@
 //! The differences between the images of several builders.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use quorate_diagnosis::CauseGroup;
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
 use quorate_types::oci::{Digest, Platform};
 use quorate_types::text::to_printable_line;
-use quorate_verify::policy::Verdict;
+use quorate_verify::policy::{PlatformRow, Verdict, VoteStatus};
 
 use crate::causes::{CauseJson, describe_causes, format_differing_values, list_causes};
 use crate::json::json_types;
 use crate::printed_command::{PrintedCommand, UserOptions};
 use crate::style::{push_wrapped_line, shorten_digests};
 use crate::vote_command::name_result_file;
+
+/// The place of a difference between the layers of the judged image and its own configuration.
+pub const OWN_LAYERS: &str = "layers of this image";
 
 /// The builders that got another image for one platform. All of them got the same image.
 #[derive(Debug, Clone)]
@@ -47,6 +51,35 @@ impl PlatformDifferences {
     pub fn format_builders(&self) -> String {
         self.builders.join(", ")
     }
+}
+
+/// The builders that dissent on this platform, or have conflicting votes.
+pub fn list_disputing_builders(row: &PlatformRow) -> BTreeSet<&str> {
+    let cells = row.cells.iter();
+    let disputes = cells.filter(|cell| matches!(cell.status, VoteStatus::Dissent | VoteStatus::Equivocation));
+    disputes.map(|cell| cell.builder.as_str()).collect()
+}
+
+/// Whether the layers of the judged image match its configuration. If not, a dissent may be all that blocks a forgery.
+pub fn may_offer_waivers(splits: &[PlatformDifferences]) -> bool {
+    advise_on_own_layers(splits).is_none()
+}
+
+/// The next step if the layers of the judged image are forged, or could not be checked.
+pub(crate) fn advise_on_own_layers(splits: &[PlatformDifferences]) -> Option<&'static str> {
+    let differences = splits.iter().flat_map(|split| &split.differences);
+    let faults: Vec<_> = differences.filter(|difference| difference.at == OWN_LAYERS).collect();
+    if faults.is_empty() {
+        return None;
+    }
+
+    Some(if faults.iter().any(|fault| fault.cause == DifferenceCauseCode::Files) {
+        "the layers of this image do not match its configuration. Do not use it, and do not waive the dissent. Withdraw the \
+         release, and distrust each builder that has voted for it"
+    } else {
+        "the layers of this image could not be checked, so they may be forged. Do not use it, and do not waive the dissent, \
+         until this command can check them"
+    })
 }
 
 /// The commands that show the differing files, if the image of a builder could not be read. A dissent only identifies

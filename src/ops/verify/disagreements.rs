@@ -7,15 +7,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_clients::registry::Registry;
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
 use quorate_image::ImageStore;
-use quorate_report::split::PlatformDifferences;
+use quorate_report::split::{OWN_LAYERS, PlatformDifferences, list_disputing_builders};
 use quorate_storage::contents;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
-use quorate_types::oci::{Digest, Manifest, Repository};
+use quorate_types::oci::{Digest, ImageConfig, Manifest, Repository};
 use quorate_verify::attestation::StatementClaim;
 use quorate_verify::policy::{ImageEvidence, PlatformRow, Policy, Verdict};
 
-use crate::ops::difference::{ComparedImage, ImageComparison, LayerLocation, unknown_difference};
+use crate::ops::difference::{
+    ComparedImage, ImageComparison, LayerLocation, check_stored_layers, unknown_difference,
+};
 
 const MAX_COMPARED_PER_PLATFORM: usize = 8;
 
@@ -37,43 +39,86 @@ pub(super) async fn explain_disagreements(
     verdict: &Verdict,
 ) -> Vec<PlatformDifferences> {
     let mut disagreements = Vec::new();
-    let store = ImageStore::Repository(repository.clone());
     for row in &verdict.platforms {
-        let ours = row.digest.and_then(|digest| parse_judged_image(parts, digest, &store));
-        let Some(ours) = ours else { continue };
+        let Some(judged) = row.digest.and_then(|digest| JudgedImage::parse(parts, digest)) else { continue };
+        let config = judged.config.digest;
+        let mut others = collect_differing_results(policy, evidence, verdict, row, config);
+        let mut disputing = list_disputing_builders(row);
+        if others.is_empty() && disputing.is_empty() {
+            continue;
+        }
 
-        let config = ours.config.digest;
-        let others = collect_differing_results(policy, evidence, verdict, row, config);
+        // Each comparison takes the configuration for the content of the image.
+        let layer_fault = judged.find_layer_fault(registry, repository).await;
+        disputing.retain(|builder| !others.values().any(|builders| builders.contains(builder)));
+        if layer_fault.is_some() && !disputing.is_empty() {
+            others.entry(DifferingBuildResult { config, manifest: None }).or_default().extend(disputing);
+        }
+
         let comparisons = verdict.platforms.len() * others.len().min(MAX_COMPARED_PER_PLATFORM);
         for (other, builders) in others.into_iter().take(MAX_COMPARED_PER_PLATFORM) {
-            let compared = compare_with_other_result(registry, repository, &ours, other, comparisons).await;
-            let ImageComparison { differences, causes, .. } = compared.unwrap_or_else(|error| {
-                let why = error.causes().into_iter().next_back().unwrap_or_default();
-                ImageComparison::of_unexplained(unknown_difference(
-                    "the other image",
-                    format!("{error}: {why}"),
-                ))
-            });
+            let mut compared = if layer_fault.is_some() && other.config == config {
+                ImageComparison::default()
+            } else {
+                let compared = compare_with_other_result(registry, repository, &judged, other, comparisons);
+                compared.await.unwrap_or_else(|error| {
+                    let why = describe_failure(&error);
+                    ImageComparison::of_unexplained(unknown_difference("the other image", why))
+                })
+            };
+            if let Some(fault) = &layer_fault {
+                compared.put_first(fault.clone());
+            }
 
-            let platform = row.platform.clone();
-            let builders = builders.into_iter().map(str::to_owned).collect();
             disagreements.push(PlatformDifferences {
-                platform,
-                builders,
+                platform: row.platform.clone(),
+                builders: builders.into_iter().map(str::to_owned).collect(),
                 ours: config,
                 theirs: other.config,
-                differences,
-                causes,
+                differences: compared.differences,
+                causes: compared.causes,
             });
         }
     }
     disagreements
 }
 
-fn parse_judged_image(parts: &ImageParts, digest: Digest, store: &ImageStore) -> Option<ComparedImage> {
-    let manifest = Manifest::parse(parts.child_bytes(digest)?.to_vec()).ok()?;
-    let config = parts.child_bytes(manifest.config.digest)?;
-    ComparedImage::new(Some(manifest.clone()), config, LayerLocation::Store(store.clone()))
+/// The image of one platform, as the verdict has read it.
+struct JudgedImage<'a> {
+    manifest: Manifest,
+    config: ImageConfig,
+    config_bytes: &'a [u8],
+}
+
+impl<'a> JudgedImage<'a> {
+    fn parse(parts: &'a ImageParts, digest: Digest) -> Option<Self> {
+        let manifest = Manifest::parse(parts.child_bytes(digest)?.to_vec()).ok()?;
+        let config_bytes = parts.child_bytes(manifest.config.digest)?;
+        Some(Self { manifest, config: ImageConfig::parse(config_bytes).ok()?, config_bytes })
+    }
+
+    /// `None` only if the layers are known to match the configuration.
+    async fn find_layer_fault(
+        &self,
+        registry: &Registry,
+        repository: &Repository,
+    ) -> Option<BuildDifference> {
+        let store = ImageStore::Repository(repository.clone());
+        let (cause, ours) = match check_stored_layers(registry, &store, &self.manifest, &self.config).await {
+            Ok(mismatch) => mismatch?,
+            Err(error) => {
+                (DifferenceCauseCode::Unknown, format!("not checked: {}", describe_failure(&error)))
+            }
+        };
+        Some(BuildDifference { cause, at: OWN_LAYERS.to_owned(), ours, theirs: "not compared".to_owned() })
+    }
+}
+
+fn describe_failure(error: &Error) -> String {
+    match error.causes().last() {
+        Some(cause) => format!("{error}: {cause}"),
+        None => error.to_string(),
+    }
 }
 
 /// The differing results for one platform, each with its builders.
@@ -115,43 +160,52 @@ fn collect_differing_results<'a>(
 async fn compare_with_other_result(
     registry: &Registry,
     repository: &Repository,
-    ours: &ComparedImage,
+    judged: &JudgedImage<'_>,
     other: DifferingBuildResult,
     comparisons: usize,
 ) -> Result<ImageComparison, Error> {
+    let store = ImageStore::Repository(repository.clone());
+    let layers = || LayerLocation::Store(store.clone());
+    let malformed =
+        |what| Ok(ImageComparison::of_unexplained(unknown_difference(what, "it is malformed".to_owned())));
+    let Some(ours) = ComparedImage::new(Some(judged.manifest.clone()), judged.config_bytes, layers()) else {
+        return malformed("the configuration of this image");
+    };
+
     let manifest = match other.manifest {
         Some(digest) => registry.fetch_manifest(&repository.at_digest(digest)).await?,
         None => None,
     };
     let manifest = manifest.and_then(|raw| Manifest::parse(raw.bytes).ok());
 
-    if other.config == ours.config.digest {
-        return Ok(ImageComparison::of_equal_images(match &manifest {
-            Some(theirs) => ours.compare_manifests(theirs),
-            None if other.manifest.is_some() => vec![not_in_registry_difference("manifest", other.manifest)],
-            None => vec![BuildDifference {
+    let has_same_config = other.config == ours.config.digest;
+    if has_same_config && manifest.is_none() {
+        return Ok(ImageComparison::of_equal_images(vec![match other.manifest {
+            Some(_) => not_in_registry_difference("manifest", other.manifest),
+            None => BuildDifference {
                 cause: DifferenceCauseCode::StorePath,
                 at: "narHash".to_owned(),
                 ours: "the same configuration".to_owned(),
                 theirs: "the same configuration".to_owned(),
-            }],
-        }));
+            },
+        }]));
     }
 
-    let store = ImageStore::Repository(repository.clone());
-    let Some(config) = contents::fetch_config_bytes(registry, &store, other.config).await? else {
+    let config = if has_same_config {
+        Some(judged.config_bytes.to_vec())
+    } else {
+        contents::fetch_config_bytes(registry, &store, other.config).await?
+    };
+    let Some(config) = config else {
         return Ok(ImageComparison::of_unexplained(not_in_registry_difference(
             "configuration",
             Some(other.config),
         )));
     };
 
-    match ComparedImage::new(manifest, &config, LayerLocation::Store(store)) {
+    match ComparedImage::new(manifest, &config, layers()) {
         Some(theirs) => ours.compare_with(registry, &theirs, comparisons).await,
-        None => Ok(ImageComparison::of_unexplained(unknown_difference(
-            "the other configuration",
-            "it is malformed".to_owned(),
-        ))),
+        None => malformed("the other configuration"),
     }
 }
 
