@@ -117,7 +117,8 @@ impl AdmissionGuard {
 
     /// Replaces the rules from the next request on. All votes are verified again.
     pub fn replace_rules(&self, rules: AdmissionRules) {
-        *lock_for_writing(&self.generation) = RulesGeneration::new(rules);
+        let mut generation = lock_for_writing(&self.generation);
+        *generation = generation.begin_next(rules);
     }
 
     /// Reloads logins, and forgets the detected features of registries.
@@ -230,14 +231,14 @@ impl AdmissionGuard {
         generation: &Arc<RulesGeneration>,
         request: ImageAdmissionRequest<'_>,
     ) -> ImageDecision {
-        let ImageAdmissionRequest { image, requested_name, .. } = request;
+        let ImageAdmissionRequest { image, requested_name, requester } = request;
         let admission = generation.rules.admission_for(&image.repository);
         if let Some((decision, reason)) = admission.decide_without_votes(generation.find_known_digest(image))
         {
             return ImageDecision::new(decision, reason, None);
         }
 
-        let answer = match self.votes.find_recent_approval(generation, requested_name) {
+        let answer = match self.votes.find_recent_approval(generation, requested_name, requester.namespace) {
             // A node has resolved the tag itself, perhaps to another digest.
             Some((digest, outage)) if digest_in(image).is_none_or(|pulled| pulled == digest) => {
                 ImageDecision::new(AdmissionDecision::Met(digest), String::new(), outage.as_deref())

@@ -38,9 +38,13 @@ impl<T: Clone + Send + Sync + 'static, E: Send + Sync + 'static> SharedRead<T, E
         self.result.clone().now_or_never().is_none()
     }
 
+    pub(super) async fn wait(&self) -> Result<T, Arc<E>> {
+        self.result.clone().await
+    }
+
     /// The result, or `None` if the read takes longer than `deadline`.
     pub(super) async fn wait_until(&self, deadline: Instant) -> Option<Result<T, Arc<E>>> {
-        tokio::time::timeout_at(deadline, self.result.clone()).await.ok()
+        tokio::time::timeout_at(deadline, self.wait()).await.ok()
     }
 }
 

@@ -3,6 +3,7 @@
 #![cfg(unix)]
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::time::{Duration, Instant};
 
 use futures_util::future::{join, join_all};
@@ -13,7 +14,7 @@ use quorate_support::hostile_tenant::{
 use quorate_support::waiting::{POLL_INTERVAL, poll_until};
 use quorate_support::webhook_client::pod_with_image;
 use quorate_support::webhook_replica::WebhookReplica;
-use quorate_support::{AMD64, OTHER_NAR_HASH, Release, TestEnv};
+use quorate_support::{AMD64, OTHER_NAR_HASH, Release, TestEnv, build_image};
 use serde_json::{Value, json};
 
 use super::list_server::{start_env, start_replica, workload_with_image};
@@ -128,6 +129,104 @@ fn a_hostile_tenant_neither_steers_nor_stops_the_check() {
 
     // The other reads have left the queue with their requests.
     assert_eq!([HANGING_TAG_PREFIX, "absent"].map(|prefix| count_requested_tags(&env, prefix)), [2, 0]);
+}
+
+/// An approved release for one platform in the repository `acme/NAME`.
+fn approve_in(env: &TestEnv, name: &str, tag: &str) -> Release {
+    let repository = format!("{}/acme/{name}", env.host());
+    let image = build_image(AMD64.0, &format!("{name}:{tag}"));
+    image.push(&env.host(), &format!("acme/{name}"), "amd64").unwrap();
+
+    let reference = format!("{repository}:{tag}");
+    let report = env.quorate(&["assemble", &reference, &format!("{repository}:amd64"), "-o", "json"]);
+    let digest = report.exits(0).json()["image"]["digest"].as_str().unwrap().to_owned();
+    let release = Release { reference, digest, images: vec![image] };
+    env.attest_all(&release, &["github", "garnix"]);
+    release
+}
+
+/// The path of the request that resolves the tag of a release.
+fn tag_path(release: &Release) -> String {
+    release.reference.split_once('/').unwrap().1.replace(':', "/manifests/")
+}
+
+#[test]
+fn a_hostile_tenant_delays_the_read_of_a_disputed_image_only_by_its_turns() {
+    let (env, _server) = start_env("version = 1\nmode = \"enforce\"\n");
+    let env = env.with_one_platform();
+    env.edit_policy("acme/app", "acme/*");
+    let registry = &env.bed.registry;
+    let hostile = ["h0", "h1", "h2", "h3", "h4", "h5", "h6"].map(|name| approve_in(&env, name, "a"));
+    let second_tag = approve_in(&env, "h0", "b");
+    let disputed = ["first", "second"].map(|name| approve_in(&env, name, "a"));
+
+    let start = || WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "only", "hook"));
+    let replica = start();
+    for release in hostile.iter().chain([&second_tag]).chain(&disputed) {
+        assert_eq!(replica.pin(&release.reference).as_ref(), Some(&release.digest));
+    }
+    drop(replica);
+    for release in &disputed {
+        dissent(&env, release);
+    }
+    registry.clear_requests();
+    let replica = start();
+
+    // The registry denies the reads of these Pods, so kept votes admit them. The follow-up read hangs at the returned gate.
+    let admit_by_kept_votes = |namespace: &str, release: &Release, pods: usize| {
+        let follow_up = Gate::default();
+        registry.add_fault(Fault::status(403).path(&tag_path(release)).method("GET"));
+        registry.add_fault(Fault::status(403).path(&tag_path(release)).times(pods));
+        registry.add_fault(follow_up.fault().path(&tag_path(release)));
+        for _ in 0..pods {
+            let pod = pod_with_image(&release.reference);
+            let response = replica.block_on(replica.client.review("/mutate", namespace, &pod));
+            assert!(response["patch"].is_string() && response["warnings"].is_array(), "{response}");
+        }
+        follow_up
+    };
+    let hang = |release: &Release| {
+        let follow_up = admit_by_kept_votes(HOSTILE_NAMESPACE, release, 1);
+        poll_until("the hanging read", || follow_up.is_reached());
+        follow_up
+    };
+    let wait_for_dissents = |count: usize| {
+        poll_until("the kept dissent", || {
+            let files = fs::read_dir(env.path("only")).unwrap().map(|file| file.unwrap().path());
+            files.filter(|file| file.extension() == Some("dissent".as_ref())).count() == count
+        });
+    };
+
+    // One hanging repository takes one turn, and delays no other.
+    hang(&hostile[0]);
+    let same_repository = admit_by_kept_votes(HOSTILE_NAMESPACE, &second_tag, 1);
+    admit_by_kept_votes("shop", &disputed[0], 1).open();
+    wait_for_dissents(1);
+
+    // Four hanging repositories take all turns. No Pod is refused for that.
+    let running = [1, 2, 3].map(|number| hang(&hostile[number]));
+    let [fifth, sixth, seventh] =
+        [4, 5, 6].map(|number| admit_by_kept_votes(HOSTILE_NAMESPACE, &hostile[number], 1));
+    let honest = admit_by_kept_votes("shop", &disputed[1], 3);
+    let list_started = || [&fifth, &honest, &sixth, &seventh, &same_repository].map(Gate::is_reached);
+    assert_eq!(list_started(), [false; 5]);
+
+    // The namespaces take turns.
+    for (count, ending) in [(1, &running[0]), (2, &running[1]), (3, &honest)] {
+        ending.open();
+        poll_until("the next read", || list_started().iter().filter(|started| **started).count() >= count);
+        assert_eq!(list_started(), [0, 1, 2, 3, 4].map(|position| position < count));
+    }
+
+    wait_for_dissents(2);
+    let requests = registry.requests();
+    let lookups = requests.iter().filter(|request| request.path.ends_with(&tag_path(&disputed[1])));
+    assert_eq!(
+        lookups.filter(|request| request.method == "HEAD").count(),
+        3 + 1,
+        "three Pods share one follow-up read"
+    );
+    assert_eq!(disputed.map(|release| replica.answer(&pinned_name(&release))), ["refused", "refused"]);
 }
 
 #[test]

@@ -20,6 +20,7 @@ use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Reference, Repository, media_type};
 use quorate_verify::policy::VerdictPurpose;
 
+use super::follow_up_queue::MAX_FOLLOW_UP_READS;
 use super::memory::{
     CacheFreshness, CachedImage, ReadCompleteness, ReadOutcome, RulesGeneration, VoteSource,
 };
@@ -48,7 +49,7 @@ impl VoteCache {
             let client = self.client(generation, READ_TIMEOUT).with_mirror_time_limit();
             if self.classify_name(name) == NameKind::Kept { client.with_quick_retries() } else { client }
         };
-        let registry = new_client().with_memory_share(MAX_CONCURRENT_READS);
+        let registry = new_client().with_memory_share(MAX_CONCURRENT_READS + MAX_FOLLOW_UP_READS);
 
         // The manifest of a new tag is probably new too, so a HEAD request would only add a round trip.
         let mut image = name.reference.clone();

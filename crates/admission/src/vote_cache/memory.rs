@@ -1,7 +1,7 @@
 //! The memory of a replica: verified votes of the images that were used last, and recent approvals.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
@@ -194,6 +194,7 @@ pub(crate) struct RulesGeneration {
     memory: Mutex<ImageMemory>,
     /// They end with the rules, so that no probe contacts a repository that has left the policy (invariant 22).
     pub(super) silent_registries: SilentRegistries,
+    next: OnceLock<Arc<Self>>,
 }
 
 impl RulesGeneration {
@@ -202,7 +203,22 @@ impl RulesGeneration {
             rules: Arc::new(rules),
             memory: Mutex::default(),
             silent_registries: SilentRegistries::default(),
+            next: OnceLock::new(),
         })
+    }
+
+    /// The generation that replaces this one.
+    pub(crate) fn begin_next(&self, rules: AdmissionRules) -> Arc<Self> {
+        self.next.get_or_init(|| Self::new(rules)).clone()
+    }
+
+    /// The current generation, for a read that starts long after its request.
+    pub(super) fn find_newest(self: &Arc<Self>) -> Arc<Self> {
+        let mut newest = self;
+        while let Some(next) = newest.next.get() {
+            newest = next;
+        }
+        newest.clone()
     }
 
     pub(super) fn lock_memory(&self) -> MutexGuard<'_, ImageMemory> {

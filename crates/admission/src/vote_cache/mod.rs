@@ -7,11 +7,14 @@
 //! 3. The mirror, or else the registry. Requests for the same image share one read, which adds its votes to the kept votes.
 //! 4. The kept votes, if that read gets no access, or if [`outage_rule`] finds an outage when the time has ended.
 //!
+//! Each answer of the steps 2 and 4 is followed by a read.
+//!
 //! Kept votes only grow, so a dissent still counts if the registry no longer returns it. Other replicas add votes at
 //! any time, and the memory is used only until that happens.
 
 mod fetch;
 mod first_import;
+mod follow_up_queue;
 mod kept;
 mod memory;
 mod outage_rule;
@@ -119,12 +122,15 @@ impl VoteCache {
             return Ok(ReadOutcome::Votes(ImageVotes { image, access_failure: None }));
         }
 
+        let answer_from_kept_votes = |failure: &Arc<Error>| {
+            let image = self.find_kept_votes(generation, &name.reference)?;
+            self.queue_follow_up(generation, name, requester.namespace);
+            Some(ReadOutcome::Votes(ImageVotes { image, access_failure: Some(failure.clone()) }))
+        };
+
         let outage = self.find_outage(&generation.rules, &name.reference.repository);
-        if let Some(outage) = &outage
-            && let Some(image) = self.find_kept_votes(generation, &name.reference)
-        {
-            self.read_in_background(generation, name);
-            return Ok(ReadOutcome::Votes(ImageVotes { image, access_failure: Some(outage.cause.clone()) }));
+        if let Some(answer) = outage.as_ref().and_then(|outage| answer_from_kept_votes(&outage.cause)) {
+            return Ok(answer);
         }
 
         let result = match outage {
@@ -139,12 +145,8 @@ impl VoteCache {
                 Ok(ReadOutcome::Votes(ImageVotes { image, access_failure: None }))
             }
             Ok(ReadOutcome::Exempt(digest)) => Ok(ReadOutcome::Exempt(digest)),
-            Err(error) if is_access_failure(&error) => {
-                match self.find_kept_votes(generation, &name.reference) {
-                    Some(image) => Ok(ReadOutcome::Votes(ImageVotes { image, access_failure: Some(error) })),
-                    None => Err(self.explain_expired_votes(&name.reference, &error).map_or(error, Arc::new)),
-                }
-            }
+            Err(error) if is_access_failure(&error) => answer_from_kept_votes(&error)
+                .ok_or_else(|| self.explain_expired_votes(&name.reference, &error).map_or(error, Arc::new)),
             Err(error) => Err(error),
         }
     }
@@ -155,6 +157,7 @@ impl VoteCache {
         self: &Arc<Self>,
         generation: &Arc<RulesGeneration>,
         name: &ImageName,
+        namespace: &str,
     ) -> Option<(Digest, Option<Arc<Error>>)> {
         if self.is_importing() {
             return None;
@@ -181,7 +184,7 @@ impl VoteCache {
             return None;
         }
 
-        self.read_in_background(generation, name);
+        self.queue_follow_up(generation, name, namespace);
         Some((digest, Some(outage.cause)))
     }
 

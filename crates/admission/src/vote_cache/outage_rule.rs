@@ -30,8 +30,10 @@ pub(super) struct RegistryReads {
     pub(super) unanswered_kept: Option<Duration>,
     /// The longest running read of a new name that began after the last status of the registry.
     pub(super) unanswered_new: Option<Duration>,
-    /// The longest read of a kept name that ran while the request waited.
+    /// The longest read of a kept name that ran while the request waited. Follow-up reads hold up no request, and do not count.
     pub(super) longest_kept: Option<Duration>,
+    /// Whether a read of a kept name has ended without access while the request waited. Follow-up reads do not count.
+    pub(super) has_kept_failed: bool,
 }
 
 /// Why a request has waited in vain.
@@ -71,7 +73,8 @@ pub(super) fn judge_wait(facts: WaitFacts) -> WaitVerdict {
         return WaitVerdict::Outage(OutageScope::Repository);
     }
 
-    let was_held_up = waited >= down_after && is_slow(reads.longest_kept);
+    // Many repositories that each fail quickly hold up a request as long as one that hangs.
+    let was_held_up = waited >= down_after && (is_slow(reads.longest_kept) || reads.has_kept_failed);
     if is_slow(own_read) || was_held_up || has_known_outage {
         return WaitVerdict::Outage(OutageScope::Request);
     }
@@ -94,6 +97,7 @@ mod tests {
         UnansweredKeptRead(f64),
         UnansweredNewRead(f64),
         BehindKeptRead(f64),
+        BehindFailedRead,
         KnownOutage,
         NewName,
         Mirror,
@@ -101,8 +105,8 @@ mod tests {
         Node,
     }
     use Fact::{
-        BehindKeptRead, Gatekeeper, KnownOutage, Mirror, NewName, Node, OwnRead, UnansweredKeptRead,
-        UnansweredNewRead, Waited,
+        BehindFailedRead, BehindKeptRead, Gatekeeper, KnownOutage, Mirror, NewName, Node, OwnRead,
+        UnansweredKeptRead, UnansweredNewRead, Waited,
     };
 
     const TABLE: &[(&[Fact], WaitVerdict)] = &[
@@ -112,6 +116,7 @@ mod tests {
         (&[Waited(28.0), OwnRead(2.9)], Reading),
         (&[Waited(2.9), OwnRead(2.9), UnansweredKeptRead(2.9)], Reading),
         (&[Waited(2.9), BehindKeptRead(30.0)], Queued),
+        (&[Waited(2.9), BehindFailedRead], Queued),
         // The read of the requested name is slow.
         (&[Waited(3.0), OwnRead(3.0)], Outage(Repository)),
         (&[Waited(0.3), OwnRead(3.0)], Outage(Repository)),
@@ -124,10 +129,13 @@ mod tests {
         // Other reads hold up the request.
         (&[Waited(3.0), BehindKeptRead(3.0)], Outage(Request)),
         (&[Waited(3.0), BehindKeptRead(3.0), OwnRead(0.1)], Outage(Request)),
+        (&[Waited(3.0), BehindFailedRead], Outage(Request)),
+        (&[Waited(3.0), BehindFailedRead, OwnRead(0.1)], Outage(Request)),
         // Another request has found the outage meanwhile.
         (&[Waited(0.3), KnownOutage], Outage(Request)),
         // Other limits than three seconds.
         (&[Mirror, Waited(6.9), OwnRead(6.9), UnansweredNewRead(6.9)], Reading),
+        (&[Mirror, Waited(6.9), BehindFailedRead], Queued),
         (&[Mirror, Waited(7.0), OwnRead(7.0)], Outage(Repository)),
         (&[Gatekeeper, Waited(1.2), OwnRead(1.2)], Reading),
         (&[Gatekeeper, Waited(1.25), OwnRead(1.25)], Outage(Repository)),
@@ -153,6 +161,7 @@ mod tests {
                 UnansweredKeptRead(time) => facts.reads.unanswered_kept = Some(seconds(time)),
                 UnansweredNewRead(time) => facts.reads.unanswered_new = Some(seconds(time)),
                 BehindKeptRead(time) => facts.reads.longest_kept = Some(seconds(time)),
+                BehindFailedRead => facts.reads.has_kept_failed = true,
                 KnownOutage => facts.has_known_outage = true,
                 NewName => facts.kind = NameKind::New,
                 Mirror => facts.down_after = Caller::ApiServer.down_after(true),

@@ -3,26 +3,24 @@
 //! The author of a Pod can make up any number of new names, and some may hang. So kept names have their own queues, and
 //! turns that no new name can take.
 
-use std::collections::HashSet;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use quorate_system::clock;
 use quorate_system::sync::lock;
-use quorate_types::oci::Reference;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::outage_rule::RegistryReads;
 use crate::namespace_share::ByNamespace;
 use crate::requester::DOWN_AFTER_FOR_GATEKEEPER;
 
-/// Images that are read from one registry at the same time.
+/// Images that are read from one registry at the same time, without the follow-up reads.
 pub(super) const MAX_CONCURRENT_READS: usize = 8;
 /// The share of new names in [`MAX_CONCURRENT_READS`].
 const MAX_NEW_READS: usize = 6;
 /// The share of one queue. A namespace has a queue for each kind of name.
 const MAX_READS_PER_QUEUE: usize = 2;
-/// No read starts in the background while this many of its kind run. After an outage, requests need the other turns.
+/// No read starts in the background while this many of its kind run. Requests need the other turns.
 const MAX_BACKGROUND_READS: usize = 3;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -37,23 +35,30 @@ pub(super) struct ReadTurns {
     for_new_names: Arc<Semaphore>,
     kept_queues: ByNamespace<Semaphore>,
     new_queues: ByNamespace<Semaphore>,
-    /// The queue of the reads whose requests have got kept votes, and the images in it.
-    late_queue: Arc<Semaphore>,
-    late_images: Mutex<HashSet<Reference>>,
     times: Arc<Mutex<ReadTimes>>,
 }
 
 #[derive(Default)]
 struct ReadTimes {
     running: Vec<RunningRead>,
-    /// The end and the duration of the last read of a kept name that was slow for any caller.
+    /// The end and the duration of the last read that could hold up a kept name, and was slow for any caller.
     last_slow_read: Option<(Instant, Duration)>,
+    /// The end of the last read that could hold up a kept name, and got no access.
+    last_failed_read: Option<Instant>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 struct RunningRead {
     kind: NameKind,
+    is_follow_up: bool,
     start: Instant,
+}
+
+impl RunningRead {
+    /// Whether the read has a turn that requests for this kind of name wait for.
+    fn holds_up(self, kind: NameKind) -> bool {
+        self.kind == kind && !self.is_follow_up
+    }
 }
 
 /// Permission to read an image. Dropping it lets the next read begin.
@@ -61,6 +66,14 @@ pub(super) struct ReadTurn {
     read: RunningRead,
     times: Arc<Mutex<ReadTimes>>,
     _permits: Vec<OwnedSemaphorePermit>,
+}
+
+impl ReadTurn {
+    pub(super) fn record_access_failure(&self) {
+        if self.read.holds_up(NameKind::Kept) {
+            lock(&self.times).last_failed_read = Some(clock::monotonic_now());
+        }
+    }
 }
 
 impl Drop for ReadTurn {
@@ -71,7 +84,7 @@ impl Drop for ReadTurn {
         }
 
         let duration = clock::age_of(self.read.start);
-        if self.read.kind == NameKind::Kept && duration >= DOWN_AFTER_FOR_GATEKEEPER {
+        if self.read.holds_up(NameKind::Kept) && duration >= DOWN_AFTER_FOR_GATEKEEPER {
             times.last_slow_read = Some((clock::monotonic_now(), duration));
         }
     }
@@ -84,8 +97,6 @@ impl Default for ReadTurns {
             for_new_names: Arc::new(Semaphore::new(MAX_NEW_READS)),
             kept_queues: ByNamespace::default(),
             new_queues: ByNamespace::default(),
-            late_queue: Arc::new(Semaphore::new(MAX_READS_PER_QUEUE)),
-            late_images: Mutex::default(),
             times: Arc::default(),
         }
     }
@@ -97,40 +108,30 @@ impl ReadTurns {
         let queues = if kind == NameKind::Kept { &self.kept_queues } else { &self.new_queues };
         let queue = (!namespace.is_empty())
             .then(|| queues.get_or_create(namespace, || Semaphore::new(MAX_READS_PER_QUEUE)));
-        self.wait_in_queue(queue, kind).await
-    }
 
-    /// Waits for a turn outside of the namespaces, for an image whose request has got kept votes. `None` if the image waits
-    /// there already.
-    pub(super) async fn wait_for_late_turn(&self, image: &Reference) -> Option<ReadTurn> {
-        if !lock(&self.late_images).insert(image.clone()) {
-            return None;
-        }
-
-        let turn = self.wait_in_queue(Some(self.late_queue.clone()), NameKind::Kept).await;
-        lock(&self.late_images).remove(image);
-        Some(turn)
-    }
-
-    async fn wait_in_queue(&self, queue: Option<Arc<Semaphore>>, kind: NameKind) -> ReadTurn {
         let mut permits = Vec::new();
         for semaphore in queue.into_iter().chain(self.list_shared_limits(kind)) {
             // No semaphore is ever closed.
             permits.extend(semaphore.acquire_owned().await.ok());
         }
-        self.begin_turn(&mut lock(&self.times), kind, permits)
+        self.begin_turn(&mut lock(&self.times), kind, false, permits)
     }
 
-    /// A turn for a read for which no request waits. Such a read never queues, so an outage leaves no backlog.
+    /// Registers a follow-up read, which has got its turn from its own queue.
+    pub(super) fn begin_follow_up(&self) -> ReadTurn {
+        self.begin_turn(&mut lock(&self.times), NameKind::Kept, true, Vec::new())
+    }
+
+    /// A turn for a read for which no request waits. Such a read never queues.
     pub(super) fn try_background_turn(&self, kind: NameKind) -> Option<ReadTurn> {
         let mut times = lock(&self.times);
-        if times.running.iter().filter(|read| read.kind == kind).count() >= MAX_BACKGROUND_READS {
+        if times.running.iter().filter(|read| read.holds_up(kind)).count() >= MAX_BACKGROUND_READS {
             return None;
         }
 
         let permits = self.list_shared_limits(kind).map(|semaphore| semaphore.try_acquire_owned().ok());
         let permits = permits.collect::<Option<_>>()?;
-        Some(self.begin_turn(&mut times, kind, permits))
+        Some(self.begin_turn(&mut times, kind, false, permits))
     }
 
     fn list_shared_limits(&self, kind: NameKind) -> impl Iterator<Item = Arc<Semaphore>> + use<> {
@@ -141,9 +142,10 @@ impl ReadTurns {
         &self,
         times: &mut ReadTimes,
         kind: NameKind,
+        is_follow_up: bool,
         permits: Vec<OwnedSemaphorePermit>,
     ) -> ReadTurn {
-        let read = RunningRead { kind, start: clock::monotonic_now() };
+        let read = RunningRead { kind, is_follow_up, start: clock::monotonic_now() };
         times.running.push(read);
         ReadTurn { read, times: self.times.clone(), _permits: permits }
     }
@@ -151,17 +153,18 @@ impl ReadTurns {
     /// The reads for a request that has waited `since` this time. `last_answer` is the time of the registry's last status.
     pub(super) fn measure_reads(&self, since: Instant, last_answer: Option<Instant>) -> RegistryReads {
         let times = lock(&self.times);
-        let find_longest = |kind: NameKind, begun_after: Option<Instant>| {
-            let reads =
-                times.running.iter().filter(|read| read.kind == kind && Some(read.start) > begun_after);
-            reads.map(|read| clock::age_of(read.start)).max()
+        let find_longest = |is_relevant: &dyn Fn(&RunningRead) -> bool| {
+            times.running.iter().filter(|read| is_relevant(read)).map(|read| clock::age_of(read.start)).max()
         };
+        let find_unanswered =
+            |kind| find_longest(&|read| read.kind == kind && Some(read.start) > last_answer);
         let ended = times.last_slow_read.filter(|(end, _)| *end >= since).map(|(_, duration)| duration);
 
         RegistryReads {
-            unanswered_kept: find_longest(NameKind::Kept, last_answer),
-            unanswered_new: find_longest(NameKind::New, last_answer),
-            longest_kept: find_longest(NameKind::Kept, None).max(ended),
+            unanswered_kept: find_unanswered(NameKind::Kept),
+            unanswered_new: find_unanswered(NameKind::New),
+            longest_kept: find_longest(&|read| read.holds_up(NameKind::Kept)).max(ended),
+            has_kept_failed: times.last_failed_read >= Some(since),
         }
     }
 }

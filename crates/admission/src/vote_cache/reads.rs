@@ -1,19 +1,24 @@
 //! Starts the reads of requests, and waits for them.
 //!
 //! A request waits for a turn itself, and requests only share a read once it has started. So no request waits in the queue
-//! of another namespace, and a request that ends leaves nothing in a queue.
+//! of another namespace, and a request that ends leaves nothing in that queue.
+//!
+//! Each answer from kept votes is followed by a read, because the registry may have a newer dissent. These follow-up reads have
+//! their own turns, and wait until they get one.
 
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use quorate_system::clock;
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
+use quorate_types::oci::Reference;
 use quorate_types::oci::image_name::ImageName;
 use tokio::time::timeout_at;
 
 use super::memory::{CacheFreshness, ImageRead, ReadOutcome, RulesGeneration};
-use super::read_turns::{NameKind, ReadTurn};
-use super::registry_state::{UnansweredWait, too_many_reads_error};
+use super::read_turns::ReadTurn;
+use super::registry_state::{RegistryState, UnansweredWait, is_access_failure, too_many_reads_error};
 use super::{READ_TIMEOUT, VoteCache};
 use crate::requester::Requester;
 use crate::shared_read::SharedRead;
@@ -48,11 +53,7 @@ impl VoteCache {
         let wait = UnansweredWait { name, kind, mirror, since, read_start, down_after };
 
         let last_answer = self.find_last_answer(&generation.rules, repository);
-        let error = self.state_of(repository).record_timeout(&wait, last_answer);
-        if error.is_outage() && kind == NameKind::Kept && read_start.is_none() {
-            self.read_after_kept_answer(generation, name);
-        }
-        Err(error)
+        Err(self.state_of(repository).record_timeout(&wait, last_answer))
     }
 
     /// The read of an image that is under way, or that any request starts first.
@@ -81,17 +82,42 @@ impl VoteCache {
         }
     }
 
-    /// Reads an image whose request has got kept votes in a queue. Otherwise, the next request would get them too.
-    fn read_after_kept_answer(self: &Arc<Self>, generation: &Arc<RulesGeneration>, name: &ImageName) {
-        let cache = self.clone();
-        let generation = generation.clone();
-        let name = name.clone();
-        tokio::spawn(async move {
-            let state = cache.state_of(&name.reference.repository);
-            if let Some(turn) = state.turns.wait_for_late_turn(&name.reference).await {
-                cache.start_read(&generation, &name, turn);
-            }
-        });
+    /// Queues the read that follows an answer from kept votes. All pinned tags of a digest share it.
+    pub(super) fn queue_follow_up(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        name: &ImageName,
+        namespace: &str,
+    ) {
+        let state = self.state_of(&name.reference.repository);
+        lock(&state.follow_ups).add(namespace, &name.reference);
+        self.start_follow_ups(generation, &state);
+    }
+
+    fn start_follow_ups(self: &Arc<Self>, generation: &Arc<RulesGeneration>, state: &Arc<RegistryState>) {
+        for image in std::iter::from_fn(|| lock(&state.follow_ups).start_next()) {
+            let cache = self.clone();
+            let generation = generation.find_newest();
+            let state = state.clone();
+            tokio::spawn(async move {
+                cache.run_follow_up(&generation, &state, &image).await;
+                lock(&state.follow_ups).finish(&image);
+                cache.start_follow_ups(&generation, &state);
+            });
+        }
+    }
+
+    async fn run_follow_up(
+        self: &Arc<Self>,
+        generation: &Arc<RulesGeneration>,
+        state: &RegistryState,
+        image: &Reference,
+    ) {
+        // The repository may have left the policy while the read waited (invariant 22).
+        if generation.rules.needs_votes(&image.repository) {
+            let read = self.start_read(generation, &image.clone().into(), state.turns.begin_follow_up());
+            let _ = read.wait().await;
+        }
     }
 
     /// Starts a read for which no request waits, if the registry has a turn for it. Returns the read of the image, which can
@@ -131,7 +157,7 @@ impl VoteCache {
         self: Arc<Self>,
         generation: Arc<RulesGeneration>,
         name: ImageName,
-        _turn: ReadTurn,
+        turn: ReadTurn,
     ) -> Result<ReadOutcome, Arc<Error>> {
         // Another read may have ended since the request looked into the memory.
         if let Some(image) = self.resolve_in_memory(&generation, &name)
@@ -144,9 +170,13 @@ impl VoteCache {
         let fetch = self.fetch_for_request(&generation, &name).boxed();
         let result = self.record_read(&generation.rules, &name, fetch).await;
 
-        if let Ok(ReadOutcome::Votes(image)) = &result {
-            generation.lock_memory().insert_image(image);
-            generation.remember_approval(&name, image);
+        match &result {
+            Ok(ReadOutcome::Votes(image)) => {
+                generation.lock_memory().insert_image(image);
+                generation.remember_approval(&name, image);
+            }
+            Err(error) if is_access_failure(error) => turn.record_access_failure(),
+            Ok(ReadOutcome::Exempt(_)) | Err(_) => {}
         }
 
         let mut memory = generation.lock_memory();

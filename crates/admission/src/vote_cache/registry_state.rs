@@ -15,6 +15,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 use quorate_types::oci::image_name::ImageName;
 
+use super::follow_up_queue::FollowUpQueue;
 use super::outage_rule::{OutageScope, WaitFacts, WaitVerdict, judge_wait};
 use super::read_turns::{NameKind, ReadTurns};
 
@@ -26,6 +27,7 @@ const MAX_FAILED_REPOSITORIES: usize = 256;
 #[derive(Default)]
 pub(super) struct RegistryState {
     pub(super) turns: ReadTurns,
+    pub(super) follow_ups: Mutex<FollowUpQueue>,
     /// Held while an image is read that exceeds its share of the memory.
     pub(super) large_read: tokio::sync::Mutex<()>,
     /// The repositories whose last read has failed. The first is probed next.

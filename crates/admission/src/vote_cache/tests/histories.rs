@@ -334,6 +334,7 @@ impl SimulatedCluster {
         };
 
         for Replica { guard, .. } in &self.replicas {
+            finish_follow_ups(&guard.votes).await;
             let reads: Vec<_> = guard.generation().lock_memory().pending_reads.values().cloned().collect();
             join_all(reads.iter().map(|read| read.wait_until(Instant::now() + READ_TIMEOUT))).await;
             copy(guard.vote_folder(), &self.store);

@@ -1,3 +1,4 @@
+mod drained_node;
 mod histories;
 mod mirrors;
 mod outages;
@@ -52,6 +53,13 @@ enum CacheOutcome {
 /// A request of the API server that waits as long as a read may take.
 fn patient_request(namespace: &str) -> Requester<'_> {
     Requester::new(Caller::ApiServer, namespace, READ_TIMEOUT)
+}
+
+/// Waits for the reads that follow the answers from kept votes.
+async fn finish_follow_ups(cache: &VoteCache) {
+    while !lock(&cache.registry_states).values().all(|state| lock(&state.follow_ups).is_idle()) {
+        tokio::time::sleep(Duration::from_millis(2)).await;
+    }
 }
 
 fn build_image(content: &str) -> Image {
@@ -286,8 +294,10 @@ async fn kept_votes_bridge_failures_to_get_access_but_no_bad_content() {
         (&referrers, FaultAction::Replace(vec![b' '; 5 << 20]), false),
     ] {
         fixture.registry.add_fault(Fault::new(action.clone()).path(path));
-        let answer = fixture.decide(&fixture.open_cache(), &fixture.generation_with(&[0, 1, 2])).await;
+        let cache = fixture.open_cache();
+        let answer = fixture.decide(&cache, &fixture.generation_with(&[0, 1, 2])).await;
         assert_eq!(answer.ok(), is_bridged.then_some(ApprovedInOutage), "{path} {action:?}");
+        finish_follow_ups(&cache).await;
         fixture.registry.clear_faults();
     }
     // Anyone with push access can attach more than is read.

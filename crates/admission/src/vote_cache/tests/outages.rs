@@ -111,6 +111,7 @@ async fn status_401_403_and_404_affect_only_their_repository() {
     {
         fixture.registry().add_fault(Fault::new(FaultAction::Status(response)).path("/v2/acme/app/"));
         assert_eq!([fixture.decide(0).await, fixture.decide(1).await], [ApprovedInOutage, Refused]);
+        finish_follow_ups(&fixture.cache).await;
         fixture.registry().clear_faults();
         skip_time(REFUSAL_MAX_AGE);
     }
@@ -298,6 +299,83 @@ async fn kept_votes_answer_only_once_beside_a_hanging_read() {
 }
 
 #[tokio::test]
+async fn each_answer_in_a_known_outage_is_followed_by_a_read_although_all_turns_are_taken() {
+    for has_recent_approval in [false, true] {
+        let fixture = ThreeServices::start().await;
+        let ThreeServices { cache, rules, services: [service, ..] } = &fixture;
+        let pinned =
+            ["a", "b", "c"].map(|tag| ImageName { pinned_tag: tag.parse().ok(), ..fixture.name_of(0) });
+        let request =
+            async |name| cache.get_or_fetch_votes(rules, name, patient_request("shop")).await.unwrap();
+
+        fixture.registry().add_fault(Fault::status(501));
+        for name in &pinned {
+            request(name).await;
+        }
+        finish_follow_ups(cache).await;
+        fixture.registry().clear_faults();
+        service.attach_vote(2, 2).await;
+        fixture.registry().clear_requests();
+
+        let _hanging = fixture.take_turns("", NameKind::Kept);
+        for name in &pinned {
+            let failure = if has_recent_approval {
+                cache.find_recent_approval(rules, name, "shop").unwrap().1
+            } else {
+                request(name).await.access_failure
+            };
+            assert!(failure.is_some());
+        }
+
+        finish_follow_ups(cache).await;
+        assert_eq!(fixture.decide(0).now_or_never(), Some(Refused));
+        let lists = fixture.registry().requests().into_iter().map(|request| request.path);
+        let votes = format!("/referrers/{}", service.child.digest);
+        assert_eq!(lists.filter(|path| path.contains(&votes)).count(), 1, "pinned tags share a read");
+    }
+}
+
+#[tokio::test]
+async fn a_follow_up_read_uses_the_rules_at_its_start() {
+    let fixture = ThreeServices::start().await;
+    let [service, ..] = &fixture.services;
+    service.attach_vote(2, 2).await;
+
+    // Only the new rules know the builder with the dissent.
+    let old = service.generation_with(&[0, 1]);
+    let new = old.begin_next(service.rules_with(&[0, 1, 2], ""));
+    fixture.cache.queue_follow_up(&old, &fixture.name_of(0), "shop");
+    finish_follow_ups(&fixture.cache).await;
+    assert_eq!(service.decide(&fixture.cache, &new).now_or_never().unwrap().unwrap(), Refused);
+
+    let other_registry = VotedImageFixture::start().await;
+    new.begin_next(other_registry.rules_with(&[0, 1], ""));
+    fixture.registry().clear_requests();
+    fixture.cache.queue_follow_up(&old, &fixture.name_of(1), "shop");
+    finish_follow_ups(&fixture.cache).await;
+    assert_eq!(fixture.registry().requests().len(), 0);
+}
+
+#[test]
+fn only_a_kept_name_in_the_turns_of_requests_holds_up_a_request() {
+    let state = RegistryState::default();
+    let is_held_up_by = |turn: ReadTurn| {
+        let since = clock::monotonic_now();
+        turn.record_access_failure();
+        let reads = state.turns.measure_reads(since, None);
+        (reads.has_kept_failed, reads.longest_kept.is_some())
+    };
+    let take_turn = |kind| state.turns.wait_for_turn("shop", kind).now_or_never().unwrap();
+
+    assert_eq!(is_held_up_by(state.turns.begin_follow_up()), (false, false));
+    assert_eq!(is_held_up_by(take_turn(NameKind::New)), (false, false));
+    assert_eq!(is_held_up_by(take_turn(NameKind::Kept)), (true, true));
+
+    skip_time(Duration::from_secs(1));
+    assert!(!state.turns.measure_reads(clock::monotonic_now(), None).has_kept_failed);
+}
+
+#[tokio::test]
 async fn a_queue_behind_hanging_reads_is_an_outage_of_only_that_registry() {
     let fixture = ThreeServices::start().await;
     let hanging = fixture.take_turns("", NameKind::Kept);
@@ -319,6 +397,7 @@ async fn a_closed_repository_for_votes_hides_no_dissent_in_another() {
     fixture.registry.add_fault(Fault::status(403).path("/v2/builder/"));
     skip_time(APPROVAL_MAX_AGE);
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), ApprovedInOutage);
+    finish_follow_ups(&cache).await;
     fixture.attach_vote(2, 2).await;
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), RefusedInOutage);
 }
@@ -357,12 +436,12 @@ async fn a_recent_approval_ends_with_its_votes_its_name_and_its_time() {
     let cache = fixture.open_cache();
     let rules = fixture.generation_with(&[0, 1, 2]);
     let name = ImageName::from(fixture.image.clone());
-    let is_recent = |name: &ImageName| cache.find_recent_approval(&rules, name).is_some();
+    let is_recent = |name: &ImageName| cache.find_recent_approval(&rules, name, "shop").is_some();
 
     fixture.decide(&cache, &rules).await.unwrap();
     assert!(is_recent(&name));
     assert!(!is_recent(&ImageName { pinned_tag: Some("9.9.9".parse().unwrap()), ..name.clone() }));
-    assert!(cache.find_recent_approval(&fixture.generation_with(&[0, 2]), &name).is_none());
+    assert!(cache.find_recent_approval(&fixture.generation_with(&[0, 2]), &name, "shop").is_none());
     skip_time(APPROVAL_MAX_AGE);
     assert!(!is_recent(&name));
 
@@ -384,7 +463,7 @@ async fn a_recent_approval_does_not_outlast_a_waiver() {
     let rules = RulesGeneration::new(fixture.rules_with(&[0, 1, 2], &waiver));
 
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
-    assert!(cache.find_recent_approval(&rules, &fixture.image.clone().into()).is_none());
+    assert!(cache.find_recent_approval(&rules, &fixture.image.clone().into(), "shop").is_none());
     skip_time(Duration::from_secs(250));
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Refused);
 }
