@@ -1,5 +1,5 @@
 //! Measures the latency of the webhook: `cargo bench --bench cluster`. With `-- start`, it only measures the start of a
-//! replica, and with `-- tenant` only the load of a hostile tenant.
+//! replica, with `-- tenant` only the load of a hostile tenant, and with `-- chart` only the installation of a large chart.
 //!
 //! The measurements with a Kubernetes API server need its path in the file `QUORATE_BED`, as the tests in `tests/peers`
 //! do. The times with and without the webhook are from the same run.
@@ -27,6 +27,7 @@ use quorate::webhook::Webhook as AdmissionWebhook;
 use quorate_bed::{Fault, FaultAction, client, round_trip_depth};
 use quorate_support::TestEnv;
 use quorate_support::hostile_tenant::{HANGING_TAG_PREFIX, HostileReview, list_hostile_reviews};
+use quorate_support::peers::large_chart::{CHART_IMAGES, LargeChart, REGISTRY_DELAY};
 use quorate_support::peers::vote_store::VoteStore;
 use quorate_support::peers::{self, api_server};
 use quorate_support::waiting::poll_until;
@@ -64,7 +65,8 @@ fn main() {
     }
 
     let is_only_start = std::env::args().any(|argument| argument == "start");
-    if !is_only_start {
+    let is_only_chart = std::env::args().any(|argument| argument == "chart");
+    if !is_only_start && !is_only_chart {
         measure_reviews();
     }
 
@@ -76,6 +78,15 @@ fn main() {
         return;
     };
     if !is_only_start {
+        match found.path_of(peers::Peer::Helm) {
+            Some(helm) => measure_large_chart(helm, [etcd, server, kubectl]),
+            None => println!("Absent: Helm."),
+        }
+        if is_only_chart {
+            return;
+        }
+
+        println!();
         measure_through_api_server([etcd, server, kubectl]);
         println!();
     }
@@ -243,6 +254,25 @@ fn measure_hostile_tenant() {
     println!(
         "| {total} hostile reviews, {HOSTILE_CLIENTS} at a time | {admitted} of {HONEST_IMAGES} honest Pods admitted | {} MiB at most |",
         hook.process.peak_memory_mib()
+    );
+}
+
+/// Times `helm install` for a chart whose images are all new to the webhook.
+fn measure_large_chart(helm: &Path, peers: [&Path; 3]) {
+    println!("| `helm install` | time | Deployments | peak memory |\n|---|---|---|---|");
+    let cluster = api_server::ApiServer::start(peers);
+    let env = TestEnv::start();
+    let chart = LargeChart::create(&env);
+    let webhook = cluster.install_webhook(&env);
+
+    let installation = chart.install(&env, helm, &cluster);
+    println!(
+        "| {CHART_IMAGES} new images, {} ms for each answer of the registry | {} ms | {} created, {} with a warning | {} MiB |",
+        REGISTRY_DELAY.as_millis(),
+        installation.duration.as_millis(),
+        installation.created_deployments,
+        installation.warnings,
+        webhook.peak_memory_mib()
     );
 }
 

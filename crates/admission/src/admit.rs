@@ -4,6 +4,7 @@
 
 #[cfg(feature = "anchor-evm")]
 use std::collections::BTreeSet;
+use std::collections::HashSet;
 #[cfg(feature = "anchor-evm")]
 use std::sync::Mutex;
 use std::sync::{Arc, RwLock};
@@ -73,6 +74,14 @@ impl ImageDecision {
     }
 }
 
+/// The answers for the images of one object.
+pub(super) struct WorkloadDecisions<'a> {
+    pub(super) rules: Arc<AdmissionRules>,
+    pub(super) decisions: Vec<DecidedImage<'a>>,
+    /// The undecided images that still waited for a turn, or were being read, when the time ended. They are as written.
+    pub(super) unread_images: HashSet<&'a str>,
+}
+
 /// Decides for a cluster which images may run.
 pub struct AdmissionGuard {
     generation: RwLock<Arc<RulesGeneration>>,
@@ -133,14 +142,16 @@ impl AdmissionGuard {
         namespace: &str,
         time_limit: Duration,
     ) -> (Arc<AdmissionRules>, Vec<DecidedImage<'a>>) {
-        self.decide_images(workload, Requester::new(Caller::ApiServer, namespace, time_limit)).await
+        let requester = Requester::new(Caller::ApiServer, namespace, time_limit);
+        let WorkloadDecisions { rules, decisions, .. } = self.decide_images(workload, requester).await;
+        (rules, decisions)
     }
 
     pub(super) async fn decide_images<'a>(
         &self,
         workload: &'a Workload,
         requester: Requester<'_>,
-    ) -> (Arc<AdmissionRules>, Vec<DecidedImage<'a>>) {
+    ) -> WorkloadDecisions<'a> {
         let generation = self.generation();
 
         let decide_use = async |one: &'a ImageUse| match &one.image {
@@ -159,8 +170,33 @@ impl AdmissionGuard {
             },
         };
 
-        let decisions = join_all(workload.uses.iter().map(decide_use)).await;
-        (generation.rules.clone(), decisions)
+        let decide_in_time = async |image_use: &'a ImageUse| {
+            let decided = decide_use(image_use).await;
+            let is_undecided = decided.answer == AdmissionDecision::Undecided(ErrorKind::Undecided);
+            (decided, (is_undecided && requester.has_timed_out()).then_some(image_use.written.as_str()))
+        };
+
+        let results = join_all(workload.uses.iter().map(decide_in_time)).await;
+        let unread_images = results.iter().filter_map(|(_, unread)| *unread).collect();
+        let decisions = results.into_iter().map(|(decided, _)| decided).collect();
+        WorkloadDecisions { rules: generation.rules.clone(), decisions, unread_images }
+    }
+
+    /// Whether the votes that were last read refuse an image, whatever their age is.
+    pub(super) fn has_known_refusal(&self, image_use: &ImageUse) -> bool {
+        let Ok(image) = &image_use.image else { return false };
+        let generation = self.generation();
+
+        let find_kept_digest = || Some(self.vote_folder().find_tag_digest(image)?.0);
+        let Some(digest) = generation.find_known_digest(image).or_else(find_kept_digest) else {
+            return false;
+        };
+        let by_digest = image.repository.at_digest(digest);
+
+        let name = ImageName::new(image.clone(), &image_use.written);
+        let votes = self.votes.peek_kept_votes(&generation, &by_digest);
+        generation.rules.needs_votes_on(&by_digest)
+            && votes.is_some_and(|votes| !votes.is_approved_as(&generation.rules, &name))
     }
 
     /// The answer for an image that a node is about to pull, within `time_limit`. `is_pinned` tells whether the Pod

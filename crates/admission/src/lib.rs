@@ -176,7 +176,7 @@ impl AdmissionWebhook {
 
         let time_limit = response_time_limit(query, GATEKEEPER_TIMEOUT_SECONDS);
         let requester = Requester::new(Caller::Gatekeeper, "", time_limit);
-        let (_, decisions) = self.guard.decide_images(&request.images, requester).await;
+        let decisions = self.guard.decide_images(&request.images, requester).await.decisions;
         // Gatekeeper does not state what it checks, and it may write these digests into a Pod.
         self.guard.record_pod_start(&decisions, "").await;
 

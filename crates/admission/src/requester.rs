@@ -56,6 +56,11 @@ impl<'a> Requester<'a> {
         self.deadline.saturating_duration_since(Instant::now())
     }
 
+    /// Whether the request was allowed to wait, and has used all its time.
+    pub(crate) fn has_timed_out(self) -> bool {
+        self.may_queue && self.time_left().is_zero()
+    }
+
     /// This request, with one of `parts` equal parts of its remaining time.
     pub(crate) fn with_time_share(self, parts: u32) -> Self {
         Self { deadline: Instant::now() + self.time_left() / parts, ..self }

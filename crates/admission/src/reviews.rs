@@ -16,6 +16,7 @@ use quorate_system::sync::lock_for_reading;
 use serde_json::{Value, json};
 
 use super::AdmissionWebhook;
+use super::admit::WorkloadDecisions;
 use super::namespace_share::NamespaceShare;
 use super::requester::{Caller, Requester};
 use super::rules::AdmissionRules;
@@ -155,7 +156,7 @@ impl AdmissionWebhook {
         let kept_pointers: HashSet<&String> = kept.iter().map(|(pointer, _)| pointer).collect();
         pod.uses.retain(|image_use| !kept_pointers.contains(&image_use.json_pointer()));
 
-        let (rules, decisions) = self.guard.decide_images(&pod, requester).await;
+        let WorkloadDecisions { rules, decisions, .. } = self.guard.decide_images(&pod, requester).await;
 
         // `/validate` cannot tell these digests from digests that the author of a Pod has written.
         let is_enforced = rules.enforcement_mode(&request.namespace) == EnforcementMode::Enforce;
@@ -187,11 +188,17 @@ impl AdmissionWebhook {
         // Half of the usual time is still long enough to show an outage.
         let is_unpinned = has_unpinned_tag(request, &self.guard.rules());
         let requester = if is_unpinned { requester.with_time_share(2) } else { requester };
-        let (rules, decisions) = self.guard.decide_images(workload, requester).await;
+        let WorkloadDecisions { rules, mut decisions, unread_images } =
+            self.guard.decide_images(workload, requester).await;
+
+        let mut effect = request.effect.clone();
+        for decided in decisions.iter_mut().filter(|decided| unread_images.contains(&*decided.one.written)) {
+            effect.leave_check_to_pods(decided, |image_use| self.guard.has_known_refusal(image_use));
+        }
 
         let mode = rules.enforcement_mode(&request.namespace);
         let mut response =
-            AdmissionResponse::for_validation(mode, &request.effect, rules.policy.digest(), &decisions);
+            AdmissionResponse::for_validation(mode, &effect, rules.policy.digest(), &decisions);
         response.warnings.extend(lock_for_reading(&self.settings_problem).clone());
         if response.refused.is_none() {
             self.record_pod_start(request, &decisions).await;

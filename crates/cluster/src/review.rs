@@ -53,8 +53,9 @@ pub enum AdmissionEffect {
     StartsContainers,
     /// A controller creates Pods from the template, and deletes none for it.
     CreatesPods {
-        /// The images of the previous template, as they are written.
-        old_images: HashSet<String>,
+        /// The images that only get a warning, as they are written: the images of the previous template, and the images
+        /// that were not read in time.
+        tolerated_images: HashSet<String>,
     },
     /// A controller replaces running Pods, and may delete them first.
     ReplacesPods(PodReplacement),
@@ -71,6 +72,21 @@ impl AdmissionEffect {
         if self.is_for_pod() { self } else { Self::Harmless }
     }
 
+    /// Admits a workload that only creates Pods with a warning, although the time has ended before `unread` was read. A
+    /// chart can have more new images than the webhook reads in that time, and no running Pod is at risk.
+    pub fn leave_check_to_pods(
+        &mut self,
+        unread: &mut DecidedImage<'_>,
+        has_known_refusal: impl FnOnce(&ImageUse) -> bool,
+    ) {
+        if let Self::CreatesPods { tolerated_images } = self
+            && !has_known_refusal(unread.one)
+        {
+            tolerated_images.insert(unread.one.written.clone());
+            "its votes were not read in time; each Pod will be checked".clone_into(&mut unread.why);
+        }
+    }
+
     fn is_for_pod(&self) -> bool {
         matches!(self, Self::StartsContainers | Self::MirrorsStaticPod)
     }
@@ -83,7 +99,9 @@ impl AdmissionEffect {
 
         match self {
             Self::StartsContainers => true,
-            Self::CreatesPods { old_images } => !may_be_replaced && !old_images.contains(&image_use.written),
+            Self::CreatesPods { tolerated_images } => {
+                !may_be_replaced && !tolerated_images.contains(&image_use.written)
+            }
             Self::ReplacesPods(PodReplacement { old_images, .. }) => {
                 let old_image = old_images.get(&(image_use.role, image_use.name.clone()));
                 let replaces_image = old_image.is_some_and(|old| *old != image_use.written);
@@ -252,8 +270,8 @@ impl AdmissionRequest {
         };
 
         if pods.is_empty() {
-            let old_images = replacement.old_images.values().cloned().collect();
-            self.effect = AdmissionEffect::CreatesPods { old_images };
+            let tolerated_images = replacement.old_images.values().cloned().collect();
+            self.effect = AdmissionEffect::CreatesPods { tolerated_images };
         } else {
             replacement.forecast_images(template, pods, &coverage);
         }
@@ -295,7 +313,7 @@ fn determine_effect(request: &RawAdmissionRequest, old: Option<&Workload>, revie
     if may_replace_pods && !is_unchanged::<WholeTemplate>(review) {
         return AdmissionEffect::ReplacesPods(PodReplacement::new(&request.old_object.0, old_uses));
     }
-    AdmissionEffect::CreatesPods { old_images: old_uses.map(|old| old.written).collect() }
+    AdmissionEffect::CreatesPods { tolerated_images: old_uses.map(|old| old.written).collect() }
 }
 
 /// Whether a Pod only shows a static Pod of `node` in the API. No kubelet starts a Pod with this annotation.
@@ -938,7 +956,7 @@ mod tests {
             AdmissionResponse::for_validation(mode, effect, digest, &decisions).warnings
         };
 
-        let creates_pods = CreatesPods { old_images: HashSet::new() };
+        let creates_pods = CreatesPods { tolerated_images: HashSet::new() };
         let outage = Undecided(ErrorKind::Undecided);
         let plain = "redis:7: why";
         let announced = "redis:7: why; its Pods will be refused, unless another webhook replaces the image";

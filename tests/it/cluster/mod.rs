@@ -3,6 +3,7 @@
 mod api_gateway;
 mod audit;
 mod image_ids;
+mod large_charts;
 mod list_server;
 pub(crate) mod listed_pods;
 mod mirrors;

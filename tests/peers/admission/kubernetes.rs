@@ -22,6 +22,8 @@ use quorate_support::webhook_process::WebhookProcess;
 use quorate_support::{TestEnv, clean_command};
 use serde_json::{Value, json};
 
+use super::large_chart::install_large_chart;
+
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![
         peers.trial("kubernetes::a_pod_runs_by_the_judged_digest_or_not_at_all", API_SERVER_PEERS, |peers| {
@@ -33,6 +35,11 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             |peers| {
                 survive_disturbances(&ApiServer::start(peers));
             },
+        ),
+        peers.trial(
+            "kubernetes::a_chart_with_forty_new_images_installs_at_the_first_attempt",
+            [Peer::Helm, Peer::Etcd, Peer::KubeApiserver, Peer::Kubectl],
+            |[helm, cluster @ ..]| install_large_chart(helm, &ApiServer::start(cluster)),
         ),
         peers.trial("kubernetes::the_monitor_job_runs_as_installed", API_SERVER_PEERS, |peers| {
             run_monitor_job(&ApiServer::start(peers));

@@ -9,6 +9,7 @@ pub(crate) mod helm;
 pub(crate) mod kept_votes;
 pub(crate) mod kubectl_manifests;
 pub(crate) mod kubernetes;
+pub(crate) mod large_chart;
 pub(crate) mod neighbours;
 pub(crate) mod upgrade_check;
 pub(crate) mod vote_store;

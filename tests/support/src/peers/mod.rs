@@ -2,6 +2,7 @@
 
 pub mod api_server;
 pub mod clients;
+pub mod large_chart;
 pub mod process;
 pub mod project;
 pub mod proxy;
