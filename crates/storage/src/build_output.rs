@@ -19,6 +19,7 @@ use quorate_types::oci::manifest::ManifestError;
 use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest, NixSystem};
 use quorate_types::printed_command::quote_for_shell;
 use quorate_types::reason::ImageFaultCode;
+use quorate_types::text::to_printable_line;
 
 use crate::archive::{self, ImageReadError};
 use crate::build_files::{self, BuildFiles, LEADS_OUTSIDE_HINT, LastLink};
@@ -226,6 +227,9 @@ impl BuildOutput {
         if files::is_absent(self.path()) {
             return Some(advise_on_missing_path(&self.path().to_string_lossy()));
         }
+        if let Some(hint) = self.advise_on_broken_link() {
+            return Some(hint);
+        }
 
         if error.downcast_ref::<io::Error>().is_some_and(build_files::leads_outside) {
             return Some(LEADS_OUTSIDE_HINT.to_owned());
@@ -251,6 +255,20 @@ impl BuildOutput {
             Some(NixImageError::Paths(_)) => Some(UNWRITABLE_LAYER_HINT.to_owned()),
             _ => skopeo_dir_hint(self.path()),
         }
+    }
+
+    /// The next step, if the path or one of its folders is a link whose target is missing.
+    #[doc(hidden)]
+    pub fn advise_on_broken_link(&self) -> Option<String> {
+        let is_broken = |path: &&Path| path.is_symlink() && matches!(path.try_exists(), Ok(false));
+        let link = self.path().ancestors().find(is_broken)?;
+        let target = std::fs::read_link(link).ok()?;
+        Some(format!(
+            "`{}` is a link to `{}`, which does not exist. Build the image again, or name the file itself: after \
+             `nix build --store DIR`, it is below DIR",
+            link.display(),
+            to_printable_line(&target.to_string_lossy())
+        ))
     }
 
     pub(crate) fn pipe_error(&self) -> Error {

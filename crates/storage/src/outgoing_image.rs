@@ -82,42 +82,51 @@ impl OutgoingImage {
             return Self::from_layout(registry, &path, &selector).await;
         }
 
-        // The program is killed if this future is dropped.
-        let (mut program, program_output) = match output_format {
-            BuildOutputFormat::Script if options.run => {
-                let (program, program_output) =
-                    start_image_stream(&path).map_err(|error| unusable_image_error(source, error.into()))?;
-                (Some(program), Some(program_output))
-            }
+        let outgoing = match output_format {
+            BuildOutputFormat::Script if options.run => Self::from_program(source, selector).await?,
             BuildOutputFormat::Script => {
                 return Err(Error::invalid_request(format!("`{}` is a program", path.display())).hint(
                     "if it prints an image, as the result of `streamLayeredImage` does, write its output to a file, \
                      and name that file. `push` can also run it with `--run`",
                 ));
             }
-            _ => (None, None),
+            _ => {
+                let from = source.clone();
+                let store_root = options.store_root.clone();
+                let read = move || from_file(&from, &output_format, &selector, &store_root);
+                tokio::task::spawn_blocking(read).await.map_err(|_| Error::undecided("interrupted"))??
+            }
         };
 
-        let settings = options.clone();
-        let from = source.clone();
-        let read_task = tokio::task::spawn_blocking(move || {
-            let outgoing = match program_output {
-                Some(printed) => OpenArchive::unpack(&from, printed, CompressionFormat::Uncompressed)?
-                    .select_image(&selector),
-                None => from_file(&from, &output_format, &selector, &settings.store_root),
-            }?;
-            if settings.gzip && !outgoing.made { Err(not_compressible_error(&from)) } else { Ok(outgoing) }
-        });
-        let outgoing = read_task.await.map_err(|_| Error::undecided("interrupted"))??;
+        if options.gzip && !outgoing.made {
+            return Err(not_compressible_error(source));
+        }
+        if options.gzip { outgoing.compress_with_gzip(None).await } else { Ok(outgoing) }
+    }
 
-        if let Some(program) = &mut program {
-            let status = program.wait().await.map_err(|error| unusable_image_error(source, error.into()))?;
+    /// Runs a program, and reads the image that it prints.
+    async fn from_program(source: &BuildOutput, selector: ArchiveSelection) -> Result<Self, Error> {
+        // The program is killed if this future is dropped.
+        let (mut program, pipe) =
+            start_image_stream(source.path()).map_err(|error| failed_program_error(source, &error))?;
+
+        let from = source.clone();
+        let read = move || {
+            let mut output = ProgramOutput { pipe, has_ended: false };
+            let archive = OpenArchive::unpack(&from, &mut output, CompressionFormat::Uncompressed);
+            (archive.and_then(|archive| archive.select_image(&selector)), output.has_ended)
+        };
+        let (outgoing, has_ended) =
+            tokio::task::spawn_blocking(read).await.map_err(|_| Error::undecided("interrupted"))?;
+
+        // If the output was refused before its end, the closed pipe makes the program fail, which is not the cause.
+        if outgoing.is_ok() || has_ended {
+            let status = program.wait().await.map_err(|error| failed_program_error(source, &error))?;
             if !status.success() {
-                return Err(unusable_image_error(source, format!("the program failed: {status}").into()));
+                return Err(failed_program_error(source, &status));
             }
         }
-
-        if options.gzip { outgoing.compress_with_gzip(None).await } else { Ok(outgoing) }
+        outgoing
     }
 
     /// Reads the images of a build result, for all systems. There is at least one.
@@ -385,6 +394,29 @@ fn start_image_stream(path: &Path) -> io::Result<(Child, PipeReader)> {
     Ok((start_program(program.stdout(output))?, printed))
 }
 
+/// The output of a program that prints an image.
+struct ProgramOutput {
+    pipe: PipeReader,
+    has_ended: bool,
+}
+
+impl Read for ProgramOutput {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let length = self.pipe.read(buffer)?;
+        self.has_ended |= length == 0 && !buffer.is_empty();
+        Ok(length)
+    }
+}
+
+fn failed_program_error(source: &BuildOutput, why: &dyn std::fmt::Display) -> Error {
+    Error::invalid_request(format!("the image in `{source}` cannot be used"))
+        .caused_by(format!("the program failed: {why}"))
+        .hint(
+            "check that the program runs on this machine, with only PATH, HOME and TMPDIR. In a cross build, its \
+             interpreter must be for the machine that pushes",
+        )
+}
+
 /// Creates the manifest for an image whose build has none.
 fn with_new_manifest(
     config: ImageConfig,
@@ -415,6 +447,10 @@ pub fn not_compressible_error(source: &BuildOutput) -> Error {
 
 fn unusable_image_error(source: &BuildOutput, why: ImageReadError) -> Error {
     let hint = source.advise_on_read_error(&why).unwrap_or_else(|| {
+        if source.is_image_script() {
+            return "the program must print only an uncompressed archive, of docker or of a layout"
+                .to_owned();
+        }
         format!(
             "it must be {}; for a program that prints an image, `push` has `--run`",
             build_output::SUPPORTED_FORMATS

@@ -293,9 +293,16 @@ impl SystemBuildOptions<'_> {
     /// The given or the computed narHash. They must be equal. A build that left only metadata or a digest has the narHash of
     /// its image ID, unless one is given: the metadata of buildx differs in each run.
     fn resolve_nar_hash(&self, config_digest: Digest) -> Result<NarHash, Error> {
-        let computed = self.result.map(BuildOutput::path).map(|path| {
-            let failed =
-                |error| Error::invalid_request(format!("cannot hash `{}`", path.display())).caused_by(error);
+        let computed = self.result.map(|result| {
+            let path = result.path();
+            let failed = |cause| {
+                let error =
+                    Error::invalid_request(format!("cannot hash `{}`", path.display())).caused_by(cause);
+                match result.advise_on_broken_link() {
+                    Some(hint) => error.hint(hint),
+                    None => error,
+                }
+            };
             tree::resolve_store_path(path).and_then(|path| tree::compute_nar_hash(&path)).map_err(failed)
         });
 

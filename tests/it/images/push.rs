@@ -934,3 +934,53 @@ fn write_layout(folder: &Path, image: &Image) {
     }]});
     fs::write(folder.join("index.json"), index.to_string()).unwrap();
 }
+
+#[test]
+fn a_failed_program_is_named_as_the_cause() {
+    let env = TestEnv::start();
+    env.write("image.tar", build_image("amd64", "hello").docker_archive());
+    let push = |script: &str| {
+        env.write("result", script);
+        fs::set_permissions(env.path("result"), Permissions::from_mode(0o755)).unwrap();
+        env.quorate(&["push", "result", &env.reference("x"), "--run", "--dry-run"])
+    };
+    push("#!/bin/sh\ncat image.tar").exits(0);
+
+    for (script, cause) in [
+        ("#!/bin/sh\nkill -KILL $$", "the program failed: signal: 9"),
+        ("#!/bin/sh\nhead -c 700 image.tar; exit 7", "the program failed: exit status: 7"),
+        ("#!/absent/sh\n", "the program failed: No such file"),
+        // This program only fails because its output is no longer read.
+        ("#!/bin/sh\nwhile echo text; do :; done; exit 7", "not a tar archive"),
+        ("#!/bin/sh\n", "the program must print"),
+    ] {
+        let refusal = push(script).exits(2).notes(cause).stderr;
+        assert!(!refusal.contains("--run"), "{refusal}");
+    }
+}
+
+#[test]
+fn a_broken_result_link_is_named_and_not_followed_into_the_store_root() {
+    let env = TestEnv::start();
+    let stored = format!("root{STORE_PATH}");
+    fs::create_dir_all(env.path("root/nix/store")).unwrap();
+    env.write(&stored, build_image("amd64", "hello").docker_archive());
+    symlink(STORE_PATH, env.path("result")).unwrap();
+    let hint = format!("hint: `result` is a link to `{STORE_PATH}`, which does not exist");
+
+    let image = env.reference("x");
+    let push = |path: &str| env.quorate(&["push", path, &image, "--store-root=root"]);
+    push("result").exits(2).notes(&hint);
+    push("result/image.tar").exits(2).notes(&hint);
+    push(&stored).exits(0);
+
+    let attest = |more: &[&str]| {
+        let vote =
+            ["attest", &image, "--builder=github", "--key=github.key", "--commit", COMMIT, "--sequence=1"];
+        env.quorate(&[&vote, more].concat())
+    };
+    attest(&["--result=result"]).exits(2).notes(&hint);
+    attest(&["--result=result", "--platform=amd64"]).exits(2).notes(&hint);
+    attest(&["--result=result", "--platform=amd64", "--built-image", &stored]).exits(2).notes(&hint);
+    attest(&["--result", &stored]).exits(0);
+}
