@@ -27,6 +27,11 @@ jobs:
     needs: build
     runs-on: quorate
     steps:
+      # Keep this step first. If it fails, it can print a runner command of the build, and each earlier action still cleans up.
+      - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
+        with:
+          name: build
+          path: ${{ runner.temp }}/quorate-artifacts/build
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false

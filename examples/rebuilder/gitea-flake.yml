@@ -1,6 +1,7 @@
 # .gitea/workflows/rebuild.yml of a repository with the files `quorate`, `quorate.toml` and `allowed_signers`.
 # It rebuilds a flake, with a runner for each platform. So it also needs the program for arm64, as `quorate-arm64`.
-# All runners need git, node and ssh-keygen. `linux-amd64` and `linux-arm64` also need Nix, and are other machines.
+# All runners need bash, find, git, node, ssh-keygen and GNU tar.
+# `linux-amd64` and `linux-arm64` also need Nix, and are other machines.
 name: second builder
 on:
   schedule:
@@ -86,13 +87,19 @@ jobs:
         arch: [amd64, arm64]
     runs-on: quorate
     steps:
+      # Keep this step first. If it fails, it can print a runner command of the build, and each earlier action still cleans up.
+      - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
+        with: { name: "results-${{ matrix.arch }}", path: "${{ runner.temp }}/results" }
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
-        with: { name: "results-${{ matrix.arch }}", path: results }
+      - run: mkdir results && mv "$DOWNLOAD/builds.tar" results
+        env:
+          DOWNLOAD: ${{ runner.temp }}/results
       - run: |
           if [ "$(sha256sum <results/builds.tar)" != "$BUILT" ]; then
-            echo 'error: the archive is not the one that was built: another job of this run replaced the artifact' >&2
+            cause='another job of this run replaced the artifact'
+            [ -n "$BUILT" ] || cause='no hash has arrived, because a job `build` ended early. Run all jobs again'
+            echo "error: cannot accept the archive of the build: $cause" >&2
             exit 1
           fi
         env:
@@ -101,6 +108,7 @@ jobs:
       # A hard link can lead to a file of this job, and a crafted archive can hide one from the list.
       - shell: bash
         run: |
+          hash tar find cut tr
           unpack() {
             others="$(tar -tvf results/builds.tar --numeric-owner | cut -c1 | tr -d 'dl\n-')" && [ -z "$others" ] || return
             mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner || return

@@ -1,5 +1,6 @@
 # .gitea/workflows/rebuild.yml of a repository with the files `quorate`, `quorate.toml` and `allowed_signers`.
-# Both runners need git, node and ssh-keygen. `linux-amd64` also needs Docker or BuildKit, and is another machine.
+# Both runners need bash, find, git, node, ssh-keygen and GNU tar.
+# `linux-amd64` also needs Docker or BuildKit, and is another machine.
 name: second builder
 on:
   schedule:
@@ -59,14 +60,19 @@ jobs:
     if: always() && needs.plan.outputs.idle != 'true'
     runs-on: quorate
     steps:
+      # Keep this step first. If it fails, it can print a runner command of the build, and each earlier action still cleans up.
+      - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
+        with: { name: results, path: "${{ runner.temp }}/results" }
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with: { persist-credentials: false }
-      - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
-        with: { name: results, path: results }
+      - run: mkdir results && mv "$DOWNLOAD/builds.tar" results
+        env:
+          DOWNLOAD: ${{ runner.temp }}/results
       # The build chooses the bytes of the archive. The messages of tar repeat some, and a runner obeys commands in a step's output.
       # A hard link can lead to a file of this job, and a crafted archive can hide one from the list.
       - shell: bash
         run: |
+          hash tar find cut tr
           unpack() {
             others="$(tar -tvf results/builds.tar --numeric-owner | cut -c1 | tr -d 'dl\n-')" && [ -z "$others" ] || return
             mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner || return

@@ -92,7 +92,9 @@ jobs:
         with: { name: "results-${{ matrix.arch }}", path: results }
       - run: |
           if [ "$(sha256sum <results/builds.tar)" != "$BUILT" ]; then
-            echo 'error: the archive is not the one that was built: another job of this run replaced the artifact' >&2
+            cause='another job of this run replaced the artifact'
+            [ -n "$BUILT" ] || cause='no hash has arrived, because a job `build` ended early. Run all jobs again'
+            echo "error: cannot accept the archive of the build: $cause" >&2
             exit 1
           fi
         env:
@@ -101,6 +103,7 @@ jobs:
       # A hard link can lead to a file of this job, and a crafted archive can hide one from the list.
       - shell: bash
         run: |
+          hash tar find cut tr
           unpack() {
             others="$(tar -tvf results/builds.tar --numeric-owner | cut -c1 | tr -d 'dl\n-')" && [ -z "$others" ] || return
             mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner || return

@@ -67,6 +67,7 @@ jobs:
       # A hard link can lead to a file of this job, and a crafted archive can hide one from the list.
       - shell: bash
         run: |
+          hash tar find cut tr
           unpack() {
             others="$(tar -tvf results/builds.tar --numeric-owner | cut -c1 | tr -d 'dl\n-')" && [ -z "$others" ] || return
             mkdir builds && tar -xf results/builds.tar -C builds --no-same-owner || return

@@ -62,7 +62,7 @@ spec:
         Another branch that has the policy and the files that it names, or a full ref such as `refs/tags/policy`
       default: ""
     policy-digest:
-      description: Accept only the policy with this SHA-256 digest, or `any`
+      description: Accept only the policy with this SHA-256 digest. With `any`, only the variable QUORATE_POLICY_DIGEST applies
       default: any
     wait:
       description: The longest time to wait for missing votes
@@ -749,6 +749,19 @@ quorate:image:
           return 1
       }
 
+      # The messages of the unpacking are discarded, so a missing program would look like a hostile archive.
+      require_unpack_programs() {
+          local program problem=''
+          for program in tar find realpath cut tr; do
+              command -v "$program" >/dev/null || problem="lacks the program \`$program\`"
+          done
+          if [[ $(tar --version 2>&1) == *busybox* ]]; then problem='only has the tar of BusyBox'; fi
+          if [ -z "$problem" ]; then return; fi
+          echo "${GITHUB_ACTIONS:+::error title=quorate::}error: cannot unpack the build, because this runner $problem" >&2
+          echo "hint: install GNU tar, findutils and coreutils on the runner, or in the job image" >&2
+          return 1
+      }
+
       # Removes an unpacked build, which can have read-only folders. Errors would repeat the names of its files: remove_build FOLDER
       remove_build() {
           { chmod -R u+rwX "$1" && rm -rf "$1"; } 2>/dev/null && return
@@ -760,6 +773,7 @@ quorate:image:
       # The code that was built chooses its content. tar writes nothing outside the folder, and `quorate push` checks the store paths.
       unpack_build() {
           local root
+          require_unpack_programs || return
           root="$(realpath -- "$2")" || return
           [ ! -L "$1" ] || refuse_outside_files || return
           # The messages of tar repeat bytes of the archive, and a runner obeys commands in the output of a step.
@@ -822,20 +836,24 @@ quorate:assemble:
     - *registry
     - &policy |
       # A release is never judged by its own policy: all files are those of the default branch.
-      ref="${QUORATE_JOB_POLICY_REF:-$CI_DEFAULT_BRANCH}"
-      case "$ref" in refs/*) ;; *) ref="refs/heads/$ref" ;; esac
-      # Only `origin` follows the `clone_url` of the runner, but the job image may lack its login.
-      remote=origin
-      if ! GIT_TERMINAL_PROMPT=0 git fetch --quiet --depth=1 "$remote" "$ref"; then
-        remote="$CI_REPOSITORY_URL"
-        git fetch --quiet --depth=1 "$remote" "$ref"
-      fi
-      git checkout --quiet --force --detach FETCH_HEAD
-      if [ ! -e "$QUORATE_JOB_POLICY" ]; then
-        echo "error: $ref does not have the policy $QUORATE_JOB_POLICY" >&2
-        echo "hint: merge it there, or name its branch in the input \`policy-ref\`" >&2
-        exit 2
-      fi
+      policy_ref="${QUORATE_JOB_POLICY_REF:-$CI_DEFAULT_BRANCH}"
+      case "$policy_ref" in refs/*) ;; *) policy_ref="refs/heads/$policy_ref" ;; esac
+      check_out_policy() {
+        # Only `origin` follows the `clone_url` of the runner, but the job image may lack its login.
+        remote=origin
+        if ! GIT_TERMINAL_PROMPT=0 git fetch --quiet --depth=1 "$remote" "$policy_ref"; then
+          remote="$CI_REPOSITORY_URL"
+          git fetch --quiet --depth=1 "$remote" "$policy_ref"
+        fi
+        git checkout --quiet --force --detach FETCH_HEAD
+        if [ ! -e "$QUORATE_JOB_POLICY" ]; then
+          echo "error: $policy_ref does not have the policy $QUORATE_JOB_POLICY" >&2
+          echo "hint: merge it there, or name its branch in the input \`policy-ref\`" >&2
+          exit 2
+        fi
+      }
+      check_out_policy
+      if [ "${QUORATE_JOB_POLICY_DIGEST-}" = any ]; then QUORATE_JOB_POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi
     - |
       mkdir -p quorate-indexes
       failed=0 seconds='' ref=''
@@ -1029,8 +1047,30 @@ quorate:promote:
     - *registry
     - *policy
     - |
+      # If the project has overridden `needs`, this job waits itself. The release may be withdrawn meanwhile.
+      if [ ! -f quorate-wait ] && [ -z "${QUORATE_JOB_MANUAL-}" ] && [ -n "$QUORATE_JOB_WAIT" ]; then
+        # With all votes, the next job only has to outlast an outage.
+        echo 5m >quorate-wait
+        if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
+        invalid='' judged=''
+        for index in quorate-indexes/*; do
+          if [ ! -f "$index" ]; then continue; fi
+          repository="$QUORATE_JOB_REPOSITORY"
+          if [ -z "$QUORATE_JOB_PACKAGE" ]; then repository="$QUORATE_JOB_REPOSITORY/${index##*/}"; fi
+          status=0
+          quorate promote --dry-run ${QUORATE_JOB_TAGS:+"--tag=$QUORATE_JOB_TAGS"} "--policy=$QUORATE_JOB_POLICY" \
+            "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" "--expect-commit=$CI_COMMIT_SHA" "--wait=$QUORATE_JOB_WAIT" \
+            ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} -- "$repository@$(cat "$index")" || status=$?
+          if [ "$status" != 0 ]; then : >quorate-wait; fi
+          if [ "$status" = 2 ]; then invalid=yes; else judged=yes; fi
+        done
+        # An invalid request for one image must not stop the other images.
+        if [ -n "$invalid" ] && [ -z "$judged" ]; then exit 2; fi
+        check_out_policy
+      fi
+    - |
       mkdir -p quorate-pages
-      failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA" wait="$QUORATE_JOB_WAIT"
+      failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA" wait=''
       if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
       # The commit may have further versions. Unlike its option, the variable does not stop a program before 0.6.0.
       if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi

@@ -79,6 +79,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             jobs::logged_releases::trials,
             jobs::actions::trials,
             jobs::build_scripts::trials,
+            jobs::current_policy::trials,
             jobs::gitlab::trials,
             jobs::handed_over::trials,
             jobs::hostile_build::trials,

@@ -9,7 +9,10 @@ inputs:
     description: The output `built` of the action `build`, as an output of its job
     default: ""
   keep:
-    description: The input `keep` of the action `build`
+    description: >-
+      The input `keep` of the action `build`. Download that artifact in the first step of the job, with version 3 of
+      actions/download-artifact, to the folder `quorate-artifacts/KEEP` in `runner.temp`. Otherwise, this action downloads it,
+      which is only safe on a runner that refuses `::set-env` and `::add-path`
     default: build
   flake-output:
     description: >-
@@ -99,17 +102,29 @@ runs:
       run: >-
         echo '::warning title=quorate::`registry-password` is the token of this job, and the registry of Gitea does not accept
         it (401). Create an access token that may write packages, and store it as the secret REGISTRY_TOKEN'
-    - if: inputs.built != ''
+    # A failed download can print a runner command of the build, and earlier actions such as the checkout still clean up.
+    - id: artifact
+      name: Look for the downloaded build
+      if: inputs.built != ''
+      shell: bash
+      env:
+        FOLDER: ${{ runner.temp }}/quorate-artifacts/${{ inputs.keep }}
+      run: |
+        if [ -d "$FOLDER" ]; then exit 0; fi
+        echo missing=true >>"$GITHUB_OUTPUT"
+        echo '::warning title=quorate::This job downloads the build after its checkout. If the runner obeys set-env commands, a build' \
+          'can then run code beside the key. Make actions/download-artifact the first step of the job: see the input `keep` of this action'
+    - if: steps.artifact.outputs.missing == 'true'
       uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
       with:
         name: ${{ inputs.keep }}
-        path: ${{ runner.temp }}/quorate-images
+        path: ${{ runner.temp }}/quorate-artifacts/${{ inputs.keep }}
     - if: inputs.built != ''
       shell: bash
       env:
         BUILT: ${{ inputs.built }}
         NAME: ""
-        FOLDER: ${{ runner.temp }}/quorate-images
+        FOLDER: ${{ runner.temp }}/quorate-artifacts/${{ inputs.keep }}
         PLACE: ${{ runner.temp }}/quorate-build
       run: bash "$GITHUB_ACTION_PATH/../../../.github/actions/take-build/take.sh"
     - if: inputs.built == ''

@@ -94,7 +94,7 @@ runs:
         COMMIT: ${{ inputs.commit }}
         COMMIT_TIME: ${{ inputs.commit-time }}
         POLICY: ${{ inputs.policy }}
-        LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
+        ASSEMBLE_LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: >-
         quorate assemble
         ${FROM_TAGS:+"--from-tags=$FROM_TAGS"}
@@ -109,5 +109,5 @@ runs:
         ${COMMIT:+"--commit=$COMMIT"}
         ${COMMIT_TIME:+"--commit-time=$COMMIT_TIME"}
         ${POLICY:+"--policy=$POLICY"}
-        ${LOGIN:+--creds-env=LOGIN}
+        ${ASSEMBLE_LOGIN:+--creds-env=ASSEMBLE_LOGIN}
         -- "$TARGET"

@@ -99,7 +99,7 @@ runs:
         TRANSPARENCY: ${{ inputs.transparency }}
         ONLY_PUBLIC_SOURCE: ${{ inputs.only-public-source == 'true' && 'true' || '' }}
         SIGNING_CONFIG: ${{ inputs.signing-config }}
-        LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
+        ATTEST_LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: |
         results=()
         while IFS= read -r result; do
@@ -125,5 +125,5 @@ runs:
           ${TRANSPARENCY:+"--transparency=$TRANSPARENCY"} \
           ${ONLY_PUBLIC_SOURCE:+--only-public-source} \
           ${SIGNING_CONFIG:+"--signing-config=$SIGNING_CONFIG"} \
-          ${LOGIN:+--creds-env=LOGIN} \
+          ${ATTEST_LOGIN:+--creds-env=ATTEST_LOGIN} \
           -- "$IMAGE"

@@ -27,7 +27,7 @@ inputs:
     description: The policy file. The page contains it, with its comments
     default: quorate.toml
   policy-digest:
-    description: The SHA-256 digest that the policy must have. `any` accepts every policy
+    description: The SHA-256 digest that the policy must have. With `any`, only the job's QUORATE_POLICY_DIGEST applies
     default: any
   evidence-from:
     description: Further repositories with votes, separated by commas
@@ -52,6 +52,7 @@ runs:
   using: composite
   steps:
     - id: pack
+      name: Write the page
       shell: bash
       env:
         GITHUB_TOKEN: ${{ github.token }}
@@ -66,6 +67,10 @@ runs:
         TRUSTED_ROOT: ${{ inputs.trusted-root }}
         PAGE_LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
       run: |
+        if [[ $POLICY == quorate.toml && ${QUORATE_POLICY:-$POLICY} != "$POLICY" && ! $QUORATE_POLICY -ef $POLICY ]]; then
+          echo '::warning title=quorate::This action reads quorate.toml, and not the file in QUORATE_POLICY. Set its input `policy`'
+        fi
+        if [ "$POLICY_DIGEST" = any ]; then POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi
         folder="$(mktemp -d "$TEMP/quorate-page.XXXXXX")"
         quorate pack "--page=$PAGE" "--out=$folder/${NAME//\//-}" "--policy=$POLICY" "--policy-digest=$POLICY_DIGEST" \
           ${CURRENT_URL:+"--current-url=$CURRENT_URL"} ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"} \

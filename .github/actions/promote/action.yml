@@ -16,11 +16,12 @@ inputs:
       The policy file. It must not come from the commit that is released, so check out the default branch in this job
     default: quorate.toml
   policy-digest:
-    description: The SHA-256 digest that the policy must have. `any` accepts every policy
+    description: The SHA-256 digest that the policy must have. With `any`, only the job's QUORATE_POLICY_DIGEST applies
     default: any
   quorum:
     description: >-
-      The number of operators that must agree, if it is higher than in the policy. `any` keeps the quorum of the policy
+      The number of operators that must agree, if it is higher than in the policy. With `any`, only the policy and the job's
+      QUORATE_QUORUM apply
     default: any
   expect-commit:
     description: >-
@@ -28,7 +29,9 @@ inputs:
       git tag only releases the version of this git tag
     default: ${{ github.sha }}
   wait:
-    description: The maximum time to wait for missing votes, such as `30m`
+    description: >-
+      The maximum time to wait for missing votes, such as `30m`. The action does not notice a withdrawal during that time. So
+      wait with `dry-run`, check out the default branch again, and then run the action without `dry-run`
     default: ""
   adopt:
     description: >-
@@ -107,6 +110,7 @@ runs:
   using: composite
   steps:
     - id: promote
+      name: Promote the image
       shell: bash
       env:
         GITHUB_TOKEN: ${{ github.token }}
@@ -130,25 +134,30 @@ runs:
         PAGE_URL: ${{ inputs.page-url }}
         EVIDENCE_FROM: ${{ inputs.evidence-from }}
         TRUSTED_ROOT: ${{ inputs.trusted-root }}
-        LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
-      run: >-
-        quorate promote
-        ${TAGS:+"--tag=$TAGS"}
-        "--policy=$POLICY"
-        "--policy-digest=$POLICY_DIGEST"
-        "--quorum=$QUORUM"
-        "--expect-commit=$COMMIT"
-        ${WAIT:+"--wait=$WAIT"}
-        ${ADOPT:+"--adopt=$ADOPT"}
-        ${DRY_RUN:+--dry-run}
-        ${TO:+"--to=$TO"}
-        ${ANCHOR_KEY:+--anchor=env:ANCHOR_KEY}
-        ${RECORD:+--record}
-        ${PROMOTE_KEY:+--key=env:PROMOTE_KEY}
-        ${SIGNING_CONFIG:+"--signing-config=$SIGNING_CONFIG"}
-        ${PAGE_URL:+"--page-url=$PAGE_URL"}
-        ${EVIDENCE_FROM:+"--evidence-from=$EVIDENCE_FROM"}
-        ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"}
-        ${LOGIN:+"--creds-env=${TO:+${IMAGE%%/*}=}LOGIN"}
-        ${TO_LOGIN:+"--creds-env=${TO%%/*}=TO_LOGIN"}
-        -- "$IMAGE"
+        PROMOTE_LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
+      run: |
+        if [[ $POLICY == quorate.toml && ${QUORATE_POLICY:-$POLICY} != "$POLICY" && ! $QUORATE_POLICY -ef $POLICY ]]; then
+          echo '::warning title=quorate::This action reads quorate.toml, and not the file in QUORATE_POLICY. Set its input `policy`'
+        fi
+        if [ "$POLICY_DIGEST" = any ]; then POLICY_DIGEST="${QUORATE_POLICY_DIGEST-any}"; fi
+        if [ "$QUORUM" = any ]; then QUORUM="${QUORATE_QUORUM-any}"; fi
+        quorate promote \
+          ${TAGS:+"--tag=$TAGS"} \
+          "--policy=$POLICY" \
+          "--policy-digest=$POLICY_DIGEST" \
+          "--quorum=$QUORUM" \
+          "--expect-commit=$COMMIT" \
+          ${WAIT:+"--wait=$WAIT"} \
+          ${ADOPT:+"--adopt=$ADOPT"} \
+          ${DRY_RUN:+--dry-run} \
+          ${TO:+"--to=$TO"} \
+          ${ANCHOR_KEY:+--anchor=env:ANCHOR_KEY} \
+          ${RECORD:+--record} \
+          ${PROMOTE_KEY:+--key=env:PROMOTE_KEY} \
+          ${SIGNING_CONFIG:+"--signing-config=$SIGNING_CONFIG"} \
+          ${PAGE_URL:+"--page-url=$PAGE_URL"} \
+          ${EVIDENCE_FROM:+"--evidence-from=$EVIDENCE_FROM"} \
+          ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"} \
+          ${PROMOTE_LOGIN:+"--creds-env=${TO:+${IMAGE%%/*}=}PROMOTE_LOGIN"} \
+          ${TO_LOGIN:+"--creds-env=${TO%%/*}=TO_LOGIN"} \
+          -- "$IMAGE"

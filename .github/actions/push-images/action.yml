@@ -76,7 +76,7 @@ runs:
         SUFFIX: ${{ inputs.suffix }}
         SYSTEM: ${{ inputs.system }}
         POLICY: ${{ inputs.policy }}
-        LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
+        PUSH_LOGIN: ${{ inputs.registry-password && format('{0}:{1}', inputs.registry-username, inputs.registry-password) }}
         TAKEN: ${{ runner.temp }}/quorate-build
       # A result of `take-build` may only name the files of its artifact.
       run: >-
@@ -88,5 +88,5 @@ runs:
         ${SUFFIX:+"--suffix=$SUFFIX"}
         ${SYSTEM:+"--system=$SYSTEM"}
         ${POLICY:+"--policy=$POLICY"}
-        ${LOGIN:+--creds-env=LOGIN}
+        ${PUSH_LOGIN:+--creds-env=PUSH_LOGIN}
         -- "$RESULT" "$REGISTRY/${NAMESPACE:+$NAMESPACE/}$IMAGE_NAME"

@@ -40,6 +40,19 @@ refuse_archive() {
     return 1
 }
 
+# The messages of the unpacking are discarded, so a missing program would look like a hostile archive.
+require_unpack_programs() {
+    local program problem=''
+    for program in tar find realpath cut tr; do
+        command -v "$program" >/dev/null || problem="lacks the program \`$program\`"
+    done
+    if [[ $(tar --version 2>&1) == *busybox* ]]; then problem='only has the tar of BusyBox'; fi
+    if [ -z "$problem" ]; then return; fi
+    echo "${GITHUB_ACTIONS:+::error title=quorate::}error: cannot unpack the build, because this runner $problem" >&2
+    echo "hint: install GNU tar, findutils and coreutils on the runner, or in the job image" >&2
+    return 1
+}
+
 # Removes an unpacked build, which can have read-only folders. Errors would repeat the names of its files: remove_build FOLDER
 remove_build() {
     { chmod -R u+rwX "$1" && rm -rf "$1"; } 2>/dev/null && return
@@ -51,6 +64,7 @@ remove_build() {
 # The code that was built chooses its content. tar writes nothing outside the folder, and `quorate push` checks the store paths.
 unpack_build() {
     local root
+    require_unpack_programs || return
     root="$(realpath -- "$2")" || return
     [ ! -L "$1" ] || refuse_outside_files || return
     # The messages of tar repeat bytes of the archive, and a runner obeys commands in the output of a step.
@@ -66,6 +80,9 @@ name="${NAME-}" name="${name##*[./#]}"
 image="$(compgen -G "$FOLDER/${name:-*}.tar" || :)"
 if [ ! -f "$image" ]; then
     refuse 'there is no image to sign: its build failed, or is more than a day old; run all jobs again'
+fi
+if [ -z "${BUILT// /}" ]; then
+    refuse 'the job that builds passed on no hash of its image: check that it succeeded, and run all jobs again'
 fi
 sum="$({ basename "$image" .tar && cat "$image"; } | sha256sum)"
 if [[ " $BUILT " != *" ${sum%% *} "* ]]; then

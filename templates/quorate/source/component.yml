@@ -60,7 +60,7 @@ spec:
         Another branch that has the policy and the files that it names, or a full ref such as `refs/tags/policy`
       default: ""
     policy-digest:
-      description: Accept only the policy with this SHA-256 digest, or `any`
+      description: Accept only the policy with this SHA-256 digest. With `any`, only the variable QUORATE_POLICY_DIGEST applies
       default: any
     wait:
       description: The longest time to wait for missing votes
@@ -279,6 +279,12 @@ quorate:promote:
     - *install
     - *registry
     - *policy
+    - |
+      # If the project has overridden `needs`, this job waits itself. The release may be withdrawn meanwhile.
+      if [ ! -f quorate-wait ] && [ -z "${QUORATE_JOB_MANUAL-}" ] && [ -n "$QUORATE_JOB_WAIT" ]; then
+        # include templates/quorate/source/wait.sh
+        check_out_policy
+      fi
     - |
       # include templates/quorate/source/promote.sh
   artifacts:

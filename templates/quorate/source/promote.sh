@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2153,SC2154 # the job and policy.sh set the variables
 mkdir -p quorate-pages
-failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA" wait="$QUORATE_JOB_WAIT"
+failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA" wait=''
 if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
 # The commit may have further versions. Unlike its option, the variable does not stop a program before 0.6.0.
 if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi

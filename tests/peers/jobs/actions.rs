@@ -43,6 +43,8 @@ const PRINT_OUTPUTS_STEP: &str = r#"    steps:
           NEEDS: ${{ toJSON(needs) }}
         run: cat >>"$OUTPUTS" <<<"$NEEDS"
 "#;
+/// What the Forgejo action `image` prints if it must download the build itself.
+pub(super) const LATE_DOWNLOAD_WARNING: &str = "This job downloads the build after its checkout";
 /// The third-party actions, each with the folder of its stand-in.
 const STUBS: [(&str, &str); 5] = [
     ("actions/checkout@", "checkout"),
@@ -812,7 +814,7 @@ fn separate_build_and_signing(act: &Path) {
     let build =
         "{ env; tr '\\0' '\\n' </proc/$PPID/environ; } >\"$SEEN/env\"; cp builds/x86_64-linux \"$RESULT\"";
     checkout.variables.extend([("BUILD", build.into()), ("WHERE", "build".into())]);
-    let ran = checkout.run("separate.yml").exits(0);
+    let ran = checkout.run("separate.yml").exits(0).logs(LATE_DOWNLOAD_WARNING);
     assert!(checkout.env.tag_digest("main-amd64").is_some(), "{}", ran.log);
     assert_eq!(checkout.env.bed.log.size(), 1, "{}", ran.log);
     let seen = fs::read_to_string(checkout.path("seen/env")).unwrap();

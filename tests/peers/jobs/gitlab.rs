@@ -13,6 +13,7 @@ use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use super::actions::{Checkout, GITLAB_TEMPLATE, files_below};
+use super::current_policy::install_withdrawal_during_wait;
 use super::gitlab_api::PipelineFiles;
 use super::hosted_runner::HostedRunner;
 use super::manual::read_printed_block;
@@ -25,12 +26,13 @@ const PROMOTE: &str = "quorate:promote";
 type Scenario = fn(&Checkout, &mut GitLab);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let scenarios: [(&str, Scenario); 7] = [
+    let scenarios: [(&str, Scenario); 8] = [
         ("the_component_of_the_manual_runs_as_printed", run_printed_component),
         ("a_build_cannot_steer_the_job_that_signs", ignore_uploads_of_build),
         ("a_job_image_needs_neither_curl_nor_unzip", download_with_other_tools),
         ("a_release_gets_its_tags_a_page_and_a_record", run_release),
         ("bad_inputs_are_text_and_move_no_tag", refuse_bad_inputs),
+        ("a_job_decides_with_the_policy_after_its_wait", decide_after_wait),
         ("the_images_of_a_flake_are_found", find_images),
         ("a_project_without_a_registry_must_name_a_repository", ask_for_repository),
     ];
@@ -325,6 +327,28 @@ fn download_with_other_tools(checkout: &Checkout, gitlab: &mut GitLab) {
     // The artifacts have expired.
     fs::remove_dir_all(pipeline.path("app/.gitlab-ci-local/artifacts")).unwrap();
     pipeline.run(&[IMAGE]).assert_job_failed(IMAGE, 3, "cannot download the images");
+}
+
+/// The project has overridden `needs`, so `quorate:promote` waits itself.
+fn decide_after_wait(checkout: &Checkout, gitlab: &mut GitLab) {
+    let programs = install_withdrawal_during_wait(checkout, &checkout.path("repository"));
+    let first_step = format!("export PATH='{}':$PATH", programs.display());
+    let jobs = json!({
+        PROMOTE: { "needs": [ASSEMBLE], "before_script": [first_step] },
+        "quorate:wait": { "rules": [{ "when": "never" }] },
+    });
+    let pipeline = gitlab.create_pipeline(checkout);
+    pipeline.include_with(&inputs_with(&json!({})), &jobs).run(&[]).assert_job_failed(
+        PROMOTE,
+        1,
+        "withdrawn",
+    );
+    assert_eq!(checkout.tag_digest("latest"), None);
+
+    // The default of the input `policy-digest` keeps the variable.
+    let pinned = json!({ "variables": { "QUORATE_POLICY_DIGEST": format!("sha256:{}", "0".repeat(64)) } });
+    let result = pipeline.include_with(&inputs_with(&json!({})), &json!({ PROMOTE: pinned })).run(&[PROMOTE]);
+    result.assert_job_failed(PROMOTE, 2, "not the pinned");
 }
 
 fn refuse_bad_inputs(checkout: &Checkout, gitlab: &mut GitLab) {

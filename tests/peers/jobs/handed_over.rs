@@ -12,6 +12,10 @@ const REFUSAL: &str = "leads to a file outside its artifact";
 const BAD_ARCHIVE: &str =
     "error: the archive of the build cannot be unpacked, or has a hard link or a special file\n";
 
+/// Links the programs that unpack a build into the folder `bin`.
+const PROGRAMS: &str =
+    "mkdir bin; ln -s $(type -P bash basename cat cut find ln mkdir realpath sha256sum tar tr) bin";
+
 /// Commands of a build whose result leads outside. `pack` writes the artifact.
 const HOSTILE_BUILDS: [&str; 10] = [
     "ln -s ~/outside/secret result; pack",
@@ -60,6 +64,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             pack_and_take(bash);
         }),
         peers.trial("handed_over::on_github_and_forgejo", [Peer::Bash], |[bash]| take_with_action(bash)),
+        peers.trial("handed_over::a_missing_program_or_hash_is_named", [Peer::Bash], |[bash]| {
+            name_missing_parts(bash);
+        }),
         peers.trial("handed_over::push_images_limits_a_taken_build", [Peer::Bash], |[bash]| {
             find_store_root(bash);
         }),
@@ -82,6 +89,30 @@ fn take_with_action(bash: &Path) {
         BUILT=$(bash "$ACTIONS/build/sums.sh" | cut -d= -f2) bash "$ACTIONS/take-build/take.sh"
         echo push; echo attest"#,
     );
+}
+
+/// An honest build gets no blame for a fault of the runner or the forge.
+fn name_missing_parts(bash: &Path) {
+    let take = |change: &str| {
+        let job = format!(
+            r#"export FOLDER=$KEPT PLACE=taken NAME=app BUILT
+            BUILT=$(bash "$ACTIONS/build/sums.sh" | cut -d= -f2)
+            {PROGRAMS}; {change}
+            PATH=~/bin bash "$ACTIONS/take-build/take.sh""#
+        );
+        hand_over(bash, "touch result; pack", &job)
+    };
+
+    take(":").exits(0);
+    for program in ["tar", "find"] {
+        take(&format!("rm bin/{program}"))
+            .exits(1)
+            .notes(&format!("this runner lacks the program `{program}`"));
+    }
+    take("rm bin/tar; echo 'echo \"tar (busybox) 1.35.0\"' >bin/tar; chmod +x bin/tar")
+        .exits(1)
+        .notes("only has the tar of BusyBox");
+    take("BUILT=' '").exits(1).notes("passed on no hash");
 }
 
 /// The job that builds packs an honest result in a form that the next job accepts.
@@ -116,8 +147,13 @@ fn take_as_second_builder(bash: &Path, name: &str) {
         read_step("tar -cf")
     );
     hand_over(bash, &build, &job("")).exits(0);
+    hand_over(bash, &build, &job(&format!("{PROGRAMS}; rm bin/find; PATH=~/bin")))
+        .exits(1)
+        .notes("find: not found");
 
     if name.ends_with("-flake") {
+        hand_over(bash, &build, &job(read_step("$BUILT"))).exits(1).notes("no hash has arrived");
+
         let job = job(&format!("BUILT=$(cut -d= -f2 output)\n{}", read_step("$BUILT")));
         hand_over(bash, &build, &job).exits(0);
         hand_over(bash, &format!("{build}; pack --hard-dereference --blocking-factor=1"), &job)

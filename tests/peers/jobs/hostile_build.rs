@@ -49,6 +49,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("hostile_build::an_archive_gives_the_runner_no_command", needs, plant_program_in_archive),
         peers.trial("hostile_build::the_advised_rules_stop_the_token_of_a_job", needs, push_with_job_token),
         peers.trial("hostile_build::workflows_for_gitea_limit_their_token", [], |[]| check_token_limits()),
+        peers.trial("hostile_build::no_step_follows_a_failed_download", [], |[]| check_download_order()),
     ]
 }
 
@@ -74,6 +75,7 @@ fn plant_program_in_archive([gitea, modules, runner, node, bwrap, buildkit]: [&P
     let log = run.wait_for_job("image-amd64", "success");
     assert!(!mark.exists(), "the job that signs ran a program of the build\n{log}");
     assert!(!log.contains("tar: "), "{log}");
+    assert_eq!(log.matches("files that will be downloaded").count(), 1, "the action downloads again\n{log}");
     project.finish_release(&run, "1.0.0", ProjectRepository);
 }
 
@@ -121,4 +123,24 @@ fn check_token_limits() {
         assert_contains(&fs::read_to_string(examples.join(file)).unwrap(), READ_ONLY_TOKEN);
     }
     assert_contains(&read_printed_block("guides/other-ci.md", "flake-output:"), READ_ONLY_TOKEN);
+}
+
+/// After a failure, a runner only runs the steps with a condition, and the cleanup of earlier actions.
+fn check_download_order() {
+    let read = |file: &str| fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join(file)).unwrap();
+    for (workflow, job) in [
+        (read("crates/init/src/templates/forgejo.yml"), "image-__suffix__"),
+        (read("examples/forgejo/build.yml"), "image"),
+        (read("examples/rebuilder/gitea.yml"), "sign"),
+        (read("examples/rebuilder/gitea-flake.yml"), "sign"),
+        (read_printed_block("guides/other-ci.md", "flake-output:"), "image"),
+    ] {
+        let (_, rest) = workflow.split_once(&format!("\n  {job}:\n")).unwrap();
+        let (_, rest) = rest.split_once("    steps:\n").unwrap();
+        let lines = rest.lines().take_while(|line| line.starts_with("      ")).map(str::trim);
+        let lines: Vec<&str> = lines.filter(|line| !line.starts_with('#')).collect();
+
+        assert!(lines[0].starts_with("- uses: actions/download-artifact@"), "{workflow}");
+        assert!(!lines.iter().any(|line| line.trim_start_matches("- ").starts_with("if:")), "{workflow}");
+    }
 }

@@ -370,7 +370,8 @@ fn sign_on_forgejo(project: &mut PrintedProject<'_>, workflow: &str) {
         replace_part(&project.checkout.env.policy_text(1), "name = \"github\"", "name = \"forgejo\"");
     project.install_printed_policy(&only_for_amd64(&policy));
 
-    project.run("push", workflow).exits(0);
+    let log = project.run("push", workflow).exits(0).log;
+    assert!(!log.contains(super::actions::LATE_DOWNLOAD_WARNING), "{log}");
     let env = &project.checkout.env;
     env.quorate(&["assemble", &env.reference("git-1"), &env.reference("main"), "--platforms=linux/amd64"])
         .exits(0);
@@ -477,7 +478,7 @@ fn release_on_buildkite(project: &mut PrintedProject<'_>) {
             ("BUILDKITE_TAG", "v1.4.2"),
             ("QUORATE_KEY", "../github.key"),
         ]);
-        job.envs([("BUILDKITE_COMMIT", &commit), ("COMMIT", &commit)]);
+        job.envs([("BUILDKITE_COMMIT", &commit), ("COMMIT", &commit)]).env("REF", "refs/tags/v1.4.2");
         job.env("QUORATE_TRUSTED_ROOT", "trusted_root.json");
         ProgramOutput::from_command(job.env("QUORATE_BINARY", quorate_support::quorate_program())).exits(0);
     };
@@ -490,6 +491,7 @@ fn release_on_buildkite(project: &mut PrintedProject<'_>) {
         fs::copy(built, result).unwrap();
         run("--builder buildkite", system);
     }
+    project.checkout.git(&["remote", "set-url", "origin", "."]);
     run("quorate assemble", AMD64.1);
     project.quorate("verify", "acme/app:1.4.2").exits(0);
 }

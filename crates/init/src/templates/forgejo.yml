@@ -1,8 +1,8 @@
 # A push to __release_refs__ is built, signed, and released if quorate.toml of the default branch approves it.
 #
-# The runners of the jobs `build` need git, node and __build_programs__.
-# The runner `quorate` needs git, jq, node and quorate. It should be another machine: a build can leave a program that
-# reads the key. Give it `capacity: 4`, so that a release that waits for votes holds up no hotfix and no withdrawal.
+# The runners of the jobs `build` need bash, git, node, GNU tar and __build_programs__.
+# The runner `quorate` needs bash, find, git, jq, node, GNU tar and quorate. It should be another machine: a build can leave a
+# program that reads the key. Give it `capacity: 4`, so that a release that waits for votes holds up no hotfix and no withdrawal.
 name: release images
 on:
   push:
@@ -52,6 +52,11 @@ jobs:
     needs: build-__suffix__
     runs-on: quorate
     steps:
+      # Keep this step first. If it fails, it can print a runner command of the build, and each earlier action still cleans up.
+      - uses: actions/download-artifact@9bc31d5ccc31df68ecc42ccf4149144866c47d8a # v3.0.2
+        with:
+          name: build-__suffix__
+          path: ${{ runner.temp }}/quorate-artifacts/build-__suffix__
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           persist-credentials: false
@@ -122,7 +127,7 @@ jobs:
         run: |
           candidate="$CANDIDATE${REF_SUFFIX-}" failed=0
           releases="$candidate $COMMIT"
-          if [ "$TASK" = build ] && late-votes is-pending "$candidate" "$COMMIT"; then exit 0; fi #if allows_pending
+          if [ "$TASK" = build ] && late-votes is-pending "$candidate" "$COMMIT"; then echo PENDING=true >>"$GITHUB_ENV"; exit 0; fi #if allows_pending
           if [ "$TASK" = build ] && late-votes explain-pending "$candidate" "$COMMIT"; then exit 1; fi #if fails_pending
           if [ "$TASK" = late-votes ]; then releases="$(late-votes list __repository__ __commit_prefix__)" || failed=$?; fi #if has_late_votes
           while read -r image commit tags _ && [ -n "$image" ]; do
