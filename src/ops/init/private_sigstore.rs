@@ -6,8 +6,12 @@ use quorate_clients::sigstore::signing_config::SigningServices;
 use quorate_init::{GeneratedFile, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH};
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
+use quorate_verify::attestation::SigstoreTrust;
 use quorate_verify::policy::TransparencyLevel;
 use serde_json::{Value, json};
+use url::Url;
+
+const ADDRESS_VARIABLES: [&str; 3] = ["QUORATE_FULCIO_URL", "QUORATE_REKOR_URL", "QUORATE_TSA_URL"];
 
 /// The private Sigstore that the variables of `quorate` name.
 #[derive(Debug, Clone, Default)]
@@ -45,13 +49,22 @@ impl PrivateSigstore {
 
         let root = read_file("QUORATE_TRUSTED_ROOT")?;
         let mut services = read_file("QUORATE_SIGNING_CONFIG")?;
-        let addresses = ["QUORATE_FULCIO_URL", "QUORATE_REKOR_URL", "QUORATE_TSA_URL"].map(&read_variable);
+        let addresses = ADDRESS_VARIABLES.map(&read_variable);
         if services.is_none() && addresses.iter().any(Option::is_some) {
+            refuse_logins(&addresses)?;
             services =
                 Some(format_signing_config(&addresses, read_variable("QUORATE_REKOR_VERSION").as_deref()));
         }
 
         let Some(root) = root else { return Ok(None) };
+        // The copy gets committed. The parser's error could quote a file that is a secret.
+        if SigstoreTrust::from_json(root.as_bytes()).is_err() {
+            return Err(Error::invalid_request(
+                "the file in QUORATE_TRUSTED_ROOT is not a valid trusted root",
+            )
+            .hint("name the `trusted_root.json` of your Sigstore"));
+        }
+
         let has_authority = match &services {
             Some(services) => SigningServices::parse_config(services, clock::now())?
                 .select_for(transparency)?
@@ -68,6 +81,19 @@ impl PrivateSigstore {
 
         Ok(Some(Self { files, has_authority }))
     }
+}
+
+/// The addresses become a part of a committed file.
+fn refuse_logins(addresses: &[Option<String>; 3]) -> Result<(), Error> {
+    for (name, address) in ADDRESS_VARIABLES.iter().zip(addresses) {
+        let url = address.as_deref().and_then(|address| Url::parse(address).ok());
+        if url.is_some_and(|url| !url.username().is_empty() || url.password().is_some()) {
+            return Err(Error::invalid_request(format!("the URL in {name} has a login")).hint(format!(
+                "remove the login, because `init` writes the URL to `{SIGNING_CONFIG_PATH}`"
+            )));
+        }
+    }
+    Ok(())
 }
 
 /// A Sigstore `SigningConfig` with the addresses of Fulcio, Rekor and a timestamp authority.

@@ -634,6 +634,8 @@ fn jobs_use_the_repository_that_quorate_was_installed_from() {
 
 #[test]
 fn jobs_use_the_private_sigstore_of_the_variables() {
+    let env = TestEnv::start();
+    let root = keyless_root(&[&env.bed.log], &[], &[&env.bed.tsa], &[]).to_string();
     for (origin, jobs, lines) in [
         (
             "https://github.com/acme/app",
@@ -656,7 +658,7 @@ fn jobs_use_the_private_sigstore_of_the_variables() {
     ] {
         let checkout = Checkout::with_origin(origin);
         checkout.run(&["key", "generate", "../ci.key"]).exits(0);
-        fs::write(checkout.home().join("root.json"), "{}").unwrap();
+        fs::write(checkout.home().join("root.json"), &root).unwrap();
         let init = |variables: &[(&str, &str)], words: &[&str]| {
             let mut command = clean_command(quorate_program());
             command.args(["init", "--package", "app-image", "--job-image", "a.example/b:1", "--offline"]);
@@ -672,12 +674,18 @@ fn jobs_use_the_private_sigstore_of_the_variables() {
         let run = init(&services, &[&key[..], &["--dry-run"]].concat());
         assert!(run.exits(0).stderr.contains("QUORATE_REKOR_URL is set, but"));
         let all = [&services[..], &[("QUORATE_TRUSTED_ROOT", "../root.json")]].concat();
+        for wrong in
+            [("QUORATE_TRUSTED_ROOT", "../ci.key"), ("QUORATE_REKOR_URL", "https://me:hidden@log.example")]
+        {
+            let run = init(&[&all[..], &[wrong]].concat(), &key).exits(2).fails_with(wrong.0);
+            assert!(!run.stderr.contains("hidden") && checkout.files().is_empty(), "{}", run.stderr);
+        }
         // It has no certificate authority, so the jobs need a key.
         init(&all, &["--dry-run"]).exits(0).notes("BUILDER_KEY");
         init(&all, &key).exits(0);
         let text = checkout.read(jobs);
         assert!(lines.iter().all(|line| text.contains(line)), "{text}");
-        assert_eq!(checkout.read("trusted_root.json"), "{}");
+        assert_eq!(checkout.read("trusted_root.json"), root);
         assert!(checkout.read("signing_config.json").contains("\"https://log.example\""));
     }
 }
