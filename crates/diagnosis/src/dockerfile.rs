@@ -102,6 +102,20 @@ pub fn parse_instructions(text: &str) -> Vec<DockerfileInstruction> {
     instructions
 }
 
+/// The number of the `# syntax` line, if its image has no digest.
+pub fn find_unpinned_frontend(text: &str) -> Option<usize> {
+    let lines = (1..).zip(text.trim_start_matches('\u{feff}').lines());
+    let mut directives = lines.skip_while(|(number, line)| *number == 1 && line.starts_with("#!")).map_while(
+        // BuildKit also reads the frontend from a comment of C.
+        |(number, line)| {
+            let line = line.strip_prefix("//").map_or_else(|| line.to_owned(), |rest| format!("#{rest}"));
+            let (name, value) = parse_directive(&line)?;
+            Some((number, name == "syntax" && !split_first_word(value).0.contains('@')))
+        },
+    );
+    directives.find_map(|(number, is_unpinned)| is_unpinned.then_some(number))
+}
+
 fn has_content(line: &str) -> bool {
     !matches!(line.trim_start().chars().next(), None | Some('#'))
 }

@@ -52,7 +52,9 @@ impl InitArgs {
             written_files: &[],
             has_reviewed_settings: is_reviewed,
         };
-        let advice = render_script_advice(&run, &rows, &jobs, &detected.linked_sources, columns);
+        let frontend = settings.find_unpinned_frontend(&detected.checkout.top);
+        let advice =
+            render_script_advice(&run, &rows, &jobs, &detected.linked_sources, frontend.as_ref(), columns);
 
         let files = vec![settings.render_script()?];
         if self.dry_run {

@@ -1,11 +1,15 @@
 //! `init --only build-image`: the script for a project that keeps its own jobs.
 
-use quorate_init::{BUILD_SCRIPT, BuildMethod, GeneratedFile};
+use std::path::Path;
+
+use quorate_diagnosis::dockerfile::find_unpinned_frontend;
+use quorate_init::{BUILD_SCRIPT, BuildMethod, FileLine, GeneratedFile};
 use quorate_types::error::Error;
 
 use super::detect::DetectedProject;
 use super::earlier_setup::EarlierPolicy;
 use super::request::InitRequest;
+use super::search::read_checkout_file;
 use super::settings::InitSettings;
 
 impl InitRequest {
@@ -21,6 +25,13 @@ impl InitRequest {
 }
 
 impl InitSettings {
+    /// The `# syntax` line for which `build-image --settings` would fail, in the job of the next git tag.
+    pub(crate) fn find_unpinned_frontend(&self, top: &Path) -> Option<FileLine> {
+        let BuildMethod::Dockerfile(build) = &self.build.value else { return None };
+        let number = find_unpinned_frontend(&read_checkout_file(top, build.file()).ok()?)?;
+        Some(FileLine { path: build.file().to_owned(), number })
+    }
+
     pub(crate) fn render_script(&self) -> Result<GeneratedFile, Error> {
         let BuildMethod::Dockerfile(build) = &self.build.value else {
             let (option, value) = self.build.value.to_option();

@@ -1,5 +1,6 @@
 //! The files of an earlier run of `init`, to which another image is added.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use quorate_init::{
@@ -12,6 +13,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Repository, Tag};
 use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::{ImageRule, Policy, TransparencyLevel, VerdictPurpose};
+use toml::Table;
 
 use super::search::{list_files, read_checkout_file};
 
@@ -195,6 +197,28 @@ impl EarlierSetup {
         }
     }
 
+    /// The fields in which the new rule differs from an earlier rule for its repository. A field of a tag rule is `tag.NAME`.
+    fn list_fields_not_inherited(&self, project: &ProjectSettings) -> BTreeSet<String> {
+        const OWN_FIELDS: [&str; 4] = ["platforms", "quorum", "tag", "targets"];
+
+        let read_rules = |text: &str| list_tables(&toml::from_str(text).unwrap_or_default(), "image");
+        let list_tag_fields = |rule: &Table| -> BTreeSet<String> {
+            list_tables(rule, "tag").iter().flat_map(Table::keys).map(|name| format!("tag.{name}")).collect()
+        };
+        let new = read_rules(&project.generate_image_rule(self.quorum)).pop().unwrap_or_default();
+
+        let mut fields = BTreeSet::new();
+        for earlier in read_rules(&self.policy_text) {
+            if earlier.get("repository") == new.get("repository") {
+                let names =
+                    earlier.keys().chain(new.keys()).filter(|name| !OWN_FIELDS.contains(&name.as_str()));
+                fields.extend(names.filter(|name| earlier.get(*name) != new.get(*name)).cloned());
+                fields.extend(&list_tag_fields(&earlier) - &list_tag_fields(&new));
+            }
+        }
+        fields
+    }
+
     /// What the user must change besides the new files.
     pub(super) fn list_steps(&self, project: &ProjectSettings) -> Vec<String> {
         let mut steps = Vec::new();
@@ -202,6 +226,16 @@ impl EarlierSetup {
             if !project.has_key() && !self.policy_text.contains(&name) {
                 steps.push(format!("add `{name}` to the `identities` of the builder in {POLICY_PATH}"));
             }
+        }
+
+        let lacking = self.list_fields_not_inherited(project);
+        if !lacking.is_empty() {
+            steps.push(format!(
+                "the new `[[image]]` does not inherit these fields from the other rules for {}, so it may be weaker. Copy \
+                 those that it needs: `{}`",
+                project.image(),
+                Vec::from_iter(lacking).join("`, `")
+            ));
         }
 
         let settings = [
@@ -228,6 +262,10 @@ impl EarlierSetup {
 
         steps
     }
+}
+
+fn list_tables(table: &Table, name: &str) -> Vec<Table> {
+    table.get(name).and_then(|tables| tables.clone().try_into().ok()).unwrap_or_default()
 }
 
 /// Reads the value of a `uses:` or `component:` line. Returns `None` if it names no workflow of quorate.

@@ -177,7 +177,16 @@ fn a_frontend_needs_a_digest() {
     let project = Project::new();
     let run_with_top = |top: &str| {
         project.checkout.write("Dockerfile", &format!("{top}\n{DOCKERFILE}"));
-        project.run("", &[])
+        let run = project.run("", &[]);
+
+        // `init` names the line before the first git tag.
+        let init = project
+            .checkout
+            .run(&["init", "--only", "build-image", "--dry-run", "--build", "Dockerfile"])
+            .exits(0);
+        let step = format!("1. delete the `# syntax` line at Dockerfile:{},", top.lines().count());
+        assert_eq!(init.stderr.contains(&step), run.code == 1, "{top}");
+        run
     };
 
     for top in [

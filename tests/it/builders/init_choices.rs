@@ -162,6 +162,24 @@ fn each_variant_keeps_its_build_and_its_tags() {
 }
 
 #[test]
+fn each_field_that_a_variant_does_not_inherit_is_named() {
+    let add_variant = |fields: &str, tag_fields: &str| {
+        let checkout = project_with(&[("Dockerfile", EMPTY), ("Dockerfile.cuda", EMPTY)]);
+        checkout.run(&["init", "--build", "Dockerfile"]).exits(0);
+        let policy = checkout.read("quorate.toml").replace("agree = \"image\"", fields);
+        checkout.write(
+            "quorate.toml",
+            &policy.replace("name = \"latest\"", &format!("name = \"latest\"\n{tag_fields}")),
+        );
+        checkout.run(&["init", "--variant", "cuda", "--build", "Dockerfile.cuda"]).exits(0)
+    };
+
+    add_variant("hear_all = true\nmin_sequence = 5", "versions = '>=1'")
+        .notes("Copy those that it needs: `agree`, `hear_all`, `min_sequence`, `tag.versions`\n");
+    assert!(!add_variant("agree = 'image'", "").stderr.contains("inherit"));
+}
+
+#[test]
 fn a_variant_has_a_plain_name() {
     let checkout = project_with(&[("Dockerfile", EMPTY)]);
     for name in ["", "12", "a'b", "a b", "${{a}}", "a/b", &"a".repeat(21)] {

@@ -220,12 +220,92 @@ fn an_image_does_not_get_the_repository_of_another_job() {
 }
 
 #[test]
+fn the_arguments_are_those_of_the_build_that_pushes_a_release() {
+    const RELEASE: &str =
+        "docker build --push --build-arg CHANNEL=stable -t ghcr.io/acme/app:$GITHUB_REF_NAME .";
+    let after_test = |options: &str| {
+        workflow_with(&format!("- run: docker build {options} -t app:test .\n- run: {RELEASE}"))
+    };
+    let after_nightly = format!(
+        "on: {{ push: {{ branches: [main], tags: ['v*'] }} }}\njobs:\n  a:\n    if: github.ref == 'refs/heads/main'\n    \
+         steps: [{{ run: '{}' }}]\n  b:\n    steps: [{{ run: '{RELEASE}' }}]\n",
+        RELEASE.replace("stable", "nightly")
+    );
+
+    for (workflow, is_guess) in
+        [(after_test(""), true), (after_nightly, true), (after_test("--build-arg CHANNEL=stable"), false)]
+    {
+        let checkout = project(&workflow);
+        let run = checkout.run(&["init"]).exits(0);
+        assert!(checkout.read("build-image").contains("build-arg:CHANNEL=stable"), "{workflow}");
+        assert_eq!(list_guesses(&run).contains(&"build"), is_guess, "{}", run.stderr);
+        assert_eq!(
+            run.stderr.contains("builds it too, with other values of CHANNEL"),
+            is_guess,
+            "{}",
+            run.stderr
+        );
+    }
+}
+
+#[test]
+fn a_build_follows_the_folder_of_its_step() {
+    const BUILD: &str = "docker build --push --build-arg A=1 -t ghcr.io/acme/app:$GITHUB_REF_NAME .";
+    for (steps, context) in [
+        ("- run: cd server && BUILD", "server"),
+        ("- run: (cd server && BUILD)", "server"),
+        ("- { working-directory: ./server, run: 'BUILD' }", "server"),
+        ("- run: cd server && make && cd .. && BUILD", "."),
+        ("- run: |\n    (cd server && make)\n    BUILD", "."),
+        ("- run: cd server\n- run: BUILD", "."),
+    ] {
+        let checkout = project(&workflow_with(&steps.replace("BUILD", BUILD)));
+        checkout.write("server/Dockerfile", "FROM scratch\n");
+        let run = checkout.run(&["init"]).exits(0);
+
+        let file = format!("{context}/Dockerfile").replace("./", "");
+        let script = checkout.read("build-image");
+        assert!(script.contains(&format!("\ndockerfile={file}\ncontext={context}\n")), "{steps}");
+        assert!(script.contains("build-arg:A=1"), "{steps}");
+        assert_eq!(list_guesses(&run).contains(&"build"), context != ".", "{}", run.stderr);
+    }
+
+    let run = project(&workflow_with(&format!("- run: cd $(cat folder) && {BUILD}"))).run(&["init"]).exits(0);
+    assert!(list_guesses(&run.notes("the option `--build-arg A`")).contains(&"build"));
+}
+
+#[test]
+fn each_argument_that_the_script_lacks_is_named_without_its_value() {
+    let step = "\
+- uses: docker/build-push-action@v6
+  with:
+    push: true
+    tags: ghcr.io/acme/app:latest
+    build-args: |
+      CHANNEL=stable
+      A=${{ vars.A }}
+      B=${{ vars.B }}
+      C=${{ github.run_number }}
+      D=${{ inputs.edition }}
+      E=${{ secrets.E || 'hidden-default' }}";
+    let events = "workflow_dispatch: { inputs: { edition: { default: trial } } }, push:";
+    let checkout = project(&workflow_with(step).replacen("push:", events, 1));
+
+    let run = checkout.run(&["init", "--only", "build-image"]).exits(0);
+    let run = run.notes("these arguments and labels: A, B, C, D, E. Copy each value");
+    let texts = run.stderr + &checkout.read("build-image");
+    assert!(
+        texts.contains("CHANNEL=stable") && !texts.contains("hidden-default") && !texts.contains("trial")
+    );
+}
+
+#[test]
 fn other_work_is_listed_also_in_the_step_that_builds() {
     let steps = "\
 - uses: actions/checkout@v4
 - { name: Collect the notices, run: 'cat a >b' }
 - name: Build
-  working-directory: web
+  working-directory: .
   run: echo 1 >version && docker build --secret id=npm $MORE -t app .
 - run: docker tag app ghcr.io/acme/app && docker push ghcr.io/acme/app
 - { name: Join, run: 'docker buildx imagetools create --annotation a=b -t ghcr.io/acme/app' }

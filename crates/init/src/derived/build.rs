@@ -1,11 +1,11 @@
 //! Derives how the image is built. If several builds are possible, the user chooses.
 
+use std::cmp::Reverse;
+
 use quorate_types::oci::Repository;
 
 use super::old_builds::PushedBuild;
-use super::{
-    BuildMethod, DerivedSetting, ExistingReleaseJobs, SettingOption, SettingSource, join_first_distinct,
-};
+use super::{BuildMethod, DerivedSetting, ExistingReleaseJobs, SettingOption, SettingSource, join_distinct};
 use crate::build_script::{BUILD_SCRIPT, find_own_script, run_own_script};
 use crate::flake_outputs::{is_named_like_image, split_architecture};
 use crate::{
@@ -185,9 +185,15 @@ impl ExistingReleaseJobs<'_> {
         has_file: impl Fn(&str) -> bool,
     ) -> Vec<BuildChoice> {
         let built_images = self.find_built_flake_images(flake_images);
+        let old_builds = self.describing_jobs.iter().flat_map(|job| job.list_pushed_builds());
+        let mut old_builds: Vec<_> = old_builds.take(MAX_CHOICES).collect();
+        // Of several builds of one Dockerfile, the first is kept.
+        old_builds.sort_by_key(|old| Reverse(old.rank_as_release()));
+
         let mut choices = Vec::new();
-        for old in self.describing_jobs.iter().flat_map(|job| job.list_pushed_builds()) {
-            if let Some(build) = repeat_old_build(&old, flake_images, &built_images, &has_file) {
+        for old in &old_builds {
+            if let Some(build) = repeat_old_build(old, flake_images, &built_images, &has_file) {
+                let build = build.guessed_if([old.doubt_folder(), old.doubt_arguments(&old_builds, self)]);
                 let repository = old.find_other_repository(self);
                 choices.push(BuildChoice { build, repository, variant: old.find_variant() });
             }
@@ -224,7 +230,13 @@ impl ExistingReleaseJobs<'_> {
             source: SettingSource::Given(SettingOption::Build),
             ..use_new_dockerfile(given)
         };
-        best.map_or_else(without_old_job, |choice| choice.build)
+        match best.map(|choice| choice.build) {
+            // The doubt stays, but the user has chosen the build.
+            Some(build) if build.is_guess() => {
+                DerivedSetting { source: SettingSource::Given(SettingOption::Build), ..build }
+            }
+            build => build.unwrap_or_else(without_old_job),
+        }
     }
 
     /// The outputs that the user named, with the packages of other platforms that belong to them.
@@ -298,8 +310,12 @@ fn repeat_old_build(
     let is_known = |package: &FlakePackage| flake_images.iter().any(|image| image.package == *package);
     let (method, doubt) = match old.build {
         ExistingBuild::Dockerfile(build) if has_file(&build.file) => {
-            let doubt = join_first_distinct(build.unread_names.iter())
-                .map(|names| format!("the script lacks or guesses these arguments and labels: {names}"));
+            let doubt = join_distinct(build.unread_names.iter().map(String::as_str)).map(|names| {
+                format!(
+                    "the script lacks or guesses these arguments and labels: {names}. Copy each value into it, unless it is \
+                     a secret or differs between runs"
+                )
+            });
             (BuildMethod::Dockerfile(build.clone()), doubt)
         }
         ExistingBuild::Flake(name) => {

@@ -448,3 +448,10 @@ fn join_first_distinct(items: impl Iterator<Item = impl ToString>) -> Option<Str
     }
     (!texts.is_empty()).then(|| texts.join(", "))
 }
+
+/// Like [`join_first_distinct`], but with all names. The user must act on each of them.
+fn join_distinct<'a>(names: impl IntoIterator<Item = &'a str>) -> Option<String> {
+    let mut seen = BTreeSet::new();
+    let names: Vec<&str> = names.into_iter().filter(|name| seen.insert(*name)).collect();
+    (!names.is_empty()).then(|| names.join(", "))
+}

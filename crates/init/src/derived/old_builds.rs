@@ -2,7 +2,7 @@
 
 use quorate_types::oci::Repository;
 
-use super::{BuildMethod, ExistingReleaseJobs, have_same_name};
+use super::{BuildMethod, ExistingReleaseJobs, have_same_name, join_distinct};
 use crate::existing::{CiImageJob, ImagePush, PushedTagKind};
 use crate::flake_outputs::find_target;
 use crate::{ExistingBuild, FileLine, ImageVariant};
@@ -12,6 +12,7 @@ pub(super) struct PushedBuild<'a> {
     pub(super) line: &'a FileLine,
     pub(super) build: &'a ExistingBuild,
     pushes: Vec<&'a ImagePush>,
+    job: &'a CiImageJob,
 }
 
 /// A push of an image in a job that does not run the chosen build.
@@ -61,6 +62,38 @@ impl BuildMethod {
 }
 
 impl PushedBuild<'_> {
+    /// Is highest for the build of a release. A build for a test pushes nothing, and a build of a branch no version.
+    pub(super) fn rank_as_release(&self) -> [bool; 3] {
+        let has_version = self.pushes.iter().any(|push| matches!(push.tag, PushedTagKind::Version { .. }));
+        [!self.pushes.is_empty(), self.job.runs_for_git_tags(), has_version]
+    }
+
+    /// Why the paths of the build may be wrong. `init` evaluates no conditions, so it can follow the wrong `cd`.
+    pub(super) fn doubt_folder(&self) -> Option<String> {
+        (self.job.builds_in_folders.contains(self.line))
+            .then(|| format!("{} builds in another folder than the top of the checkout", self.line))
+    }
+
+    /// Why the arguments may be wrong: another build of the same Dockerfile, for the same tags or for none, has others.
+    pub(super) fn doubt_arguments(&self, all: &[Self], jobs: &ExistingReleaseJobs<'_>) -> Option<String> {
+        let ExistingBuild::Dockerfile(own) = self.build else { return None };
+        let destination = |old: &Self| (old.find_other_repository(jobs), old.find_variant());
+
+        let mut first_line = None;
+        let mut names = Vec::new();
+        for old in all {
+            if let ExistingBuild::Dockerfile(other) = old.build
+                && other.to_option_value() == own.to_option_value()
+                && own.list_differing_arguments(other).next().is_some()
+                && (old.pushes.is_empty() || destination(old) == destination(self))
+            {
+                first_line.get_or_insert(old.line);
+                names.extend(own.list_differing_arguments(other));
+            }
+        }
+        Some(format!("{} builds it too, with other values of {}", first_line?, join_distinct(names)?))
+    }
+
     /// The variant that the tags name, if the image gets neither `latest` nor a plain version.
     pub(super) fn find_variant(&self) -> Option<ImageVariant> {
         let is_main_tag =
@@ -105,7 +138,7 @@ impl CiImageJob {
 
         self.builds.iter().map(move |(line, build)| {
             let pushes = self.pushes.iter().filter(|push| find_build(push) == Some(line)).collect();
-            PushedBuild { line, build, pushes }
+            PushedBuild { line, build, pushes, job: self }
         })
     }
 

@@ -63,7 +63,8 @@ fn translate_value(written: &str, variables: &JobVariables) -> Option<String> {
     let mentions =
         |parts: &[&str]| written.contains('$') && parts.iter().any(|part| lower_case.contains(part));
     let [value] = &variables.expand(written)[..] else { return None };
-    let depends_on_run = mentions(&["run_", "pipeline_id"]);
+    let depends_on_run = mentions(&["run_", "pipeline_id"])
+        || variables.manual_inputs.iter().any(|input| written.contains(input));
     if value.contains(UNKNOWN_TEXT) || value.contains(char::is_control) || depends_on_run {
         return None;
     }

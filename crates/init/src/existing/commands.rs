@@ -1,10 +1,12 @@
 //! The shell commands that build and push images.
 
+use std::collections::BTreeSet;
+
 use quorate_diagnosis::shell::{COMMAND_PREFIX_WORDS, ShellWord, split_commands, variable_name_length};
 use quorate_types::nix::SYSTEM_PLACEHOLDER;
 use quorate_types::oci::NixSystem;
 
-use super::job::{CiJobReader, DockerfileOptions};
+use super::job::{CiJobReader, DockerfileOptions, TOP_FOLDER};
 use super::old_build::ExistingBuild;
 use super::step::is_replaced_option;
 use super::tool_arguments::ToolArguments;
@@ -33,7 +35,23 @@ type ToolCommandReader<'a> = fn(&mut CiJobReader<'a>, usize, ToolArguments);
 impl<'a> CiJobReader<'a> {
     /// Reads a script that begins on `line`. `step_id` is the `id` of its step, and `title` describes the step.
     pub(super) fn read_script(&mut self, script: &str, line: usize, step_id: &str, title: &str) {
+        // A subshell such as `(cd web && make)` changes the folder only for its line.
+        let has_subshell = |text: &str| text.split_once("(cd ").is_some_and(|(_, rest)| rest.contains(')'));
+        let subshell_lines: BTreeSet<usize> = (line..)
+            .zip(script.lines())
+            .filter_map(|(number, text)| has_subshell(text).then_some(number))
+            .collect();
+        let mut outer_folder: Option<(usize, String)> = None;
+
         for command in split_commands(script, line) {
+            let number = command.first().map_or(line, |word| word.line);
+            if let Some((_, folder)) = outer_folder.take_if(|(subshell_line, _)| *subshell_line != number) {
+                self.folder = folder;
+            }
+            if subshell_lines.contains(&number) {
+                outer_folder.get_or_insert_with(|| (number, self.folder.clone()));
+            }
+
             let start = command.iter().position(|word| !COMMAND_PREFIX_WORDS.contains(&word.text.as_str()));
             let mut words = &command[start.unwrap_or(command.len())..];
             while let Some((first, rest)) = words.split_first()
@@ -50,6 +68,10 @@ impl<'a> CiJobReader<'a> {
             }
 
             self.read_command(words, step_id, title);
+        }
+
+        if let Some((_, folder)) = outer_folder {
+            self.folder = folder;
         }
     }
 
@@ -106,6 +128,8 @@ impl<'a> CiJobReader<'a> {
             ["for", name, "in", ref members @ ..] => {
                 self.variables.set(name, self.variables.expand_list(&members.join(" ")));
             }
+            ["cd", "-"] | ["popd", ..] => TOP_FOLDER.clone_into(&mut self.folder),
+            ["cd" | "pushd", folder, ..] => self.enter_folder(folder),
             ["echo", assignment, ref redirection @ ..] => {
                 self.read_exported_variable(assignment, &redirection.concat(), step_id);
             }

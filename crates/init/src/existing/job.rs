@@ -18,6 +18,7 @@ use super::yaml::{YamlNode, contains_any_ignoring_case};
 pub(super) const METADATA_ACTION_TAG: &str = "from-metadata";
 /// Further pushes, builds and platforms of a job are ignored.
 pub(super) const MAX_FINDINGS: usize = 200;
+pub(super) const TOP_FOLDER: &str = ".";
 
 /// The images that a job builds and pushes.
 #[derive(Debug, Clone, Default)]
@@ -29,6 +30,8 @@ pub(crate) struct CiImageJob {
     pub(crate) awaited_jobs: Vec<(FileLine, String)>,
     pub(crate) pushes: Vec<ImagePush>,
     pub(crate) builds: Vec<(FileLine, ExistingBuild)>,
+    /// The builds that run in another folder than the top of the checkout.
+    pub(crate) builds_in_folders: Vec<FileLine>,
     /// The platforms of the builds. `None` is a value that cannot be read.
     pub(crate) platforms: Vec<(FileLine, Option<Platform>)>,
     /// A step that runs a script or another tool, which probably pushes images.
@@ -147,6 +150,8 @@ pub(super) struct DockerfileOptions {
 pub(super) struct CiJobReader<'a> {
     pub(super) path: &'a str,
     pub(super) variables: JobVariables,
+    /// The folder in which the next command runs, from the top of the checkout.
+    pub(super) folder: String,
     /// The labels of the runner.
     pub(super) runner_labels: Vec<ShellWord>,
     /// Whether the job has a login of a registry.
@@ -168,6 +173,7 @@ impl<'a> CiJobReader<'a> {
         Self {
             path,
             variables,
+            folder: TOP_FOLDER.to_owned(),
             runner_labels: Vec::new(),
             has_login: false,
             lists_platforms: false,
@@ -180,6 +186,19 @@ impl<'a> CiJobReader<'a> {
 
     pub(super) fn file_line(&self, number: usize) -> FileLine {
         FileLine { path: self.path.to_owned(), number }
+    }
+
+    /// Follows `cd` or `working-directory`.
+    pub(super) fn enter_folder(&mut self, written: &str) {
+        self.folder = match &self.variables.expand(written)[..] {
+            [path] if is_plain_constant(path) && !path.starts_with('/') => self.resolve_path(path),
+            _ => UNKNOWN_TEXT.to_owned(),
+        };
+    }
+
+    /// A path of a command, from the top of the checkout.
+    fn resolve_path(&self, path: &str) -> String {
+        normalize_relative_path(&format!("{}/{path}", self.folder))
     }
 
     /// Records the step that was just read. On GitLab, `node` is one script of the job.
@@ -242,6 +261,9 @@ impl<'a> CiJobReader<'a> {
         self.lists_platforms |= !platforms.is_empty();
         self.step.builds.push(build.clone());
         self.job.builds.push((self.file_line(line), build));
+        if self.folder != TOP_FOLDER {
+            self.job.builds_in_folders.push(self.file_line(line));
+        }
         self.add_platforms(platforms);
 
         if platforms.is_empty() {
@@ -298,7 +320,13 @@ impl<'a> CiJobReader<'a> {
 
         // If two options vary, it is not known which of their values belong together.
         let varying = values.iter().flatten().filter(|values| values.len() > 1).count();
-        let ([Some(contexts), Some(files), Some(targets)], 0 | 1) = (values, varying) else {
+        let is_folder_known = is_plain_constant(&self.folder);
+        let ([Some(contexts), Some(files), Some(targets)], 0 | 1, true) = (values, varying, is_folder_known)
+        else {
+            for argument in &options.build_arguments {
+                let name = argument.split('=').next().unwrap_or_default();
+                self.step.add_option(line, &format!("--build-arg {name}"), "");
+            }
             return self.add_build(
                 line,
                 ExistingBuild::Other("a Dockerfile that depends on variables"),
@@ -313,9 +341,8 @@ impl<'a> CiJobReader<'a> {
         for context in &contexts {
             for file in &files {
                 for target in &targets {
-                    let context = normalize_relative_path(context);
                     let file = if file.is_empty() { format!("{context}/Dockerfile") } else { file.clone() };
-                    let file = normalize_relative_path(&file);
+                    let [context, file] = [context, &file].map(|path| self.resolve_path(path));
                     let target = Some(target.clone()).filter(|target| !target.is_empty());
                     let build = DockerfileBuild { context, file, target, ..arguments.clone() };
                     self.add_build(line, ExistingBuild::Dockerfile(build), platforms);
@@ -325,10 +352,17 @@ impl<'a> CiJobReader<'a> {
     }
 }
 
-/// Removes `./` and a final `/` from a path.
+/// Removes `./`, `FOLDER/..` and a final `/` from a path.
 fn normalize_relative_path(path: &str) -> String {
-    let parts: Vec<&str> = path.split('/').filter(|part| !["", "."].contains(part)).collect();
-    if parts.is_empty() { ".".to_owned() } else { parts.join("/") }
+    let mut parts: Vec<&str> = Vec::new();
+    for part in path.split('/').filter(|part| !["", "."].contains(part)) {
+        if part == ".." && parts.last().is_some_and(|last| *last != "..") {
+            parts.pop();
+        } else {
+            parts.push(part);
+        }
+    }
+    if parts.is_empty() { TOP_FOLDER.to_owned() } else { parts.join("/") }
 }
 
 /// Parses a repository as docker does: `acme/app` is on Docker Hub.

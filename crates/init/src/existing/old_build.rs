@@ -58,4 +58,12 @@ impl DockerfileBuild {
     pub fn file(&self) -> &str {
         &self.file
     }
+
+    /// The build arguments in which `other` may differ, and which this build does not name as unread itself.
+    pub(crate) fn list_differing_arguments<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = &'a str> {
+        let options = self.options.keys().chain(other.options.keys());
+        let differing = options.filter(|name| self.options.get(*name) != other.options.get(*name));
+        let unread = other.unread_names.iter().filter(|name| !self.unread_names.contains(name));
+        differing.filter_map(|name| name.strip_prefix("build-arg:")).chain(unread.map(String::as_str))
+    }
 }

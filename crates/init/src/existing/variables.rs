@@ -35,6 +35,8 @@ const MAX_SEARCHED_BYTES: usize = 16 << 20;
 #[derive(Debug, Clone, Default)]
 pub(super) struct JobVariables {
     values: BTreeMap<String, Rc<[String]>>,
+    /// The inputs that only have their defaults if a user starts the workflow, although other events start it too.
+    pub(super) manual_inputs: Rc<[String]>,
     /// Shared by all clones.
     searched_bytes: Rc<Cell<usize>>,
 }

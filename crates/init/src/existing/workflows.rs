@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_diagnosis::shell::ShellWord;
 
 use super::file_line::FileLine;
-use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind};
+use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind, TOP_FOLDER};
 use super::trigger::JobTrigger;
 use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT};
 use super::yaml::YamlNode;
@@ -26,6 +26,7 @@ const MAX_NAME_CHARS: usize = 100;
 const LOGIN_VALUES: [&str; 5] =
     ["secrets.github_token", "github.token", "secrets.docker", "secrets.registry", "secrets.ghcr"];
 const MAX_RUNNER_LABELS: usize = 10;
+const MAX_MANUAL_INPUTS: usize = 25;
 const MAX_EXTENDED_JOBS: usize = 4;
 /// Environment variables have no prefix such as `matrix.`.
 const NO_PREFIX: &str = "";
@@ -85,6 +86,11 @@ impl WorkflowReader<'_> {
         let trigger = JobTrigger::of_workflow(&on, &events);
         let mut variables = self.predefined_variables(&trigger);
         set_input_defaults(&mut variables, &on.get("workflow_dispatch"));
+        if events.len() > 1 {
+            let inputs = on.get("workflow_dispatch").get("inputs");
+            let names = inputs.entries().into_iter().take(MAX_MANUAL_INPUTS);
+            variables.manual_inputs = names.map(|(name, _)| format!("inputs.{}", name.text())).collect();
+        }
         set_input_defaults(&mut variables, &on.get("workflow_call"));
 
         let mut jobs = select_pushing_jobs(self.read_workflow(path, document, variables, &trigger, 0));
@@ -301,14 +307,17 @@ fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode, workflow
             if step.get("env").mentions_any(&LOGIN_VALUES) {
                 title.push_str(" push");
             }
-            reader.read_script(script.text(), script.line, step.get("id").text(), &title);
 
             let scopes = [step.clone(), job.get("defaults").get("run"), workflow.get("defaults").get("run")];
             if let Some(folder) =
                 scopes.iter().map(|scope| scope.get("working-directory")).find(YamlNode::exists)
             {
                 reader.step.add_option(folder.line, "working-directory", folder.text());
+                reader.enter_folder(folder.text());
             }
+
+            reader.read_script(script.text(), script.line, step.get("id").text(), &title);
+            TOP_FOLDER.clone_into(&mut reader.folder);
         } else {
             reader.read_action(step);
         }
@@ -375,6 +384,7 @@ fn select_pushing_jobs(jobs: Vec<WorkflowJob>) -> Vec<CiImageJob> {
             planned_pushes.extend(needed.planned_pushes.iter().cloned());
             if !has_builds {
                 job.builds.extend(needed.job.builds.iter().cloned());
+                job.builds_in_folders.extend(needed.job.builds_in_folders.iter().cloned());
                 job.platforms.extend(needed.job.platforms.iter().cloned());
             }
         }

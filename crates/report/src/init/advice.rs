@@ -222,7 +222,13 @@ impl InitAdvice<'_> {
         }
 
         let descriptions: Vec<&str> = secrets.iter().map(|(_, description)| *description).collect();
-        let step = AdviceParagraph::new(format!("add these secrets: {}", descriptions.join(", ")));
+        // The other forges have a step of their own, or protected variables.
+        let limit = if needs_key && self.project.forge() == Forge::GitHub {
+            ". Everyone who can push a branch can read the key. Delete its file afterwards"
+        } else {
+            ""
+        };
+        let step = AdviceParagraph::new(format!("add these secrets: {}{limit}", descriptions.join(", ")));
         Some(step.with_lines(lines))
     }
 
@@ -345,7 +351,13 @@ impl InitAdvice<'_> {
 
         let text = match self.latest {
             LatestTagState::PointsTo(digest) => {
-                format!("{start}. `{}` then moves from {digest}:", self.project.latest_tag())
+                // The new files do not change the image of a flake, but they change the labels of a Dockerfile's image.
+                let change = if self.project.flake_outputs().is_some() {
+                    ". Change the image first, or `status` reports the last release as unapproved"
+                } else {
+                    ""
+                };
+                format!("{start}{change}. `{}` then moves from {digest}:", self.project.latest_tag())
             }
             _ if self.project.image().host() == "ghcr.io"
                 && (self.latest == LatestTagState::Absent || self.old_jobs.is_empty()) =>

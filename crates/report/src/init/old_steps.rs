@@ -25,7 +25,10 @@ pub(super) fn list_other_steps(
         BuildMethod::Dockerfile(_)
             if options.any(|(_, name)| name.contains("secret") || name.ends_with("ssh")) =>
         {
-            Some("the secret PULL_SECRET becomes the build secret `pull`")
+            Some(
+                "the secret PULL_SECRET becomes the build secret `pull`. Use that name in the Dockerfile and in a build job \
+                 that you keep, and give `rebuild` the option `--pass-env PULL_SECRET`",
+            )
         }
         _ => None,
     };

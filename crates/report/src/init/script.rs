@@ -1,6 +1,6 @@
 //! The text of `init --only build-image`, for a project that keeps its build job.
 
-use quorate_init::{BUILD_SCRIPT_COMMAND, ExistingReleaseJobs, SubmodulesAndLfsFiles};
+use quorate_init::{BUILD_SCRIPT_COMMAND, ExistingReleaseJobs, FileLine, SubmodulesAndLfsFiles};
 
 use super::old_steps::list_other_steps;
 use super::paragraph::{AdviceParagraph, cite_page, render_next_steps, write_sections};
@@ -25,6 +25,7 @@ pub fn render_script_advice(
     settings: &[DerivedSettingRow],
     jobs: &ExistingReleaseJobs<'_>,
     linked_sources: &SubmodulesAndLfsFiles,
+    unpinned_frontend: Option<&FileLine>,
     columns: usize,
 ) -> String {
     let mut text = run.render_settings("settings of the script", settings, false, columns);
@@ -46,8 +47,14 @@ pub fn render_script_advice(
             cite_page("docs/guides/rebuilder.md")
         )),
     ];
-    let steps: Vec<_> =
-        describe_checkout_edits(jobs, linked_sources).into_iter().chain(other_steps).collect();
+    let frontend = unpinned_frontend.map(|line| {
+        AdviceParagraph::new(format!(
+            "delete the `# syntax` line at {line}, or append `@` and the digest that `quorate resolve` prints for its image. \
+             Otherwise, the build job fails"
+        ))
+    });
+    let edits = frontend.into_iter().chain(describe_checkout_edits(jobs, linked_sources));
+    let steps: Vec<_> = edits.chain(other_steps).collect();
     text + render_next_steps(&steps, columns).trim_end()
 }
 

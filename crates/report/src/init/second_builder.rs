@@ -54,6 +54,12 @@ impl InitAdvice<'_> {
             "its owner runs it in a clone of the project, with {}, and with a registry login that can push votes",
             self.list_programs()
         );
+        start.push_str(
+            ". That login must not be able to write to the git repository, or it also gets the vote of CI",
+        );
+        if project.forge() == Forge::GitHub {
+            start.push_str(": give its account no such access, and its token no scope `repo`");
+        }
         if project.build_command().is_some_and(needs_docker) {
             start.push_str(". COMMAND must build the same image as the CI jobs, without a Docker daemon");
         } else if self.has_new_script && project.systems().len() > 1 {
