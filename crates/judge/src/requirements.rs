@@ -18,6 +18,7 @@ pub fn build_requirements(
     purpose: VerdictPurpose,
 ) -> Result<ReleaseExpectations, Error> {
     let quorum = raised_quorum.map(|bar| bar.quorum);
+    let environment = raised_quorum.and_then(|bar| bar.environment.clone());
     let rules = policy.rules_for_repository(repository);
     let policy_quorum = rules.iter().map(|rule| rule.required_quorum(&purpose).quorum).min();
     let operators = rules.iter().map(|rule| rule.voices).max().unwrap_or_default();
@@ -27,7 +28,10 @@ pub fn build_requirements(
             return Err(quorum_too_low_error(requested, least, repository));
         }
         // After a revocation, the quorum of the policy itself can be out of reach. The verdict explains that.
-        if requested > least && requested.get() as usize > operators {
+        let is_of_environment =
+            |name: &String| rules.iter().any(|rule| rule.environments.get(name) == Some(&requested));
+        let is_of_policy = requested == least || environment.as_ref().is_some_and(is_of_environment);
+        if !is_of_policy && requested.get() as usize > operators {
             return Err(Error::invalid_request(format!(
                 "`--quorum {requested}` can never be met: the builders in the policy have {operators} \
                  operators"
@@ -36,7 +40,6 @@ pub fn build_requirements(
         }
     }
 
-    let environment = raised_quorum.and_then(|bar| bar.environment.clone());
     Ok(ReleaseExpectations { commit, quorum, environment, purpose, tag: None, platforms: BTreeSet::new() })
 }
 

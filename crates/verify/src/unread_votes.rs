@@ -3,6 +3,7 @@
 use quorate_types::error::Error;
 use quorate_types::oci::Repository;
 
+use crate::policy::decision::outlook::QuorumObstacle;
 use crate::policy::{Verdict, VerdictOutcome};
 
 const OUT_OF_TIME_HINT: &str = "run the same command again, with a longer `--timeout`";
@@ -86,9 +87,10 @@ pub fn lacks_votes(verdict: &Verdict) -> bool {
 }
 
 /// Whether a version only waits for the votes of other builders. If a platform has no counted vote, the policy does not fit
-/// the release job itself, and no later vote would repair that.
+/// the release job itself, and no later vote would repair that. No vote frees a version that is taken.
 pub fn is_pending(verdict: &Verdict) -> bool {
     verdict.can_still_reach_quorum()
+        && !matches!(verdict.quorum_obstacle(), Some(QuorumObstacle::TakenVersion(_)))
         && verdict.version.is_some()
         && verdict.platforms.iter().all(|platform| platform.have > 0)
 }

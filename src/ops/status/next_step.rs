@@ -40,6 +40,11 @@ impl StatusRun<'_> {
             else {
                 continue;
             };
+            // One builder can state a released version.
+            if outlook.stated_versions.len() > 1 && !outlook.is_version_named {
+                continue;
+            }
+
             let tags: Vec<_> =
                 outlook.version_tags.iter().filter(|tag| listed.contains(tag)).cloned().collect();
 

@@ -11,7 +11,9 @@ use super::candidate::{Candidate, PlatformImage};
 use super::tally::{JudgedGroup, PlatformTally};
 use super::verdict::{BuilderCell, IgnoredStatement, VoteStatus, WaivedStatement};
 use super::vote::{NotAVote, ProvenanceVote, Vote, VoteGroup, is_signed_within_period};
-use crate::attestation::{Attestation, BundleRejection, CommitHash, Provenance, StatementClaim};
+use crate::attestation::{
+    Attestation, BuildPredicate, BundleRejection, CommitHash, Provenance, StatementClaim,
+};
 use crate::policy::model::builder::Builder;
 use crate::policy::model::tag::TagRule;
 use crate::policy::model::version::ReleaseVersion;
@@ -128,6 +130,20 @@ impl<'a> CollectedVotes<'a> {
             })
             .map(|statement| &statement.build.commit)
             .collect()
+    }
+
+    /// The builds that valid votes state for an image of the index. Such a vote may have expired, or lack the awaited version.
+    pub(super) fn list_stated_builds(&self) -> impl Iterator<Item = &BuildPredicate> {
+        use Reason::{TagFeed, TagPrerelease, TooOld, VersionMissing};
+        let is_valid = |vote: &&Vote<'_>| {
+            vote.statement.claim == StatementClaim::Build
+                && self.is_in_index(vote.statement.subject)
+                && matches!(
+                    vote.rejection,
+                    None | Some((TooOld | VersionMissing | TagFeed | TagPrerelease, _))
+                )
+        };
+        self.votes.iter().filter(is_valid).map(|vote| &vote.statement.build)
     }
 
     /// The first vote for a withdrawn commit, with the digest that a waiver would name.

@@ -5,6 +5,7 @@ pub(crate) mod approval;
 pub mod candidate;
 pub mod collected_votes;
 mod commits;
+mod contested_target;
 pub(crate) mod distinct_builders;
 pub mod ended_disputes;
 mod min_sequence;
@@ -37,6 +38,7 @@ use self::approval::{Approval, OtherVersion};
 use self::candidate::{Candidate, PlatformImage};
 use self::collected_votes::{AwaitedVotes, CollectedVotes, RowInput};
 use self::commits::{judge_commits, list_other_dissents};
+use self::contested_target::settle_contested_target;
 use self::min_sequence::apply_min_sequence;
 use self::outlook_finder::OutlookFinder;
 use self::ownership::limit_to_tagged_versions;
@@ -117,18 +119,21 @@ impl DecisionInput<'_> {
     pub(super) fn decide(&self, hints: &CommitHints, extra: ExtraRequirements<'_>) -> Decision {
         let Self { policy, candidate, expected, .. } = *self;
         let rules = policy.rules_for_tags(candidate.repository(), expected.named_tags());
-        let decisions = rules.into_iter().map(|rule| self.decide_by_rule(rule, hints, extra));
+        let mut decisions: Vec<_> =
+            rules.iter().map(|rule| self.decide_by_rule(rule, hints, extra)).collect();
 
-        // `max_by_key` returns the last of several equal verdicts. Reversed, that is the first rule.
-        decisions.rev().max_by_key(|decision| decision.verdict.rule_match_score()).unwrap_or_else(|| {
+        // `max_by` returns the last of several equal verdicts. Reversed, that is the first rule.
+        let scores = decisions.iter().map(|decision| decision.verdict.rule_match_score());
+        let Some((best, _)) = scores.enumerate().rev().max_by(|(_, one), (_, other)| one.cmp(other)) else {
             let (_, mut refusals) = candidate.check_platform_images(None);
             let detail = format!("the policy has no rule for `{}`", candidate.repository());
             refusals.insert(0, Refusal { reason: Reason::NoRule, detail });
-            Decision {
+            return Decision {
                 verdict: new_verdict(policy, candidate, VerdictOutcome::Refused, refusals),
                 awaited: None,
-            }
-        })
+            };
+        };
+        settle_contested_target(decisions.remove(best), decisions, &rules, expected)
     }
 
     fn decide_by_rule(

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::oci::{Platform, Tag};
 
+use crate::attestation::CommitHash;
 use crate::policy::model::OptionalVoteField;
 use crate::policy::model::version::ReleaseVersion;
 
@@ -23,6 +24,10 @@ pub struct VoteOutlook {
     pub version_tags: Vec<Tag>,
     /// Whether the request names that version. Otherwise, the version may rest on a single vote.
     pub is_version_named: bool,
+    /// The version of each valid vote for the judged commit. `None` stands for a vote without a version.
+    pub stated_versions: BTreeSet<Option<ReleaseVersion>>,
+    /// The commit and the target of each valid vote under the rule, unless a tag of the request refuses that target.
+    pub(super) stated_targets: BTreeSet<(CommitHash, Option<String>)>,
 }
 
 /// Why further votes for the judged build do not help now.

@@ -17,6 +17,7 @@ use super::stated_facts::JudgedCommits;
 use super::tally::CountedVote;
 use super::verdict::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 use super::vote::VoteGroup;
+use crate::attestation::CommitHash;
 use crate::policy::model::builder::Builder;
 use crate::policy::model::names::list_versions_in_candidate_tag;
 use crate::policy::model::tag::{TagKind, TagRule};
@@ -54,7 +55,23 @@ impl<'a> OutlookFinder<'a> {
             terms: self.find_terms(),
             version_tags: self.list_version_tags(named_version.as_ref().or(self.verdict.version.as_ref())),
             is_version_named: named_version.is_some() || !self.expected.named_tags().is_empty(),
+            stated_versions: self.list_stated_versions(),
+            stated_targets: self.list_stated_targets(),
         }
+    }
+
+    fn list_stated_versions(&self) -> BTreeSet<Option<ReleaseVersion>> {
+        let commit = self.verdict.group.as_ref().map(|group| &group.commit);
+        let builds = self.collected.list_stated_builds().filter(|build| Some(&build.commit) == commit);
+        builds.map(|build| self.parse_version(build.git_ref.as_deref())).collect()
+    }
+
+    fn list_stated_targets(&self) -> BTreeSet<(CommitHash, Option<String>)> {
+        let tag_rules = || self.expected.named_tags().iter().filter_map(|tag| self.rule.find_tag_rule(tag));
+        (self.collected.list_stated_builds())
+            .filter(|build| tag_rules().all(|rule| rule.feed.accepts_target(build.target.as_deref())))
+            .map(|build| (build.commit.clone(), build.target.clone()))
+            .collect()
     }
 
     fn find_gap(&self, row: &'a PlatformRow, system: NixSystem) -> Option<PlatformGap> {

@@ -27,6 +27,7 @@ use crate::policy::{
     Builder, Candidate, DecisionInput, ImageEvidence, ImageRule, Policy, ReleaseExpectations, Verdict,
     VerdictPurpose,
 };
+use crate::unread_votes::is_pending;
 
 const SEQUENCE: u64 = 100;
 const GIT_TAG: &str = "refs/tags/v1.4.2";
@@ -96,23 +97,37 @@ const BUILDER_FIELDS: &[(usize, &[&str])] = &[
     ),
 ];
 
-fn generate_policy(rng: &mut SeededRng) -> String {
-    let builders = 2 + rng.next_below(4);
-    let mut draw_lines = |fields: &[(usize, &[&str])]| {
-        let drawn: Vec<_> = fields.iter().filter(|(chance, _)| rng.chance_percent(*chance)).collect();
-        drawn.iter().map(|(_, lines)| rng.pick_one(lines)).collect::<Vec<_>>().join("\n")
-    };
+/// The fields in which two variants differ.
+const VARIANT_FIELDS: &[(usize, &[&str])] = &[
+    (100, &["quorum = 2", "quorum = 3"]),
+    (25, &["hear_all = true"]),
+    (25, &["min_sequence = 101"]),
+    (25, &["since = { 'linux/riscv64' = 100 }"]),
+    (25, &["distinct_by = 'jurisdiction'"]),
+    (15, &["epoch = 2026-01-10T00:00:00Z"]),
+];
 
-    let mut text =
-        format!("version = 1\n[[image]]\nrepository = 'ghcr.io/acme/app'\n{}\n", draw_lines(IMAGE_FIELDS));
-    for name in (0..builders).map(|number| format!("builder{number}")) {
-        let _ = writeln!(
-            text,
-            "[[builder]]\nname = '{name}'\n{}",
-            draw_lines(BUILDER_FIELDS).replace("NAME", &name)
-        );
+fn draw_lines(fields: &[(usize, &[&str])], rng: &mut SeededRng) -> String {
+    let drawn: Vec<_> = fields.iter().filter(|(chance, _)| rng.chance_percent(*chance)).collect();
+    drawn.iter().map(|(_, lines)| rng.pick_one(lines)).collect::<Vec<_>>().join("\n")
+}
+
+fn generate_builders(count: usize, rng: &mut SeededRng) -> String {
+    let mut text = String::new();
+    for name in (0..count).map(|number| format!("builder{number}")) {
+        let lines = draw_lines(BUILDER_FIELDS, rng).replace("NAME", &name);
+        let _ = writeln!(text, "[[builder]]\nname = '{name}'\n{lines}");
     }
     text
+}
+
+fn generate_policy(rng: &mut SeededRng) -> String {
+    let builders = 2 + rng.next_below(4);
+    let image = draw_lines(IMAGE_FIELDS, rng);
+    format!(
+        "version = 1\n[[image]]\nrepository = 'ghcr.io/acme/app'\n{image}\n{}",
+        generate_builders(builders, rng)
+    )
 }
 
 /// A policy in which a sample key stands for each key and certificate.
@@ -218,6 +233,7 @@ impl<'a> Trial<'a> {
             5 => build.remarks = BuildRemarks::default(),
             6 => build.sequence += 1,
             7 => build.commit = sample_commit('b'),
+            8 | 9 => build.target = Some("app".to_owned()),
             _ => {}
         }
 
@@ -363,6 +379,52 @@ fn the_advice_holds_under_generated_policies() {
         *kinds.entry(trial.follow_advice(&format!("seed {seed}\n{text}"))).or_default() += 1;
     }
     assert!(["vote", "wait", "unreachable"].iter().all(|kind| kinds[kind] >= 50), "{kinds:?}");
+}
+
+/// Compares the verdict under two variants with the verdicts under each of them.
+#[test]
+fn no_tie_between_variants_steers_the_advice() {
+    let mut contested = 0;
+    for seed in 0..1000 {
+        let rng = &mut SeededRng(seed);
+        let [app, cuda] = ["app", "cuda"].map(|target| {
+            let start = "[[image]]\nrepository = 'ghcr.io/acme/app'\nplatforms = ['linux/amd64']";
+            format!("{start}\ntargets = ['{target}']\n{}\n", draw_lines(VARIANT_FIELDS, rng))
+        });
+        let builders = generate_builders(5, rng);
+        let texts =
+            [format!("{app}{cuda}"), app, cuda].map(|rules| format!("version = 1\n{rules}{builders}"));
+        let [Some(both), Some(app), Some(cuda)] = texts.each_ref().map(|text| load_policy(text)) else {
+            continue;
+        };
+
+        let mut trial = Trial::generate(&both, &both.image_rules()[0], rng);
+        trial.expected.commit = Some(sample_commit('a'));
+        trial.rule = &both.image_rules()[1];
+        for (builder, system) in trial.list_voters() {
+            let is_about_builder = |vote: &Attestation| vote.statement().build.builder == builder.name;
+            if !trial.evidence.attestations.iter().any(is_about_builder) && rng.chance_percent(40) {
+                trial.add_earlier_vote(builder, system, rng);
+            }
+        }
+
+        let [verdict, single @ ..] = [&both, &app, &cuda].map(|policy| {
+            trial.policy = policy;
+            trial.judge(&trial.evidence, sample_time())
+        });
+        let Some(outlook) = verdict.vote_outlook() else { continue };
+        let context = format!("seed {seed}\n{}\n{verdict:?}", texts[0]);
+
+        let stated: Vec<_> =
+            single.iter().filter(|one| one.platforms.iter().any(|row| row.have > 0)).collect();
+        assert!(outlook.is_reachable || !stated.iter().any(|one| one.can_still_reach_quorum()), "{context}");
+        assert!(is_pending(&verdict) || !stated.iter().any(|one| is_pending(one)), "{context}");
+        if stated.len() > 1 {
+            contested += 1;
+            assert!(matches!(outlook.terms.target, VoteTarget::OneOf(_)), "{context}");
+        }
+    }
+    assert!(contested >= 50, "{contested}");
 }
 
 #[test]

@@ -224,6 +224,51 @@ fn a_rejected_build_never_gets_the_target_of_the_rule() {
     }
 }
 
+/// An image that `github` states as `cuda`, and `garnix` as this target.
+fn image_with_second_target(target: &str) -> SampleImage {
+    let state = |votes, target: &str| {
+        image(votes).change_statements(|vote| vote.build.target = Some(target.to_owned()))
+    };
+    state("a v1.4.2", "cuda").with_statements_of(state("a - v1.4.2", target))
+}
+
+#[test]
+fn a_contested_target_is_only_printed_if_the_request_names_it() {
+    const TAGS: &str = "tag = [{ name = 'cuda', rule = 'newest', targets = ['cuda'] }]";
+    let cuda = VoteTarget::Known("cuda".to_owned());
+    let both = VoteTarget::OneOf(["app".to_owned(), "cuda".to_owned()].into());
+
+    for (lines, second, request, expected) in [
+        (VARIANTS, "app", "git-v1.4.2", &both),
+        (VARIANTS, "app", " 1.4.2-cuda", &cuda),
+        (VARIANTS, "debug", "git-v1.4.2", &cuda),
+        (&format!("targets = ['app', 'cuda']\n{TAGS}"), "app", "git-v1.4.2", &both),
+        (&format!("targets = ['app', 'cuda']\n{TAGS}"), "app", " cuda", &cuda),
+        ("", "app", "", &VoteTarget::OneOf([].into())),
+        ("quorum = 3", "cuda", "", &cuda),
+    ] {
+        let outlook = promote(&load(lines), &image_with_second_target(second), request);
+        assert_eq!(&outlook.terms.target, expected, "{lines}: {second}, {request}");
+    }
+}
+
+#[test]
+fn a_vote_for_another_variant_brings_none_of_its_obstacles() {
+    for obstacle in ["min_sequence = 11", "since = { 'linux/arm64' = 10 }"] {
+        let policy = &load(&format!("{obstacle}\n{VARIANTS}"));
+        let contested = promote(policy, &image_with_second_target("app"), "git-v1.4.2");
+        assert_eq!((contested.is_reachable, contested.obstacle), (true, None), "{obstacle}");
+
+        let named = promote(policy, &image_with_second_target("app"), " 1.4.2");
+        assert!(!named.is_reachable, "{obstacle}");
+    }
+
+    for (second, tags) in [("app", ""), ("debug", "1.4.2-cuda")] {
+        let outlook = promote(&load(VARIANTS), &image_with_second_target(second), "git-v1.4.2");
+        assert_eq!(outlook.version_tags, parse_tags::<Vec<_>>(tags), "{second}");
+    }
+}
+
 #[test]
 fn the_version_tags_are_those_that_the_promotion_must_write() {
     let staged = "environments = { staging = 2, production = 3 }\n\
