@@ -137,7 +137,10 @@ fn render_details(document: &VerdictDocument, style: TextStyle) -> String {
     }
 
     if let Some(advice) = &document.vote_advice {
-        text.push('\n');
+        // With a further empty line, the refusal for a revoked key would not fit a screen.
+        if document.remarks.is_empty() {
+            text.push('\n');
+        }
         push_wrapped_line(&mut text, "", 0, &advice.lead);
         for command in advice.commands.iter().filter_map(|all| all.first()) {
             let _ = writeln!(text, "{command}");

@@ -370,9 +370,9 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
         "no builder of the policy has voted for this image: have the builders attest it. If the registry is a cache or a \
          mirror, `--votes-from REPOSITORY` reads the votes in the original repository"
     } else if rows.iter().all(|row| row.have >= row.need) {
-        "the policy requires a vote from every builder: have the missing builders attest"
+        "the policy requires a vote from every builder: see the output of `rebuild`, or have the missing builders attest"
     } else if reasons.contains(&Reason::VersionMissing) {
-        "these builders must check out the git tag, build, and attest again"
+        "these builders must vote for the git tag. `rebuild` does that by itself; other builders must check out the git tag, build, and attest again"
     } else if to_fix.into_iter().any(has_revoked_vote) {
         "attest again with the new key and policy"
     } else if reasons.contains(&Reason::OtherGroup) {
@@ -382,7 +382,7 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     } else if !reasons.is_empty() {
         FIX_VOTES_HINT
     } else {
-        "have these builders attest this image, then try again"
+        "see the output of `rebuild`, or have these builders attest, then try again"
     }
 }
 

@@ -21,6 +21,10 @@ const NEW_KEY_PLACEHOLDER: &str = "NEW.key";
 /// Stands for the target that a builder has built, if no counted vote shows it.
 const TARGET_PLACEHOLDER: &str = "TARGET";
 
+/// Precedes the commands. `rebuild` may have refused the git tag, and a vote by hand would lead around that refusal.
+const REBUILD_ADVICE: &str =
+    "If a builder runs `rebuild`, that output has its reason. A vote by hand checks no source.";
+
 /// How a builder of the policy signs.
 #[derive(Debug, Clone, Default)]
 pub struct SigningOptions {
@@ -142,20 +146,24 @@ impl VoteCommands<'_> {
             commands.map(|command| format_wrapped(&self.settings.user_options.complete(command))).collect()
         };
         Some(VoteAdvice {
-            lead: describe_target(&terms.target) + &self.describe_build(terms),
+            lead: format!(
+                "{REBUILD_ADVICE} {}{}",
+                describe_target(&terms.target),
+                self.describe_build(terms)
+            ),
             commands: groups.iter().map(list_commands).collect(),
         })
     }
 
     /// A vote takes its commit from the checkout, and a branch may have moved on since the git tag.
     fn describe_build(&self, terms: &VoteTerms) -> String {
-        const FOR_COMMIT: &str = "To add a vote, build this commit and run, with your own file names:";
-        const RUN: &str = "and run with your file names:";
+        const FOR_COMMIT: &str = "To add a vote, build this commit, and pass the image:";
+        const RUN: &str = "and pass the image:";
 
         if let Some(git_tag) = self.find_unstated_git_tag(terms) {
             return format!(
                 "The votes so far state no version. To release {git_tag}, each builder must build after \
-                 `git checkout {git_tag}`, and run with its own names:"
+                 `git checkout {git_tag}`, and pass the image:"
             );
         }
         if let Some(git_tag) = terms.git_ref.as_deref().and_then(name_git_tag) {

@@ -368,8 +368,8 @@ linux/arm64  0 (2 needed)  ✗ rejected  · missing  · missing
 
 github: source-not-allowed: `sourceUri` is "git+https://git.example/new", and
   the policy allows git+https://git.example/old
-
-To add a vote, build this commit and run, with your own file names:
+If a builder runs `rebuild`, that output has its reason. A vote by hand checks
+no source. To add a vote, build this commit, and pass the image:
 quorate attest server1.example/acme/app:git-1 \
   --builder garnix --key garnix.key --result result-amd64 \
   --result result-arm64

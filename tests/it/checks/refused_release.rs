@@ -326,8 +326,8 @@ linux/arm64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
 
 garnix: key-compromised: The policy marks the builder's key or certificate
   identity as compromised.
-
-To add a vote, build after `git checkout v1.4.2`, and run with your file names:
+If a builder runs `rebuild`, that output has its reason. A vote by hand checks
+no source. To add a vote, build after `git checkout v1.4.2`, and pass the image:
 quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
   --builder garnix --key NEW.key --ref refs/tags/v1.4.2 --result result-amd64 \
   --result result-arm64

@@ -101,7 +101,8 @@ platform     votes         github     garnix     basement
 linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
 linux/arm64  1 (2 needed)  ✓ counted  · missing  · missing
 
-To add a vote, build after `git checkout v1.5.0`, and run with your file names:
+If a builder runs `rebuild`, that output has its reason. A vote by hand checks
+no source. To add a vote, build after `git checkout v1.5.0`, and pass the image:
 quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
   --builder garnix --key garnix.key --ref refs/tags/v1.5.0 \
   --result result-amd64 --result result-arm64
@@ -111,7 +112,7 @@ quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 note: using the policy `quorate.toml`
 error: 1 vote is missing on each platform: garnix or basement
 
-hint: have these builders attest this image, then try again
+hint: see the output of `rebuild`, or have these builders attest, then try again
 --- exit code 1
 
 "#]]);
@@ -131,8 +132,8 @@ linux/arm64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
 
 garnix: key-compromised: The policy marks the builder's key or certificate
   identity as compromised.
-
-To add a vote, build after `git checkout v1.5.0`, and run with your file names:
+If a builder runs `rebuild`, that output has its reason. A vote by hand checks
+no source. To add a vote, build after `git checkout v1.5.0`, and pass the image:
 quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
   --builder basement --key basement.key --ref refs/tags/v1.5.0 \
   --result result-amd64 --result result-arm64
@@ -142,7 +143,7 @@ quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 note: using the policy `quorate.toml`
 error: 1 vote is missing on each platform: basement
 
-hint: have these builders attest this image, then try again
+hint: see the output of `rebuild`, or have these builders attest, then try again
 --- exit code 1
 
 "#]]);

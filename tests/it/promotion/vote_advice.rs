@@ -40,14 +40,15 @@ fn the_printed_vote_is_from_another_jurisdiction_and_for_an_allowed_branch() {
 platform     votes         github     garnix     basement
 linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
 
-To add a vote, build this commit and run, with your own file names:
+If a builder runs `rebuild`, that output has its reason. A vote by hand checks
+no source. To add a vote, build this commit, and pass the image:
 quorate attest server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb \
   --builder basement --key basement.key --platform amd64 --ref refs/heads/main \
   --result result-amd64
 --- stderr
 error: 1 vote is missing on linux/amd64, from another jurisdiction: basement
 
-hint: have these builders attest this image, then try again
+hint: see the output of `rebuild`, or have these builders attest, then try again
 --- exit code 1
 
 "#]]);
@@ -72,7 +73,8 @@ fn a_rejected_build_gets_no_other_name_and_the_command_has_the_required_fields()
 platform     votes         github     garnix     basement
 linux/amd64  0 (2 needed)  · missing  · missing  · missing
 
-To add a vote, build after `git checkout v1.0.0`, and run with your file names:
+If a builder runs `rebuild`, that output has its reason. A vote by hand checks
+no source. To add a vote, build after `git checkout v1.0.0`, and pass the image:
 quorate attest server1.example/acme/app:git-10 \
   --builder github --key github.key --platform amd64 --target app \
   --ref refs/tags/v1.0.0 --result result-amd64 --built-at TIME \
@@ -96,10 +98,10 @@ platform     votes         github      garnix     basement
 linux/amd64  0 (2 needed)  ✗ rejected  · missing  · missing
 
 linux/amd64 github: target-not-allowed: `target` is "debug"
-
-Build a target that the policy allows (`app`), and state it as TARGET. To add a
-vote, check out a git ref that the policy allows (`refs/tags/v*`), build it, and
-run with your file names:
+If a builder runs `rebuild`, that output has its reason. A vote by hand checks
+no source. Build a target that the policy allows (`app`), and state it as
+TARGET. To add a vote, check out a git ref that the policy allows
+(`refs/tags/v*`), build it, and pass the image:
 quorate attest server1.example/acme/app:git-10 \
   --builder garnix --key garnix.key --platform amd64 --target TARGET \
   --result result-amd64 --built-at TIME --flake-lock flake.lock \
@@ -181,6 +183,10 @@ version  commit   age  votes         state     tags
 
 "#]]);
 
+    let next = env.candidate_with_one_vote("refs/tags/v1.1.0", "25");
+    assert_eq!(env.promote(&moved, &["--ref", GIT_TAG]).json()["pending"], false);
+    assert_eq!(env.promote(&next, &["--ref", "v1.1.0"]).json()["pending"], true);
+
     env.withdraw(&first);
     env.quorate(&promote[..4]).exits(1).fails_with(TAKEN);
 
@@ -260,4 +266,28 @@ fn the_tag_of_a_lower_environment_is_judged_by_its_own_quorum() {
         text.contains("`staging` stays on 1.0.0\n`latest` stays on 1.0.0, which is not approved\n"),
         "{text}"
     );
+}
+
+#[test]
+fn one_vote_for_a_released_version_does_not_make_status_ask_for_a_new_one() {
+    let env = start("");
+    env.release_version("1.0.0", "10");
+    let release = env.candidate_with_one_vote("refs/tags/v0.9.0", "20");
+    env.vote(&release, "garnix", GIT_TAG, "20");
+
+    let status = env.quorate(&["status"]).exits(0).stdout;
+    assert!(status.contains("git-20") && !status.contains("needs a new version"), "{status}");
+}
+
+#[test]
+fn an_environment_that_a_revocation_has_put_out_of_reach_is_no_wrong_option() {
+    let env = start("");
+    env.edit_policy("quorum = 2", "environments = { staging = 1, production = 3 }");
+    env.add_rules("tag = [{ name = 'staging', rule = 'forward', environment = 'staging' }]");
+    env.add_builder_fields("garnix", "revoked = 'compromised'");
+    let release = env.candidate_with_one_vote(GIT_TAG, "10");
+
+    let promote = |option, value| env.quorate(&["promote", &release.reference, option, value]);
+    promote("--environment", "production").exits(1).notes("too few builders have a key");
+    promote("--quorum", "4").exits(2).notes("`--quorum 4` can never be met");
 }
