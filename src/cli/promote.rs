@@ -12,7 +12,7 @@ use clap::builder::{BoolishValueParser, NonEmptyStringValueParser};
 use quorate_clients::registry::Access;
 use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_report::printed_command::KEY_PLACEHOLDER;
-use quorate_report::promote::{self as report, PromoteReport, PromotionOutcome};
+use quorate_report::promote::{self as report, PromoteReport, PromotionOutcome, complete_adopt_hint};
 use quorate_report::vote_command::NextVote;
 use quorate_system::ci::git;
 use quorate_system::interrupt::Interrupt;
@@ -232,6 +232,10 @@ impl CliCommand for PromoteArgs {
         let warnings = report.list_warnings();
         let mut output =
             to_command_output(report, &policy).with_warnings(branch_warning).with_warnings(warnings);
+        // A waiting job fails in its preview.
+        let promotion = session.typed.without_switch("--dry-run");
+        let with_adopt = |digests: &str| promotion.with_replaced_option("--adopt", Some(digests));
+        output.error = output.error.map(|error| complete_adopt_hint(error, with_adopt));
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
         }

@@ -5,7 +5,7 @@ use quorate_clients::registry::{Access, Registry};
 use quorate_report::resolve::ResolveReport;
 use quorate_storage::images::missing_image_error;
 use quorate_types::error::Error;
-use quorate_types::oci::{Descriptor, Reference};
+use quorate_types::oci::{Descriptor, Reference, TagOrDigest};
 use quorate_types::reason::ErrorCode;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -48,6 +48,9 @@ impl CliCommand for ResolveArgs {
 async fn explain_absence(registry: &Registry, image: &Reference) -> Error {
     let error = missing_image_error(image);
     match registry.confirm_missing_image(image).await {
+        Ok(true) if matches!(image.target, TagOrDigest::Tag(_)) => error
+            .with_code(ErrorCode::ImageAbsent)
+            .hint("check the reference. If the project has never pushed this tag, `promote` needs no `--adopt` for it"),
         Ok(true) => error.with_code(ErrorCode::ImageAbsent),
         Ok(false) => error,
         Err(cause) => error.caused_by(Error::from(cause)),

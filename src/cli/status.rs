@@ -336,7 +336,7 @@ fn find_lost_approvals(report: &StatusReport) -> Option<Error> {
     if refusals.iter().any(|refusal| refusal.reason.is_some_and(is_revocation)) {
         hint.push_str(". If not, push the revocation, and get new votes before you roll it out to clusters");
     } else if refusals.iter().any(|refusal| refusal.lacks_votes) {
-        hint.push_str(". If not, get their missing votes first");
+        hint.push_str(". If not, get their missing votes first, or deploy a newer release if a builder cannot repeat their builds");
     }
     if refusals.iter().any(|refusal| refusal.reason == Some(Reason::NoRule)) {
         hint.push_str(". The new policy has no rule for their repository: keep its `[[image]]` until no deployment pulls from there");

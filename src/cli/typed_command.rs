@@ -183,6 +183,10 @@ impl TypedCommand {
         Self::from_words(kept)
     }
 
+    pub(super) fn without_switch(&self, name: &str) -> Self {
+        Self::from_words(self.words.iter().filter(|word| *word != name).cloned().collect())
+    }
+
     /// This command with a further argument before the typed argument `next`.
     pub(super) fn with_argument_before(&self, next: &str, argument: &str) -> Option<Self> {
         let mut words = self.words.clone();

@@ -59,6 +59,7 @@ const NETWORK_ERRORS: [&str; 9] = [
     "bad address",
 ];
 const MISSING_FILE_ERRORS: [&str; 2] = ["not found", "no such file"];
+const SECRET_MOUNTS: [&str; 3] = ["type=secret", "/run/secrets/", "no secret with id"];
 const MISSING_VARIABLE_ERRORS: [&str; 2] = ["not set", "unbound variable"];
 /// The kernel answers these calls with "Invalid argument" if the user namespace lacks the ID.
 const CALLS_WITH_ID: [&str; 5] = ["chown", "chgrp", "ownership", "setgroups", "setup user"];
@@ -102,10 +103,39 @@ pub(crate) fn mentions_unmapped_id(log: &[String]) -> bool {
     log.chunks(1).any(is_refused_call) || mentions_any(log, &UNMAPPED_ID_ERRORS)
 }
 
-/// The option that allows what the sandbox may have denied.
-pub(crate) fn find_sandbox_hint(log: &[String], has_network: bool) -> Option<&'static str> {
+/// The hint for a failed step that mounts a build secret. Without an optional secret, the step fails with any message, so
+/// only its instruction shows the secret.
+fn find_secret_hint(log: &[String], variables: &[String]) -> Option<&'static str> {
+    let is_about_secret = |line: &&[String]| {
+        mentions_any(line, &SECRET_MOUNTS)
+            || mentions_any(line, &["solve: secret "]) && mentions_any(line, &MISSING_FILE_ERRORS)
+    };
+    let lines: Vec<&[String]> = log.chunks(1).filter(is_about_secret).collect();
+    let names_pull =
+        |line: &&[String]| line.concat().split([' ', ',', '=', ':', '/']).any(|word| word == "pull");
+
+    Some(if lines.is_empty() {
+        return None;
+    } else if !variables.iter().any(|name| name == "PULL_SECRET") {
+        "if the step needs its build secret, name that secret `pull` in the Dockerfile and in the CI job, and pass its \
+         content with `--pass-env PULL_SECRET`"
+    } else if lines.iter().any(names_pull) {
+        "if the step needs the build secret `pull`, check the content of PULL_SECRET"
+    } else {
+        "PULL_SECRET becomes the build secret `pull`: if the step needs it, use that name in the Dockerfile and in the CI job"
+    })
+}
+
+/// The option that allows what the sandbox may have denied. `variables` are the names of `--pass-env`.
+pub(crate) fn find_sandbox_hint(
+    log: &[String],
+    has_network: bool,
+    variables: &[String],
+) -> Option<&'static str> {
     if !has_network && mentions_any(log, &NETWORK_ERRORS) {
         Some("the build has no network: add `--network`")
+    } else if let Some(hint) = find_secret_hint(log, variables) {
+        Some(hint)
     } else if mentions_any(log, &MISSING_VARIABLE_ERRORS) {
         Some("the build gets no variables of this machine: pass one with `--pass-env NAME`")
     } else if mentions_any(log, &MISSING_FILE_ERRORS) {
@@ -131,8 +161,31 @@ mod tests {
         }
 
         let offline = ["Temporary failure resolving 'deb.debian.org'".to_owned()];
-        assert!(find_sandbox_hint(&offline, false).unwrap().contains("--network"));
-        assert_eq!(find_sandbox_hint(&offline, true), None);
+        assert!(find_sandbox_hint(&offline, false, &[]).unwrap().contains("--network"));
+        assert_eq!(find_sandbox_hint(&offline, true, &[]), None);
+    }
+
+    #[test]
+    fn a_missing_build_secret_gets_the_step_that_is_still_open() {
+        let passed = ["PULL_SECRET".to_owned()];
+        for log in [
+            "error: failed to solve: secret NAME: not found",
+            "#5 0.1 cat: /run/secrets/NAME: No such file or directory",
+            "npm error 404 Not Found\n   4 | >>> RUN --mount=type=secret,id=NAME,target=/root/.npmrc npm ci",
+        ] {
+            let find = |name: &str, variables: &[String]| {
+                let log: Vec<_> = log.replace("NAME", name).lines().map(str::to_owned).collect();
+                find_sandbox_hint(&log, true, variables).unwrap()
+            };
+            for name in ["npmrc", "pull"] {
+                assert!(find(name, &[]).ends_with("`--pass-env PULL_SECRET`"), "{log}");
+            }
+            assert!(find("npmrc", &passed).contains("use that name"), "{log}");
+            assert!(find("pull", &passed).contains("check the content"), "{log}");
+        }
+
+        let other = ["sh: 1: /opt/sdk/bin/secret: not found".to_owned()];
+        assert!(find_sandbox_hint(&other, true, &[]).unwrap().contains("`--mount PATH`"));
     }
 
     #[test]

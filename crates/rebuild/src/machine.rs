@@ -265,7 +265,9 @@ impl BuildMachine {
 fn describe_missing_script(script: &str, order: &BuildOrder<'_>) -> String {
     let fix = match order.job {
         Some(_) => {
-            "leave out earlier releases with `--since TIME`, the commit time at which the script was added"
+            "for a new release, such as a backport, copy the script to its branch, release a new version, and give up this \
+             one with `quorate policy withdraw`. A release from before the script cannot get this vote: leave it out with \
+             `--since TIME`, the commit time at which the script was added"
         }
         None => "commit the script",
     };

@@ -173,7 +173,8 @@ impl Sandbox {
         let ids =
             ids.map(|fix| format!("base images, `RUN`, `USER` and `chown` need subordinate IDs: {fix}"));
 
-        let option = mount.or_else(|| find_sandbox_hint(log, self.network).map(str::to_owned));
+        let option =
+            mount.or_else(|| find_sandbox_hint(log, self.network, &self.variables).map(str::to_owned));
         option.into_iter().chain(ids).reduce(|first, second| format!("{first}; {second}"))
     }
 

@@ -238,7 +238,13 @@ impl RebuildRow {
         if vote.needs_fix() {
             Self { hint, ..self.with_status(RebuildStatus::Rejected, detail) }
         } else {
-            Self { hint, ..self.with_status(RebuildStatus::Waiting, format!("{WAITING}; {detail}")) }
+            // A waiting build is no error, so the text has no hint for it.
+            let update = if *reason == Reason::SignerUnknown {
+                " (if a builder has a new key, update the policy on this machine)"
+            } else {
+                ""
+            };
+            Self { hint, ..self.with_status(RebuildStatus::Waiting, format!("{WAITING}; {detail}{update}")) }
         }
     }
 
@@ -351,7 +357,7 @@ impl RebuildReport {
                 Error::refusal(format!("{builds} had two different results on this machine"))
             }
             RebuildStatus::Unsigned => {
-                Error::refusal("a release is not built, because its source is not signed")
+                Error::refusal("a release is not built, because no allowed key has signed its source")
             }
             RebuildStatus::OffBranch => {
                 Error::refusal("a release is not built, because its commit is on no allowed branch")

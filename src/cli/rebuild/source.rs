@@ -25,7 +25,7 @@ pub(super) struct SourceCheckArgs {
 
     /// Build only commits that this branch contains, such as `main` or `release/*`. May be repeated
     ///
-    /// `*` matches no slash, except for sources on gitlab.com. `**` matches any text.
+    /// Protect these branches on the forge first. `*` matches no slash, except for sources on gitlab.com. `**` matches any text.
     #[arg(long, value_name = "PATTERN", env = "QUORATE_ON_BRANCH")]
     on_branch: Vec<SeparatedList<String>>,
 }

@@ -149,7 +149,10 @@ impl RebuildRun<'_> {
         let rules =
             self.scope.projects.iter().flat_map(|project| policy.rules_for_repository(&project.repository));
         let others: BTreeSet<&str> = rules
-            .flat_map(|rule| rule.required.values())
+            .flat_map(|rule| {
+                let required_since = rule.since.keys().filter_map(|platform| rule.optional.get(platform));
+                rule.required.values().chain(required_since)
+            })
             .filter(|system| !self.scope.systems.contains(system))
             .filter(|system| builder.is_some_and(|builder| builder.can_vote_for(**system)))
             .map(NixSystem::tag_suffix)

@@ -72,6 +72,7 @@ fn a_rejected_vote_is_reported_with_its_reason() {
     let run = dry_run(&[]).exits(0);
     assert_eq!(list_build_statuses(&run), ["v1.0.0 waiting"]);
     assert!(first_build_detail(&run).contains("(signer-unknown)"), "{}", run.stdout);
+    assert!(first_build_detail(&run).ends_with("update the policy on this machine)"), "{}", run.stdout);
 }
 
 #[test]

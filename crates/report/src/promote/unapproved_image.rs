@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
@@ -19,6 +20,8 @@ use crate::verdict::describe_refusal;
 
 /// The repair for a release whose verdict only shows that votes are missing.
 const VOTE_AGAIN: &str = "have the missing builders attest it";
+/// Precedes the digests at the end of a hint.
+const ADD_ADOPT_OPTION: &str = "add this option:\n--adopt ";
 
 /// An unapproved image under a tag.
 #[derive(Debug, Clone)]
@@ -140,7 +143,8 @@ impl PromoteReport {
         });
         // On its own line, the option fits a terminal.
         format!(
-            "{}check the image that the tag names; if the tag may leave it, add this option:\n--adopt {}",
+            "{}check the image that the tag names. If an old workflow has just pushed it, as for a backport, copy the new \
+             workflow to that branch. If the tag may leave the image, {ADD_ADOPT_OPTION}{}",
             repair.unwrap_or_default(),
             self.format_adopt_value()
         )
@@ -183,7 +187,7 @@ impl PromoteReport {
             return advice;
         }
         format!(
-            "{advice}{separator}If {name} is no release, and the tag was moved by hand, add this option:\n--adopt {}",
+            "{advice}{separator}If {name} is no release, and the tag was moved by hand, {ADD_ADOPT_OPTION}{}",
             self.format_adopt_value()
         )
     }
@@ -194,6 +198,20 @@ impl PromoteReport {
             self.tags.iter().filter(|tag| tag.is_adoption() || tag.is_blocked_by_unapproved_image());
         let digests: BTreeSet<String> = unapproved.filter_map(|tag| Some(tag.before?.to_string())).collect();
         Vec::from_iter(digests).join(",")
+    }
+}
+
+/// Replaces the option `--adopt` at the end of a hint by the whole command, which `format_command` makes from its value.
+/// The git tag of a failed job fixes its workflow, so that job cannot get the option.
+pub fn complete_adopt_hint(error: Error, format_command: impl Fn(&str) -> Option<String>) -> Error {
+    let completed = error.hint_text().and_then(|hint| {
+        let (advice, digests) = hint.rsplit_once(ADD_ADOPT_OPTION)?;
+        let command = format_command(digests)?;
+        Some(format!("{advice}run this command, in a checkout of the default branch:\n{command}"))
+    });
+    match completed {
+        Some(hint) => error.hint(hint),
+        None => error,
     }
 }
 

@@ -395,6 +395,8 @@ mod tests {
             (tag("versions = \"one\""), "not a version range"),
             (tag("versions = \"\""), "not a version range"),
             (tag("version = \"1\""), "unknown field"),
+            (tag("hear_all = true"), "move it directly below `[[image]]`"),
+            (tag("sources = ['git+https://git.example/app']"), "move it directly below `[[image]]`"),
             (tag("").replace("latest", "-rc*"), "cannot match any tag"),
             (tag("").replace("latest", "v 1"), "cannot match any tag"),
             (format!("{}\n{}", tag(""), tag("")), "never applies"),

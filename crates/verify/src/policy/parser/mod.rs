@@ -51,6 +51,29 @@ struct RawWaiver {
     until: PolicyTimestamp,
 }
 
+/// Completes the error about a field of `[[image]]` in another table. A line at the end of the file belongs to a builder.
+fn point_to_image_table(error: PolicyError, text: &str) -> PolicyError {
+    const UNKNOWN_FIELD: &str = "unknown field `";
+
+    let (line, message) = match &error {
+        PolicyError::Toml(toml) => {
+            (toml.span().and_then(|span| line_at_offset(text, span.start)), toml.message())
+        }
+        PolicyError::Rule { line, why, .. } => (*line, why.as_str()),
+    };
+    let is_image_field = |field: &&str| {
+        field.chars().all(|c| c.is_ascii_lowercase() || c == '_')
+            && !field.is_empty()
+            && toml::from_str::<RawImageRule>(&format!("{field} = 1"))
+                .is_err_and(|error| !error.message().starts_with(UNKNOWN_FIELD))
+    };
+    let field = message.strip_prefix(UNKNOWN_FIELD).and_then(|rest| rest.split('`').next());
+    let Some(field) = field.filter(is_image_field) else { return error };
+
+    let why = format!("{message}. If it is for the image, move it directly below `[[image]]`");
+    PolicyError::Rule { line, place: format!("`{field}`"), why }
+}
+
 impl Policy {
     /// Parses a policy. `read_file` returns the content of a key, trusted root or log file by its path in the
     /// policy.
@@ -72,7 +95,7 @@ impl Policy {
         text: &str,
         mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
     ) -> Result<Self, PolicyError> {
-        let file: RawPolicy = parse_toml(text)?;
+        let file: RawPolicy = parse_toml(text).map_err(|error| point_to_image_table(error, text))?;
         if file.version != 1 {
             return Err(table_error(
                 "version",
