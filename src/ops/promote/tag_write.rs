@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_clients::registry::tag_writer::{self, ReleaseTagWrite, RollbackResult, TagRollback};
+use quorate_clients::registry::tag_writer::{self, ChangedTag, ReleaseTagWrite, RollbackResult, TagRollback};
 use quorate_clients::registry::{RawManifest, Registry};
 use quorate_report::promote::{TagAction, TagReport, UnapprovedImage};
 use quorate_system::interrupt::Interrupt;
@@ -209,12 +209,15 @@ impl TagWrite {
             self.state = TagWriteState::InPlace;
             Ok(())
         } else {
-            let detail =
-                self.describe_race(current, "now, but named another image at first; it was not written");
-            let error = race_error(&detail);
-            self.state = TagWriteState::Raced { current, detail };
-            Err(error)
+            Err(self.record_race_before_write(current))
         }
+    }
+
+    fn record_race_before_write(&mut self, current: Option<Digest>) -> Error {
+        let detail = self.describe_race(current, "now, but named another image at first; it was not written");
+        let error = race_error(&detail);
+        self.state = TagWriteState::Raced { current, detail };
+        error
     }
 
     /// Writes the tag, if its image is among the `checked` releases.
@@ -245,7 +248,12 @@ impl TagWrite {
             tag: self.tag(),
             before: self.old_digest(),
         };
-        tag_writer::write_release_tag(registry, write, interrupt).await?;
+        if let Err(error) = tag_writer::write_release_tag(registry, write, interrupt).await {
+            return Err(match error.find_cause() {
+                Some(&ChangedTag { current }) => self.record_race_before_write(current),
+                None => error,
+            });
+        }
         self.state = TagWriteState::Sent { is_acknowledged: true, seen: ReadBack::NotRead };
         Ok(())
     }

@@ -47,6 +47,8 @@ pub enum FaultAction {
     Delay(Duration),
     /// Process the request when the gate is open.
     Hold(Gate),
+    /// Return this response when the gate is open, and do not process the request.
+    HeldStatus(Gate, CannedResponse),
     /// Process the request, but return this response: a write that succeeded and looks failed.
     AfterWriteStatus(CannedResponse),
     /// Process the request, but never respond.

@@ -265,6 +265,10 @@ impl ServerState {
                 gate.wait_until_open().await;
                 real.await
             }
+            Some(FaultAction::HeldStatus(gate, answer)) => {
+                gate.wait_until_open().await;
+                to_response(&answer)
+            }
             Some(FaultAction::AfterWriteStatus(answer)) => {
                 real.await;
                 to_response(&answer)

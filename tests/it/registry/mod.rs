@@ -11,6 +11,7 @@ mod memory;
 mod memory_limit;
 mod other_client;
 mod patience;
+mod pauses;
 mod project;
 mod proxies;
 pub(crate) mod proxy_server;

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use quorate_bed::waiting::with_rising_timeout;
 use quorate_bed::{Fault, FaultAction};
+use quorate_clients::registry::tag_writer::{CandidateTag, write_candidate_tags};
 use quorate_clients::registry::{Registry, RegistryClientOptions, SilentRegistries};
-use quorate_types::oci::media_type::LOG_PROOF;
+use quorate_types::oci::media_type::{INDEX, LOG_PROOF};
 use quorate_types::oci::{Descriptor, Manifest};
 use tokio::runtime::Runtime;
 
@@ -95,4 +96,22 @@ async fn a_retry_merges_its_proof_with_the_proof_of_another_job() {
 
     let attached = anonymous_client().fetch_proofs(&repository, subject.digest).await.unwrap();
     assert_eq!(list_layers(attached), proofs);
+}
+
+#[tokio::test]
+async fn a_tag_is_read_again_after_a_failed_request_for_the_token_of_its_write() {
+    let bed = start_bearer_registry(Duration::from_secs(300), Duration::ZERO);
+    push_subject(&bed);
+    // The first token only allows the read.
+    bed.add_fault(Fault::status(429).path("/token").skip(1).times(1));
+    let version = [CandidateTag::new("1.4.2".parse().unwrap(), None).unwrap()];
+    let index = format!(r#"{{"schemaVersion":2,"mediaType":"{INDEX}","manifests":[]}}"#);
+
+    let registry = logged_in_client(&bed);
+    let writes = write_candidate_tags(&registry, &repository(&bed), &version, INDEX, index.as_bytes()).await;
+
+    assert!(matches!(writes.results[..], [Ok(())]), "{:?}", writes.results);
+    let after_failure = bed.requests().into_iter().skip_while(|request| request.status != Some(429));
+    let for_tag = after_failure.filter(|request| request.path.ends_with("/1.4.2"));
+    assert_eq!(for_tag.map(|request| request.method).collect::<Vec<_>>(), ["GET", "PUT"]);
 }

@@ -6,6 +6,7 @@ pub mod flake_project;
 pub mod git_server;
 pub mod hostile_tenant;
 mod keys;
+pub mod paused_job;
 pub mod peers;
 pub mod promote_faults;
 mod run;

@@ -1,7 +1,7 @@
 //! What is known about one registry during a run.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
@@ -92,8 +92,8 @@ pub(super) struct RegistryHost {
     authentication: Mutex<Option<Authentication>>,
     /// Whether the last response of the registry came over HTTP/2.
     pub(super) uses_http2: AtomicBool,
-    /// Whether any attempt of a request has failed in this run.
-    pub(super) has_failed: AtomicBool,
+    /// Whether any attempt of a request has failed in this run, or the run has waited for late content.
+    has_paused: AtomicBool,
     /// When the registry last returned any status. Later runs share this time.
     pub(super) last_answer: Arc<Mutex<Option<Instant>>>,
     /// The last call of [`Self::record_progress`].
@@ -147,7 +147,7 @@ impl RegistryHost {
             first_request: tokio::sync::Mutex::default(),
             authentication: Mutex::default(),
             uses_http2: AtomicBool::default(),
-            has_failed: AtomicBool::default(),
+            has_paused: AtomicBool::default(),
             last_answer: Arc::default(),
             last_progress: Mutex::new(Instant::now()),
             head_reliability: Arc::default(),
@@ -175,7 +175,7 @@ impl RegistryHost {
             first_request: tokio::sync::Mutex::default(),
             authentication: Mutex::new(self.authentication()),
             uses_http2: AtomicBool::default(),
-            has_failed: AtomicBool::default(),
+            has_paused: AtomicBool::default(),
             last_answer: self.last_answer.clone(),
             last_progress: Mutex::new(Instant::now()),
             head_reliability: self.head_reliability.clone(),
@@ -191,6 +191,15 @@ impl RegistryHost {
             secrets: Mutex::default(),
             confirmed: ConfirmedContent::default(),
         }
+    }
+
+    /// Records a failure or a wait. Another job may write a tag during it, so earlier reads of tags no longer count.
+    pub(super) fn record_pause(&self) {
+        self.has_paused.store(true, Ordering::Relaxed);
+    }
+
+    pub(super) fn has_paused(&self) -> bool {
+        self.has_paused.load(Ordering::Relaxed)
     }
 
     pub(super) fn record_head_reliability(&self, seen: HeadReliability) {

@@ -103,6 +103,7 @@ impl Registry {
             host.name
         );
         self.announce_wait(&reason, validity.min(self.time_left()));
+        host.record_pause();
         tokio::time::sleep(delay).await;
         true
     }

@@ -75,6 +75,7 @@ impl Registry {
             return found;
         }
 
+        self.host_for(&tag.repository)?.record_pause();
         let record = WriteRecord::for_tag(tag);
         let is_recorded = record.try_store(written);
 

@@ -232,6 +232,7 @@ impl Registry {
         loop {
             match self.put_manifest(repository, &target, media_type, bytes, true).await {
                 Err(error) if is_unknown_blob(&error) => {
+                    self.host_for(repository)?.record_pause();
                     if !backoff.wait_for_retry(self.advise_on_manifest_write(repository, bytes, &error)).await
                     {
                         return Err(error);
@@ -267,7 +268,8 @@ impl Registry {
     ) -> Result<BTreeSet<Tag>, RegistryError> {
         let query: Vec<String> = tags.iter().map(|tag| format!("tag={tag}")).collect();
         let target = format!("{}?{}", Digest::of(bytes), query.join("&"));
-        let response = self.put_manifest(repository, &target, media_type, bytes, false).await?;
+        let response =
+            self.without_retries().put_manifest(repository, &target, media_type, bytes, false).await?;
 
         let confirmed = response.headers.get_all("oci-tag").iter().filter_map(|value| value.to_str().ok());
         let confirmed =

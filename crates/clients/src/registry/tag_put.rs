@@ -1,13 +1,13 @@
-//! The request that sets a tag, and its retries.
+//! The requests that set or delete a tag, and their retries.
 //!
-//! Registries have no conditional write, and another job may write the tag during the pause before a retry. So each write
-//! states what its caller has read, and a retry first compares the tag with that.
+//! Registries have no conditional write, and another job may write the tag during a pause. So each write states what its
+//! caller has read. After any failure or pause of that registry, the tag is compared with that before each attempt.
 
 use quorate_system::interrupt::Interrupt;
 use quorate_types::oci::{Digest, Repository, Tag};
 
 use super::Registry;
-use super::error::RegistryError;
+use super::error::{RegistryError, RequestLine};
 use super::manifest::is_unknown_blob;
 
 /// The state in which a writer has found a tag.
@@ -41,12 +41,24 @@ pub(super) struct TagPutRequest<'a> {
     pub(super) bytes: &'a [u8],
 }
 
-/// Why a tag was not set.
+/// A write or deletion of a tag.
+#[derive(Clone, Copy)]
+struct TagChange<'a> {
+    repository: &'a Repository,
+    tag: &'a Tag,
+    seen: SeenTag,
+    /// The media type and the bytes of the new manifest. `None` deletes the tag.
+    manifest: Option<(&'a str, &'a [u8])>,
+}
+
+/// Why a tag was not set or deleted.
 #[derive(Debug)]
 pub(super) enum TagPutError {
-    /// An attempt has failed, and another client has changed the tag. It was left alone.
+    /// Another client has changed the tag. It was left alone.
     Changed {
         current: Option<Digest>,
+        /// Whether an attempt was sent before, and has ended with `failure`.
+        was_sent: bool,
         failure: RegistryError,
     },
     Failed(RegistryError),
@@ -61,8 +73,7 @@ impl TagPutError {
 }
 
 impl Registry {
-    /// Sets a tag. After a failure, the tag is read before the next attempt: the write may have succeeded, or
-    /// another client may have written.
+    /// Sets a tag, unless it is known to differ from what the caller has seen.
     pub(super) async fn put_tag(&self, write: TagPutRequest<'_>) -> Result<(), TagPutError> {
         self.put_tag_until_interrupt(write, &Interrupt::default()).await
     }
@@ -73,34 +84,82 @@ impl Registry {
         TagPutRequest { repository, tag, seen, media_type, bytes }: TagPutRequest<'_>,
         interrupt: &Interrupt,
     ) -> Result<(), TagPutError> {
+        let change = TagChange { repository, tag, seen, manifest: Some((media_type, bytes)) };
+        self.change_tag(change, interrupt).await
+    }
+
+    /// Deletes a tag, unless it is known to point to another manifest than `seen`.
+    pub(super) async fn delete_tag(
+        &self,
+        repository: &Repository,
+        tag: &Tag,
+        seen: Digest,
+    ) -> Result<(), TagPutError> {
+        let change = TagChange { repository, tag, seen: SeenTag::At(seen), manifest: None };
+        self.change_tag(change, &Interrupt::default()).await
+    }
+
+    /// Whether a write needs a new read of its tag, because another job may have had the time to change the tag.
+    pub(super) fn needs_new_read(&self, repository: &Repository, seen: SeenTag) -> bool {
+        seen != SeenTag::Unread && self.host_for(repository).is_ok_and(|host| host.has_paused())
+    }
+
+    /// A client for one attempt to write a tag. Even its request for a token is not repeated, because that pause would lie
+    /// between the read and the write.
+    pub(super) fn without_retries(&self) -> Self {
+        Self { skips_retries: true, ..self.clone() }
+    }
+
+    async fn change_tag(&self, change: TagChange<'_>, interrupt: &Interrupt) -> Result<(), TagPutError> {
+        let TagChange { repository, tag, seen, manifest } = change;
+        let bytes = manifest.map(|(_, bytes)| bytes);
+
         let mut backoff = self.new_backoff();
         let mut last_failure = None;
         loop {
-            let failure = match self.put_manifest(repository, tag.as_str(), media_type, bytes, false).await {
-                Ok(_) => return Ok(()),
+            // A failed attempt may also have succeeded.
+            if last_failure.is_some() || self.needs_new_read(repository, seen) {
+                let current = match self.fetch_digest_before_write(repository, tag).await {
+                    Ok(current) => current,
+                    Err(error) => return Err(TagPutError::Failed(error.or_earlier_failure(last_failure))),
+                };
+                if current == bytes.map(Digest::of) {
+                    return Ok(());
+                }
+                if seen.is_outdated_by(current) {
+                    let was_sent = last_failure.is_some();
+                    let failure = last_failure.unwrap_or_else(|| other_writer_error(repository, tag));
+                    return Err(TagPutError::Changed { current, was_sent, failure });
+                }
+            }
+            if let Some(failure) = last_failure.take_if(|_| interrupt.is_interrupted()) {
+                return Err(TagPutError::Failed(failure));
+            }
+
+            let failure = match self.send_tag_change(change).await {
+                Ok(()) => return Ok(()),
                 Err(error) if error.is_transient() || is_unknown_blob(&error) => error,
                 Err(error) => return Err(TagPutError::Failed(error.or_earlier_failure(last_failure))),
             };
 
+            self.host_for(repository).map_err(TagPutError::Failed)?.record_pause();
             let failure = failure.after_attempts(backoff.attempt_number());
-            if !backoff.wait_for_retry(self.advise_on_manifest_write(repository, bytes, &failure)).await {
-                return Err(TagPutError::Failed(failure));
-            }
-
-            let current = match self.fetch_digest_before_write(repository, tag).await {
-                Ok(current) => current,
-                Err(error) => return Err(TagPutError::Failed(error.or_earlier_failure(Some(failure)))),
-            };
-            if current == Some(Digest::of(bytes)) {
-                return Ok(());
-            }
-            if seen.is_outdated_by(current) {
-                return Err(TagPutError::Changed { current, failure });
-            }
-            if interrupt.is_interrupted() {
+            let advice = self.advise_on_manifest_write(repository, bytes.unwrap_or_default(), &failure);
+            if !backoff.wait_for_retry(advice).await {
                 return Err(TagPutError::Failed(failure));
             }
             last_failure = Some(failure);
+        }
+    }
+
+    async fn send_tag_change(&self, change: TagChange<'_>) -> Result<(), RegistryError> {
+        let TagChange { repository, tag, manifest, .. } = change;
+        let registry = self.without_retries();
+        match manifest {
+            Some((media_type, bytes)) => {
+                registry.put_manifest(repository, tag.as_str(), media_type, bytes, false).await.map(drop)
+            }
+            None => Box::pin(registry.send_deletion(&repository.at_tag(tag.clone()))).await.map(drop),
         }
     }
 
@@ -113,6 +172,13 @@ impl Registry {
         let found = Box::pin(self.fetch_tag_or_late_write(&repository.at_tag(tag.clone()))).await?;
         Ok(found.map(|fetched| fetched.digest))
     }
+}
+
+pub(super) fn other_writer_error(repository: &Repository, tag: &Tag) -> RegistryError {
+    let url = format!("{repository}:{tag}");
+    let asked = RequestLine { method: "GET".into(), url: url.into(), host: repository.host().into() };
+    let why = "the tag names an unexpected manifest; another client writes it too".to_owned();
+    RegistryError::Malformed { asked, why }
 }
 
 #[cfg(test)]
@@ -194,24 +260,48 @@ mod tests {
 
     #[tokio::test]
     async fn a_retry_only_replaces_the_manifest_that_its_caller_has_read() {
-        let fixture = start_fixture();
+        let TagWriteFixture { one, two, .. } = start_fixture();
         for (seen, expected) in [
-            (SeenTag::Absent, &fixture.one),
-            (SeenTag::At(Digest::of(b"earlier")), &fixture.one),
-            (SeenTag::At(Digest::of(&fixture.one)), &fixture.two),
-            (SeenTag::Unread, &fixture.two),
+            (SeenTag::Absent, &one),
+            (SeenTag::At(Digest::of(b"earlier")), &one),
+            (SeenTag::At(Digest::of(&one)), &two),
+            (SeenTag::Unread, &two),
         ] {
+            let fixture = start_fixture();
             fixture.put_latest(&fixture.one).await.unwrap();
             fixture.bed.add_fault(Fault::status(429).method("PUT").times(1));
 
             let result = fixture.put_latest_after(seen, &fixture.two).await;
 
             assert_eq!(
-                matches!(result, Err(TagPutError::Changed { .. })),
+                matches!(result, Err(TagPutError::Changed { was_sent: true, .. })),
                 *expected == fixture.one,
                 "{seen:?}"
             );
             assert_eq!(fixture.fetch_latest().await.as_ref(), Some(expected), "{seen:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn after_a_pause_a_tag_is_read_before_its_first_write() {
+        let late_part = CannedResponse::registry_error(400, "MANIFEST_BLOB_UNKNOWN");
+        for response in [CannedResponse::status(429), late_part] {
+            let fixture = start_fixture();
+            fixture.put_latest(&fixture.one).await.unwrap();
+            fixture.bed.add_fault(Fault::new(FaultAction::Status(response)).times(1));
+            fixture
+                .registry
+                .push_manifest(&fixture.repository, media_type::INDEX, &fixture.two)
+                .await
+                .unwrap();
+            fixture.bed.clear_requests();
+
+            let outdated = fixture.put_latest_after(SeenTag::Absent, &fixture.two).await;
+            assert!(matches!(outdated, Err(TagPutError::Changed { was_sent: false, .. })), "{outdated:?}");
+            assert_eq!(fixture.request_methods(), ["GET"]);
+
+            fixture.put_latest_after(SeenTag::At(Digest::of(&fixture.one)), &fixture.two).await.unwrap();
+            assert_eq!(fixture.request_methods(), ["GET", "GET", "PUT"]);
         }
     }
 

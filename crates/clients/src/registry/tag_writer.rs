@@ -207,13 +207,25 @@ async fn write_all_tags(
     let digest = Digest::of(bytes);
     let new_versions = fetch_unused_version_tags(registry, repository, tags, digest).await?;
 
+    let find_seen = |candidate: &CandidateTag| {
+        if new_versions.contains(candidate.tag()) {
+            SeenTag::Absent
+        } else if candidate.is_version {
+            SeenTag::At(digest)
+        } else {
+            SeenTag::Unread
+        }
+    };
+
     let names: Vec<&Tag> = tags.iter().map(CandidateTag::tag).collect();
     let written = match names.as_slice() {
-        [] | [_] => Ok(BTreeSet::new()),
-        several => registry.push_manifest_with_tags(repository, several, media_type, bytes).await,
+        [] | [_] => Some(BTreeSet::new()),
+        // One read could pause after another has ended. So each tag then gets a read and a write of its own.
+        _ if tags.iter().any(|tag| registry.needs_new_read(repository, find_seen(tag))) => None,
+        several => registry.push_manifest_with_tags(repository, several, media_type, bytes).await.ok(),
     };
-    // After an error, each tag gets a request of its own. That is a second attempt, so a version may be taken by now.
-    if written.is_err() {
+    // A version that is taken by now also stops the other tags.
+    if written.is_none() {
         fetch_unused_version_tags(registry, repository, tags, digest).await?;
     }
     let written = written.unwrap_or_default();
@@ -223,15 +235,8 @@ async fn write_all_tags(
         if written.contains(tag) {
             return Ok(());
         }
-
-        let seen = if new_versions.contains(tag) {
-            SeenTag::Absent
-        } else if candidate.is_version {
-            SeenTag::At(digest)
-        } else {
-            SeenTag::Unread
-        };
-        write_tag(registry, TagPutRequest { repository, tag, seen, media_type, bytes }).await
+        write_tag(registry, TagPutRequest { repository, tag, seen: find_seen(candidate), media_type, bytes })
+            .await
     }))
     .await;
 
@@ -287,6 +292,13 @@ pub struct ReleaseTagWrite<'a> {
     pub before: Option<Digest>,
 }
 
+/// The cause of a release tag that was not written, because another client has changed it since the caller's read.
+#[derive(Debug, thiserror::Error)]
+#[error("another client has changed the tag")]
+pub struct ChangedTag {
+    pub current: Option<Digest>,
+}
+
 /// Moves a tag to an image that has passed every check of the policy.
 pub async fn write_release_tag(
     registry: &Registry,
@@ -323,8 +335,12 @@ pub(crate) async fn write_approved_tag(
     let media_type = image.media_type();
     let write =
         TagPutRequest { repository, tag, seen: SeenTag::from_read(before), media_type, bytes: image.bytes() };
-    registry.put_tag_until_interrupt(write, interrupt).await.map_err(TagPutError::into_failure)?;
-    Ok(())
+    registry.put_tag_until_interrupt(write, interrupt).await.map_err(|error| match error {
+        TagPutError::Changed { current, was_sent: false, .. } => {
+            Error::undecided(format!("`{tag}` was not written")).caused_by(ChangedTag { current })
+        }
+        error => error.into_failure().into(),
+    })
 }
 
 impl TagRollback {

@@ -1,17 +1,15 @@
 //! Artifacts with their own tags: offline bundles, proofs and release logs. The tags are
 //! derived from a digest.
 
-use std::sync::atomic::Ordering;
-
 use futures_util::future::try_join_all;
 use quorate_types::error::Error;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{Digest, Manifest, Reference, Repository, Tag};
 
 use super::Registry;
-use super::error::{RegistryError, RequestLine};
+use super::error::RegistryError;
 use super::host::Access;
-use super::tag_put::{SeenTag, TagPutError, TagPutRequest};
+use super::tag_put::{SeenTag, TagPutError, TagPutRequest, other_writer_error};
 use super::tag_writer::AttachmentTag;
 use crate::http::retry::{RetryAdvice, RetryPolicy};
 
@@ -121,12 +119,6 @@ impl Registry {
         let tag = tag.tag();
         self.push_parts(repository, parts).await?;
 
-        // The retry of an upload also gives another job the time to write the tag.
-        let may_have_paused = self.host_for(repository)?.has_failed.load(Ordering::Relaxed);
-        if may_have_paused && seen.is_outdated_by(self.fetch_digest_before_write(repository, tag).await?) {
-            return Ok(AttachmentWrite::Conflict);
-        }
-
         let write = TagPutRequest {
             repository,
             tag,
@@ -214,13 +206,6 @@ impl Registry {
 
 fn list_inline_parts(manifest: &Manifest) -> Vec<Vec<u8>> {
     manifest.layers.iter().filter_map(|part| part.data.clone()).collect()
-}
-
-fn other_writer_error(repository: &Repository, tag: &Tag) -> RegistryError {
-    let url = format!("{repository}:{tag}");
-    let asked = RequestLine { method: "GET".into(), url: url.into(), host: repository.host().into() };
-    let why = "the tag names another manifest after the write; another client writes it too".to_owned();
-    RegistryError::Malformed { asked, why }
 }
 
 /// `sha256-<hex>.q-<what>`.

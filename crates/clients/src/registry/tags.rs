@@ -8,6 +8,7 @@ use super::Registry;
 use super::deletion::RemovalFailure;
 use super::error::{ErrorResponse, RegistryError};
 use super::request::HttpCaches;
+use super::tag_put::TagPutError;
 use super::untag_probe::SafeTagRemoval;
 
 /// The result of removing a tag.
@@ -74,7 +75,16 @@ impl Registry {
 
         // The manifest of the probe was also pushed by digest.
         self.retain_manifest(repository, &manifest.media_type, &manifest.bytes).await?;
-        self.delete_and_confirm(&reference).await?;
+        match self.delete_tag(repository, tag, digest).await {
+            Err(TagPutError::Changed { current: Some(moved), .. }) => {
+                return Ok(UntagResult::Elsewhere(moved));
+            }
+            deleted => deleted.map_err(TagPutError::into_failure)?,
+        }
+
+        if self.has_manifest(&reference).await? {
+            return Err(RemovalFailure::after_success("it ignores deletions"));
+        }
         Ok(UntagResult::Done)
     }
 }

@@ -138,7 +138,7 @@ impl Registry {
                 )
             }
         };
-        host.has_failed.store(true, Ordering::Relaxed);
+        host.record_pause();
         Err(FailedAttempt { error, retry })
     }
 

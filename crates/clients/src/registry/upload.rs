@@ -134,6 +134,7 @@ impl Registry {
                 Err(error) => return Err(explain(error.or_earlier_failure(last_failure))),
             };
 
+            host.record_pause();
             let error = error.after_attempts(backoff.attempt_number());
             if !backoff.wait_for_retry(error.retry_advice_for_write()).await {
                 return Err(explain(error));

@@ -1,8 +1,9 @@
 //! Failed reads, outages, and runs that end between two tags.
 
 use quorate_bed::Fault;
+use quorate_support::paused_job::{FailedRequests, PausedJob};
 
-use super::project::{Project, VERSION_RULES, find_remedy, list_marks, list_offers};
+use super::project::{PUBLIC_PATH, Project, VERSION_RULES, find_remedy, list_marks, list_offers};
 
 #[test]
 fn a_failed_read_is_no_result() {
@@ -96,4 +97,31 @@ fn the_next_run_completes_or_reports_an_interrupted_one() {
     project.follow(find_remedy(&report, "promote"));
     project.publish_nothing(0, &[]);
     project.assert_public(&[("1.2", Some(&next)), ("latest", Some(&next))]);
+}
+
+fn disturb_new_version(failed: FailedRequests) {
+    let project = Project::start("quorum = 2\ntag = [{ name = \"{version}\", rule = \"immutable\" }]");
+    let release = project.release("1.0.0").release;
+    project.env.tag_annotated_copy("other", &release.digest, "of another job");
+
+    let job = PausedJob {
+        env: &project.env,
+        registry: &project.registry,
+        path: PUBLIC_PATH,
+        tags: &[("1.0.0", None)],
+        other_index: &project.env.read_manifest("other"),
+        run: &|| project.run(&[]),
+    };
+    job.assert_keeps_other_writes(failed);
+}
+
+#[test]
+fn publish_keeps_a_version_that_another_job_writes_in_a_pause() {
+    disturb_new_version(FailedRequests::NearTheWrites);
+}
+
+#[test]
+#[ignore = "slow: `cargo test --test it -- --ignored slow_`"]
+fn slow_no_failed_request_of_publish_loses_the_write_of_another_job() {
+    disturb_new_version(FailedRequests::All);
 }
