@@ -15,6 +15,7 @@ mod init;
 mod inspect;
 mod key;
 mod man;
+mod misplaced_secrets;
 mod monitor;
 mod nar_hash;
 mod new_policy_hint;

@@ -7,17 +7,16 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use clap::FromArgMatches as _;
-use clap::error::{ContextKind, ContextValue};
 use quorate_report::UndecidedReport;
 use quorate_system::ci;
 use quorate_system::ci::CiOutput;
 use quorate_terminal::progress::clear_progress;
 use quorate_terminal::{ColorChoice, Printer, fit_reports_to_stdout};
 use quorate_types::error::{Error, ErrorKind};
-use quorate_types::oci::reference::contains_login;
 use quorate_types::text::to_printable_line;
 
 use super::command::{CommandOutput, RunSettings};
+use super::misplaced_secrets::{hide_login, hide_variable_values, refuse_private_keys};
 use super::output::ReportOutputs;
 use super::session::CommandSession;
 use super::typed_command::TypedCommand;
@@ -37,10 +36,11 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: &'static str) -> ExitCode {
     let arguments = Vec::from_iter(arguments);
     let typed = TypedCommand::new(&arguments);
-    let Cli { options, command } = match parse_arguments(arguments, version) {
-        Ok(cli) => cli,
-        Err(code) => return code,
-    };
+    let ParsedArguments { cli: Cli { options, command }, key_check } =
+        match parse_arguments(arguments, version) {
+            Ok(parsed) => parsed,
+            Err(code) => return code,
+        };
 
     let ci = CiOutput::detect(options.ci);
     let printer = Printer::new(options.color, options.quiet, ci.is_some());
@@ -56,8 +56,8 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
         CommandSession { options, printer, interrupt: Arc::default(), typed, repository, held_warnings };
     let mut outputs = ReportOutputs::new(&session, ci);
     let complete_hint = |error: Error| error.with_user_options(&session.typed.to_user_options());
-    let finished = outputs
-        .check_writable(settings.report_file.as_deref())
+    let finished = key_check
+        .and_then(|()| outputs.check_writable(settings.report_file.as_deref()))
         .and_then(|()| former_names::refuse_conflicting_variables())
         .and_then(|()| crate::init())
         .and_then(|()| run_command(&command, &settings, &session))
@@ -89,17 +89,24 @@ fn to_exit_code(kind: ErrorKind) -> ExitCode {
     })
 }
 
+struct ParsedArguments {
+    cli: Cli,
+    /// An error if an option has a private key. It is reported in the format that the other options select.
+    key_check: Result<(), Error>,
+}
+
 /// Parses the arguments. If they name no command to run, it prints the help or the error, and returns the exit code.
 fn parse_arguments(
     arguments: impl IntoIterator<Item = OsString>,
     version: &'static str,
-) -> Result<Cli, ExitCode> {
+) -> Result<ParsedArguments, ExitCode> {
     let node::ProgramArguments { arguments, is_from_containerd } = node::translate_containerd_args(arguments);
     // The first argument is the name of the program.
     let has_no_arguments = arguments.len() < 2;
     let has_argument = |word: &str| arguments.iter().any(|argument| argument == word);
     let is_short_help = has_no_arguments || has_argument("-h");
-    let mut command = former_names::accept_former_names(Cli::with_help(is_short_help).version(version));
+    let command = former_names::accept_former_names(Cli::with_help(is_short_help).version(version));
+    let mut command = hide_variable_values(command);
     if !is_short_help && (has_argument("--help") || has_argument("help")) {
         command = help::arrange_long_help(command);
     }
@@ -108,59 +115,36 @@ fn parse_arguments(
         return Err(to_exit_code(ErrorKind::Request));
     }
 
-    let matches = command.try_get_matches_from(arguments);
-    matches.and_then(|matches| Cli::from_arg_matches(&matches)).map_err(|error| {
-        // Help and version are results.
-        if error.exit_code() == 0 {
-            return error.print().map_or(to_exit_code(ErrorKind::Undecided), |()| ExitCode::SUCCESS);
-        }
+    let matches = command.try_get_matches_from_mut(&arguments);
+    let key_check = refuse_private_keys(&arguments, &command, matches.as_ref());
+    let error = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
+        Ok(cli) => return Ok(ParsedArguments { cli, key_check }),
+        Err(error) => error,
+    };
 
-        let error = hide_login(improve_tips(error));
-        print_argument_error(&error);
-        if is_from_containerd {
-            // containerd only reads stdout.
-            let line = to_printable_line(&error.render().to_string());
-            let _ = Printer::new(ColorChoice::Never, false, false).print_result(&line);
-        }
-        to_exit_code(ErrorKind::Request)
-    })
-}
-
-/// Replaces an error that would repeat a login: in an address, or in `--creds`, where other tools take `user:password`.
-fn hide_login(error: clap::Error) -> clap::Error {
-    if error.context().any(|(_, value)| matches!(value, ContextValue::String(typed) if contains_login(typed)))
-    {
-        return clap::Error::raw(
-            error.kind(),
-            "an invalid argument contains a login\n\n\
-             hint: remove `user:password@`. For a registry, use `docker login` or `--creds-env VAR`\n",
-        );
+    // Help and version are results.
+    if error.exit_code() == 0 {
+        return Err(error.print().map_or(to_exit_code(ErrorKind::Undecided), |()| ExitCode::SUCCESS));
     }
 
-    let is_about_creds =
-        error.get(ContextKind::InvalidArg).is_some_and(|name| name.to_string().starts_with("--creds <"));
-    if error.kind() != clap::error::ErrorKind::ValueValidation || !is_about_creds {
-        return error;
+    let error = match key_check {
+        Ok(()) => hide_login(improve_tips(error)),
+        Err(refusal) => {
+            let hint = refusal.hint_text().unwrap_or_default();
+            clap::Error::raw(error.kind(), format!("{refusal}\n\nhint: {hint}\n"))
+        }
+    };
+    print_argument_error(&error);
+    if is_from_containerd {
+        // containerd only reads stdout.
+        let line = to_printable_line(&error.render().to_string());
+        let _ = Printer::new(ColorChoice::Never, false, false).print_result(&line);
     }
-
-    clap::Error::raw(
-        error.kind(),
-        "invalid value for `--creds`: it is `gcp`, `op://VAULT/ITEM`, or `op://USER,op://PASSWORD`, with an optional `HOST=` \
-         before it\n\n\
-         hint: other users can read arguments. Put `user:password` into a variable, and name it: `--creds-env VAR`\n",
-    )
+    Err(to_exit_code(ErrorKind::Request))
 }
 
-/// Prints an error in the arguments. In a CI job, the printer escapes text that the runner would take for a command. An
-/// argument that is a private key is not printed.
+/// Prints an error in the arguments. In a CI job, the printer escapes text that the runner would take for a command.
 fn print_argument_error(error: &clap::Error) {
-    if error.render().to_string().contains("-----BEGIN") {
-        let redacted = Error::invalid_request("an argument contains a private key")
-            .hint("other users can read arguments: use a file or `env:NAME`");
-        return Printer::new(ColorChoice::Auto, false, CiOutput::detect(ci::CiOutputMode::Auto).is_some())
-            .print_error(&redacted);
-    }
-
     if CiOutput::detect(ci::CiOutputMode::Auto).is_some() {
         let text = error.render().to_string();
         let text = text.trim_start_matches("error: ").trim_end();

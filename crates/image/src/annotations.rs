@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_types::oci::Platform;
 use quorate_types::oci::platform::PlatformError;
+use quorate_types::url_login::remove_logins_from_text;
 
 /// How much of an input a message repeats.
 const MAX_QUOTED_CHARS: usize = 100;
@@ -40,7 +41,7 @@ pub enum AnnotationError {
 }
 
 impl Annotations {
-    /// Adds `KEY=VALUE` to the index, or `LEVEL[,LEVEL…]:KEY=VALUE` to the given levels.
+    /// Adds `KEY=VALUE` to the index, or `LEVEL[,LEVEL…]:KEY=VALUE` to the given levels. URLs in the value lose their login.
     ///
     /// # Errors
     /// See [`AnnotationError`]. Levels before the invalid one are still added.
@@ -51,6 +52,7 @@ impl Annotations {
             return Err(AnnotationError::Form);
         }
 
+        let value = remove_logins_from_text(value);
         for level in levels.split(',') {
             let (level, platform) = match level.strip_suffix(']').and_then(|level| level.split_once('[')) {
                 Some((level, platform)) => (level, Some(platform.parse::<Platform>()?)),
@@ -58,10 +60,10 @@ impl Annotations {
             };
 
             let previous = match (level, platform) {
-                ("index", None) => self.index.insert(key.to_owned(), value.to_owned()),
+                ("index", None) => self.index.insert(key.to_owned(), value.clone()),
                 ("index", Some(_)) => return Err(AnnotationError::IndexPlatform),
                 ("manifest-descriptor", platform) => {
-                    self.descriptors.insert((platform, key.to_owned()), value.to_owned())
+                    self.descriptors.insert((platform, key.to_owned()), value.clone())
                 }
                 ("manifest" | "index-descriptor", _) => {
                     return Err(AnnotationError::OutOfReach(level.to_owned()));
@@ -134,6 +136,12 @@ mod tests {
 
     fn to_map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
         pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
+    }
+
+    #[test]
+    fn an_annotation_has_no_login() {
+        let annotations = parse_annotations(&["source=https://ci:secret@git.example/app"]).unwrap();
+        assert_eq!(annotations.index()["source"], "https://git.example/app");
     }
 
     #[test]

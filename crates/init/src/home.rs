@@ -3,7 +3,7 @@
 use std::str::FromStr;
 
 use quorate_types::text::is_hidden_char;
-use quorate_verify::attestation::to_source_uri;
+use quorate_verify::attestation::{remove_url_logins, to_source_uri};
 use url::Url;
 
 /// How much of an input a message repeats.
@@ -60,7 +60,8 @@ impl FromStr for ForgeRepository {
 
     fn from_str(given: &str) -> Result<Self, ForgeRepositoryError> {
         let given = given.trim();
-        let truncated = || given.chars().take(MAX_QUOTED_CHARS).collect();
+        // The cut could remove the `@` by which an error recognises a login.
+        let truncated = || remove_url_logins(given).chars().take(MAX_QUOTED_CHARS).collect();
 
         // A URL parser silently drops line breaks, so refuse hidden characters.
         let source = if given.contains(is_hidden_char) { None } else { to_source_uri(given) };

@@ -4,6 +4,7 @@
 
 use std::ffi::OsStr;
 use std::io;
+use std::path::Path;
 use std::process::{ExitStatus, Output, Stdio};
 use std::time::{Duration, Instant};
 
@@ -141,6 +142,15 @@ pub fn start_program(command: &mut Command) -> io::Result<Child> {
     command.kill_on_drop(true).spawn()
 }
 
+/// The name of a program for a message. If a user has added arguments to the name, they are left out: one may be a PIN.
+pub fn describe_program(path: &Path) -> String {
+    let name = path.to_string_lossy();
+    match name.trim_start().split_once(char::is_whitespace) {
+        Some((first_word, _)) if !path.exists() => format!("{first_word} …"),
+        _ => name.into_owned(),
+    }
+}
+
 /// A command for the log, without the parts that may be secret.
 fn describe_command(command: &Command) -> String {
     let command = command.as_std();
@@ -154,7 +164,7 @@ fn describe_command(command: &Command) -> String {
     };
     let [program, arguments @ ..] = words else { return String::new() };
 
-    let mut line = to_printable_line(program);
+    let mut line = to_printable_line(&describe_program(Path::new(program.as_ref())));
     let name = program.rsplit('/').next().unwrap_or_default();
     if PROGRAMS_WITH_OWN_ARGUMENTS.contains(&name) {
         for argument in arguments {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::printed_command::{PrintedCommand, UserOptions};
 use crate::reason::ErrorCode;
+use crate::url_login::remove_logins_from_text;
 
 /// How the standard library ends the message of `EMFILE` on Linux and macOS. Many causes are only kept as text.
 const TOO_MANY_OPEN_FILES: &str = "(os error 24)";
@@ -13,6 +14,8 @@ const OPEN_FILES_HINT: &str = "raise the limit of open files, for example with `
     `--ulimit nofile=10240`, and a systemd unit has `LimitNOFILE=10240`";
 
 /// An error with its causes and a hint. A refusal is an error too, next to its report.
+///
+/// Its message, hint and [causes](Self::causes) have no login of a URL, so each format can print them.
 #[derive(Debug, Clone)]
 pub struct Error {
     kind: ErrorKind,
@@ -52,7 +55,7 @@ impl Error {
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
         Self {
             kind,
-            message: message.into(),
+            message: remove_logins_from_text(&message.into()),
             source: None,
             hint: None,
             command: None,
@@ -104,7 +107,7 @@ impl Error {
     /// Adds a hint: what to do next.
     #[must_use]
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
-        self.hint = Some(hint.into());
+        self.hint = Some(remove_logins_from_text(&hint.into()));
         self
     }
 
@@ -112,7 +115,8 @@ impl Error {
     #[doc(hidden)]
     #[must_use]
     pub fn hint_with_command(self, start: &str, command: PrintedCommand) -> Self {
-        Self { hint: Some(format!("{start}{command}")), command: Some(Box::new(command)), ..self }
+        let error = self.hint(format!("{start}{command}"));
+        Self { command: Some(Box::new(command)), ..error }
     }
 
     /// Gives the command in the hint the options of the user. Callers may have added lines around it.
@@ -123,7 +127,8 @@ impl Error {
             && let Some((before, after)) = hint.rsplit_once(&command.to_string())
             && (after.is_empty() || after.starts_with('\n'))
         {
-            self.hint = Some(format!("{before}{}{after}", options.format(*command)));
+            let hint = format!("{before}{}{after}", options.format(*command));
+            return self.hint(hint);
         }
         self
     }
@@ -197,7 +202,7 @@ impl Error {
         let mut causes = Vec::new();
         for cause in self.iter_causes() {
             // Some causes end with a line end.
-            let text = cause.to_string().trim_end().to_owned();
+            let text = remove_logins_from_text(cause.to_string().trim_end());
             // Many errors repeat the text of their source.
             if !causes.last().is_some_and(|last: &String| last.ends_with(&text)) {
                 causes.push(text);
@@ -240,6 +245,16 @@ mod tests {
         );
         assert_eq!(clone.to_string(), error.to_string());
         assert_eq!(clone.causes(), ["middle", "inner"]);
+    }
+
+    #[test]
+    fn no_part_of_an_error_has_a_login() {
+        let text = "`https://ci:secret@r.example/app@sha256:5f`";
+        let error = Error::undecided(text).caused_by(text).hint(text);
+
+        let expected = "`https://r.example/app@sha256:5f`";
+        assert_eq!(error.to_string_with_causes(), format!("{expected}: {expected}"));
+        assert_eq!(error.hint_text(), Some(expected));
     }
 
     #[test]

@@ -19,6 +19,7 @@ pub mod printed_command;
 pub mod reason;
 mod released;
 pub mod text;
+pub mod url_login;
 
 /// How much of an invalid text an error message repeats.
 const MAX_QUOTED_CHARS: usize = 100;

@@ -12,6 +12,7 @@ mod fuzz;
 mod help_examples;
 mod input_spellings;
 mod man_pages;
+mod misplaced_secrets;
 mod new_user;
 mod open_files;
 mod printed_commands;

@@ -226,7 +226,7 @@ fn logins_of_other_tools_are_found() {
     let place = format!("sent with the login for `{host}` of {}", env.path("config.json").display());
     assert!(run.stderr.contains(&place), "{}", run.stderr);
     let run = assemble(&env, &[], &[("REGISTRY_AUTH_FILE", "typo.json")]).assert_denied();
-    assert!(run.stderr.contains("sent without credentials: typo.json: No such file"), "{}", run.stderr);
+    run.notes("sent without credentials: the file in REGISTRY_AUTH_FILE: No such file");
     let run = assemble(&env, &[], &[("REGISTRY_AUTH_FILE", ""), ("DOCKER_AUTH_CONFIG", "{\"auths\":")]);
     assert_no_secret_shown(&run.assert_denied(), &["stale"]);
 }

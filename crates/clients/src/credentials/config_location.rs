@@ -85,7 +85,10 @@ impl AuthConfigLocation {
         match self {
             Self::Variable(value) => Ok(Some(value.expose().as_bytes().to_vec())),
             Self::DefaultFile(path) => match read_auth_file(path).await {
-                Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+                // The name is too long if `DOCKER_CONFIG` has the content of the file, which no message may repeat.
+                Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::InvalidFilename) => {
+                    Ok(None)
+                }
                 read => check_size(read),
             },
             Self::NamedFile(path) => check_size(read_auth_file(path).await),
@@ -110,6 +113,8 @@ fn check_size(read: std::io::Result<Vec<u8>>) -> Result<Option<Vec<u8>>, String>
 impl fmt::Display for AuthConfigLocation {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            // The variable may have the logins instead of their path.
+            Self::NamedFile(path) if !path.exists() => f.write_str("the file in REGISTRY_AUTH_FILE"),
             Self::DefaultFile(path) | Self::NamedFile(path) => path.display().fmt(f),
             Self::Variable(_) => f.write_str("DOCKER_AUTH_CONFIG"),
         }
@@ -156,8 +161,8 @@ mod tests {
                 "DOCKER_AUTH_CONFIG",
             ]
         );
-        let named = [("REGISTRY_AUTH_FILE", "/a.json"), ("DOCKER_AUTH_CONFIG", "{}")];
-        assert_eq!(list_locations(&named, Some("/root"), Some(0)), ["/a.json", "DOCKER_AUTH_CONFIG"]);
+        let named = [("REGISTRY_AUTH_FILE", "Cargo.toml"), ("DOCKER_AUTH_CONFIG", "{}")];
+        assert_eq!(list_locations(&named, Some("/root"), Some(0)), ["Cargo.toml", "DOCKER_AUTH_CONFIG"]);
         assert!(list_locations(&[], None, None).is_empty());
     }
 }

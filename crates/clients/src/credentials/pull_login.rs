@@ -19,7 +19,10 @@ pub struct PullLogin {
 impl PullLogin {
     pub async fn read(path: &Path) -> Result<Self, Error> {
         let unusable = |why: String| {
-            Error::invalid_request(format!("cannot use `{}` as `--pull-login`", path.display())).caused_by(why).hint(
+            // The option may have a login instead of a path.
+            let file =
+                if path.exists() { format!("`{}` as", path.display()) } else { "the file of".to_owned() };
+            Error::invalid_request(format!("cannot use {file} `--pull-login`")).caused_by(why).hint(
                 "write it with a read-only token, and without a credential helper: `docker --config DIR login HOST` \
                  writes DIR/config.json",
             )

@@ -97,6 +97,13 @@ async fn read_context_login(
 }
 
 fn read_kubeconfig(path: &Path) -> Result<KubeconfigFile, Error> {
+    // The value may be the content of the file instead of its path.
+    if let Err(cause) = path.metadata() {
+        return Err(
+            Error::invalid_request("cannot read the file of `--kubeconfig` or KUBECONFIG").caused_by(cause)
+        );
+    }
+
     let text = String::from_utf8_lossy(&decode_byte_order_mark(read_login_file(path)?)).into_owned();
     Ok(KubeconfigFile { path: path.to_owned(), text })
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use std::path::{Path, PathBuf};
 
 use quorate_system::files;
+use quorate_system::process::describe_program;
 use quorate_verify::attestation::pem;
 
 use crate::credentials::describe_unset_variable;
@@ -145,7 +146,7 @@ impl fmt::Display for KeySource {
         match self {
             Self::File(path) => path.display().fmt(f),
             Self::Environment(name) => write!(f, "env:{name}"),
-            Self::Program(path) => write!(f, "{PROGRAM_PREFIX}{}", path.display()),
+            Self::Program(path) => write!(f, "{PROGRAM_PREFIX}{}", describe_program(path)),
         }
     }
 }

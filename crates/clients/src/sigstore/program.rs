@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use data_encoding::HEXLOWER_PERMISSIVE;
-use quorate_system::process::{ProgramError, ProgramRun, new_command};
+use quorate_system::process::{ProgramError, ProgramRun, describe_program, new_command};
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::{PublicKey, pem};
@@ -113,7 +113,7 @@ fn encode_der_integer(number: &[u8]) -> Vec<u8> {
 
 /// Runs the program without a shell, and returns its stdout. Its stderr goes to the user.
 async fn run_signing_program(path: &Path, task: &str, input: &[u8]) -> Result<Vec<u8>, Error> {
-    let shown_path = path.display();
+    let shown_path = describe_program(path);
     let failed = |why: String| Error::undecided(format!("`{shown_path} {task}` {why}")).hint(PROTOCOL_HINT);
 
     let mut command = new_command(path);

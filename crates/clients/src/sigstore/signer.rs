@@ -95,7 +95,8 @@ impl KeyPair {
                 }
                 _ => "use a signing program for a key in a KMS or an HSM: `--key program:PATH`",
             };
-            return Err(Error::invalid_request(format!("the key `{source}` is not a file")).hint(hint));
+            // The rest can contain a PIN.
+            return Err(Error::invalid_request(format!("the key `{scheme}…` is not a file")).hint(hint));
         }
 
         let text = source.read_secret().map_err(|error| {

@@ -12,6 +12,12 @@ const BEGIN_MARKER: &str = "-----BEGIN ";
 const DER_SEQUENCE: u8 = 0x30;
 /// Shorter DER cannot be a key.
 const MIN_KEY_BYTES: usize = 40;
+/// The ends of the boundaries around a private key, also in the formats of OpenSSH, cosign and PGP.
+const PRIVATE_KEY_BOUNDARIES: [&str; 2] = ["PRIVATE KEY-----", "PRIVATE KEY BLOCK-----"];
+/// A shorter word after a boundary is no line of a key, for example in a script that searches for that boundary.
+const MIN_LINE_WIDTH: usize = 32;
+/// The object identifier 1.2.840.113549.1, with which each scheme for an encrypted key begins.
+const PKCS_OID: [u8; 7] = [0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01];
 /// The characters on a line of PEM (RFC 7468).
 const LINE_WIDTH: usize = 64;
 
@@ -35,6 +41,45 @@ pub fn normalize_pem_block<'a>(text: &'a str, label: &str) -> Cow<'a, str> {
             _ => text.into(),
         },
         None => text.into(),
+    }
+}
+
+/// Whether a text contains a private key: as PEM, as base64 of PEM, or as the body of PEM. Spaces may replace its line ends.
+/// Public keys and certificates do not count.
+pub fn contains_private_key(text: &str) -> bool {
+    let decoded: Vec<Vec<u8>> = list_base64_words(text).filter_map(decode_lenient_base64).collect();
+    has_private_pem_block(text)
+        || has_private_pem_block(&String::from_utf8_lossy(&decoded.concat()))
+        || decoded.iter().any(|der| starts_like_private_key(der))
+}
+
+fn list_base64_words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|c: char| !c.is_ascii_alphanumeric() && !"+/-_".contains(c))
+}
+
+fn has_private_pem_block(text: &str) -> bool {
+    let mut bodies = PRIVATE_KEY_BOUNDARIES.iter().filter_map(|boundary| text.split_once(boundary));
+    bodies.any(|(_, body)| list_base64_words(body).any(|line| line.len() >= MIN_LINE_WIDTH))
+}
+
+/// A plain key begins with its version (RFC 5958, RFC 5915, RFC 8017), and an encrypted key with a scheme of PKCS #5 or #12.
+fn starts_like_private_key(der: &[u8]) -> bool {
+    let Some(content) = skip_sequence_header(der).filter(|_| der.len() >= MIN_KEY_BYTES) else {
+        return false;
+    };
+    let scheme = match skip_sequence_header(content) {
+        Some([0x06, _, oid @ ..]) => oid.strip_prefix(&PKCS_OID),
+        _ => None,
+    };
+    matches!(content, [0x02, 1, 0 | 1, ..]) || matches!(scheme, Some([5 | 12, ..]))
+}
+
+fn skip_sequence_header(der: &[u8]) -> Option<&[u8]> {
+    match der {
+        [DER_SEQUENCE, ..=0x7f, content @ ..]
+        | [DER_SEQUENCE, 0x81, _, content @ ..]
+        | [DER_SEQUENCE, 0x82, _, _, content @ ..] => Some(content),
+        _ => None,
     }
 }
 
@@ -146,6 +191,45 @@ mod tests {
     }
 
     #[test]
+    fn only_private_keys_are_found() {
+        let encrypted =
+            [&[DER_SEQUENCE, 0x81, 0xf4, DER_SEQUENCE, 0x5f, 0x06, 9][..], &PKCS_OID, &[5, 13]].concat();
+        let rsa_public =
+            [&[DER_SEQUENCE, 0x82, 1, 0x22, DER_SEQUENCE, 13, 0x06, 9][..], &PKCS_OID, &[1, 1]].concat();
+        for (label, start, is_private) in [
+            ("PRIVATE KEY", vec![DER_SEQUENCE, 0x81, 0x87, 2, 1, 0], true),
+            ("EC PRIVATE KEY", vec![DER_SEQUENCE, 0x77, 2, 1, 1], true),
+            ("RSA PRIVATE KEY", vec![DER_SEQUENCE, 0x82, 4, 0xa4, 2, 1, 0], true),
+            ("ENCRYPTED PRIVATE KEY", encrypted, true),
+            ("PUBLIC KEY", rsa_public, false),
+            ("CERTIFICATE", vec![DER_SEQUENCE, 0x82, 1, 0xf7, DER_SEQUENCE, 0x82, 1, 0x7c], false),
+        ] {
+            let pem = encode_pem_block(label, &[start, vec![7; 99]].concat());
+            let encoded = STANDARD.encode(format!("a comment\n{pem}"));
+            let lines: Vec<_> = encoded.as_bytes().chunks(76).map(String::from_utf8_lossy).collect();
+            let body: Vec<_> = pem.lines().filter(|line| !line.starts_with('-')).collect();
+
+            for form in [
+                pem.replace('\n', " "),
+                pem.replace('\n', "\\n"),
+                lines.join(" "),
+                lines.concat(),
+                body.join(" "),
+            ] {
+                for start in ["", "verify --key=", "env:"] {
+                    assert_eq!(contains_private_key(&format!("{start}{form}")), is_private, "{start}{form}");
+                }
+            }
+        }
+
+        for other in
+            ["", "grep -e '-----BEGIN PRIVATE KEY-----' out", &"MAIN/".repeat(20), &"5f1c".repeat(16)]
+        {
+            assert!(!contains_private_key(other), "{other}");
+        }
+    }
+
+    #[test]
     fn other_text_stays_unchanged() {
         for other in
             ["", "hunter2", "MFkw", "/run/secrets/key", "-----BEGIN PUBLIC KEY-----", "aGVsbG8gd29ybGQ="]
@@ -181,6 +265,13 @@ mod tests {
         fn no_block_is_lost(any in "((-----BEGIN [AB]-----)|(-----END [AB]-----)|[ \n:a-zA-Z]|\\\\n){0,20}x") {
             let (before, after) = (any.matches(BEGIN_MARKER).count(), normalize_pem_block(&any, LABEL));
             prop_assert!(after.matches(BEGIN_MARKER).count() >= before, "{after:?}");
+        }
+
+        #[test]
+        fn any_start_of_der_is_judged(start in proptest::collection::vec(any::<u8>(), 0..50)) {
+            let der = [&[DER_SEQUENCE][..], &start].concat();
+            prop_assert!(der.len() >= MIN_KEY_BYTES || !contains_private_key(&STANDARD.encode(&der)));
+            let _ = starts_like_private_key(&der);
         }
 
         #[test]

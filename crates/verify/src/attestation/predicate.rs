@@ -9,7 +9,8 @@ use quorate_types::oci::{Digest, NixSystem};
 use quorate_types::text::is_hidden_char;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::url_login::{remove_url_logins, warn_about_query};
+use super::remove_url_logins;
+use super::url_login::warn_about_query;
 
 /// The predicate type of a build statement.
 pub const BUILD_V1: &str = "https://quorate.dev/predicates/build/v1";
