@@ -6,6 +6,11 @@ use std::rc::Rc;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
+/// The most objects in one text, and the most image references, including repetitions.
+pub(super) const MAX_OBJECTS_OR_IMAGES: usize = 300_000;
+/// The error with which the JSON parser stops in a list that [`has_too_many_objects`].
+pub(super) const TOO_MANY_OBJECTS: &str = "a list with too many objects";
+
 /// The keys that are parsed. Skipping all other keys saves memory for large lists of Pods.
 const PARSED_KEYS: [&str; 33] = [
     "apiVersion",
@@ -112,6 +117,12 @@ pub(super) fn is_parsed_key(key: &str) -> bool {
     PARSED_KEYS.contains(&key)
 }
 
+/// Whether a list that is still being read has just exceeded the limit. A long list of other data has no limit.
+pub(super) fn has_too_many_objects(list: &[Rc<DocumentNode>]) -> bool {
+    list.len() > MAX_OBJECTS_OR_IMAGES
+        && list.last().is_some_and(|last| last.has_key("kind") || last.has_key("spec"))
+}
+
 pub(super) fn contains_key(entries: &MapEntries, key: &str) -> bool {
     entries.iter().any(|(known, _)| known == key)
 }
@@ -155,6 +166,9 @@ impl<'de> Deserialize<'de> for DocumentNode {
                 let mut list = Vec::new();
                 while let Some(node) = members.next_element()? {
                     list.push(Rc::new(node));
+                    if has_too_many_objects(&list) {
+                        return Err(de::Error::custom(TOO_MANY_OBJECTS));
+                    }
                 }
                 Ok(DocumentNode::List(list))
             }

@@ -1,5 +1,7 @@
 //! JSON with comments and commas at the end of lists, as editors and compilers take it for their settings.
 
+use serde::de::IgnoredAny;
+
 /// A text, divided into plain JSON and its comments.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct JsonAndComments {
@@ -35,6 +37,21 @@ pub(super) fn split_json_and_comments(text: &str) -> JsonAndComments {
     }
 
     JsonAndComments { json, comments }
+}
+
+/// The line of the first comment, if the text is JSON with comments.
+pub(super) fn find_comment_in_json(text: &str) -> Option<usize> {
+    if !text.trim_start().starts_with(['{', '[', '/']) {
+        return None;
+    }
+    serde_json::from_str::<IgnoredAny>(&split_json_and_comments(text).json).ok()?;
+
+    let mut rest = text;
+    while leading_comment_length(rest).is_none() {
+        let first = rest.chars().next()?;
+        rest = rest.get(if first == '"' { string_literal_length(rest) } else { first.len_utf8() }..)?;
+    }
+    Some(text.strip_suffix(rest)?.matches('\n').count() + 1)
 }
 
 /// The bytes of the comment at the beginning of a text, if there is one.

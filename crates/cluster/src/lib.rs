@@ -23,6 +23,7 @@
 //!         install, yaml          the objects that install the webhook
 //!         upgrade                the installed settings, for the check of an upgrade
 //!         yaml_reader            YAML for `document`, as `kubectl` reads it
+//!         kubectl_syntax         where `kubectl` divides a text differently from YAML 1.2
 //!         json_with_comments     settings of other tools, which are not Kubernetes objects
 //!         containerd             whether a node calls image verifiers
 //! ```
@@ -46,6 +47,7 @@ mod json_shape;
 mod json_with_comments;
 pub mod kept;
 pub mod kubeconfig;
+mod kubectl_syntax;
 pub mod list_splitter;
 pub mod listed_object;
 pub mod listed_pod;

@@ -6,13 +6,10 @@ use std::rc::Rc;
 
 use quorate_types::oci::{Digest, Reference, TagOrDigest};
 
-use crate::document::{DocumentError, DocumentNode};
-use crate::json_with_comments::{JsonAndComments, split_json_and_comments};
+use crate::document::{DocumentError, DocumentNode, MAX_OBJECTS_OR_IMAGES, TOO_MANY_OBJECTS};
+use crate::json_with_comments::{JsonAndComments, find_comment_in_json, split_json_and_comments};
 use crate::name::{ImageNameError, expand_image_name};
-use crate::yaml_reader;
-
-/// The most objects in one text, and the most image references, including repetitions.
-const MAX_OBJECTS_OR_IMAGES: usize = 300_000;
+use crate::yaml_reader::visit_yaml_documents;
 
 /// The API groups of the built-in workloads.
 const WORKLOAD_GROUPS: [&str; 4] = ["", "apps", "batch", "extensions"];
@@ -199,44 +196,41 @@ pub fn parse_objects_and_list_skipped(
     text: &str,
     with_spans: bool,
 ) -> Result<(KubernetesObjects, Vec<usize>), KubernetesObjectError> {
-    let documents =
-        if with_spans { yaml_reader::parse_yaml_documents(text) } else { parse_json_or_yaml(text) }?;
-
-    let mut reader = WorkloadCollector::default();
-    let mut skipped = Vec::new();
-    for (document, number) in documents.iter().zip(1..) {
-        reader.document_number = number;
-        let objects = match &**document {
-            // Templates often render documents that only have comments.
-            DocumentNode::Null => &[],
-            DocumentNode::List(items) => items.as_slice(),
-            _ => std::slice::from_ref(document),
-        };
-
-        if objects.iter().all(|object| object_kind(object).is_some()) {
-            objects.iter().try_for_each(|object| reader.add_object(object, None))?;
-        } else {
-            skipped.push(number);
-        }
-    }
-
-    Ok((reader.objects, skipped))
+    let from_json = if with_spans { None } else { collect_from_json(text)? };
+    let collector = from_json.map_or_else(|| collect_from_yaml(text), Ok)?;
+    Ok((collector.objects, collector.skipped_documents))
 }
 
-/// The documents in a text: YAML, or JSON documents one after another.
-///
-/// # Errors
-/// When the text cannot be read, is nested deeper than 100 levels, or `kubectl` would read other objects.
-fn parse_json_or_yaml(text: &str) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
-    if text.trim_start().starts_with(['{', '[']) {
-        let json = serde_json::Deserializer::from_str(text).into_iter::<DocumentNode>();
-        if let Ok(parsed) = json.map(|node| node.map(Rc::new)).collect() {
-            return Ok(parsed);
-        }
+/// Reads JSON documents one after another. `None` if the text is not JSON: YAML can also start with a bracket.
+fn collect_from_json(text: &str) -> Result<Option<WorkloadCollector>, KubernetesObjectError> {
+    if !text.trim_start().starts_with(['{', '[']) {
+        return Ok(None);
     }
 
-    // Flow-style YAML also starts with a bracket.
-    yaml_reader::parse_yaml_documents(text)
+    let mut collector = WorkloadCollector::default();
+    for document in serde_json::Deserializer::from_str(text).into_iter::<DocumentNode>() {
+        match document {
+            Ok(document) => collector.add_document(&Rc::new(document))?,
+            Err(error) if error.to_string().starts_with(TOO_MANY_OBJECTS) => {
+                return Err(KubernetesObjectError::TooMany);
+            }
+            Err(_) => return Ok(None),
+        }
+    }
+    Ok(Some(collector))
+}
+
+fn collect_from_yaml(text: &str) -> Result<WorkloadCollector, KubernetesObjectError> {
+    let mut collector = WorkloadCollector::default();
+    let result = visit_yaml_documents(text, |document| collector.add_document(&document));
+
+    // YAML reads such a comment as text, and fails somewhere else.
+    if matches!(result, Err(KubernetesObjectError::Document(_)))
+        && let Some(line) = find_comment_in_json(text)
+    {
+        return Err(DocumentError(format!("line {line}: JSON cannot have comments: delete them")).into());
+    }
+    result.map(|()| collector)
 }
 
 /// Whether `kubectl` can find a `kind` in a text that cannot be read here.
@@ -275,9 +269,27 @@ struct WorkloadCollector {
     object_count: usize,
     image_count: usize,
     objects: KubernetesObjects,
+    /// The numbers of the documents without a `kind`.
+    skipped_documents: Vec<usize>,
 }
 
 impl WorkloadCollector {
+    fn add_document(&mut self, document: &Rc<DocumentNode>) -> Result<(), KubernetesObjectError> {
+        self.document_number += 1;
+        let objects = match &**document {
+            // Templates often render documents that only have comments.
+            DocumentNode::Null => &[],
+            DocumentNode::List(items) => items.as_slice(),
+            _ => std::slice::from_ref(document),
+        };
+
+        if objects.iter().any(|object| object_kind(object).is_none()) {
+            self.skipped_documents.push(self.document_number);
+            return Ok(());
+        }
+        objects.iter().try_for_each(|object| self.add_object(object, None))
+    }
+
     /// Adds an object and its `items`. Items without a kind inherit it from the list.
     fn add_object(
         &mut self,
@@ -301,7 +313,9 @@ impl WorkloadCollector {
 
         let workload = parse_workload(kind, object);
         let is_unchecked = workload.is_none() || has_images_outside_containers(object);
-        if let Some(workload) = workload {
+        if let Some(mut workload) = workload {
+            // Most workloads have one image, and a list begins with room for four.
+            workload.uses.shrink_to_fit();
             self.image_count += workload.uses.len();
             self.objects.workloads.push(workload);
         }
@@ -748,6 +762,36 @@ mod tests {
             ("image: [", false),
         ] {
             assert_eq!(may_have_kind(text), expected, "{text}");
+        }
+    }
+
+    /// The syntax error at the end of each text is never reached.
+    #[test]
+    fn too_many_objects_are_refused_before_the_text_ends() {
+        let repeat = |object: &str| object.repeat(MAX_OBJECTS_OR_IMAGES + 9);
+        for text in [
+            repeat("kind: A\n---\n") + "[",
+            format!("items:\n{}]", repeat("- kind: A\n")),
+            repeat(r#"{"kind":"A"}"#) + "[",
+            format!(r#"{{"items":[{}}}"#, repeat(r#"{"spec":0},"#)),
+        ] {
+            assert_eq!(parse_objects(&text), Err(KubernetesObjectError::TooMany), "{}", &text[..20]);
+        }
+
+        let at_limit = format!("[{}]", [r#"{"kind":"A"}"#].repeat(MAX_OBJECTS_OR_IMAGES).join(","));
+        assert_eq!(parse_objects(&at_limit).unwrap().count, MAX_OBJECTS_OR_IMAGES);
+        let other_data = format!("[{}0]", repeat("0,"));
+        assert_eq!(parse_objects(&other_data), Err(KubernetesObjectError::NoKind(1)));
+    }
+
+    #[test]
+    fn the_error_names_the_comment_in_a_json_manifest() {
+        for (text, line) in [
+            ("// The shop\n{\n  \"kind\": \"Pod\",\n  \"spec\": {}\n}\n", 1),
+            ("{\n  \"a\": [\"//\",],\n  // was: Job\n\n  \"kind\": \"Pod\"\n}\n", 3),
+        ] {
+            let expected = format!("line {line}: JSON cannot have comments: delete them");
+            assert_eq!(parse_objects(text).unwrap_err().to_string(), expected);
         }
     }
 

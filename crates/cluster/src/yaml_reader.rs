@@ -10,7 +10,13 @@ use std::str::MatchIndices;
 use granit_parser::{Event, Options, Parser, ScalarStyle, Span, StructureStyle, Tag, options};
 use quorate_types::limits::{MAX_KUBECONFIG_NODES, MAX_YAML_KEYS};
 
-use crate::document::{DocumentError, DocumentNode, MapEntries, ScalarNode, contains_key, is_parsed_key};
+use crate::document::{
+    DocumentError, DocumentNode, MapEntries, ScalarNode, contains_key, has_too_many_objects, is_parsed_key,
+};
+use crate::kubectl_syntax::{
+    blank_separator_comments, can_word_hide_text, continues_word_with_colon, find_rest_of_tag,
+};
+use crate::object::KubernetesObjectError;
 
 /// The deepest nesting that is read.
 const MAX_DEPTH: usize = 100;
@@ -20,29 +26,41 @@ const YAML_1_1_LINE_BREAKS: [char; 3] = ['\u{85}', '\u{2028}', '\u{2029}'];
 /// The parser's anchor ID for a node without an anchor.
 const NO_ANCHOR: usize = 0;
 
-/// The documents in a text, with the place of each scalar.
+/// Passes each document of a text to `visit`, with the place of each scalar. Only one document is stored at a time.
 ///
 /// # Errors
 /// When the text cannot be read, is nested deeper than 100 levels, or `kubectl` would read other objects.
-pub(super) fn parse_yaml_documents(text: &str) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
-    parse_yaml_with_keys(text, is_parsed_key, usize::MAX)
+pub(super) fn visit_yaml_documents(
+    text: &str,
+    visit: impl FnMut(Rc<DocumentNode>) -> Result<(), KubernetesObjectError>,
+) -> Result<(), KubernetesObjectError> {
+    visit_yaml_with_keys(&blank_separator_comments(text), is_parsed_key, usize::MAX, visit)
 }
 
-/// Like [`parse_yaml_documents`], with the values of all keys.
+/// The documents of a kubeconfig, with the values of all keys.
 pub(super) fn parse_kubeconfig_yaml(text: &str) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
-    parse_yaml_with_keys(text, |_| true, MAX_KUBECONFIG_NODES)
+    let mut documents = Vec::new();
+    let store = |document| {
+        documents.push(document);
+        Ok(())
+    };
+
+    visit_yaml_with_keys(text, |_| true, MAX_KUBECONFIG_NODES, store)
+        .map_err(|error| DocumentError(error.to_string()))?;
+    Ok(documents)
 }
 
-fn parse_yaml_with_keys(
+fn visit_yaml_with_keys(
     text: &str,
     keeps_key: fn(&str) -> bool,
     max_nodes: usize,
-) -> Result<Vec<Rc<DocumentNode>>, DocumentError> {
+    mut visit: impl FnMut(Rc<DocumentNode>) -> Result<(), KubernetesObjectError>,
+) -> Result<(), KubernetesObjectError> {
     let without_bom = text.trim_start_matches('\u{feff}');
     let content = without_bom.trim_start();
     if content.starts_with('{') && !without_bom.trim_end_matches(content).is_ascii() {
         let why = "line 1: `kubectl` skips the invisible characters before `{`, but other tools do not: delete them";
-        return Err(DocumentError(why.to_owned()));
+        return Err(DocumentError(why.to_owned()).into());
     }
 
     let mut reader = YamlDocumentReader {
@@ -55,7 +73,8 @@ fn parse_yaml_with_keys(
         open_collections: Vec::new(),
         anchors: HashMap::new(),
         ambiguity: None,
-        documents: Vec::new(),
+        is_first_document: true,
+        finished_document: None,
     };
 
     let options: Options = options! { emit_comments: false, emit_anchor_events: true };
@@ -68,10 +87,16 @@ fn parse_yaml_with_keys(
         })?;
         reader.handle_event(event, &span)?;
         reader.check_size()?;
+
+        if reader.has_too_many_objects() {
+            return Err(KubernetesObjectError::TooMany);
+        }
+        if let Some(document) = reader.finished_document.take() {
+            visit(document)?;
+        }
     }
 
-    reader.check_line_breaks(text.len())?;
-    Ok(reader.documents)
+    Ok(reader.check_line_breaks(text.len())?)
 }
 
 /// A list or an object that is being read.
@@ -112,7 +137,8 @@ struct YamlDocumentReader<'a> {
     anchors: HashMap<usize, Rc<DocumentNode>>,
     /// Why this document is refused if it is an object of Kubernetes.
     ambiguity: Option<DocumentError>,
-    documents: Vec<Rc<DocumentNode>>,
+    is_first_document: bool,
+    finished_document: Option<Rc<DocumentNode>>,
 }
 
 impl YamlDocumentReader<'_> {
@@ -127,11 +153,19 @@ impl YamlDocumentReader<'_> {
             Event::Scalar { value, style, anchor_id, tag, .. } => {
                 let is_needed = self.is_next_node_needed(anchor_id);
                 self.check_scalar(&value, style, span, is_needed)?;
+                self.check_end_of_tag(span, is_needed)?;
                 if is_needed {
                     self.check_tag(tag.as_deref())?;
                 }
 
                 let is_plain = matches!(style, ScalarStyle::Plain { .. });
+                let is_word_in_brackets = is_plain && self.is_in_brackets() && !value.is_empty();
+                // For `kubectl`, `{image:}` has the key `image:`.
+                let value = if is_word_in_brackets && continues_word_with_colon(self.text_after(span)) {
+                    format!("{value}:").into()
+                } else {
+                    value
+                };
                 if is_needed && is_plain && tag.is_none() && value == "<<" && self.try_begin_merge() {
                     return Ok(());
                 }
@@ -186,6 +220,19 @@ impl YamlDocumentReader<'_> {
         Ok(())
     }
 
+    fn has_too_many_objects(&self) -> bool {
+        let content = self.open_collections.last().map(|open| &open.content);
+        matches!(content, Some(CollectionContent::List(list)) if has_too_many_objects(list))
+    }
+
+    fn is_in_brackets(&self) -> bool {
+        self.open_collections.last().is_some_and(|open| open.is_flow)
+    }
+
+    fn text_after(&self, span: &Span) -> &str {
+        span.end.byte_offset().and_then(|end| self.text.get(end..)).unwrap_or_default()
+    }
+
     fn error_at_line(&self, reason: &str) -> DocumentError {
         DocumentError(format!("line {}: {reason}", self.line))
     }
@@ -211,7 +258,7 @@ impl YamlDocumentReader<'_> {
     /// `kubectl` splits a text at lines that begin with `---`, and reads one document of each part.
     fn check_document_start(&self, span: &Span) -> Result<(), DocumentError> {
         let (before, after) = self.text.split_at(span.start.byte_offset().unwrap_or_default());
-        if self.documents.is_empty() || (before.ends_with('\n') && after.starts_with("---")) {
+        if self.is_first_document || (before.ends_with('\n') && after.starts_with("---")) {
             return Ok(());
         }
         Err(self.error_at_line("`kubectl` ignores this document: write a line `---` above it"))
@@ -230,13 +277,28 @@ impl YamlDocumentReader<'_> {
             while self.yaml_1_1_breaks.next_if(|(found, _)| *found < at.end).is_some() {}
         }
 
-        let is_flow = self.open_collections.last().is_some_and(|open| open.is_flow);
-        if is_needed && is_flow && value.starts_with('?') && matches!(style, ScalarStyle::Plain { .. }) {
-            return Err(
-                self.error_at_line("`kubectl` reads `?` as the mark of a key: write the text in quotes")
-            );
+        let is_word_in_brackets = self.is_in_brackets() && matches!(style, ScalarStyle::Plain { .. });
+        let is_key = value.starts_with('?');
+        if is_word_in_brackets && ((is_needed && is_key) || can_word_hide_text(value)) {
+            let mark = if is_key { "`?` as the mark of a key" } else { "`:` as the mark of a value" };
+            return Err(self.error_at_line(&format!("`kubectl` reads {mark}: write the text in quotes")));
         }
         Ok(())
+    }
+
+    /// For `kubectl`, `,` and `]` do not end a tag. A lost comma only joins two entries, which matters if they are read.
+    fn check_end_of_tag(&self, span: &Span, is_needed: bool) -> Result<(), DocumentError> {
+        let Some(rest) = span.tag_span().and_then(|tag| find_rest_of_tag(self.text_after(&tag))) else {
+            return Ok(());
+        };
+
+        let is_read = is_needed || self.open_collections.last().is_some_and(|open| open.is_needed);
+        if rest == "," && !is_read {
+            return Ok(());
+        }
+        Err(self.error_at_line(
+            "`kubectl` reads `,` and `]` as a part of the tag (`!`): write a space after the tag",
+        ))
     }
 
     /// For `kubectl`, a name ends at any other character, and text begins.
@@ -341,7 +403,9 @@ impl YamlDocumentReader<'_> {
         let Some(open) = self.open_collections.last_mut() else { return self.end_document(node) };
         let ambiguity = match &mut open.content {
             CollectionContent::List(list) => {
-                list.push(node);
+                if open.is_needed {
+                    list.push(node);
+                }
                 None
             }
             CollectionContent::Map { entries, merged, expected } => {
@@ -409,7 +473,8 @@ impl YamlDocumentReader<'_> {
             return Err(doubt);
         }
 
-        self.documents.push(document);
+        self.is_first_document = false;
+        self.finished_document = Some(document);
         Ok(())
     }
 }
@@ -442,6 +507,15 @@ fn add_missing_entries(mut entries: MapEntries, defaults: &MapEntries) -> MapEnt
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn parse_yaml_documents(text: &str) -> Result<Vec<Rc<DocumentNode>>, KubernetesObjectError> {
+        let mut documents = Vec::new();
+        visit_yaml_documents(text, |document| {
+            documents.push(document);
+            Ok(())
+        })?;
+        Ok(documents)
+    }
 
     /// The images of the first container, or why the text is refused.
     fn parse_images(container: &str) -> Result<Vec<String>, String> {
@@ -479,6 +553,14 @@ mod tests {
             ),
             ("image: !!binary b3RoZXI=", "because of the tag"),
             ("{image: app, ?\"image\": other}", "the mark of a key"),
+            ("env: {?\"}\n    args: \"}\n    image: other # \"", "line 5: `kubectl` reads `?` as the mark"),
+            ("env: {&a :'}", "`:` as the mark of a value"),
+            ("env: {?#}", "the mark of a key"),
+            ("env: {?&next a}", "the mark of a key"),
+            ("env: [!a]", "a part of the tag"),
+            ("env: [!a,'b, c']", "a part of the tag"),
+            ("env: [&a !!str, b]", "a part of the tag"),
+            ("{<<: *next, env: !a, image}", "a part of the tag"),
             ("image: &a:b app", "the name of an anchor"),
             ("{image: app, image: other}", "the key `image` appears twice"),
             ("{image: app, {image: other}: }", "cannot be a key"),
@@ -510,6 +592,10 @@ mod tests {
             // No merge for `kubectl` either.
             ("image: app\n    \"<<\": *next", &["app"]),
             ("image: app\n    args: [\"a\u{2028}b\", \"?\"]", &["app"]),
+            ("image: app\n    env: [?a, {?b: c}, {?\"d\": e}, :80, f:, !!str, g, !!str ]", &["app"]),
+            ("image: app\n    command: ?\"", &["app"]),
+            ("{<<: *next, image:}", &["other"]),
+            ("{<<: *next, image: }", &[""]),
             ("image: !!str app\n    data: !!binary YQ==", &["app"]),
             ("image: &a-b_1 app\n  - image: *a-b_1", &["app", "app"]),
             ("image: app\n...\n---\nkind: Pod\n...\n", &["app"]),
@@ -520,6 +606,23 @@ mod tests {
                 "{container:?}"
             );
         }
+    }
+
+    #[test]
+    fn documents_end_where_kubectl_ends_them() {
+        for separator in ["---", "--- # a", "---#: a", "---\u{a0}", "--- #\rnote: |", "---\r"] {
+            let text = format!("<<: {{kind: Pod}}\n{separator}\nkind: Job\n");
+            let documents = parse_yaml_documents(&text).unwrap();
+            let kinds: Vec<_> = documents.iter().map(|document| document.get("kind").as_text()).collect();
+            assert_eq!(kinds, [Some("Pod"), Some("Job")], "{separator:?}");
+
+            let DocumentNode::Scalar(kind) = documents[1].get("kind") else { panic!("it is text") };
+            assert_eq!(&text[kind.span.clone().unwrap()], "Job");
+        }
+
+        // `kubectl` parses the first line of a document.
+        let documents = parse_yaml_documents("---#: &a Pod\nkind: *a").unwrap();
+        assert_eq!(documents[0].get("kind").as_text(), Some("Pod"));
     }
 
     #[test]
