@@ -16,8 +16,9 @@ refuseOnlyPods: false
 # What the API server does while the webhook is down: Fail or Ignore. Default: Fail if the cluster file has `enforce`.
 failurePolicy: ""
 # With `warn` or `enforce`, a Job checks the files and the certificate before each upgrade. If the image of a Pod or workload
-# in a namespace with the mode `enforce` would lose its approval or exemption, `enforce` stops the upgrade. The Job needs an
-# `image` of version 0.4.0 or later. With `skip`, or without a value, no Job runs.
+# in a namespace with the mode `enforce` would lose its approval or exemption, `enforce` stops the upgrade. It also stops the
+# switch of a namespace to the mode `enforce`, if that would refuse such an image. The Job needs an `image` of version
+# 0.4.0 or later. With `skip`, or without a value, no Job runs.
 upgradeCheck: ""
 
 # Namespaces that are never checked, in addition to kube-system and the namespace of the release.

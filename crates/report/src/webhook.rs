@@ -1,5 +1,6 @@
 //! The results of `webhook`.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
@@ -88,6 +89,9 @@ pub struct UpgradeFindings {
     pub newly_enforced: Vec<AffectedImage>,
     /// The images that could not be compared.
     pub undecided: Vec<AffectedImage>,
+    /// The namespaces that only the new cluster file enforces, and in which it would refuse an image that is not approved
+    /// today either.
+    pub unready_namespaces: BTreeSet<String>,
 }
 
 /// A running image, and its answer.
@@ -100,7 +104,7 @@ pub struct AffectedImage {
 
 impl RenderReport for UpgradeCheckReport {
     fn render_text(&self, _: TextStyle) -> String {
-        let Some(UpgradeFindings { image_count, lost, newly_enforced, undecided }) = &self.0 else {
+        let Some(UpgradeFindings { image_count, lost, newly_enforced, undecided, .. }) = &self.0 else {
             return "The running images were not checked.".to_owned();
         };
 

@@ -53,7 +53,7 @@ pub(super) struct WebhookCheckArgs {
     /// Check only the Pods of namespaces with these labels, as in `kubectl --selector`
     #[arg(long, value_name = "SELECTOR", env = "QUORATE_NAMESPACE_SELECTOR")]
     namespace_selector: Option<String>,
-    /// Fail if an image would lose its approval in the mode `enforce`, unless the policy adds a withdrawal or a revocation
+    /// Fail if the mode `enforce` would begin to refuse an image, unless the policy adds a withdrawal or a revocation
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_REFUSE_LOSS")]
     refuse_loss: bool,
 }
@@ -177,12 +177,6 @@ impl WebhookCheckArgs {
         is_urgent: bool,
         session: &CommandSession,
     ) -> CommandOutput {
-        let loss =
-            format!("{} would no longer be approved", format_count(findings.lost.len(), "running image"));
-
-        let stops_pods =
-            findings.lost.iter().flat_map(|image| &image.namespaces).any(|name| new.enforces(name));
-
         if !findings.newly_enforced.is_empty() {
             let images = format_count(findings.newly_enforced.len(), "running image");
             session.warn(&format!(
@@ -190,21 +184,53 @@ impl WebhookCheckArgs {
             ));
         }
 
-        let mut error = None;
-        if !findings.lost.is_empty() {
+        let mut refusals = Vec::new();
+        for UpgradeHarm { description, stops_pods } in list_harms(&findings, new) {
             if is_urgent {
                 session.warn(&format!(
-                    "{loss}. A policy that adds a withdrawal or a revocation is never refused"
+                    "{description}. A policy that adds a withdrawal or a revocation is never refused"
                 ));
             } else if self.refuse_loss && stops_pods {
-                error = Some(Error::refusal(loss).hint(
-                    "correct the settings, or replace these images first. If the loss is intended, give Helm \
-                     `--set upgradeCheck=warn`, or leave out `--refuse-loss`",
-                ));
+                refusals.push(description);
             } else {
-                session.warn(&loss);
+                session.warn(&description);
             }
         }
+
+        let error = (!refusals.is_empty()).then(|| {
+            Error::refusal(refusals.join(", and ")).hint(
+                "correct the settings, or exempt or replace these images first. If the refusals are intended, give Helm \
+                 `--set upgradeCheck=warn`, or leave out `--refuse-loss`",
+            )
+        });
         CommandOutput::new(UpgradeCheckReport(Some(findings)), error)
     }
+}
+
+/// A way in which new settings make things worse for running images.
+struct UpgradeHarm {
+    description: String,
+    /// Whether it affects a namespace with the mode `enforce`.
+    stops_pods: bool,
+}
+
+fn list_harms(findings: &UpgradeFindings, new: &ComparedSettings) -> Vec<UpgradeHarm> {
+    let UpgradeFindings { lost, unready_namespaces, .. } = findings;
+    let mut harms = Vec::new();
+
+    if !lost.is_empty() {
+        harms.push(UpgradeHarm {
+            description: format!("{} would no longer be approved", format_count(lost.len(), "running image")),
+            stops_pods: lost.iter().flat_map(|image| &image.namespaces).any(|name| new.enforces(name)),
+        });
+    }
+
+    if !unready_namespaces.is_empty() {
+        let names = unready_namespaces.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
+        harms.push(UpgradeHarm {
+            description: format!("the switch to the mode `enforce` would refuse Pods in {names}"),
+            stops_pods: true,
+        });
+    }
+    harms
 }

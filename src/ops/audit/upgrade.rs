@@ -274,7 +274,14 @@ pub(crate) async fn compare_answers(
                 findings.undecided.push(after);
             }
             (before, _) if before.is_allowed() => findings.lost.push(after),
-            _ if is_enforced => findings.newly_enforced.push(after),
+            _ if is_enforced => {
+                let switches_to_enforce =
+                    |name: &&String| new.settings.enforces(name) && !installed.settings.enforces(name);
+                findings
+                    .unready_namespaces
+                    .extend(after.namespaces.iter().filter(switches_to_enforce).cloned());
+                findings.newly_enforced.push(after);
+            }
             _ => {}
         }
     }

@@ -12,7 +12,7 @@ use quorate_support::webhook_client::pod_with_image;
 use quorate_support::webhook_replica::WebhookReplica;
 use serde_json::{Value, json};
 
-/// An API server that lists objects, and receives Events.
+/// An API server that lists and returns objects, and receives Events.
 pub(super) struct ListServer {
     _server: ManualServer,
     state: Arc<Mutex<ListServerState>>,
@@ -48,6 +48,15 @@ impl ListServer {
             let resource = request.path.rsplit('/').next().unwrap();
             if state.denied_resource == Some(resource) {
                 return request.respond(CannedResponse::status(403));
+            }
+
+            let collection =
+                request.path.rsplit('/').nth(1).and_then(|collection| state.objects.get(collection));
+            if let Some(object) =
+                collection.into_iter().flatten().find(|one| one["metadata"]["name"] == resource)
+            {
+                return request
+                    .respond(CannedResponse::status(200).body("application/json", object.to_string()));
             }
 
             let list =

@@ -1,8 +1,80 @@
-//! `webhook check` without a cluster. `tests/peers/admission/upgrade_check.rs` compares running images.
+//! `webhook check`. `tests/peers/admission/upgrade_check.rs` runs it with a real API server.
 
 use std::fs;
 
-use quorate_support::TestEnv;
+use quorate_bed::Fault;
+use quorate_support::webhook_client::pod_with_image;
+use quorate_support::{ProgramOutput, TestEnv};
+use serde_json::{Value, json};
+
+use super::list_server::{ListServer, start_env, workload_with_image};
+
+/// Starts a cluster whose webhook has the policy of the environment, and the cluster file `settings`.
+fn start_installed(settings: &str) -> (TestEnv, ListServer) {
+    let (env, server) = start_env(settings);
+    let image = format!("--image=ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    let printed = env.quorate(&["webhook", "manifests", &image, "--cluster=cluster.toml", "--output=json"]);
+    let objects: Value = serde_json::from_str(&printed.exits(0).stdout).unwrap();
+
+    for (kind, resource) in [("Deployment", "deployments"), ("ConfigMap", "configmaps")] {
+        let object = objects["items"].as_array().unwrap().iter().find(|object| object["kind"] == kind);
+        server.add(resource, "quorate", "quorate", object.unwrap().clone());
+    }
+    (env, server)
+}
+
+fn check_new_settings(env: &TestEnv, settings: &str, options: &[&str]) -> ProgramOutput {
+    env.write("cluster.toml", settings);
+    let arguments = [&["webhook", "check", "--cluster=cluster.toml"], options].concat();
+    env.quorate_with(&arguments, &[("KUBECONFIG", "kubeconfig")])
+}
+
+fn enforce_namespaces(names: &[&str]) -> String {
+    let tables = names.iter().map(|name| format!("[[namespace]]\nname = \"{name}\"\nmode = \"enforce\"\n"));
+    format!("version = 1\n{}", tables.collect::<Vec<_>>().concat())
+}
+
+#[test]
+fn the_switch_to_enforce_stops_if_it_would_refuse_an_image() {
+    let (env, server) = start_installed(&enforce_namespaces(&["old"]));
+    let mut sleeping = workload_with_image("redis:7");
+    sleeping["spec"]["replicas"] = 0.into();
+    let backup = json!({ "spec": { "jobTemplate": workload_with_image("restic/restic:0.17") } });
+    server.add("pods", "old", "db", pod_with_image("postgres:16"));
+    server.add("pods", "shop", "db", pod_with_image("postgres:16"));
+    server.add("deployments", "shop", "cache", sleeping);
+    server.add("cronjobs", "jobs", "backup", backup);
+
+    let switched = enforce_namespaces(&["old", "shop", "jobs"]);
+    check_new_settings(&env, &switched, &["--refuse-loss"]).exits(1).shows(snapbox::str![[r#""#]]);
+    check_new_settings(&env, &switched, &[])
+        .exits(0)
+        .notes("warning: the switch to the mode `enforce` would refuse Pods in `jobs`, `shop`");
+
+    // A namespace that is enforced already, or has no refused image, stops nothing.
+    let run =
+        check_new_settings(&env, &enforce_namespaces(&["old", "empty"]), &["--refuse-loss", "-o", "json"]);
+    assert_eq!(run.exits(0).json()["newlyEnforced"][0]["namespaces"], json!(["old", "shop"]));
+    let exempting = format!("{switched}[[exempt]]\nrepository = \"docker.io/*\"\nreason = \"known\"\n");
+    assert_eq!(check_new_settings(&env, &exempting, &["--refuse-loss"]).exits(0).stderr, "");
+
+    let revocation = "\"garnix.key.pub\"\nrevoked = \"compromised\"";
+    env.write("urgent.toml", env.policy_text(2).replace("\"garnix.key.pub\"", revocation));
+    check_new_settings(&env, &switched, &["--refuse-loss", "--policy=urgent.toml"])
+        .exits(0)
+        .notes("`jobs`, `shop`. A policy that adds a withdrawal or a revocation is never refused");
+}
+
+#[test]
+fn an_outage_does_not_stop_the_switch_to_enforce() {
+    let (env, server) = start_installed("version = 1\n");
+    server.add("pods", "shop", "web", pod_with_image(&env.assemble_candidate("git-1", "1").reference));
+    let check = || check_new_settings(&env, &enforce_namespaces(&["shop"]), &["--refuse-loss", "-o", "json"]);
+    assert_eq!(check().exits(1).json()["newlyEnforced"][0]["answer"], "refused");
+
+    env.bed.registry.add_fault(Fault::status(403));
+    assert_eq!(check().exits(0).json()["undecided"][0]["answer"], "undecided");
+}
 
 #[test]
 fn invalid_files_fail_and_a_missing_cluster_only_warns() {

@@ -86,7 +86,9 @@ pub(crate) fn check_upgrades(cluster: &ApiServer) {
         .exits(0);
 
     let enforcing = CLUSTER_TOML.replace("shop", "default");
-    assert_eq!(count_findings(&check(&policy, &enforcing, "--refuse-loss").exits(0)), [("newlyEnforced", 1)]);
+    let switched =
+        check(&policy, &enforcing, "--refuse-loss").exits(1).notes("would refuse Pods in `default`");
+    assert_eq!(count_findings(&switched), [("newlyEnforced", 1)]);
 
     // No other loss delays a withdrawal or a revocation.
     let withdrawal =
