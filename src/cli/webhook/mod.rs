@@ -15,7 +15,7 @@ use quorate_admission::install::{
 };
 use quorate_admission::rules_loader::{AdmissionRulesSource, WebhookSettings};
 use quorate_admission::serve::{WebhookServeRequest, serve_webhook};
-use quorate_cluster::install::WEBHOOK_NAME;
+use quorate_cluster::install::{CERTIFICATE_SECRET_NAME, WEBHOOK_NAME};
 use quorate_report::ServiceEndedReport;
 use quorate_report::webhook::{self as report, CertificateReport, ManifestsReport};
 use quorate_system::{clock, files};
@@ -250,6 +250,13 @@ impl WebhookManifestsArgs {
 
         for warning in warnings {
             session.warn(&warning);
+        }
+        if self.authority.is_none() {
+            session.warn(&format!(
+                "the API server cannot verify the webhook, unless cert-manager has a Certificate \
+                 `{CERTIFICATE_SECRET_NAME}` in the namespace `{}`. Without cert-manager, add `--authority webhook/ca.crt`",
+                self.namespace
+            ));
         }
         Ok(CommandOutput::success(ManifestsReport(installation.kubernetes_objects())))
     }

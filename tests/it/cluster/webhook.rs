@@ -678,14 +678,27 @@ fn the_sources_of_votes_and_trust_reach_the_webhook_and_both_jobs() {
 fn manifests_warn_if_nodes_would_refuse_the_image_of_the_webhook() {
     let env = TestEnv::start();
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
     let print = |cluster: &str| {
         env.write("cluster.toml", format!("version = 1\n{cluster}"));
-        env.quorate(&["webhook", "manifests", "--image", &image, "--cluster", "cluster.toml"]).exits(0)
+        let options = ["--image", &image, "--cluster=cluster.toml", "--authority=hook/ca.crt"];
+        env.quorate(&[&["webhook", "manifests"], &options[..]].concat()).exits(0)
     };
     let exemption = "repository = \"ghcr.io/acme/quorate\"";
     print("node = \"enforce\"").notes("nodes refuse the image of the webhook").notes(exemption);
     assert_eq!(print(&format!("node = \"enforce\"\n[[exempt]]\n{exemption}\nreason = \"own\"")).stderr, "");
     assert_eq!(print("mode = \"enforce\"").stderr, "");
+}
+
+#[test]
+fn manifests_warn_without_an_authority() {
+    let env = TestEnv::start();
+    let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    assert_eq!(
+        env.quorate(&["webhook", "manifests", "--image", &image, "--namespace=gate"]).exits(0).stderr,
+        "warning: the API server cannot verify the webhook, unless cert-manager has a Certificate `quorate-webhook` in \
+         the namespace `gate`. Without cert-manager, add `--authority webhook/ca.crt`\n"
+    );
 }
 
 #[test]
