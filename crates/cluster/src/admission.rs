@@ -6,7 +6,7 @@ use quorate_verify::checked_release::CheckedRelease;
 use quorate_verify::policy::Policy;
 
 use crate::answer::AdmissionDecision;
-use crate::file::{ClusterSettings, ImageCoverage, find_image_coverage};
+use crate::file::{ClusterSettings, Exemption, ImageCoverage, find_image_coverage};
 
 /// The rules of a cluster for the images of one repository.
 #[derive(Clone, Copy)]
@@ -27,7 +27,7 @@ impl RepositoryAdmission<'_> {
             }
             ImageCoverage::Uncovered => {
                 let reason = "neither the policy nor an exemption of the cluster matches it";
-                Some((AdmissionDecision::Uncovered, reason.to_owned()))
+                Some((AdmissionDecision::Uncovered, self.mention_expired_exemption(reason, digest)))
             }
         }
     }
@@ -45,6 +45,18 @@ impl RepositoryAdmission<'_> {
         }
 
         // The digest behind a tag is known only now, and may have an exemption.
-        self.decide_without_votes(Some(digest)).unwrap_or((AdmissionDecision::Refused(digest), description))
+        self.decide_without_votes(Some(digest)).unwrap_or_else(|| {
+            (AdmissionDecision::Refused(digest), self.mention_expired_exemption(&description, Some(digest)))
+        })
+    }
+
+    /// The reason why an image without an exemption may not run, with the end of its former exemption.
+    fn mention_expired_exemption(&self, reason: &str, digest: Option<Digest>) -> String {
+        match find_image_coverage(self.policy, self.cluster, self.repository, digest, Timestamp::MIN) {
+            ImageCoverage::Exempt(Exemption { until: Some(until), .. }) => {
+                format!("{reason}; its exemption expired at {until}")
+            }
+            _ => reason.to_owned(),
+        }
     }
 }

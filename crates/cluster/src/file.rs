@@ -16,6 +16,7 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use crate::mirror::{RawMirror, RegistryMirrors};
+use crate::name::expand_image_name;
 
 /// The default of `stale`: how long cached votes are used while a registry is down.
 pub const DEFAULT_STALE_PERIOD: SignedDuration = SignedDuration::from_hours(24);
@@ -310,7 +311,7 @@ impl RawExemption {
     fn into_exemption(self, policy: &Policy, earlier: &[Exemption]) -> Result<Exemption, PolicyError> {
         let location = format!("[[exempt]] {:?}", self.repository);
         let pattern = RepositoryPattern::parse_allowing_host(&self.repository)
-            .map_err(|why| table_error(&location, why))?;
+            .map_err(|why| table_error(&location, describe_tag_or_digest(&self.repository).unwrap_or(why)))?;
         check_text(&location, "reason", &self.reason, MAX_REASON_LENGTH)?;
         let until = self.until.map(|until| until.0);
         let exemption = Exemption { pattern, reason: self.reason, until, digest: self.digest };
@@ -332,9 +333,20 @@ impl RawExemption {
     }
 }
 
+/// The fix for a `repository` that is the name of an image, as in a Pod.
+fn describe_tag_or_digest(name: &str) -> Option<String> {
+    let (before, _) = name.rsplit('/').next()?.split_once([':', '@'])?;
+    let is_host_with_port = !name.contains('/') && (before.contains('.') || before == "localhost");
+    let repository = expand_image_name(name).ok().filter(|_| !is_host_with_port)?.repository;
+    Some(format!(
+        "repository: remove the tag or digest, and write `{repository}`. To exempt only one image, set `digest`"
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::RepositoryAdmission;
 
     const DIGEST: &str = "sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 
@@ -409,12 +421,39 @@ mod tests {
     }
 
     #[test]
+    fn a_refusal_mentions_an_expired_exemption() {
+        let until = "until = 2026-01-01T00:00:00Z";
+        let by_digest = format!("digest = \"{DIGEST}\"\n{until}");
+        let cluster =
+            parse_with_exemptions(&[("ghcr.io/acme/app", &by_digest), ("quay.io/db", until)]).unwrap();
+        let policy = sample_policy();
+        let reason = |repository: &str, digest: Digest| {
+            let repository = &repository.parse().unwrap();
+            let admission = RepositoryAdmission {
+                policy: &policy,
+                cluster: Some(&cluster),
+                repository,
+                now: Timestamp::MAX,
+            };
+            admission.decide_judged_image(digest, None, "a vote is missing".to_owned()).1
+        };
+
+        let (exempt, other) = (DIGEST.parse().unwrap(), Digest::of(b""));
+        let uncovered = "neither the policy nor an exemption of the cluster matches it";
+        let expired = "its exemption expired at 2026-01-01T00:00:00Z";
+        assert_eq!(reason("ghcr.io/acme/app", exempt), format!("a vote is missing; {expired}"));
+        assert_eq!(reason("ghcr.io/acme/app", other), "a vote is missing");
+        assert_eq!(reason("quay.io/db", other), format!("{uncovered}; {expired}"));
+        assert_eq!(reason("quay.io/other", other), uncovered);
+    }
+
+    #[test]
     fn no_other_spelling_of_a_repository_with_a_rule_is_exempt() {
         let cluster = parse_with_exemptions(&[("ghcr.io/*", "")]).unwrap();
         let digest = format!("@{DIGEST}");
         for host in ["ghcr.io", "GHCR.io", "GHCR.IO", "ghcr.io:443"] {
             for end in ["", ":latest", ":1.4.2", &digest, &format!(":1.4.2{digest}")] {
-                let image = crate::name::expand_image_name(&format!("{host}/acme/app{end}")).unwrap();
+                let image = expand_image_name(&format!("{host}/acme/app{end}")).unwrap();
                 let standing = find_image_coverage(
                     &sample_policy(),
                     Some(&cluster),
@@ -445,6 +484,14 @@ mod tests {
         assert!(error_for(&[("nginx", "")]).contains("names no registry host"));
         assert!(error_for(&[("docker.io", "")]).ends_with("write `docker.io/*`"));
         assert!(error_for(&[("bitnami/*", "")]).ends_with("begin it with the host, such as `docker.io/`"));
+        for name in ["postgres:16", "docker.io/library/postgres:16", &format!("postgres@{DIGEST}")] {
+            let error = error_for(&[(name, "")]);
+            assert!(
+                error.contains("remove the tag or digest, and write `docker.io/library/postgres`"),
+                "{error}"
+            );
+        }
+        assert!(error_for(&[("quay.io:8443", "")]).ends_with("write `quay.io:8443/*`"));
         assert!(error_for(&[("quay.io/a", "forever = true")]).contains("forever"));
         assert!(ClusterSettings::parse("version = 2", &sample_policy()).is_err());
         let parse_with =
