@@ -13,6 +13,7 @@ use quorate_admission::vote_store::VoteFolder;
 use quorate_admission::{rules, syslog};
 use quorate_clients::credentials::Credentials;
 use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::trust::check_local_trusted_roots;
 use quorate_cluster::containerd::ContainerdConfig;
 use quorate_cluster::{
     AdmissionDecision, ClusterSettings, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage,
@@ -22,6 +23,7 @@ use quorate_system::{clock, files};
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::Repository;
 use quorate_types::printed_command::PrintedCommand;
+use quorate_types::text::to_printable_line;
 use quorate_verify::policy::Policy;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -172,6 +174,7 @@ impl NodeCheckArgs {
             .find_cluster_file()
             .map(|path| files::read_cluster_config(&path, &policy))
             .transpose()?;
+        check_local_trusted_roots(&policy, self.settings.trust_args().trusted_root.as_deref())?;
         let registry = self.settings.registry_client(session)?.with_mirrors(cluster.as_ref());
 
         let mut containerd = self.read_containerd_config()?;
@@ -180,12 +183,7 @@ impl NodeCheckArgs {
             .unwrap_or(SignedDuration::MAX);
         containerd
             .check_verifier_folder(containerd::read_verifier_folder(Path::new(&containerd.folder))?, timeout);
-        if cluster.as_ref().is_some_and(|cluster| cluster.mode_on_nodes() == EnforcementMode::Enforce) {
-            let coverage = |image: &Repository| {
-                find_image_coverage(&policy, cluster.as_ref(), image, None, clock::now())
-            };
-            containerd.check_sandbox_image(|image| !matches!(coverage(image), ImageCoverage::Uncovered));
-        }
+        let sandbox_note = check_sandbox_image(&mut containerd, &policy, cluster.as_ref());
 
         let probe_timeout = session.timeout_or(timeouts::NODE_SECONDS).saturating_sub(DEADLINE_MARGIN);
         let hosts =
@@ -203,7 +201,7 @@ impl NodeCheckArgs {
         };
         let report = NodeCheckReport::new(&containerd, &policy, cluster.as_ref());
         Ok(CommandOutput::new(report, error)
-            .with_notes(hosts.iter().filter_map(ContainerdHostProbe::mirror_note)))
+            .with_notes(hosts.iter().filter_map(ContainerdHostProbe::mirror_note).chain(sandbox_note)))
     }
 
     fn read_containerd_config(&self) -> Result<ContainerdConfig, Error> {
@@ -224,6 +222,27 @@ impl NodeCheckArgs {
     }
 }
 
+/// Adds the problem that the node refuses its pause image. If the node refuses nothing yet, returns a note instead.
+fn check_sandbox_image(
+    containerd: &mut ContainerdConfig,
+    policy: &Policy,
+    cluster: Option<&ClusterSettings>,
+) -> Option<String> {
+    let is_covered = |image: &Repository| {
+        !matches!(find_image_coverage(policy, cluster, image, None, clock::now()), ImageCoverage::Uncovered)
+    };
+    if cluster.is_some_and(|cluster| cluster.mode_on_nodes() == EnforcementMode::Enforce) {
+        containerd.check_sandbox_image(is_covered);
+        return None;
+    }
+
+    let image = to_printable_line(containerd.find_uncovered_sandbox_image(is_covered)?);
+    Some(format!(
+        "the pause image {image} has no rule and no exemption. Exempt it before you set `node = \"enforce\"`, or a new \
+         node can start no Pod"
+    ))
+}
+
 impl NodeVerifyArgs {
     /// Errors reach containerd in the same way as refusals.
     async fn run(&self, session: &CommandSession) -> CommandOutput {
@@ -239,6 +258,9 @@ impl NodeVerifyArgs {
         let next_step = invalid.and_then(Error::hint_text).map(str::to_owned);
         let ImageDecision { decision: answer, reason, uses_kept_votes } =
             judged.unwrap_or_else(|error| ImageDecision::from_error(&error));
+        // If the name in the Pod has a digest, the argument has two, which `verify` does not accept.
+        let next_step =
+            next_step.or_else(|| answer.hint_text(&self.parse_pulled_image().ok()?.to_full_name()));
         // If the cluster file cannot be read, it may require refusals.
         let mode = mode.unwrap_or(EnforcementMode::Enforce);
         let report =

@@ -143,11 +143,17 @@ impl ContainerdConfig {
         roots.flat_map(|root| names.iter().map(move |name| format!("{root}/{name}"))).collect()
     }
 
+    /// The sandbox image, if no rule or exemption matches it.
+    #[doc(hidden)]
+    pub fn find_uncovered_sandbox_image(&self, is_covered: impl Fn(&Repository) -> bool) -> Option<&str> {
+        let name = self.sandbox.as_deref()?;
+        (!expand_image_name(name).is_ok_and(|image| is_covered(&image.repository))).then_some(name)
+    }
+
     /// Adds a problem if no rule or exemption matches the sandbox image. A node that enforces the policy
     /// could then start no Pod.
     pub fn check_sandbox_image(&mut self, is_covered: impl Fn(&Repository) -> bool) {
-        let Some(image) = &self.sandbox else { return };
-        if !expand_image_name(image).is_ok_and(|image| is_covered(&image.repository)) {
+        if let Some(image) = self.find_uncovered_sandbox_image(is_covered) {
             let detail = format!("the sandbox image {image} is neither covered nor exempt: no Pod can start");
             self.problems.push(node_problem(NodeCode::SandboxRefused, detail));
         }
@@ -159,8 +165,12 @@ impl ContainerdConfig {
         mut entries: Vec<ImageVerifierFile>,
         needed_timeout: SignedDuration,
     ) {
-        let are_verifiers_disabled = self.folder.is_empty();
-        if are_verifiers_disabled {
+        if self.folder.is_empty() {
+            // A disabled plugin has no folder either, and has its own problem.
+            if !self.problems.iter().any(|problem| problem.code == NodeCode::VerifiersOff.code()) {
+                let detail = "`bin_dir` names no folder: containerd calls no verifier".to_owned();
+                self.problems.push(node_problem(NodeCode::VerifiersOff, detail));
+            }
             return;
         }
 
@@ -337,6 +347,8 @@ mod tests {
         assert!(codes_with("", "", &["10-quorate"]).is_empty());
         assert_eq!(codes_with("", "", &["10-quorate", "README"]), ["no-program"]);
         assert_eq!(codes_with("", "", &[]), ["no-verifier"]);
+        assert_eq!(codes_with("/opt/containerd/image-verifier/bin", "", &[]), ["verifiers-off"]);
+        assert_eq!(codes_with("v1.bindir", "v1.other", &[]), ["verifiers-off"]);
         assert_eq!(codes_with("verifiers = 10", "verifiers = 1", &["10-quorate", "05-other"]), ["skipped"]);
         assert!(codes_with("verifiers = 10", "verifiers = -1", &["10-quorate", "05-other"]).is_empty());
         assert_eq!(codes_with("'10s'", "'5s'", &["10-quorate"]), ["impatient"]);

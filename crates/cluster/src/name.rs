@@ -106,6 +106,15 @@ impl ImagePull {
         };
         Ok(Self { image: repository.at_digest(digest), tag })
     }
+
+    /// The name with the requested tag, if there is one, and the digest.
+    #[doc(hidden)]
+    pub fn to_full_name(&self) -> String {
+        match (&self.tag, &self.image.target) {
+            (Some(tag), TagOrDigest::Digest(digest)) => format!("{}:{tag}@{digest}", self.image.repository),
+            _ => self.image.to_string(),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -247,14 +247,80 @@ fn a_node_behind_a_cache_reads_new_dissents() {
 }
 
 #[test]
-fn the_check_finds_a_registry_that_only_a_mirror_can_reach() {
-    let Node { env, .. } = &Node::new();
-    env.write(
-        "dump.toml",
+fn the_printed_command_of_a_refusal_runs() {
+    let node = Node::new();
+    node.write("cluster.toml", ENFORCE);
+    let short = node.env.assemble_candidate("git-1", "1");
+    let with_tag = format!("{}@{}", short.reference, short.digest);
+    let without_tag = format!("{}@{}", node.env.repository(), short.digest);
+
+    for (name, expected) in
+        [(&short.reference, &with_tag), (&with_tag, &with_tag), (&without_tag, &without_tag)]
+    {
+        let line = node.pull_with(name, &short.digest, &[]).exits(1).stdout;
+        let command = line.split('`').find_map(|part| part.strip_prefix("quorate verify ")).unwrap();
+        assert_eq!(command, expected);
+        node.env.quorate(&["verify", command]).exits(1);
+    }
+}
+
+/// Writes `dump.toml` with further options for images, and puts `quorate` into the folder `verifiers`.
+fn write_containerd_config(env: &TestEnv, image_options: &str, bin_dir: &str) {
+    fs::create_dir_all(env.path("verifiers")).unwrap();
+    if !env.path("verifiers/10-quorate").exists() {
+        std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_quorate"), env.path("verifiers/10-quorate")).unwrap();
+    }
+
+    let dump = format!(
         "disabled_plugins = []\n[plugins.'io.containerd.cri.v1.images']\nuse_local_image_pull = false\n\
          max_concurrent_downloads = 3\ndisable_snapshot_annotations = true\ndiscard_unpacked_layers = false\n\
-         image_pull_with_sync_fs = false\nregistry.config_path = 'certs.d'\n",
+         image_pull_with_sync_fs = false\n{image_options}\n[plugins.'io.containerd.image-verifier.v1.bindir']\n\
+         bin_dir = '{bin_dir}'\nmax_verifiers = 10\nper_verifier_timeout = '10m'\n"
     );
+    env.write("dump.toml", dump);
+}
+
+#[test]
+fn the_check_names_the_pause_image_before_the_node_enforces() {
+    let node = Node::new();
+    let check = |image: &str| {
+        let options = format!("registry.config_path = 'certs.d'\npinned_images.sandbox = '{image}'");
+        write_containerd_config(&node.env, &options, "verifiers");
+        node.env.quorate(&["node", "check", "dump.toml", "--settings", "etc", "--output", "json"])
+    };
+
+    node.write("cluster.toml", &ENFORCE.replace("enforce", "warn"));
+    assert_eq!(check("registry.k8s.io/pause:3.10").exits(0).stderr, "");
+    assert_eq!(
+        check("cloud.test/pause:3.6").exits(0).stderr,
+        "note: the pause image cloud.test/pause:3.6 has no rule and no exemption. Exempt it before you set \
+         `node = \"enforce\"`, or a new node can start no Pod\n"
+    );
+
+    node.write("cluster.toml", ENFORCE);
+    assert_eq!(check("cloud.test/pause:3.6").exits(1).json()["problems"][0]["code"], "sandbox-refused");
+}
+
+#[test]
+fn the_check_needs_a_folder_for_verifiers_and_a_valid_trusted_root() {
+    let node = Node::new();
+    let check = |bin_dir: &str| {
+        write_containerd_config(&node.env, "registry.config_path = 'certs.d'", bin_dir);
+        let mut command =
+            node.env.command(&["node", "check", "dump.toml", "--settings=etc", "--output=json"]);
+        ProgramOutput::from_command(command.env_remove("QUORATE_TRUSTED_ROOT"))
+    };
+
+    check("verifiers").exits(0);
+    assert_eq!(check("").exits(1).json()["problems"][0]["code"], "verifiers-off");
+    node.write("trusted_root.json", "<html>");
+    check("verifiers").exits(2).notes("etc/trusted_root.json");
+}
+
+#[test]
+fn the_check_finds_a_registry_that_only_a_mirror_can_reach() {
+    let Node { env, .. } = &Node::new();
+    write_containerd_config(env, "registry.config_path = 'certs.d'", "verifiers");
     let check = || env.quorate(&["node", "check", "dump.toml", "--settings", "etc", "--output", "json"]);
     env.bed.registry.clear_requests();
     assert_eq!(check().exits(0).stderr, "");

@@ -287,7 +287,7 @@ impl Cluster {
             "install -D -m 644 -t /etc/quorate config.json '{}'; cp root.json /etc/quorate/trusted_root.json\n",
             self.authority
         );
-        self.env.write("node.sh", optional_files + &read_blocks(section, "sh").concat());
+        self.env.write("node.sh", optional_files + &read_blocks(section, "sh").remove(0));
         self.run_script("cluster-node run 1 env -i PATH=\"/usr/local/bin:$PATH\" bash -euo pipefail node.sh");
     }
 

@@ -771,8 +771,8 @@ codes! {
                 meaning: "An option makes containerd pull images without asking its image verifiers.",
                 fix: "remove the option; the detail names another way to the same result";
             VerifiersOff = "verifiers-off",
-                meaning: "The plugin for image verifiers is disabled.",
-                fix: "enable the plugin";
+                meaning: "The plugin for image verifiers is disabled, or has no folder.",
+                fix: "enable the plugin, and set its `bin_dir`";
             NoVerifier = "no-verifier",
                 meaning: "The folder of image verifiers has no link to `quorate`.",
                 fix: "add the link";
