@@ -4,6 +4,10 @@
 # 2. Set each `caBundle` to the output of `base64 -w0 webhook/ca.crt`, and apply this file. Gatekeeper only warns until you
 #    set `enforcementAction` to `deny`.
 # 3. In the cluster file, give the protected namespaces the mode `enforce`. The alert for running images covers only that mode.
+# 4. In Gatekeeper's chart, set `mutatingWebhookTimeoutSeconds: 3`. An answer of quorate can take 1.75 seconds. With the
+#    default of one second, such a Pod gets no digest, and is denied.
+# 5. When you set `deny`, also set `validatingWebhookFailurePolicy: Fail` there. By default, every image starts while
+#    Gatekeeper is down or answers too late. Read the page "Failing Closed" of its manual first.
 #
 # Gatekeeper then writes the digests into new Pods. Its cache delays a dissent by up to three more minutes.
 apiVersion: externaldata.gatekeeper.sh/v1beta1
@@ -12,7 +16,8 @@ metadata:
   name: quorate
 spec:
   url: https://quorate.quorate.svc/gatekeeper/validate
-  timeout: 3
+  # Below the three seconds that the API server gives Gatekeeper, so that Gatekeeper can still deny a Pod if quorate hangs.
+  timeout: 2
   caBundle: CA_BUNDLE
 ---
 apiVersion: templates.gatekeeper.sh/v1
