@@ -46,7 +46,25 @@ fn the_switch_to_enforce_stops_if_it_would_refuse_an_image() {
     server.add("cronjobs", "jobs", "backup", backup);
 
     let switched = enforce_namespaces(&["old", "shop", "jobs"]);
-    check_new_settings(&env, &switched, &["--refuse-loss"]).exits(1).shows(snapbox::str![[r#""#]]);
+    check_new_settings(&env, &switched, &["--refuse-loss"]).exits(1).shows(snapbox::str![[r#"
+--- stdout
+Not approved, and in a namespace with the mode `enforce`:
+  postgres:16 in old, shop
+    neither the policy nor an exemption of the cluster matches it
+  redis:7 in shop
+    neither the policy nor an exemption of the cluster matches it
+  restic/restic:0.17 in jobs
+    neither the policy nor an exemption of the cluster matches it
+
+0 of 3 running images would lose the approval.
+--- stderr
+warning: the new settings refuse 3 running images that the installed settings do not approve either
+error: the switch to the mode `enforce` would refuse Pods in `jobs`, `shop`
+
+hint: correct the settings, or exempt or replace these images first. If the refusals are intended, give Helm `--set upgradeCheck=warn`, or leave out `--refuse-loss`
+--- exit code 1
+
+"#]]);
     check_new_settings(&env, &switched, &[])
         .exits(0)
         .notes("warning: the switch to the mode `enforce` would refuse Pods in `jobs`, `shop`");
