@@ -565,6 +565,8 @@ fn required_systems_that_are_not_built_are_named() {
     assert!(!has_note());
     project.env.edit_policy("]\noptional = [", ", ");
     assert!(has_note());
+    project.env.edit_policy(", \"linux/arm64\"]", "]\nsince = { 'linux/arm64' = 1 }");
+    assert!(has_note());
 }
 
 #[test]

@@ -82,6 +82,11 @@ fn a_dissent_blocks_and_is_named() {
     }
 }
 
+fn dissent_on_platform(env: &TestEnv, image: &str, architecture: &str, system: &str) {
+    let other = quorate_support::build_image(architecture, "something else").config_digest;
+    env.attest_as(image, "basement", system, &other, &["--record-dissent"]).exits(0);
+}
+
 #[test]
 fn the_refusal_of_a_later_release_fits_one_screen() {
     let env = TestEnv::start();
@@ -149,11 +154,7 @@ hint: see the output of `rebuild`, or have these builders attest, then try again
 "#]]);
 
     env.reset_policy();
-    let dissent = |architecture, system| {
-        let other = quorate_support::build_image(architecture, "something else").config_digest;
-        env.attest_as(&release.reference, "basement", system, &other, &["--record-dissent"]).exits(0);
-    };
-    dissent("amd64", AMD64.1);
+    dissent_on_platform(&env, &release.reference, "amd64", AMD64.1);
     promote_without_effect(&env, &release, &[]).shows(str![[r#"
 --- stdout
 ✗ not promoted: a builder dissents  server1.example/acme/app
@@ -179,7 +180,7 @@ quorate verify server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 --- exit code 1
 
 "#]]);
-    dissent("arm64", ARM64.1);
+    dissent_on_platform(&env, &release.reference, "arm64", ARM64.1);
     promote_without_effect(&env, &release, &[]).shows(str![[r#"
 --- stdout
 ✗ not promoted: a builder dissents  server1.example/acme/app

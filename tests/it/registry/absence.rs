@@ -158,6 +158,7 @@ fn only_a_proven_absence_has_a_code_in_resolve() {
     };
 
     assert_eq!(resolve(&env.reference("2.0.0"), 2), "image-absent");
+    env.quorate(&["resolve", &env.reference("2.0.0")]).exits(2).fails_with("needs no `--adopt`");
     assert_eq!(resolve(&format!("{}/acme/other:1.0.0", env.host()), 2), "image-absent");
 
     for (fault, exit_code) in [

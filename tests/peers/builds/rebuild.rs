@@ -105,6 +105,7 @@ fn check_isolation(account: TestAccount) {
         assert_eq!(refused.stderr.contains("`--mount "), command == "tool", "{}", refused.stderr);
     }
     let without_script = run("sh ./build-image", &[]).exits(3).notes("`--since TIME`");
+    assert!(without_script.stderr.contains("copy the script to its branch"), "{}", without_script.stderr);
     assert!(!without_script.stderr.contains("--mount"), "{}", without_script.stderr);
     run("true", &["--mount", "."]).exits(2).fails_with("a build could read");
     run("true", &["--pass-env", "KEY"]).exits(2).fails_with("--pass-env KEY");

@@ -825,10 +825,11 @@ codes! {
                 meaning: "The build of this machine is not the published image. A second build had the same result, unless \
                     the report states that Nix cannot repeat it. Or a published layer fails its check against the \
                     configuration.",
-                fix: "run the printed `quorate compare`. If an input has changed since the first build, and the version is \
-                    not released yet, the project runs all its CI jobs again. Or it makes a new release, and gives up \
-                    this one with `quorate policy withdraw`, which ends this failure. If the published image is wrong, \
-                    `--record-dissent` blocks the release",
+                fix: "run the printed `quorate compare`. If CI's build has an argument, a label or a secret that `build-image` \
+                    lacks, the project adds it to the script for a new release. If an input has changed since the first \
+                    build, and the version is not released yet, the project runs all its CI jobs again. Or it makes a new \
+                    release, and gives up this one with `quorate policy withdraw`, which ends this failure. If the \
+                    published image is wrong, `--record-dissent` blocks the release",
                 see: "runbooks/dissent.md#if-rebuild-reports-a-difference";
             Unstable = "unstable",
                 meaning: "Two builds of one commit on this machine gave different images, or a derivation had two \
@@ -843,10 +844,13 @@ codes! {
             SourceUnsigned = "source-unsigned",
                 meaning: "The git tag, or the commit of a branch, has no signature by a valid key of `--signed-by`. Or the \
                     tag was signed under another name.",
-                fix: "ask the project who pushed it; delete a stranger's tag, and sign a real release with `git tag -s`";
+                fix: "ask the project who pushed it; delete a stranger's tag, and sign a real release with `git tag -s`. \
+                    If a maintainer has a new key, get it from that maintainer, and add it to `--signed-by`";
             SourceOffBranch = "source-off-branch",
                 meaning: "No branch of `--on-branch` contains the commit.",
-                fix: "ask the project who pushed it; delete a stranger's tag, or push the branch of a real release";
+                fix: "ask the project who pushed it, and delete a stranger's tag. For a real release, push or merge its \
+                    commit to an allowed branch. For a backport, first protect its branch on the forge, and then add the \
+                    branch to `--on-branch`";
             Invalid = "invalid",
                 meaning: "The policy or an option does not allow the vote.",
                 fix: "correct the setting that the report names";
