@@ -8,7 +8,7 @@ use quorate_image::nix::nar::NarHasher;
 use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::nix::NarHash;
-use quorate_types::oci::{Digest, ImageConfig, ImageIndex, Manifest, NixSystem, Repository, media_type};
+use quorate_types::oci::{Digest, ImageIndex, Manifest, NixSystem, Repository, media_type};
 
 /// How to vote without the digest of the configuration. The program cannot see who pushed an image, and `--digests` accepts a
 /// copied digest too. So this advice states its condition, and has no digest or command to paste.
@@ -40,7 +40,7 @@ pub async fn fetch_pushed_config_digest(
     };
 
     let Some(repository) = names.into_iter().find(|name| !released.contains(name)) else {
-        return Err(missing_config_digest_error(path).hint(PUSHED_BUILD_ADVICE));
+        return Err(missing_config_digest_error(path));
     };
 
     registry.announce_access(&repository, Access::Pull)?;
@@ -62,38 +62,15 @@ pub async fn fetch_pushed_config_digest(
     Ok(manifest.config.digest)
 }
 
-/// Fails if the image ID from the file at `path` is the digest of a manifest or index in `repository`. Docker's `--iidfile` has
-/// such a digest with the containerd image store. Taken for a configuration, it would differ from the image that it names.
-///
-/// # Errors
-/// Also when the repository cannot be read.
-pub async fn refuse_manifest_as_image_id(
-    registry: &Registry,
-    repository: &Repository,
-    path: &Path,
-    id: Digest,
-) -> Result<(), Error> {
-    // distribution 2.8 returns 500 if a configuration is requested as a manifest. Other registries return manifests as blobs.
-    let is_manifest = if registry.has_blob_with_access(repository, id, Access::Pull).await? {
-        let bytes = registry.fetch_blob(repository, id, None, ImageConfig::MAX_BYTES).await?;
-        let kind = bytes.and_then(|bytes| media_type::detect_media_type(&bytes).ok());
-        kind.is_some_and(|kind| media_type::is_index(&kind) || media_type::is_manifest(&kind))
-    } else {
-        registry.fetch_current_digest(&repository.at_digest(id)).await?.is_some()
-    };
-    if !is_manifest {
-        return Ok(());
-    }
-
-    Err(missing_config_digest_error(path).hint(PUSHED_BUILD_ADVICE))
-}
-
-fn missing_config_digest_error(path: &Path) -> Error {
+/// The error for a file that only has the digest of a manifest or index in the repository of the release. Docker's `--iidfile`
+/// has such a digest with the containerd image store.
+pub fn missing_config_digest_error(path: &Path) -> Error {
     Error::invalid_request(format!(
         "`{}` does not contain the digest of the built configuration",
         path.display()
     ))
     .caused_by("it only names the image in the repository of the release, and anyone could read that")
+    .hint(PUSHED_BUILD_ADVICE)
 }
 
 /// The narHash of a file that contains only the digest of the configuration, as `--iidfile` writes it.

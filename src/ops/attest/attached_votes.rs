@@ -11,8 +11,8 @@ use quorate_types::oci::{Descriptor, Digest, Repository, Slot, media_type};
 use super::request::VoteRequest;
 use crate::ops::sign::find_legacy_signatures;
 
-/// After this time, a dissent is signed without the votes that could not be read.
-const DISSENT_WAITS_FOR_VOTES: Duration = Duration::from_secs(20);
+/// After this time, a dissent is signed without the votes or configurations that could not be read.
+const DISSENT_WAITS_FOR_READS: Duration = Duration::from_secs(20);
 
 /// The votes on an image, including the unlisted votes in `slot`, and the warnings for the builder of its first bundle.
 pub(super) async fn fetch_attached_votes(
@@ -45,11 +45,12 @@ pub(super) async fn fetch_attached_votes(
 /// The client that reads votes before a new statement is signed. For a dissent, it does not wait for the end of an outage,
 /// because the dissent is signed without these votes too.
 pub(super) fn limit_wait_for_votes(registry: &Registry, request: &VoteRequest) -> Registry {
-    if request.options.record_dissent {
-        registry.with_deadline((registry.time_left() / 2).min(DISSENT_WAITS_FOR_VOTES))
-    } else {
-        registry.clone()
-    }
+    if request.options.record_dissent { limit_optional_reads(registry) } else { registry.clone() }
+}
+
+/// The client for reads that a dissent can do without. They leave time to sign and attach it.
+pub(super) fn limit_optional_reads(registry: &Registry) -> Registry {
+    registry.with_deadline((registry.time_left() / 2).min(DISSENT_WAITS_FOR_READS))
 }
 
 fn is_bundle(referrer: &Descriptor) -> bool {

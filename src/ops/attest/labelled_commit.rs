@@ -1,4 +1,5 @@
-//! The commit that the labels of an image state. A merge job builds nothing, so its checkout may be at another commit.
+//! The commit that the labels of an image state. It shows a result that is left from an earlier build, or a merge job
+//! whose checkout is at another commit.
 
 use std::collections::BTreeMap;
 

@@ -9,6 +9,7 @@ mod existing_votes;
 mod labelled_commit;
 mod new_bundle;
 mod new_votes;
+mod other_nar_hash;
 pub(crate) mod own_builds;
 mod prepared_vote;
 mod pushed_builds;
@@ -16,6 +17,7 @@ mod request;
 pub(crate) mod restore;
 mod room;
 pub(crate) mod signed_bundle;
+mod slip_check;
 pub(crate) mod stated_build;
 pub(crate) mod uncounted_votes;
 pub(crate) mod vote_content;
@@ -35,6 +37,7 @@ use self::build_check::explain_mismatch;
 pub(super) use self::build_check::fetch_platform_manifest;
 pub(crate) use self::dissent_check::DissentMistake;
 pub(crate) use self::new_votes::sign_new_votes;
+use self::new_votes::sign_votes_for_inputs;
 use self::own_builds::OwnBuilds;
 pub(crate) use self::request::{VoteContext, VoteOptions, VoteRequest, needs_contract_signature};
 use self::uncounted_votes::VoteJudge;
@@ -61,15 +64,9 @@ pub(crate) async fn attest_own_builds(
     let image = fetch_required_manifest(registry, &request.image).await?;
     own.check_platforms_of_digest_folder(&image)?;
 
-    // This check takes further requests, so it only precedes a dissent, or the advice to sign one.
-    let check_image_ids = || own.inputs.check_image_ids(registry, repository, &request.builds);
-    if request.options.record_dissent {
-        check_image_ids().await?;
-    }
-
-    let mut outcomes = sign_new_votes(context, &request, &image, load_trusts, messages).await?;
+    let mut outcomes =
+        sign_votes_for_inputs(context, &request, Some(&own.inputs), &image, load_trusts, messages).await?;
     if outcomes.iter().any(|outcome| matches!(outcome, AttestOutcome::Differs(_))) {
-        check_image_ids().await?;
         Box::pin(explain_mismatches(registry, repository, &own.inputs, &mut outcomes, messages)).await;
     }
 

@@ -20,10 +20,13 @@ use super::dissent_check::{DissentCheck, find_other_commit};
 use super::earlier_vote::{EarlierVote, OwnVoteRules, conflicting_vote_mismatch, find_earlier_vote};
 use super::existing_votes::ExistingVotes;
 use super::new_bundle::{sign_and_store_vote, write_bundle_file};
+use super::other_nar_hash::describe_other_nar_hashes;
 use super::prepared_vote::PreparedVote;
 use super::request::{VoteContext, VoteRequest};
 use super::room;
+use super::slip_check::SlipCheck;
 use super::uncounted_votes::VoteJudge;
+use super::vote_content::VoteInputs;
 
 /// The result of comparing a build with the pushed image.
 enum VotePreparation {
@@ -34,22 +37,49 @@ enum VotePreparation {
     Undisputed,
 }
 
+impl VotePreparation {
+    fn has_difference(&self) -> bool {
+        match self {
+            Self::Ready(vote) | Self::Differs(_, vote) => vote.statement.claim != StatementClaim::Build,
+            Self::Undisputed => false,
+        }
+    }
+}
+
 /// Attests the builds, if all of them match the pushed `image`. `warn` gets warnings before votes are attached.
 ///
 /// It applies the waivers of `policy`, and in the end marks each vote that the policy does not count.
 /// After a move, the votes get the repository and source that the existing votes name. `load_trusts` returns the trusts of
 /// the policy, which verify these votes.
 pub(crate) async fn sign_new_votes(
-    VoteContext { registry, signing, policy, policy_trusts }: VoteContext<'_>,
+    context: VoteContext<'_>,
     request: &VoteRequest,
     image: &RawManifest,
     load_trusts: impl AsyncFn(&Policy) -> Result<NamedTrusts, Error>,
     messages: &impl Messages,
 ) -> Result<Vec<AttestOutcome>, Error> {
+    sign_votes_for_inputs(context, request, None, image, load_trusts, messages).await
+}
+
+/// Like [`sign_new_votes`]. If a user has named the results, as `inputs`, it also looks for mistakes in them.
+pub(super) async fn sign_votes_for_inputs(
+    VoteContext { registry, signing, policy, policy_trusts }: VoteContext<'_>,
+    request: &VoteRequest,
+    inputs: Option<&VoteInputs<'_>>,
+    image: &RawManifest,
+    load_trusts: impl AsyncFn(&Policy) -> Result<NamedTrusts, Error>,
+    messages: &impl Messages,
+) -> Result<Vec<AttestOutcome>, Error> {
     let cache = if request.options.use_layer_cache { LayerCache::open() } else { LayerCache::default() };
-    let compared = request.builds.iter().map(|build| prepare_vote(registry, image, request, build, &cache));
+    let compared = request
+        .builds
+        .iter()
+        .map(|build| prepare_vote(registry, image, request, build, inputs, &cache, messages));
     // The search for earlier votes needs the signer.
-    let (compared, signing_key) = join(join_all(compared), signing.signing_key(None)).await;
+    let (mut compared, signing_key) = join(join_all(compared), signing.signing_key(None)).await;
+    if inputs.is_some() {
+        compared = leave_out_failed_platforms(request, compared, messages);
+    }
 
     let mut prepared_votes = Vec::new();
     let mut mismatches = Vec::new();
@@ -93,6 +123,9 @@ pub(crate) async fn sign_new_votes(
     let own_votes =
         OwnVoteRules { signers: &[(&may_sign, signing.trust)], agreement: request.agreement, judge };
 
+    let nar_hash_warning =
+        inputs.and_then(|_| describe_other_nar_hashes(&prepared_votes, existing, request.agreement, policy));
+
     let mut to_sign = Vec::new();
     let mut reports = Vec::new();
     let mut differences = Vec::new();
@@ -115,6 +148,9 @@ pub(crate) async fn sign_new_votes(
     }
     if !differences.is_empty() {
         return Ok(differences);
+    }
+    if let Some(warning) = &nar_hash_warning {
+        messages.warn(warning);
     }
 
     let (to_sign, earlier_votes): (Vec<_>, Vec<_>) = to_sign.into_iter().unzip();
@@ -139,6 +175,27 @@ pub(crate) async fn sign_new_votes(
         reports.push(report);
     }
     Ok(reports)
+}
+
+/// If a build differs, the errors of the other platforms become warnings. Otherwise, the author of a candidate could avoid a
+/// dissent by breaking or omitting another platform.
+fn leave_out_failed_platforms(
+    request: &VoteRequest,
+    mut compared: Vec<Result<VotePreparation, Error>>,
+    messages: &impl Messages,
+) -> Vec<Result<VotePreparation, Error>> {
+    if !compared.iter().flatten().any(VotePreparation::has_difference) {
+        return compared;
+    }
+
+    for (build, result) in request.builds.iter().zip(&compared) {
+        let Err(error) = result else { continue };
+        let platform = build.system.platform();
+        let hint = error.hint_text().map(|hint| format!("; {hint}")).unwrap_or_default();
+        messages.warn(&format!("{platform} is left out: {}{hint}", error.to_string_with_causes()));
+    }
+    compared.retain(Result::is_ok);
+    compared
 }
 
 /// The outcomes of builds that differ from the pushed image, each with the dissent that was not requested.
@@ -167,7 +224,9 @@ async fn prepare_vote(
     image: &RawManifest,
     request: &VoteRequest,
     build: &BuildPredicate,
+    inputs: Option<&VoteInputs<'_>>,
     cache: &LayerCache,
+    messages: &impl Messages,
 ) -> Result<VotePreparation, Error> {
     let repository = &request.image.repository;
     let (subject, manifest) = fetch_platform_manifest(registry, &request.image, image, build.system).await?;
@@ -179,6 +238,11 @@ async fn prepare_vote(
     .await;
 
     let mismatch = compared?;
+    if let Some((inputs, mismatch)) = inputs.zip(mismatch.as_ref()) {
+        let check = SlipCheck { inputs, build, image: &request.image, pushed: &manifest };
+        Box::pin(check.run(registry, mismatch, messages)).await?;
+    }
+
     let claim = match mismatch {
         Some(_) => StatementClaim::Dissent { disputes: subject.digest },
         None if request.options.record_dissent => return Ok(VotePreparation::Undisputed),

@@ -55,6 +55,13 @@ impl AttestOptions {
         let release = VotedRelease::new(&self.image, policy);
         let inputs = VoteInputs::read(registry, stated, pushed, release).await?;
         let builds = inputs.resolve_builds(registry, messages).await?;
+
+        // For a dissent, the labels are checked later, so that one platform does not stop the others.
+        if !self.vote.record_dissent {
+            for build in &builds {
+                inputs.check_labels_of_pushed_build(build).await?;
+            }
+        }
         Ok(OwnBuilds { options: self, inputs, builds })
     }
 

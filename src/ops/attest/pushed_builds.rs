@@ -9,7 +9,6 @@ use quorate_image::release::{self, AssemblyRefusal, SourceImage};
 use quorate_system::files::build_outputs::read_digest_folder;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, NixSystem, Platform, Reference, Repository, media_type};
-use quorate_verify::attestation::BuildPredicate;
 use quorate_verify::policy::Policy;
 
 use super::labelled_commit::LabelledCommit;
@@ -22,7 +21,7 @@ const BOTH_VARIANTS_HINT: &str = "if the images are for two variants of `arm`, v
 
 /// The images that a folder of digests records, one for each system.
 pub(crate) struct PushedBuilds<'a> {
-    folder: &'a Path,
+    pub(super) folder: &'a Path,
     images: BTreeMap<NixSystem, PushedBuild>,
 }
 
@@ -119,29 +118,8 @@ impl<'a> PushedBuilds<'a> {
         Ok(self)
     }
 
-    /// Refuses a build if the labels of its image state another commit.
-    pub(super) async fn check_labelled_commit(
-        &self,
-        build: &BuildPredicate,
-        policy_sources: &[String],
-    ) -> Result<(), Error> {
-        let Some(image) = self.images.get(&build.system) else { return Ok(()) };
-        for labelled in &image.labelled_commits {
-            if labelled.contradicts(build, policy_sources).await {
-                let (platform, hash, commit) = (build.system.platform(), &labelled.hash, &build.commit);
-                return Err(Error::invalid_request(format!(
-                    "nothing was signed: the image for {platform} is labelled with the commit {hash}, but \
-                     the vote would be for {commit}"
-                ))
-                .hint(format!(
-                    "check out the commit that the build jobs have built, and give it as `--commit`. That \
-                     option also overrides a wrong label. If `{}` is left from an earlier run, empty it \
-                     before the download",
-                    self.folder.display()
-                )));
-            }
-        }
-        Ok(())
+    pub(super) fn list_labelled_commits(&self, system: NixSystem) -> &[LabelledCommit] {
+        self.images.get(&system).map_or(&[], |build| &build.labelled_commits)
     }
 
     /// Refuses an image with other platforms than the folder. Votes for a part of it would look like a complete run.

@@ -63,6 +63,12 @@ impl StatedBuild {
         self.result.is_empty() && self.nar_hash.is_empty() && self.build_metadata.is_empty()
     }
 
+    /// A program in `--result`, if no other option names its image. `--platform` would not make it usable.
+    pub(super) fn find_script_without_image(&self) -> Option<&BuildOutput> {
+        let lacks_image = self.built_image.is_empty() && self.config_digest.is_empty();
+        self.result.iter().map(|option| &option.value).find(|result| lacks_image && result.is_image_script())
+    }
+
     /// The paths of `--result` and `--built-image`.
     pub(crate) fn list_result_paths(&self) -> BTreeSet<&Path> {
         self.result.iter().chain(&self.built_image).map(|option| option.value.path()).collect()

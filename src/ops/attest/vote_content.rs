@@ -16,6 +16,7 @@ use quorate_verify::attestation::{BuildContent, BuildPredicate, CommitHash};
 use quorate_verify::policy::model::version::GitTagTemplate;
 use quorate_verify::policy::{ImageRule, Policy};
 
+use super::labelled_commit::LabelledCommit;
 use super::pushed_builds::PushedBuilds;
 use super::stated_build::StatedBuild;
 use super::vote_ref::VoteRefFinder;
@@ -112,20 +113,56 @@ impl<'a> VoteInputs<'a> {
         built.cloned().map(CompareSource::Built)
     }
 
-    /// Fails if a file of `--build-metadata` has the digest of a manifest or index in `repository`, and not of a configuration.
-    pub(super) async fn check_image_ids(
+    /// The path of `--built-image` or `--result` for a system.
+    pub(super) fn find_build_output(&self, system: NixSystem) -> Option<&BuildOutput> {
+        let options = self.options_for_system(system).ok()?;
+        options.built_image.or(options.result)
+    }
+
+    pub(super) fn find_metadata_file(&self, system: NixSystem) -> Option<&PathBuf> {
+        self.options_for_system(system).ok()?.metadata
+    }
+
+    /// [`Self::check_labels`] for the image of `--digests`.
+    pub(super) async fn check_labels_of_pushed_build(&self, build: &BuildPredicate) -> Result<(), Error> {
+        let Some(pushed) = &self.pushed else { return Ok(()) };
+        self.check_labels(build, pushed.list_labelled_commits(build.system)).await
+    }
+
+    /// Refuses a build if the labels of its image state another commit, unless `--commit` is given.
+    pub(super) async fn check_labels(
         &self,
-        registry: &Registry,
-        repository: &Repository,
-        builds: &[BuildPredicate],
+        build: &BuildPredicate,
+        labels: &[LabelledCommit],
     ) -> Result<(), Error> {
-        for build in builds {
-            if let Some(path) = self.options_for_system(build.system)?.metadata {
-                let id = build.content.config_digest;
-                Box::pin(pushed_config::refuse_manifest_as_image_id(registry, repository, path, id)).await?;
+        if self.stated.origin.commit.is_some() {
+            return Ok(());
+        }
+
+        for labelled in labels {
+            if labelled.contradicts(build, &self.release.sources).await {
+                return Err(self.other_commit_error(build, &labelled.hash));
             }
         }
         Ok(())
+    }
+
+    fn other_commit_error(&self, build: &BuildPredicate, labelled: &str) -> Error {
+        let error = Error::invalid_request(format!(
+            "the build for {} is labelled with the commit {labelled}, but the vote would be for {}",
+            build.system.platform(),
+            build.commit
+        ));
+        error.hint(match &self.pushed {
+            Some(pushed) => format!(
+                "check out the commit that the build jobs have built, and give it as `--commit`. That option also overrides \
+                 a wrong label. If `{}` is left from an earlier run, empty it before the download",
+                pushed.folder.display()
+            ),
+            None => "the result is probably left from an earlier build, so build this commit again. If the label is wrong, \
+                     `--commit` turns this check off"
+                .to_owned(),
+        })
     }
 
     /// The build of each system, with computed values for missing options.
@@ -177,11 +214,6 @@ impl<'a> VoteInputs<'a> {
             predicate.map_err(|why| {
                 Error::invalid_request(format!("these values do not make a valid vote: {why}"))
             })?;
-            if let Some(pushed) = &self.pushed
-                && self.stated.origin.commit.is_none()
-            {
-                pushed.check_labelled_commit(&build, &self.release.sources).await?;
-            }
             builds.push(build);
         }
 
@@ -201,6 +233,9 @@ impl<'a> VoteInputs<'a> {
             problems.push(MISSING_RESULT.to_owned());
             hints.push("`--result` names the image of your own build, and a merge job uses `attest --digests` instead");
         } else if self.list_systems().is_empty() {
+            if let Some(script) = self.stated.find_script_without_image() {
+                return Err(script.unknown_format_error());
+            }
             problems.push("`--platform` must be given".to_owned());
             hints.push("`--result amd64=PATH` also sets the platform");
         }

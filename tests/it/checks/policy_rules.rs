@@ -373,7 +373,8 @@ fn a_withheld_dissent_is_reported() {
     let env = TestEnv::start();
     let release = env.assemble_candidate("git-1", "hello");
     env.attest_all(&release, &["github", "garnix"]);
-    let (other, more) = (&release.images[1].config_digest, ["--record-dissent", "-o", "json"]);
+    let other = &quorate_support::build_image("amd64", "something else").config_digest;
+    let more = ["--record-dissent", "-o", "json"];
     let dissent = env.attest_as(&release.reference, "basement", AMD64.1, other, &more).exits(0).json();
     let carrier = dissent["attached"]["manifest"].as_str().unwrap();
     env.quorate(&["verify", &release.reference]).exits(1).fails_with("a builder dissents (basement)");
@@ -607,8 +608,8 @@ fn if_only_the_image_counts_its_packaging_is_no_dissent() {
     let again = env.attest(&release, "github", AMD64.1, &["--nar-hash", OTHER_NAR_HASH, "-o", "json"]);
     assert_eq!(again.exits(0).json()["outcome"], "already");
     // A different image is still a dissent.
-    let (other, more) = (&release.images[1].config_digest, ["--record-dissent"]);
-    env.attest_as(&release.reference, "basement", AMD64.1, other, &more).exits(0);
+    let other = quorate_support::build_image("amd64", "something else").config_digest;
+    env.attest_as(&release.reference, "basement", AMD64.1, &other, &["--record-dissent"]).exits(0);
     assert_eq!(verify(&env, &release.reference, 1)["verdict"], "dissent");
 }
 

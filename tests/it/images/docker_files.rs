@@ -182,17 +182,11 @@ hint: only if this job has built and pushed the image, use `attest --digests FIL
 
 "#]]);
     attest_image_id(&env, &release.images[1].config_digest, &[]).shows(snapbox::str![[r#"
---- stdout
-✗ config-differs on linux/amd64: pushed sha256:aaaaaaaaaaaa…
-  this build has the configuration digest sha256:bbbbbbbbbbbb…, the pushed image
-    sha256:cccccccccccc…
 --- stderr
-error: the build differs from the pushed image (config-differs) on linux/amd64
+error: the configuration that is given for linux/amd64 belongs to an image for linux/arm64
 
-hint: an image ID also differs if it is of an index or another platform, or if the push has converted the image. So only if this job has built and pushed the image, use `attest --digests FILE` instead of `--build-metadata`, with the digest that your tool has reported for its push. Any other builder saves the image of its own build, and uses `--result`.
-Otherwise, check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
-quorate attest server1.example/acme/app:git-1 --builder github --key github.key --platform amd64 --build-metadata iid --commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --sequence 1 --record-dissent
---- exit code 1
+hint: give each platform the result of its own build. Some tools write one image ID for all platforms. In that case, and only if this job has built and pushed the image, use `attest --digests FILE` instead of `--build-metadata`, with the digest that your tool has reported for its push. Any other builder saves the image of its own build, and uses `--result`
+--- exit code 2
 
 "#]]);
 
@@ -213,6 +207,21 @@ fn another_image_id_differs_and_may_be_an_index_that_was_not_pushed() {
         let refused = attest_image_id(&env, id, &[]).exits(1).notes("config-differs");
         refused.notes("only if this job has built and pushed").notes("--record-dissent");
     }
+    attest_image_id(&env, &pushed_config, &[]).shows(snapbox::str![[r#"
+--- stdout
+✗ config-differs on linux/amd64: pushed sha256:aaaaaaaaaaaa…
+  this build has the configuration digest sha256:bbbbbbbbbbbb…, the pushed image
+    sha256:cccccccccccc…
+--- stderr
+error: the build differs from the pushed image (config-differs) on linux/amd64
+
+hint: an image ID also differs if it is of an index or another platform, or if the push has converted the image. So only if this job has built and pushed the image, use `attest --digests FILE` instead of `--build-metadata`, with the digest that your tool has reported for its push. Any other builder saves the image of its own build, and uses `--result`.
+Otherwise, check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
+quorate attest server1.example/acme/app:git-1 --builder github --key github.key --platform amd64 --build-metadata iid --commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --sequence 1 --record-dissent
+--- exit code 1
+
+"#]]);
+
     let dissent = attest_image_id(&env, &pushed_config, &["--record-dissent"]).exits(0);
     assert!(dissent.stdout.contains("dissent recorded"), "{}", dissent.stdout);
 }

@@ -164,7 +164,7 @@ fn malformed_predicates() {
         .fails_with("the index has no linux/riscv64");
     // The configuration of the other platform.
     env.bed.registry.clear_requests();
-    attest(AMD64.1, &release.images[1].config_digest).exits(1).fails_with("config-differs");
+    attest(AMD64.1, &release.images[1].config_digest).exits(2).fails_with("an image for linux/arm64");
     assert!(env.bed.registry.writes().is_empty());
     // The narHash is not the one of `--result`.
     env.attest(&release, "github", AMD64.1, &["--result", "quorate.toml"])

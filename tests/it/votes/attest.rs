@@ -1348,7 +1348,7 @@ fn the_image_can_be_named_by_the_metadata_of_its_build() {
     let named = format!(r#"{{"containerimage.digest":"{place}","image.name":"{elsewhere}:1"}}"#);
     env.write("metadata.json", named);
     attest("garnix", "metadata.json").exits(0);
-    env.write("id", &release.images[1].config_digest);
+    env.write("id", quorate_support::build_image("amd64", "something else").config_digest);
     attest("basement", "id").exits(1).fails_with("config-differs");
     let judged = env.quorate(&["verify", &release.reference, "--platform", "linux/amd64"]);
     assert!(judged.exits(0).stdout.contains("✓ approved"), "the files differ, and the images do not");

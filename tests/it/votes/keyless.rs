@@ -640,8 +640,8 @@ fn an_equal_statement_is_signed_again_only_with_the_option() {
 fn no_build_is_signed_if_one_differs() {
     let keyless = KeylessEnv::new(RegistryOptions::default());
     let mut release = keyless.env.assemble_candidate("git-1", "hello");
-    let [right, wrong] = [1, 0].map(|n: usize| release.images[n].config_digest.clone());
-    release.images[1].config_digest = wrong;
+    let right = release.images[1].config_digest.clone();
+    release.images[1].config_digest = quorate_support::build_image("arm64", "something else").config_digest;
     keyless.env.bed.registry.clear_requests();
     keyless
         .attest(LogVersion::V2, &release, "own", &keyless.own_token(), &[])
