@@ -282,22 +282,18 @@ impl<'a> EntryRules<'a> {
     /// The cause by the paths of the table. It never applies to a symbolic link, a device, a changed program, or an entry that
     /// changes another file in only one image.
     fn match_path(&self, pair: EntryPair<'_>, step: Option<&str>) -> Option<CauseFinding> {
-        let is_harmless = match pair.find_missing_side() {
-            Some((side, entry)) => {
-                // Git never runs its sample hooks.
-                let is_sample = entry.is_script
-                    && pair.path.contains(".git/hooks/")
-                    && extension_of(pair.path) == "sample";
-                let has_moved = || self.moved_entries[side].contains(&MovedEntry::new(pair.path, entry));
+        let is_harmless = if let Some((side, entry)) = pair.find_missing_side() {
+            // Git never runs its sample hooks.
+            let is_sample =
+                entry.is_script && pair.path.contains(".git/hooks/") && extension_of(pair.path) == "sample";
+            let has_moved = || self.moved_entries[side].contains(&MovedEntry::new(pair.path, entry));
 
-                is_plain_data(pair.path, entry)
-                    || is_sample && is_self_contained(pair.path, entry)
-                    || !is_whiteout(pair.path) && has_moved()
-            }
-            None => {
-                let [ours, theirs] = pair.sides.map(|entry| entry?.link_target());
-                !pair.is_program() && ours == theirs
-            }
+            is_plain_data(pair.path, entry)
+                || is_sample && is_self_contained(pair.path, entry)
+                || !is_whiteout(pair.path) && has_moved()
+        } else {
+            let [ours, theirs] = pair.sides.map(|entry| entry?.link_target());
+            !pair.is_program() && ours == theirs
         };
         if !is_harmless || !pair.present().all(is_plain_file_or_folder) {
             return None;
