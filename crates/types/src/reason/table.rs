@@ -528,7 +528,8 @@ codes! {
     enum BuildMismatchCode {
         topic "attest",
             about: "Nothing was signed (exit code 1). With `--record-dissent`, a dissent is signed instead, except for \
-                `equivocation`."
+                `equivocation`. If a wrong input explains the difference, such as an image of another platform, `attest` \
+                exits with 2 and signs no dissent."
         {
             NotAnImage = "not-an-image",
                 meaning: "The manifest belongs to an artifact.",
