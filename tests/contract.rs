@@ -155,6 +155,16 @@ fn require_counted_release(tools: &Path) {
     env.attest_all(&other, &["github", "garnix"]);
     assert_eq!(refusal_reason(&env, &release.reference), "anchor-missing");
     env.quorate(&["promote", &release.reference]).exits(2).fails_with("has not counted");
+    // A job waits with a dry run before it sends the transaction, so the dry run succeeds.
+    let dry_run =
+        || env.quorate(&["promote", &release.reference, "--dry-run", "--wait", "10m", "-q"]).exits(0).stderr;
+    assert_eq!(
+        dry_run(),
+        format!(
+            "warning: without `--dry-run`, this promotion would stop: the contract {address} has not counted the votes of \
+             this release (anchor-missing); send the transaction that `quorate anchor transaction` prints\n"
+        )
+    );
     let data = call_data(&env, &release);
     chain.send_transaction(Some(&address), &data).unwrap();
     // A transaction does not count before its block is safe. Here, a reorganisation removes it.
@@ -165,6 +175,7 @@ fn require_counted_release(tools: &Path) {
     chain.send_transaction(Some(&address), &data).unwrap();
     chain.mine_until_safe();
     env.quorate(&["verify", &release.reference]).exits(0);
+    assert_eq!(dry_run(), "");
     env.quorate(&["promote", &release.reference]).exits(0);
     assert_eq!(
         refusal_reason(&env, &other.reference),
@@ -454,8 +465,19 @@ fn require_agreeing_endpoints(tools: &Path) {
     assert_eq!(refusal_reason(&env, &release.reference), "anchor-missing");
 
     // A stalled chain: its last block is older than `max_age`.
+    let unstored = env.assemble_candidate("git-2", "2");
+    env.write("quorate.toml", &policy);
+    env.attest_all(&unstored, &["github", "garnix"]);
+    assert_eq!(refusal_reason(&env, &unstored.reference), "anchor-missing");
     with("max_age = \"1h\"", "max_age = \"1s\"");
-    poll_until("the last block is too old", || env.quorate(&["verify", &release.reference]).code == 3);
+    poll_until("the last block is too old", || env.quorate(&["verify", &unstored.reference]).code == 3);
+    env.quorate(&["verify", &unstored.reference]).exits(3).fails_with("the policy allows");
+    // An old block still proves an entry, but no absence, not even that of the contract.
+    env.quorate(&["verify", &release.reference]).exits(0);
+    let stalled = policy.replace("max_age = \"1h\"", "unreachable = \"pass\"\nmax_age = \"1s\"");
+    env.write("quorate.toml", &stalled);
+    env.quorate(&["verify", &unstored.reference]).exits(3).fails_with("the policy allows");
+    env.write("quorate.toml", stalled.replace(&address, &format!("0x{}", "11".repeat(20))));
     env.quorate(&["verify", &release.reference]).exits(3).fails_with("the policy allows");
 }
 

@@ -91,7 +91,7 @@ pub async fn build_contract_calls(
                 ))
                 .hint(
                     "run `quorate attest --again` with this policy and a key: certificates cannot sign for \
-                     contracts",
+                     contracts. A contract only knows the keys of its deployment, so a new key needs a new contract",
                 ));
             }
 

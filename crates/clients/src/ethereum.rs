@@ -30,7 +30,7 @@ const WAIT_FOR_SLOW_ENDPOINTS: Duration = Duration::from_millis(500);
 /// Longer error messages of an endpoint are cut off.
 const MAX_MESSAGE_CHARS: usize = 300;
 
-/// A recent block on which enough endpoints agree.
+/// The newest safe block on which enough endpoints agree.
 pub struct AgreedBlock<'a> {
     contract: &'a ContractRule,
     service: &'a ServiceClient,

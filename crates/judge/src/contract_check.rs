@@ -44,7 +44,6 @@ pub async fn query_contract(
     // A yes is certain when as many endpoints as `agree` answer. Before a no, all endpoints are asked.
     if contract.agree < contract.rpc.len()
         && let Ok(block) = AgreedBlock::fetch_newest(&service, contract, true).await
-        && block.check_age().is_ok()
         && let Ok(ProvenContractState::Stored) = block.fetch_proven_state(&own_roots).await
     {
         return Ok(ContractAnswer::Counted);
@@ -54,10 +53,6 @@ pub async fn query_contract(
         Ok(block) => block,
         Err(error) => return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error))),
     };
-    if let Err(error) = block.check_age() {
-        return Ok(ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error)));
-    }
-
     match block.fetch_proven_state(&own_roots).await {
         Ok(ProvenContractState::Nothing) => {}
         answered => return Ok(to_contract_answer(contract, &block, answered)),
@@ -74,7 +69,7 @@ pub async fn query_contract(
         matching.map(|release| release.merkle_root()).filter(|root| !own_roots.contains(root)).collect();
     let roots: Vec<Digest> = roots.into_iter().take(MAX_RELEASE_RECORDS).collect();
     if roots.is_empty() {
-        return Ok(ContractAnswer::NotCounted);
+        return Ok(to_contract_answer(contract, &block, Ok(ProvenContractState::Nothing)));
     }
 
     Ok(to_contract_answer(contract, &block, block.fetch_proven_state(&roots).await))
@@ -85,6 +80,13 @@ fn to_contract_answer(
     settled: &AgreedBlock<'_>,
     answered: Result<ProvenContractState, Error>,
 ) -> ContractAnswer {
+    // A contract never removes a release, so an old block proves an entry as well as a new one. Each other answer may be outdated.
+    if !matches!(answered, Ok(ProvenContractState::Stored))
+        && let Err(error) = settled.check_age()
+    {
+        return ContractAnswer::Unusable(ReleaseLogProblem::Unavailable(error));
+    }
+
     let address = to_prefixed_hex(&contract.address);
     let refused =
         |reason, detail| ContractAnswer::Unusable(ReleaseLogProblem::Refused(Refusal { reason, detail }));

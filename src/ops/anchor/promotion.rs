@@ -45,8 +45,7 @@ pub(crate) struct MovingTag<'a> {
 pub(crate) struct LoggedPromotion<'a> {
     pub(crate) entries: Vec<LoggedReleaseReport>,
     pub(crate) unprotected_tags: Vec<UnprotectedTag<'a>>,
-    /// Set if the registry has refused the proofs for a copy.
-    pub(crate) proof_warning: Option<String>,
+    pub(crate) warnings: Vec<String>,
 }
 
 /// A tag whose rollback one log may not reveal.
@@ -80,12 +79,17 @@ pub(crate) async fn ensure_release_logged<'a>(
     let mut check = ReleaseLogCheck::new(verdict.clone());
 
     // Contracts are checked first: the log gets a release only when its tags can move.
+    let mut logged = LoggedPromotion::default();
     #[cfg(feature = "anchor-evm")]
-    if !policy.contracts_for(&verdict.repository).is_empty() && !dry_run {
-        check.counted_contracts = require_counted_by_contracts(context, verdict).await?;
+    if !policy.contracts_for(&verdict.repository).is_empty() {
+        match (require_counted_by_contracts(context, verdict).await, dry_run) {
+            (Ok(_), true) => {}
+            // Jobs wait for the votes with a dry run, and only then send the transaction.
+            (Err(error), true) => logged.warnings.push(describe_planned_stop(&error)),
+            (counted, false) => check.counted_contracts = counted?,
+        }
     }
 
-    let mut logged = LoggedPromotion::default();
     match request.keys {
         _ if anchors.is_empty() => {}
         None => Box::pin(logged.check_without_keys(context, request)).await?,
@@ -149,7 +153,7 @@ impl<'a> LoggedPromotion<'a> {
             if error.is_awaitable() {
                 return Err(error);
             }
-            self.proof_warning = Some(format!(
+            self.warnings.push(format!(
                 "`verify` of the copy needs the registry of the release log, because its proof could not be attached: {}",
                 error.to_string_with_causes()
             ));
@@ -223,6 +227,16 @@ async fn require_counted_by_contracts(
         return Err(if refusal.reason == Reason::AnchorMissing { error.into_awaitable() } else { error });
     }
     Ok(counted.counted_contracts)
+}
+
+/// The warning of a dry run for an error that would stop the real run.
+#[cfg(feature = "anchor-evm")]
+fn describe_planned_stop(error: &Error) -> String {
+    let next_step = error.hint_text().map(|hint| format!("; {hint}")).unwrap_or_default();
+    let cause = error.to_string_with_causes();
+    quorate_types::text::to_printable_line(&format!(
+        "without `--dry-run`, this promotion would stop: {cause}{next_step}"
+    ))
 }
 
 /// The entries of a release that every log of the policy must have already.
