@@ -175,6 +175,7 @@ impl CliCommand for AnchorArgs {
             AnchorSubcommand::Renew { signer, rules } => {
                 let policy = rules.load_given_or_local_policy(session).await?;
                 let registry = open_log_registry(session, &policy, Access::Push)?;
+                registry.announce_registries(&policy, []);
 
                 let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
                 let anchors: Vec<&ReleaseLogRule> = policy.release_logs().iter().collect();
@@ -187,11 +188,13 @@ impl CliCommand for AnchorArgs {
             AnchorSubcommand::Status { rules } => {
                 let policy = rules.load_given_or_local_policy(session).await?;
                 let registry = open_log_registry(session, &policy, Access::Pull)?;
+                registry.announce_registries(&policy, []);
                 Ok(CommandOutput::success(fetch_release_log_status(&registry, &policy).await?))
             }
             AnchorSubcommand::Proof { image, rules } => {
                 let policy = rules.load_given_or_local_policy(session).await?;
                 let registry = open_log_registry(session, &policy, Access::Pull)?;
+                registry.announce_access(&image.repository, Access::Pull)?;
                 Ok(CommandOutput::success(report::InclusionProofReport(
                     fetch_inclusion_proofs(&registry, &policy, image).await?,
                 )))

@@ -50,6 +50,8 @@ pub(super) struct ReleaseLogWriter<'a> {
 /// The content of the registry at the start of an attempt.
 pub(super) struct StoredLog {
     pub(super) log: ReleaseLog,
+    /// Whether the log's own tag is absent, so that `log` is its copy for the witnesses.
+    pub(super) is_copy: bool,
     /// The tag of the content that witnesses sign next. A failed read only matters if the log grows.
     seen_pending: Result<SeenTag, Error>,
 }
@@ -72,8 +74,23 @@ impl StoredLog {
 
         let (current, seen_pending) =
             join(fetch_log_or_empty(registry, anchor), Box::pin(read_pending)).await;
-        let (log, _) = current?;
-        Ok(Self { log, seen_pending })
+        let (log, seen) = current?;
+        let may_have_copy = seen == SeenTag::Absent && !matches!(seen_pending, Ok(SeenTag::Absent));
+        let copy = if may_have_copy { fetch_signed_copy(registry, anchor).await? } else { None };
+        Ok(Self { is_copy: copy.is_some(), log: copy.unwrap_or(log), seen_pending })
+    }
+}
+
+/// The content that a run has stored for the witnesses, if the log's key has signed it. A writer continues from it if the
+/// log's tag is late or deleted, because the witnesses would refuse a second history. No check reads it.
+async fn fetch_signed_copy(
+    registry: &Registry,
+    anchor: &ReleaseLogRule,
+) -> Result<Option<ReleaseLog>, Error> {
+    match Box::pin(fetch_release_log_at(registry, anchor, anchor.pending_reference())).await {
+        Ok((copy, _)) => Ok(Some(copy)),
+        Err(ReleaseLogProblem::Refused(_)) => Ok(None),
+        Err(ReleaseLogProblem::Unavailable(error)) => Err(error),
     }
 }
 
@@ -124,11 +141,18 @@ impl<'a> ReleaseLogWriter<'a> {
     /// Returns the index of the release.
     pub(super) async fn write_with_witnesses(
         &mut self,
-        StoredLog { mut log, seen_pending }: StoredLog,
+        StoredLog { mut log, is_copy, seen_pending }: StoredLog,
         release: Option<&ReleaseRecord>,
         agreement: AgreementLevel,
     ) -> Result<(ReleaseLog, Option<u64>), LogWriteError> {
         let anchor = self.anchor;
+
+        if is_copy {
+            let note = format!("the log `{}` was absent, so this run continues from its copy", anchor.key());
+            if !self.notes.contains(&note) {
+                self.notes.push(note);
+            }
+        }
 
         // Witnesses sign the log before it grows. This shows later how new the next release is.
         if !log.releases().is_empty() {

@@ -117,6 +117,7 @@ impl ReleaseLogKeys {
             let size = log.releases().len();
             let existing_index = release.and_then(|release| find_release_index(log, release));
             if let Some(index) = existing_index
+                && !stored.is_copy
                 && (is_recently_witnessed(log, anchor) || self.find_key(anchor).is_none())
             {
                 // The log needs no renewal, or this run has no key to renew it.
@@ -265,7 +266,10 @@ impl ReleaseLogKeys {
         verdict: &Verdict,
         other_commits: &[Verdict],
     ) -> Result<(LoggedReleaseReport, ReleaseLog), Error> {
-        let (mut log, _) = fetch_log_or_empty(&context.registry, anchor).await?;
+        let StoredLog { mut log, is_copy, .. } = StoredLog::fetch(&context.registry, anchor, false).await?;
+        if is_copy {
+            self.find_key(anchor).ok_or_else(|| self.missing_key_error(anchor))?;
+        }
         let existing = find_release_index(&log, &to_release_record(verdict)?)
             .and_then(|index| to_witnessed_entry(&log.inclusion_proof(index)?, anchor));
 

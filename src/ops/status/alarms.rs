@@ -10,6 +10,7 @@ use quorate_report::style::format_count;
 use quorate_report::vote_command::NextVote;
 use quorate_types::oci::{Repository, Tag};
 use quorate_types::policy_change::remind_of_changed_policy;
+use quorate_types::printed_command::KEY_PLACEHOLDER;
 use quorate_types::reason::Reason;
 use quorate_verify::policy::alarms::{Alarm, AlarmRemedy, CheckedTag, Successor};
 use quorate_verify::policy::plan::scheduled_job::{JobStep, SkipCause};
@@ -137,7 +138,15 @@ impl RemedyText<'_, '_> {
                 let lead = format!("{subject} {points} to an image that is only withdrawn in part. Withdraw it by digest{}", approved.advise_preview(withdrawal));
                 return Some(Remedy::withdrawal(&lead, withdrawal, &image, &run.user_options));
             }
-            AlarmRemedy::ReadRefusal => (
+            AlarmRemedy::LogRelease if run.context.policy.contracts_for(&status.repository).is_empty() => (
+                format!(
+                    "{subject} {points} to a release that the release log lacks. If you did release it, submit it with \
+                     the log's key. Otherwise, withdraw it"
+                ),
+                format(self.to_submit_command()),
+            ),
+            // Only the check shows whether a log or a contract lacks the release.
+            AlarmRemedy::LogRelease | AlarmRemedy::ReadRefusal => (
                 format!("further votes would not approve {subject}. This command shows the cause and its remedy"),
                 format(verify()),
             ),
@@ -306,6 +315,24 @@ impl RemedyText<'_, '_> {
             advisor.advise_dry_run(promote)
         };
         Some(command.to_string())
+    }
+
+    /// Names each release once, the oldest first. A mutable tag could move meanwhile, so a digest replaces it.
+    fn to_submit_command(&self) -> PrintedCommand {
+        let repository = &self.status.repository;
+        let releases = self.alarms.chunk_by(|(one, _), (other, _)| std::ptr::eq(*one, *other));
+        let images = releases.rev().filter_map(|alarms| {
+            let (row, tag) = choose_example(AlarmRemedy::LogRelease, alarms)?;
+            if tag.is_version_tag() {
+                Some(repository.at_tag(tag.name.clone()))
+            } else {
+                row.digest.map(|digest| repository.at_digest(digest))
+            }
+        });
+
+        PrintedCommand::without_arguments("anchor submit")
+            .with_arguments(images)
+            .with_option("--key", KEY_PLACEHOLDER)
     }
 
     fn format_planning_command(&self) -> String {

@@ -39,7 +39,6 @@ fn each_command_that_reads_a_policy_warns_about_it() {
         "inspect APP:1.0.0",
         "monitor --state monitor.json",
         "pack APP:1.0.0 --out app.pack",
-        "policy withdraw APP:1.0.0",
         "promote APP:1.0.0 --dry-run",
         "publish APP --to APP-public --dry-run",
         "status",

@@ -8,4 +8,5 @@ mod release_log_copies;
 mod release_log_env;
 mod release_log_proofs;
 mod release_log_retries;
+mod release_log_start;
 mod release_log_tags;

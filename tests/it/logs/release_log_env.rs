@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use quorate_bed::{Witness, image};
+use quorate_bed::{RegistryOptions, Witness, image};
 use quorate_support::{ProgramOutput, Release, TestEnv};
 use serde_json::Value;
 
@@ -16,7 +16,7 @@ pub(super) struct ReleaseLogEnv {
 
 impl ReleaseLogEnv {
     pub(super) fn start() -> Self {
-        let env = TestEnv::start();
+        let env = TestEnv::new(RegistryOptions { tag_deletion: true, ..RegistryOptions::default() });
         let name = env.repository();
         let witnesses = ["one", "two", "three"].map(|name| Witness::start(&format!("{name}.test")));
         let log_env = Self { env, witnesses, name };

@@ -33,6 +33,8 @@ pub struct UnapprovedImage {
     sign: ReleaseSign,
     /// Whether the image is only refused under this tag, so that it needs no repair.
     belongs_to_other_rule: bool,
+    /// Whether the image has its quorum, so that no tag is advised to leave it for an older release.
+    only_lacks_log_entry: bool,
     /// Why the image is not approved.
     pub cause: String,
     repair: Option<String>,
@@ -66,6 +68,7 @@ impl UnapprovedImage {
             release_name,
             sign: ReleaseSign::under_tag(current),
             belongs_to_other_rule: false,
+            only_lacks_log_entry: verdict.only_lacks_log_entry(),
             cause,
             repair,
         })
@@ -119,6 +122,10 @@ impl PromoteReport {
     }
 
     fn advise_adoption(&self, tag: &TagReport) -> AdoptAdvice {
+        if tag.unapproved_before.as_ref().is_some_and(|image| image.only_lacks_log_entry) {
+            return AdoptAdvice::Never;
+        }
+
         let sign = tag.unapproved_before.as_ref().map_or(ReleaseSign::Nothing, |image| image.sign);
         sign.advise_adoption(&self.to_release_tags())
     }

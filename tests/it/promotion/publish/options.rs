@@ -145,9 +145,8 @@ fn a_run_can_leave_out_attachments() {
     }
 }
 
-#[test]
-fn a_release_log_needs_its_key() {
-    let project = Project::start(VERSION_RULES);
+/// Adds a log with the key `releases.key` to the public policy, and returns its witness.
+fn require_release_log(project: &Project) -> Witness {
     let witness = Witness::start("witness.test");
     let line = project.env.quorate(&["anchor", "key", &project.public, "releases.key"]).exits(0).stdout;
     witness.add_log(line.strip_prefix("log ").unwrap().trim());
@@ -157,6 +156,32 @@ fn a_release_log_needs_its_key() {
     )
     .unwrap();
     project.extend_public_policy("[[anchor]]\nlog = \"releases.tlog\"\nmax_age = \"7d\"");
+    witness
+}
+
+#[test]
+fn a_release_that_a_new_log_lacks_is_submitted_and_keeps_latest() {
+    let project = Project::start(VERSION_RULES);
+    let [_, newest] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
+    project.publish(0, &[]);
+    let _witness = require_release_log(&project);
+    project.operate(&["anchor", "submit", &project.public_image("1.0.0"), "--key", "releases.key"]).exits(0);
+
+    let report = project.publish_nothing(1, &[]);
+    assert!(!report.to_string().contains("--adopt"), "{report:#}");
+    let command = find_remedy(&report, "anchor submit")["command"]
+        .as_str()
+        .unwrap()
+        .replace("KEY_FILE", "releases.key");
+    project.follow(&serde_json::json!({ "command": command }));
+    project.publish_nothing(0, &[]);
+    project.assert_public(&[("latest", Some(&newest))]);
+}
+
+#[test]
+fn a_release_log_needs_its_key() {
+    let project = Project::start(VERSION_RULES);
+    let _witness = require_release_log(&project);
     let [older, newest] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
 
     let output = project.run(&[]);

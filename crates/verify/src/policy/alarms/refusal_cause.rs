@@ -22,6 +22,8 @@ pub(super) enum RefusalCause {
     TooFewVotes(Option<Reason>),
     /// The rule of the tag does not accept this kind of release.
     WrongTag,
+    /// The release has its quorum, and only a release log or a contract lacks it.
+    MissingLogEntry,
     Other,
 }
 
@@ -45,6 +47,7 @@ impl RefusalCause {
             _ if verdict.is_withdrawal_disputed => Self::Dispute,
             _ if verdict.is_withdrawn() => Self::PartlyWithdrawn,
             _ if has_refusal(Reason::ChildAbsent) => Self::DeletedImage,
+            _ if verdict.only_lacks_log_entry() => Self::MissingLogEntry,
             (VerdictOutcome::Short, _) | (_, Some(Reason::TagVersion)) => {
                 let mut unverified = evidence.rejections.iter().map(|rejection| rejection.reason);
                 unverified

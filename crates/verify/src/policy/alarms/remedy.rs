@@ -64,7 +64,9 @@ pub enum AlarmRemedy {
     },
     /// The policy only withdraws the commit, or some of the images.
     CompleteWithdrawal(SafeWithdrawal),
-    /// The check has another reason, such as a missing entry in a release log.
+    /// Adds a release with its quorum to the release log.
+    LogRelease,
+    /// The check has another reason, such as a release log without recent signatures.
     ReadRefusal,
     /// A tag such as `latest` has no approved release to return to.
     NextRelease,
@@ -103,6 +105,7 @@ impl AlarmRemedy {
             | Self::VoteForWithdrawn
             | Self::SettleDispute { .. }
             | Self::CompleteWithdrawal(_)
+            | Self::LogRelease
             | Self::ReadRefusal => RemedyRank::Usual,
             Self::ReplaceVote => RemedyRank::Urgent,
         }
@@ -130,6 +133,8 @@ impl Alarm<'_> {
             }
             _ if self.is_immutable() || !has_successor => self.choose_without_successor(image),
             _ if self.successor == Successor::Ready => Vec::new(),
+            // No promotion takes the tag, so its release is the newer one.
+            cause @ RefusalCause::MissingLogEntry => self.list_repairs(cause),
             cause => [vec![AlarmRemedy::MoveBack], self.list_repairs(cause)].concat(),
         }
     }
@@ -155,9 +160,9 @@ impl Alarm<'_> {
         let has_version = self.is_immutable() || ReleaseVersion::from_tag(&self.tag.name).is_some();
 
         match image.cause {
-            RefusalCause::Dispute => repairs,
+            RefusalCause::Dispute | RefusalCause::MissingLogEntry => repairs,
             RefusalCause::PartlyWithdrawn if self.is_immutable() && self.withdrawal.is_some() => repairs,
-            // A tag that `verify` refuses for a missing log entry, for example, is no mistake.
+            // A tag that `verify` refuses for a stale log, for example, is no mistake.
             RefusalCause::Other if self.has_votes => repairs,
             RefusalCause::DeletedImage if self.has_votes && !self.is_public_copy => repairs,
             _ if has_version => [repairs, self.list_removal_steps(image)].concat(),
@@ -200,6 +205,7 @@ impl Alarm<'_> {
             RefusalCause::TooFewVotes(rejection) => {
                 rejection.map(AlarmRemedy::FixVotes).into_iter().chain([AlarmRemedy::Vote]).collect()
             }
+            RefusalCause::MissingLogEntry => vec![AlarmRemedy::LogRelease],
             RefusalCause::DeletedImage if self.is_public_copy => vec![AlarmRemedy::CopyImage],
             RefusalCause::DeletedImage | RefusalCause::WrongTag | RefusalCause::Other => {
                 vec![AlarmRemedy::ReadRefusal]

@@ -239,6 +239,13 @@ impl Verdict {
         self.vote_outlook().is_some_and(|outlook| outlook.is_reachable)
     }
 
+    /// Whether the votes approve the release, and only a release log or a contract lacks it.
+    #[doc(hidden)]
+    pub fn only_lacks_log_entry(&self) -> bool {
+        !self.refusals.is_empty()
+            && self.refusals.iter().all(|refusal| refusal.reason == Reason::AnchorMissing)
+    }
+
     /// Whether the quorum is only short because votes have passed the limit on their age.
     #[doc(hidden)]
     pub fn has_expired_quorum(&self) -> bool {

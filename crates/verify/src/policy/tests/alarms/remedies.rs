@@ -1,17 +1,18 @@
 //! The steps that `status` advises for an alarm.
 
-use quorate_types::oci::Digest;
+use quorate_types::oci::{Digest, Tag};
 use quorate_types::reason::Reason;
 
 use super::repository::{LINES, judge_tags, withdraw};
 use crate::attestation::{Attestation, BundleRejection};
 use crate::policy::alarms::AlarmRemedy::{
-    CompleteWithdrawal, CopyImage, FixVotes, KeepImage, MoveBack, NextRelease, ReadRefusal, RemoveTag,
-    RestoreTag, SettleDispute, StopOffers, UseTrustedRoot, Vote, VoteForWithdrawn,
+    CompleteWithdrawal, CopyImage, FixVotes, KeepImage, LogRelease, MoveBack, NextRelease, ReadRefusal,
+    RemoveTag, RestoreTag, SettleDispute, StopOffers, UseTrustedRoot, Vote, VoteForWithdrawn,
 };
-use crate::policy::alarms::{Alarm, AlarmRemedy, Successor};
+use crate::policy::alarms::{Alarm, AlarmRemedy, CheckedTag, Successor};
 use crate::policy::decision::withdrawn_images::SafeWithdrawal;
-use crate::policy::tests::samples::{SampleImage, sample_policy, withdraw_by_commit};
+use crate::policy::tests::samples::{SampleImage, sample_policy, sample_time, withdraw_by_commit};
+use crate::policy::{Refusal, ReleaseExpectations, TagKind};
 
 /// The remedies for the only tag of an image. `change` sets the facts that differ from a repository without other images.
 fn choose_remedies(
@@ -259,4 +260,39 @@ fn an_expired_quorum_is_renewed_and_not_rolled_back() {
     assert_eq!(choose("latest", "5 v1.5.0 v1.5.0"), [AlarmRemedy::RenewVotes]);
     assert_eq!(choose("1.5.0", "5 v1.5.0 v1.5.0"), [AlarmRemedy::RenewVotes, KeepImage]);
     assert_eq!(choose("latest", "5 v1.5.0"), [FixVotes(Reason::TooOld), Vote, NextRelease]);
+}
+
+#[test]
+fn a_release_that_only_the_log_lacks_is_submitted_and_keeps_its_tags() {
+    let policy = sample_policy(&format!("quorum = 2\n{LINES}"), "");
+    let image = new_image(&["5 v1.5.0 v1.5.0"]);
+    let choose = |name: &str, kind, reason, successor| {
+        let name: Tag = name.parse().unwrap();
+        let expected = ReleaseExpectations { tag: Some(name.clone()), ..ReleaseExpectations::default() };
+        let verdict =
+            image.verdict(&policy, &expected).with_refusal(Refusal { reason, detail: String::new() });
+        let SampleImage { candidate, evidence, .. } = &image;
+        let alarm = Alarm {
+            tag: &CheckedTag::classify(&policy, candidate, evidence, sample_time(), &name, kind, &verdict),
+            successor,
+            has_votes: true,
+            is_promotable: true,
+            has_other_tag: false,
+            is_from_before_votes: false,
+            has_newer_alarm: false,
+            withdrawal: Some(SafeWithdrawal::Images),
+            is_public_copy: false,
+        };
+        alarm.choose_remedies()
+    };
+
+    let missing = Reason::AnchorMissing;
+    assert_eq!(choose("1.5.0", TagKind::Immutable, missing, Successor::None), [LogRelease]);
+    assert_eq!(choose("latest", TagKind::Newest, missing, Successor::None), [LogRelease]);
+    assert_eq!(choose("latest", TagKind::Newest, missing, Successor::Blocked), [LogRelease]);
+    assert_eq!(choose("latest", TagKind::Newest, missing, Successor::Ready), []);
+    assert_eq!(
+        choose("latest", TagKind::Newest, Reason::AnchorInvalid, Successor::Blocked),
+        [MoveBack, ReadRefusal]
+    );
 }
