@@ -1,3 +1,4 @@
+# A published copy of the source only runs these jobs if it sets the variable RUN_TESTS, or for a pull request from a fork.
 name: ci
 
 on:
@@ -10,6 +11,7 @@ permissions:
 
 jobs:
   gate:
+    if: vars.RUN_TESTS == 'true' || github.event_name == 'pull_request' && github.event.pull_request.head.repo.full_name != github.repository
     name: ${{ matrix.group }}
     strategy:
       fail-fast: false
@@ -66,6 +68,7 @@ jobs:
 
   # The group `macos` only checks the types. A release does not fail if the program does not build for macOS.
   macos:
+    if: vars.RUN_TESTS == 'true' || github.event_name == 'pull_request' && github.event.pull_request.head.repo.full_name != github.repository
     name: tests on macOS
     runs-on: macos-15
     timeout-minutes: 90
@@ -91,6 +94,7 @@ jobs:
 
   # The gate cannot fetch nixpkgs, so it uses stand-ins.
   flakes:
+    if: vars.RUN_TESTS == 'true' || github.event_name == 'pull_request' && github.event.pull_request.head.repo.full_name != github.repository
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     steps:

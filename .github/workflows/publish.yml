@@ -19,7 +19,7 @@ env:
   RUST_VERSION: 1.95.0
 
 jobs:
-  # Builds the program that signs and promotes: the previous release. This job cannot write to the repository.
+  # Builds the program that signs and promotes: the last finished release. This job cannot write to the repository.
   gate:
     runs-on: ubuntu-24.04
     timeout-minutes: 60
@@ -38,10 +38,12 @@ jobs:
           rustup toolchain install "$RUST_VERSION" --profile minimal
           rustup default "$RUST_VERSION"
       - id: gate
-        name: Build the previous release
+        name: Build the last finished release
         run: |
           .ci/publish gate gate
           echo "sha256=$(sha256sum gate/bin/quorate | cut -d' ' -f1)" >>"$GITHUB_OUTPUT"
+        env:
+          SELF_SIGNED_TAG: ${{ vars.SELF_SIGNED_TAG }}
       - uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
         with:
           name: gate

@@ -1,4 +1,5 @@
-# Checks whose result can change without a commit, or that take too long for each commit.
+# Checks whose result can change without a commit, or that take too long for each commit. As in ci.yml, the variable
+# RUN_TESTS turns them on.
 name: weekly
 
 on:
@@ -16,6 +17,7 @@ permissions:
 
 jobs:
   advisories:
+    if: vars.RUN_TESTS == 'true' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
@@ -29,6 +31,7 @@ jobs:
           PATH="$RUNNER_TEMP/deny/bin:$PATH" cargo deny check advisories
 
   oldest-rust:
+    if: vars.RUN_TESTS == 'true' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
@@ -46,6 +49,7 @@ jobs:
           PROPTEST_RNG_SEED=$((1 + GITHUB_RUN_NUMBER)) cargo test --locked
 
   new-histories:
+    if: vars.RUN_TESTS == 'true' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
@@ -62,6 +66,7 @@ jobs:
           PROPTEST_RNG_SEED=$first HISTORY_SEEDS="$first..$((first + 1000))" bash .ci/run histories
 
   fuzz:
+    if: vars.RUN_TESTS == 'true' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     steps:
@@ -81,6 +86,7 @@ jobs:
           path: fuzz/artifacts
 
   mutants:
+    if: vars.RUN_TESTS == 'true' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     strategy:
@@ -121,6 +127,7 @@ jobs:
           path: target/mutants.out
 
   newest-sigstore:
+    if: vars.RUN_TESTS == 'true' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:

@@ -90,7 +90,7 @@ build() {
         echo '::error title=quorate::the program of the earlier jobs has expired or does not run here, and the `quorate` of this runner has another SHA-256. Install the same program on all runners, and run all jobs again'
         exit 2
     elif [[ -z $SOURCE ]]; then
-        echo '::error title=quorate::this runner has no `quorate`. Install it there, or let the jobs download it: push the source of quorate and its git tag `vVERSION` to a public repository, remove the files that `quorate init` wrote, and run `quorate init --pieces HOST/OWNER/quorate@COMMIT` with the commit of the git tag `ci-vVERSION`'
+        echo '::error title=quorate::this runner has no `quorate`. Install it there, or let the jobs download it: push the source of quorate and its git tag `vVERSION` to a public repository, remove the files that `quorate init` wrote, and run `quorate init --pieces HOST/OWNER/quorate` when its workflow `publish` has ended'
         exit 2
     fi
     if [[ -z $released_archives ]]; then

@@ -1,12 +1,11 @@
 //! `quorate init`.
 
 mod part;
+mod pieces_arg;
 mod prompt;
 mod review;
 
-use std::fmt;
 use std::path::PathBuf;
-use std::str::FromStr;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
@@ -14,7 +13,7 @@ use quorate_clients::credentials::Secret;
 use quorate_clients::http::service::ServiceClient;
 use quorate_init::{
     BUILD_SCRIPT, FlakeOutputs, Forge, ForgeRepository, GitTagPattern, ImageTagPrefix, ImageVariant,
-    POLICY_PATH, ProjectSettings, ReleaseBranch, WorkflowSource, WorkflowSourceError,
+    POLICY_PATH, ProjectSettings, ReleaseBranch,
 };
 use quorate_report::init as report;
 use quorate_report::init::{ForgeChanges, InitCommand};
@@ -24,6 +23,7 @@ use quorate_types::oci::{Reference, Repository};
 use quorate_verify::policy::TransparencyLevel;
 
 use self::part::InitPart;
+use self::pieces_arg::{COPIES, PiecesArg};
 use self::prompt::{TerminalPrompt, asks_optional_questions, parse_one_line_command};
 use self::review::{Proposal, SettingsReview};
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -38,8 +38,6 @@ use crate::ops::init::{
     find_checkout, require_files_absent,
 };
 
-/// The value of `--pieces` for a project that wants copies.
-const COPIES: &str = "copies";
 /// Seconds to wait for the API of the forge.
 const FORGE_TIMEOUT_SECONDS: u64 = 60;
 
@@ -100,11 +98,11 @@ pub(super) struct InitArgs {
     /// Image tag of a version, such as `v{version}` [default: as the old workflow]
     #[arg(long, value_name = "FORM", env = "QUORATE_INIT_IMAGE_TAGS")]
     image_tags: Option<ImageTagPrefix>,
-    /// Public repository and commit of the CI workflows of quorate [default: where this program was installed from; if that is
+    /// Public repository with the CI workflows of quorate [default: where this program was installed from; if that is
     /// unknown, the project gets copies]
     ///
-    /// With the value `copies`, the project gets copies without a question.
-    #[arg(long, value_name = "HOST/OWNER/quorate@COMMIT", env = "QUORATE_PIECES")]
+    /// Without a commit, `init` pins the git tag `ci-vVERSION` of its own version. With the value `copies`, the project gets copies without a question.
+    #[arg(long, value_name = "HOST/OWNER/quorate[@COMMIT]", env = "QUORATE_PIECES")]
     pieces: Option<PiecesArg>,
     /// Public key of the CI jobs [default: none on github.com and gitlab.com, or else a new key]
     #[arg(long, value_name = "FILE", env = "QUORATE_INIT_PUBLIC_KEY")]
@@ -138,29 +136,6 @@ pub(super) struct InitArgs {
     /// Only show the files, and the later steps
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_DRY_RUN")]
     dry_run: bool,
-}
-
-/// A value of `--pieces`. `None` stands for copies.
-#[derive(Clone)]
-struct PiecesArg(Option<WorkflowSource>);
-
-impl FromStr for PiecesArg {
-    type Err = WorkflowSourceError;
-
-    fn from_str(text: &str) -> Result<Self, Self::Err> {
-        (text != COPIES).then(|| text.parse()).transpose().map(Self)
-    }
-}
-
-impl fmt::Display for PiecesArg {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.0 {
-            Some(source) => {
-                write!(f, "{}@{}", source.repository().url().trim_start_matches("https://"), source.commit())
-            }
-            None => f.write_str(COPIES),
-        }
-    }
 }
 
 impl CliCommand for InitArgs {
@@ -316,7 +291,7 @@ impl InitArgs {
             build: self.build.clone(),
             variant: self.variant.clone(),
             command: self.to_command(),
-            workflow_source: self.pieces.clone().and_then(|PiecesArg(source)| source),
+            workflow_source: None,
             public_key: self.public_key.as_deref().map(read_public_key).transpose()?,
             job_image: self.job_image.clone(),
             transparency: self.transparency,
@@ -377,6 +352,11 @@ impl InitArgs {
         home: &ForgeRepository,
         session: &CommandSession,
     ) -> Result<ProgramOrigin, Error> {
+        if let Some(pieces) = self.pieces.clone()
+            && let Some(source) = pieces.pin(self.offline, session).await?
+        {
+            request.workflow_source = Some(source);
+        }
         if request.workflow_source.is_some() || request.earlier.is_some() {
             return Ok(ProgramOrigin::default());
         }
@@ -391,8 +371,9 @@ impl InitArgs {
 
         if asks_optional_questions() {
             request.workflow_source =
-                TerminalPrompt::new(session.printer).ask_for_pieces(forge, home).await?;
-            request.command.set("--pieces", &PiecesArg(request.workflow_source.clone()).to_string());
+                TerminalPrompt::new(session.printer).ask_for_pieces(forge, home, self.offline).await?;
+            let pieces = request.workflow_source.clone().map_or(PiecesArg::Copies, PiecesArg::Pinned);
+            request.command.set("--pieces", &pieces.to_string());
         } else {
             request.command = request.command.clone().with_values("--pieces", [COPIES]);
         }

@@ -13,7 +13,7 @@ use quorate_terminal::{Printer, is_interactive};
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 
-use super::{COPIES, PiecesArg};
+use super::pieces_arg::{COPIES, PiecesArg};
 use crate::cli::option_files::read_public_key;
 use crate::cli::value_parsers::parse_image_name;
 use crate::ops::init::{DetectedProject, InitRequest, MissingValue, is_named_like_dockerfile};
@@ -69,19 +69,24 @@ impl TerminalPrompt {
         &self,
         forge: Forge,
         home: &ForgeRepository,
+        is_offline: bool,
     ) -> Result<Option<WorkflowSource>, Error> {
         const QUESTION: &str = "GitHub's hosted runners can only get `quorate` from a public repository with its source.\n\
-            Its address for `--pieces`, as github.com/OWNER/quorate@COMMIT, or Enter for copies of the actions:";
+            Its address for `--pieces`, as github.com/OWNER/quorate, or Enter for copies of the actions:";
 
         let mut question = QUESTION.to_owned();
         loop {
             let answer = self.read_answer(question).await?.filter(|answer| !answer.is_empty());
-            let why = match answer.as_deref().unwrap_or(COPIES).parse::<PiecesArg>() {
-                Ok(PiecesArg(Some(source))) if !forge.can_use_workflows(home, &source) => {
+            let pinned = match answer.as_deref().unwrap_or(COPIES).parse::<PiecesArg>() {
+                Ok(pieces) => pieces.pin(is_offline, &self.printer).await,
+                Err(why) => Err(Error::invalid_request(why.to_string())),
+            };
+            let why = match pinned {
+                Ok(Some(source)) if !forge.can_use_workflows(home, &source) => {
                     format!("the repository must be on {}", home.host())
                 }
-                Ok(PiecesArg(source)) => return Ok(source),
-                Err(why) => format!("{why}"),
+                Ok(source) => return Ok(source),
+                Err(error) => to_printable_line(&error.to_string_with_causes()),
             };
             question = format!("{why}\n{QUESTION}");
         }

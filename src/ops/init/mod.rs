@@ -18,7 +18,7 @@ pub(crate) use self::detect::DetectedProject;
 pub use self::detect::{ProjectCheckout, detect_project_home, find_checkout};
 pub(crate) use self::forge_settings::ForgeApi;
 pub(crate) use self::fresh_copies::{FreshCopies, list_forges_with_copies};
-pub(crate) use self::pieces::ProgramOrigin;
+pub(crate) use self::pieces::{ProgramOrigin, pin_published_workflows};
 pub(crate) use self::plan::InitPlan;
 pub use self::plan::{plan_project_files, require_files_absent};
 pub(crate) use self::private_sigstore::PrivateSigstore;

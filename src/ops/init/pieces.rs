@@ -5,7 +5,12 @@ use std::path::{Path, PathBuf};
 use quorate_init::{Forge, ForgeRepository, GeneratedFile, WorkflowSource};
 use quorate_system::ci::git;
 use quorate_system::files;
+use quorate_system::messages::Messages;
+use quorate_types::error::Error;
 use serde::Deserialize;
+
+/// The git tag whose jobs download this version of the program. The jobs of the release's own commit compile it.
+const PUBLISHED_TAG: &str = concat!("ci-v", env!("CARGO_PKG_VERSION"));
 
 /// A file of this repository, by its path from the top.
 macro_rules! text_of {
@@ -121,6 +126,31 @@ pub(crate) async fn fetch_released_archives(origin: &WorkflowSource) -> Option<S
     is_plain.then(|| archives.to_owned())
 }
 
+/// The workflows that `repository` has published for this version of the program.
+pub(crate) async fn pin_published_workflows(
+    repository: &ForgeRepository,
+    messages: &impl Messages,
+) -> Result<WorkflowSource, Error> {
+    let url = repository.url();
+    let commit = git::fetch_remote_tag_commit(url, PUBLISHED_TAG).await.map_err(|why| {
+        Error::undecided(format!("cannot read the git tags of {url}"))
+            .caused_by(why)
+            .hint("check the address of `--pieces`. The repository must be public")
+    })?;
+    let commit = commit.ok_or_else(|| {
+        Error::invalid_request(format!("{url} has no git tag `{PUBLISHED_TAG}`")).hint(format!(
+            "its workflow `publish` pushes that git tag at its end, so wait for it. If that repository lacks this version, \
+             push the git tag `v{}` first",
+            env!("CARGO_PKG_VERSION")
+        ))
+    })?;
+
+    messages.note(&format!("the jobs pin {commit}, the commit of `{PUBLISHED_TAG}` in {url}"));
+    format!("{url}@{commit}")
+        .parse()
+        .map_err(|why| Error::invalid_request("`--pieces` cannot be used").caused_by(why))
+}
+
 /// The list that cargo keeps of the programs that it installed.
 #[derive(Deserialize)]
 struct CargoInstallList {
@@ -132,8 +162,7 @@ pub(crate) async fn find_installation_origin() -> Option<WorkflowSource> {
     // Published programs are built by `.ci/dist`, and depend only on the commit.
     let address = env!("CARGO_PKG_REPOSITORY");
     if let Some(revision) = option_env!("QUORATE_REVISION").filter(|_| address.starts_with("https://")) {
-        // The jobs of this tag download the released program. The jobs of the release's own commit compile it.
-        let pinned = git::fetch_remote_tag_commit(address, concat!("ci-v", env!("CARGO_PKG_VERSION"))).await;
+        let pinned = git::fetch_remote_tag_commit(address, PUBLISHED_TAG).await.ok().flatten();
         return format!("{address}@{}", pinned.as_ref().map_or(revision, |commit| commit.as_str()))
             .parse()
             .ok();

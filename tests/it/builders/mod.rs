@@ -12,6 +12,7 @@ mod init_derivation;
 mod init_existing;
 mod init_old_job;
 mod init_parts;
+mod init_pieces;
 mod init_proposal;
 mod rebuild;
 mod rebuild_access;

@@ -142,7 +142,9 @@ fn publish_copy(act: &Path, github: &Path) -> String {
         run_script(&clone, github, &read_printed_block("install.md", text).replace("OWNER", "acme"))
     };
     clone.git(&["init", "--quiet", "--bare", github.join("acme/quorate").to_str().unwrap()]);
-    run_step("git push copy");
+    run_step("git push");
+    // The run of the git tag.
+    clone.git(&["tag", &format!("v{VERSION}")]);
 
     let commit = clone.git(&["rev-parse", "HEAD"]);
     issuer.set_job_claims(github_job(
@@ -180,7 +182,7 @@ pub(super) fn release_with_pinned_copy(act: &Path) {
         unset QUORATE_REKOR_URL QUORATE_TSA_URL
         QUORATE_TRUSTED_ROOT=trusted_root.json QUORATE_SIGNING_CONFIG=signing_config.json quorate init --image {image} \
             --platform amd64 --build 'cp builds/x86_64-linux "$RESULT"' --public-key ../github.key.pub \
-            --pieces github.com/acme/quorate@{commit}"#
+            --pieces github.com/acme/quorate"#
     );
     run_script(&project, github.path(), &set_up);
 

@@ -239,7 +239,7 @@ fn download_program() {
     all(42, "cargo install --locked");
 }
 
-/// The program that promotes is built from the last version tag before this commit, if there is one.
+/// The program that promotes is built from the last finished release before this commit, if there is one.
 fn build_previous_release() {
     let env = TestEnv::start();
     fs::create_dir_all(env.path("project/.ci")).unwrap();
@@ -258,15 +258,35 @@ fn build_previous_release() {
     fs::set_permissions(env.path("tools/cargo"), fs::Permissions::from_mode(0o755)).unwrap();
     let path = format!("{}:{}", env.path("tools").display(), std::env::var("PATH").unwrap());
     git(&["init", "--quiet"]);
-    for (version, before) in [("v1.0.0", "v1.0.0"), ("v1.1.0", "v1.0.0"), ("v1.2.0", "v1.1.0")] {
+    for (version, before, is_finished) in [
+        ("v1.0.0", "v1.0.0", false),
+        ("v1.0.1", "v1.0.1", true),
+        ("v1.1.0", "v1.0.1", false),
+        ("v1.2.0", "v1.0.1", true),
+        ("v1.3.0", "v1.3.0", true),
+        ("v1.4.0", "v1.3.0", true),
+    ] {
         env.write("project/version", version);
+        env.write("project/Cargo.toml", format!("version = \"{}\"\n", &version[1..]));
         git(&["add", "--all"]);
         git(&["commit", "--quiet", "--message", version]);
         git(&["tag", version]);
         let gate = env.path(&format!("gate-{version}"));
         let mut publish = clean_command(env.path("project/.ci/publish"));
-        run_successfully(publish.arg("gate").arg(&gate).env("PATH", &path).env("HOME", env.folder()));
+        publish
+            .arg("gate")
+            .arg(&gate)
+            .env("PATH", &path)
+            .env("HOME", env.folder())
+            .env("SELF_SIGNED_TAG", "v1.3.0");
+        ProgramOutput::from_command(publish.env("GITHUB_REF_NAME", "v9.0.0"))
+            .exits(2)
+            .notes("Cargo.toml has version");
+        run_successfully(publish.env("GITHUB_REF_NAME", version));
         assert_eq!(fs::read_to_string(gate.join("bin/quorate")).unwrap(), before, "{version}");
+        if is_finished {
+            git(&["tag", &format!("ci-{version}")]);
+        }
     }
 }
 

@@ -225,15 +225,21 @@ pub async fn find_pushed_head(folder: &Path) -> Option<(String, String)> {
     line(&remotes).await.map(|_| (url, commit))
 }
 
-/// The commit that a tag without an annotation names in another repository.
-pub async fn fetch_remote_tag_commit(url: &str, tag: &str) -> Option<CommitHash> {
-    read_git_line(&["ls-remote", "--", url, &format!("refs/tags/{tag}")])
-        .await
-        .ok()?
-        .split('\t')
-        .next()?
-        .parse()
-        .ok()
+/// The commit of a tag in another repository. `None` if that repository has no such tag.
+pub async fn fetch_remote_tag_commit(url: &str, tag: &str) -> Result<Option<CommitHash>, String> {
+    let name = format!("refs/tags/{tag}");
+    let peeled = format!("{name}^{{}}");
+    let output = run_git(&["ls-remote", "--", url, &name, &peeled]).await?;
+    if !output.is_success {
+        return Err(output.describe_failure());
+    }
+
+    // A pattern also matches the end of a longer name, such as that of a branch.
+    let find = |wanted: &str| {
+        output.stdout.lines().filter_map(|line| line.split_once('\t')).find(|(_, name)| *name == wanted)
+    };
+    let commit = find(&peeled).or_else(|| find(&name)).map(|(commit, _)| commit.parse::<CommitHash>());
+    commit.transpose().map_err(|error| error.to_string())
 }
 
 /// The variable with which `git init` creates a repository for objects with IDs like this one, whatever git's default is.
