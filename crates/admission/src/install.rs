@@ -5,7 +5,7 @@ use std::path::Path;
 
 use quorate_clients::kubernetes::check_namespace_name;
 use quorate_clients::registry::{Registry, RegistryClientOptions};
-use quorate_clients::sigstore::trust::check_local_trusted_roots;
+use quorate_clients::sigstore::trust::{check_initial_tuf_root, check_local_trusted_roots};
 use quorate_cluster::install::{WebhookInstallation, list_unchecked_namespaces};
 use quorate_cluster::{ClusterSettings, EnforcementMode, ImageCoverage, find_image_coverage};
 use quorate_system::{clock, files};
@@ -21,6 +21,8 @@ use super::read_option_file;
 
 /// The default port of the webhook's Pods.
 pub const DEFAULT_WEBHOOK_PORT: u16 = 8443;
+/// The name of the file of `--tuf-root` in the `ConfigMap`.
+const TUF_ROOT_FILE: &str = "tuf_root.json";
 /// The size limit of a `ConfigMap`, in bytes.
 const MAX_CONFIG_MAP_BYTES: usize = 1 << 20;
 
@@ -72,6 +74,9 @@ pub fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result<Webhoo
     let cluster_option = config_map.add_file_option("--cluster", "cluster.toml", request.cluster)?;
     config_map.check_size()?;
     check_local_trusted_roots(&policy, request.trusted_root)?;
+    if let Some(((url, _), root)) = request.tuf.zip(config_map.0.get(TUF_ROOT_FILE)) {
+        check_initial_tuf_root(url.as_str(), root)?;
+    }
 
     let webhook = [
         to_strings(["webhook", "serve"]),
@@ -179,7 +184,7 @@ impl WebhookInstallRequest<'_> {
 
         if let Some((url, root)) = self.tuf {
             options.extend(to_strings(["--tuf-url", url.as_str()]));
-            options.extend(config_map.add_file_option("--tuf-root", "tuf_root.json", Some(root))?);
+            options.extend(config_map.add_file_option("--tuf-root", TUF_ROOT_FILE, Some(root))?);
         }
 
         // The image may have an older program, which only knows this name of `--votes-from`.

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use quorate_clients::registry::Registry;
-use quorate_clients::sigstore::trust::{TrustedRootLoader, TrustedRootLocation};
+use quorate_clients::sigstore::trust::{TrustedRootLoader, TrustedRootLocation, TrustedRootSetting};
 use quorate_cluster::ClusterSettings;
 use quorate_terminal::Printer;
 use quorate_types::error::Error;
@@ -52,6 +52,13 @@ impl WebhookSettings {
             cluster: self.cluster.as_ref().map(ClusterSettings::digest),
             trusted_root: self.trusted_root_digest,
         }
+    }
+
+    /// The setting that has selected one of `trust_sources`.
+    fn find_root_setting(&self, source: &TrustedRootLocation) -> TrustedRootSetting {
+        let mut trusts = self.policy.trusts().values().zip(&self.trust_sources);
+        let found = trusts.find(|(_, known)| *known == source);
+        found.map_or(TrustedRootSetting::CommandLine, |(rule, _)| TrustedRootSetting::for_rule(rule))
     }
 }
 
@@ -111,7 +118,7 @@ impl<'a> AdmissionRulesLoader<'a> {
             let known = self.roots.iter().chain(&roots).find(|root| root.source == *source).cloned();
             roots.push(match known {
                 Some(root) => root,
-                None => self.fetch_new_root(source).await?,
+                None => self.fetch_new_root(&settings, source).await?,
             });
         }
 
@@ -134,7 +141,7 @@ impl<'a> AdmissionRulesLoader<'a> {
 
         let mut roots = Vec::new();
         for LoadedTrustedRoot { source, .. } in &self.roots {
-            roots.push(self.fetch_root(source, ROOT_REFRESH_AFTER, FETCH_TIMEOUT).await?);
+            roots.push(self.fetch_root(&settings, source, ROOT_REFRESH_AFTER, FETCH_TIMEOUT).await?);
         }
         let rules =
             if roots == self.roots { None } else { Some(self.assemble_rules(settings, roots).await?) };
@@ -145,7 +152,11 @@ impl<'a> AdmissionRulesLoader<'a> {
     }
 
     /// Fetches a trusted root that is not loaded yet. If that fails, the cache is used.
-    async fn fetch_new_root(&self, source: &TrustedRootLocation) -> Result<LoadedTrustedRoot, Error> {
+    async fn fetch_new_root(
+        &self,
+        settings: &WebhookSettings,
+        source: &TrustedRootLocation,
+    ) -> Result<LoadedTrustedRoot, Error> {
         if !self.source.is_offline
             && let Some(url) = source.tuf_url()
         {
@@ -153,9 +164,9 @@ impl<'a> AdmissionRulesLoader<'a> {
         }
 
         let started = Instant::now();
-        match self.fetch_root(source, Duration::ZERO, FETCH_TIMEOUT).await {
+        match self.fetch_root(settings, source, Duration::ZERO, FETCH_TIMEOUT).await {
             Err(_) if started.elapsed() >= FETCH_TIMEOUT / 2 => {
-                self.fetch_root(source, Duration::ZERO, FETCH_TIMEOUT_WITHOUT_CACHE).await
+                self.fetch_root(settings, source, Duration::ZERO, FETCH_TIMEOUT_WITHOUT_CACHE).await
             }
             result => result,
         }
@@ -164,6 +175,7 @@ impl<'a> AdmissionRulesLoader<'a> {
     /// Fetches a trusted root, unless its cache is younger than `max_age`.
     async fn fetch_root(
         &self,
+        settings: &WebhookSettings,
         source: &TrustedRootLocation,
         max_age: Duration,
         time_limit: Duration,
@@ -173,7 +185,7 @@ impl<'a> AdmissionRulesLoader<'a> {
             self.source.is_offline,
         )
         .with_cache(&self.tuf_cache, max_age);
-        let json = roots.load_json(source, &self.printer).await?;
+        let json = roots.load_json(source, settings.find_root_setting(source), &self.printer).await?;
         Ok(LoadedTrustedRoot { source: source.clone(), json })
     }
 

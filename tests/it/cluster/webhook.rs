@@ -12,7 +12,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use futures_util::future::{join_all, select_all};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use quorate_bed::{Fault, FaultAction, client};
+use quorate_bed::{Fault, FaultAction, Tuf, client};
 use quorate_support::waiting::{poll_until, wait_for_expiry};
 use quorate_support::webhook_client::{WEBHOOK_SERVICE_NAME, WebhookClient, client_trusting, pod_with_image};
 use quorate_support::webhook_process::WebhookProcess;
@@ -653,8 +653,9 @@ fn options_for_registries_reach_the_webhook_or_are_refused() {
 fn the_sources_of_votes_and_trust_reach_the_webhook_and_both_jobs() {
     let env = TestEnv::start();
     let image = format!("ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    env.write("tuf.json", Tuf::start(&env.bed.trusted_root()).first_root());
     let options =
-        "--votes-from ghcr.io/acme/votes --tuf-root root.json --monitor --audit --output json --tuf-url";
+        "--votes-from ghcr.io/acme/votes --tuf-root tuf.json --monitor --audit --output json --tuf-url";
     let print = |url: &str, more: &[&str]| {
         let mut command = env.command(&["webhook", "manifests", "--image", &image]);
         ProgramOutput::from_command(
@@ -667,7 +668,7 @@ fn the_sources_of_votes_and_trust_reach_the_webhook_and_both_jobs() {
     let passed = r#""--tuf-url","https://tuf.example/","--tuf-root","/etc/quorate/tuf_root.json","--evidence-from","ghcr.io/acme/votes""#;
     assert_eq!(objects.to_string().matches(passed).count(), 3, "{objects:#}");
     let files = &object_of_kind(objects.as_array().unwrap(), "ConfigMap")["data"];
-    assert_eq!(files["tuf_5f_root.json"], fs::read_to_string(env.path("root.json")).unwrap());
+    assert_eq!(files["tuf_5f_root.json"], fs::read_to_string(env.path("tuf.json")).unwrap());
     print("http://tuf.example/", &[]).exits(2).fails_with("is not https");
     print("https://tuf.example/", &["--trusted-root", "root.json"])
         .exits(2)

@@ -594,3 +594,56 @@ fn the_library_returns_the_signing_config_with_a_filled_cache() {
         }
     });
 }
+
+/// Writes a policy that names the TUF repository.
+fn write_policy_with_tuf(tuf_env: &TufEnv, root_file: &str) {
+    let trust = format!("[trust.default]\ntuf = \"{}\"\ntuf_root = \"{root_file}\"", tuf_env.tuf.url());
+    tuf_env.env.write("quorate.toml", format!("{}\n{trust}\n", tuf_env.env.policy_text(2)));
+}
+
+#[test]
+fn a_file_that_is_no_tuf_root_is_refused_without_a_request() {
+    const REFUSAL: &str = "must name a `root.json` of that repository";
+    let tuf_env = TufEnv::new();
+    let image = format!("--image=ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+    let manifests = ["webhook", "manifests", &image];
+    let verify = ["verify", &tuf_env.release.reference];
+
+    for command in [&manifests[..], &verify] {
+        let url = tuf_env.tuf.url();
+        let run = |file| tuf_env.run_with(command, &[("QUORATE_TUF_URL", &url), ("QUORATE_TUF_ROOT", file)]);
+        run("root.json").exits(2).notes(REFUSAL);
+        assert!(tuf_env.take_requests().is_empty());
+        run("tuf-root.json").exits(0);
+    }
+
+    for command in [&["policy", "check"][..], &manifests, &verify] {
+        tuf_env.take_requests();
+        write_policy_with_tuf(&tuf_env, "root.json");
+        tuf_env.run_with(command, &[]).exits(2).notes(REFUSAL);
+        assert!(tuf_env.take_requests().is_empty());
+
+        write_policy_with_tuf(&tuf_env, "tuf-root.json");
+        tuf_env.run_with(command, &[]).exits(0);
+    }
+}
+
+#[test]
+fn the_hint_for_an_outage_names_the_setting_that_applies() {
+    let tuf_env = TufEnv::new();
+    tuf_env.tuf.add_fault(Fault::status(404));
+    let assert_hint = |advised: &str, other: &str| {
+        for run in [tuf_env.verify(), tuf_env.verify_offline()] {
+            let stderr = run.exits(3).notes(advised).stderr;
+            assert!(!stderr.contains(other), "{stderr}");
+        }
+    };
+    assert_hint("`--trusted-root` uses a file", "`trusted_root`");
+
+    write_policy_with_tuf(&tuf_env, "tuf-root.json");
+    assert_hint("in the policy with `trusted_root`", "--trusted-root");
+
+    let advised = format!("{}\n[trust.default]\ntrusted_root = \"root.json\"\n", tuf_env.env.policy_text(2));
+    tuf_env.env.write("quorate.toml", advised);
+    tuf_env.verify().exits(0);
+}

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 
 use libtest_mimic::Trial;
-use quorate_bed::{CannedResponse, Fault, ManualServer, client};
+use quorate_bed::{CannedResponse, Fault, ManualServer, Tuf, client};
 use quorate_support::peers::api_server::{API_SERVER_PEERS, ApiServer};
 use quorate_support::peers::process::{ServerProcess, free_address};
 use quorate_support::peers::{Peer, Peers};
@@ -149,13 +149,14 @@ fn compare_with_manifests(chart: &Chart<'_>) {
         let values = json!({ "cluster": chart.read("cluster.toml"), "trustedRoot": chart.read("root.json") });
         compare("kube-system", "--cluster cluster.toml --trusted-root root.json", values);
     }
-    let options = "--cluster cluster.toml --authority hook/ca.crt --tuf-url https://tuf.example/a --tuf-root root.json \
+    chart.env.write("tuf.json", Tuf::start(&chart.env.bed.trusted_root()).first_root());
+    let options = "--cluster cluster.toml --authority hook/ca.crt --tuf-url https://tuf.example/a --tuf-root tuf.json \
                    --evidence-from ghcr.io/acme/votes --ca-file hook/ca.crt --plain-http one.example --tls localhost \
                    --token-realm two.example --leave-out kube-flannel --port 10250 --refuse-only-pods --monitor --audit \
                    --repository ghcr.io/acme/web";
     let values = json!({
         "cluster": chart.read("cluster.toml"), "authority": chart.read("hook/ca.crt"),
-        "tufUrl": "https://tuf.example/a", "tufRoot": chart.read("root.json"), "evidenceFrom": ["ghcr.io/acme/votes"],
+        "tufUrl": "https://tuf.example/a", "tufRoot": chart.read("tuf.json"), "evidenceFrom": ["ghcr.io/acme/votes"],
         "caFile": chart.read("hook/ca.crt"), "plainHttp": ["one.example"], "tls": ["localhost"],
         "tokenRealm": ["two.example"], "leaveOut": ["kube-flannel"], "port": 10250, "refuseOnlyPods": true,
         "monitor": { "enabled": true, "repositories": ["ghcr.io/acme/web"] }, "audit": { "enabled": true },

@@ -16,7 +16,9 @@ use quorate_verify::attestation::{LogOperators, SigstoreTrust, TransparencyRequi
 use quorate_verify::policy::{Policy, TrustRule, TrustedRootSource};
 use sigstore_trust_root::SigstoreInstance;
 use sigstore_tuf::transport::FetchFuture;
-use sigstore_tuf::{FileStore, MetadataStore, Repository, StoreRepository, Updater, UpdaterConfig};
+use sigstore_tuf::{
+    FileStore, MetadataStore, Repository, StoreRepository, TrustedMetadataSet, Updater, UpdaterConfig,
+};
 use url::Url;
 
 use crate::http::HttpClient;
@@ -33,6 +35,8 @@ pub const LAST_FETCH_FILE: &str = "fetched";
 const MAX_TUF_FILE_BYTES: u64 = 4 << 20;
 const MALFORMED_ROOT_HINT: &str = "the file must contain one trusted root, as JSON. `gh attestation trusted-root` prints \
     one on each line: keep only the line of your instance";
+const MALFORMED_TUF_ROOT_HINT: &str = "`tuf_root` in the policy, or `--tuf-root`, must name a `root.json` of that repository, \
+    such as `1.root.json`. A `trusted_root.json` belongs in `trusted_root` or `--trusted-root`";
 
 /// Where a trusted root comes from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -84,6 +88,29 @@ impl TrustedRootLocation {
 
         let key = Digest::of(&[url.as_str().as_bytes(), initial_root].concat()).to_hex();
         Some(format!("{}-{}", url.host_str().unwrap_or_default(), key.get(..16).unwrap_or_default()))
+    }
+}
+
+/// The setting that selects a trusted root. The policy overrides the options, so a hint must name the right one.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum TrustedRootSetting {
+    /// An option such as `--tuf-url`, or its default.
+    CommandLine,
+    /// A `[trust]` table.
+    Policy,
+}
+
+impl TrustedRootSetting {
+    pub fn for_rule(rule: &TrustRule) -> Self {
+        if matches!(rule.source, TrustedRootSource::Given) { Self::CommandLine } else { Self::Policy }
+    }
+
+    /// How to use a file instead of a TUF repository.
+    fn advise_root_file(self) -> &'static str {
+        match self {
+            Self::CommandLine => "`--trusted-root` uses a file",
+            Self::Policy => "to use a file, replace `tuf` and `tuf_root` in the policy with `trusted_root`",
+        }
     }
 }
 
@@ -198,7 +225,8 @@ impl TrustedRootLoader {
         rule: &TrustRule,
         messages: &impl Messages,
     ) -> Result<(SigstoreTrust, Vec<u8>), Error> {
-        let trust_files = self.load_files(source, false, messages).await?;
+        let trust_files =
+            self.load_for_setting(source, TrustedRootSetting::for_rule(rule), false, messages).await?;
         let trust = trust_files.report_problems(rule.to_trust(&trust_files.trusted_root), messages)?;
         Ok((trust, trust_files.trusted_root))
     }
@@ -207,14 +235,25 @@ impl TrustedRootLoader {
     pub async fn load_json(
         &self,
         source: &TrustedRootLocation,
+        setting: TrustedRootSetting,
         messages: &impl Messages,
     ) -> Result<Vec<u8>, Error> {
-        Ok(self.load_files(source, false, messages).await?.trusted_root)
+        Ok(self.load_for_setting(source, setting, false, messages).await?.trusted_root)
     }
 
     pub async fn load_files(
         &self,
         source: &TrustedRootLocation,
+        wants_signing_config: bool,
+        messages: &impl Messages,
+    ) -> Result<TrustFiles, Error> {
+        self.load_for_setting(source, TrustedRootSetting::CommandLine, wants_signing_config, messages).await
+    }
+
+    async fn load_for_setting(
+        &self,
+        source: &TrustedRootLocation,
+        setting: TrustedRootSetting,
         wants_signing_config: bool,
         messages: &impl Messages,
     ) -> Result<TrustFiles, Error> {
@@ -228,7 +267,10 @@ impl TrustedRootLoader {
             TrustedRootLocation::Instance(instance) => {
                 (parse_url(instance.tuf_url())?, instance.initial_tuf_root().to_vec())
             }
-            TrustedRootLocation::Tuf { url, root } => (url.clone(), root.clone()),
+            TrustedRootLocation::Tuf { url, root } => {
+                check_initial_tuf_root(url.as_str(), root)?;
+                (url.clone(), root.clone())
+            }
         };
 
         let cache = self.cache.as_deref().zip(source.cache_folder_name());
@@ -237,19 +279,20 @@ impl TrustedRootLoader {
 
         let is_online = !self.offline;
         let (root, signing_config) = match (filled_cache, source) {
-            (Some(cache), _) if is_online && self.cache_lifetime.is_some() && !wants_signing_config => {
-                self.read_cache_or_fetch(&url, &initial_root, cache).await?
-            }
-            _ if is_online => {
-                self.fetch_targets(
+            (Some(cache), _) if is_online && self.cache_lifetime.is_some() && !wants_signing_config => self
+                .read_cache_or_fetch(&url, &initial_root, cache)
+                .await
+                .map_err(|error| advise_other_sources(error, setting))?,
+            _ if is_online => self
+                .fetch_targets(
                     ServiceClient::with_client(&self.http),
                     &url,
                     &initial_root,
                     cache.as_ref(),
                     config_target,
                 )
-                .await?
-            }
+                .await
+                .map_err(|error| advise_other_sources(error, setting))?,
             (Some(cache), _) => {
                 read_cached_targets(cache, &initial_root, config_target.filter(|name| cache.has_target(name)))
                     .await?
@@ -264,7 +307,8 @@ impl TrustedRootLoader {
             (None, _) => {
                 return Err(Error::undecided(format!("the TUF repository {url} is not cached")).hint(
                     format!(
-                        "run the command once without `--offline`, or give `--trusted-root`\n{}",
+                        "run the command once without `--offline`; {}\n{}",
+                        setting.advise_root_file(),
                         describe_cache_requirement(self.cache.as_deref())
                     ),
                 ));
@@ -318,7 +362,9 @@ impl TrustedRootLoader {
         };
 
         // The deadline of the run limits each request.
-        let targets = work.await.map_err(|error| failed_fetch_error(url, error))?;
+        let targets = work.await.map_err(|error| {
+            Error::undecided(format!("cannot get the trusted root from {url}")).caused_by(error)
+        })?;
         if let Some(cache) = cache {
             cache.record_fetch();
         }
@@ -381,13 +427,17 @@ impl TrustFiles {
     }
 }
 
-/// Loads each trusted root that is a local file, as a check would, and fails if one cannot be used. `given_file` applies to each
-/// trust for which the policy names no trusted root.
+/// Loads each trusted root and TUF root that is a local file, as a check would, and fails if one cannot be used. `given_file`
+/// applies to each trust for which the policy names no trusted root.
 pub fn check_local_trusted_roots(policy: &Policy, given_file: Option<&Path>) -> Result<(), Error> {
     for rule in policy.trusts().values() {
         let files = match (&rule.source, given_file) {
             (TrustedRootSource::Json(root), _) => TrustFiles::from_policy(root),
             (TrustedRootSource::Given, Some(path)) => TrustFiles::read_root_file(path)?,
+            (TrustedRootSource::Tuf { url, root }, _) => {
+                check_initial_tuf_root(url, root)?;
+                continue;
+            }
             _ => continue,
         };
         files.report_problems(rule.to_trust(&files.trusted_root), &NoMessages)?;
@@ -395,13 +445,21 @@ pub fn check_local_trusted_roots(policy: &Policy, given_file: Option<&Path>) -> 
     Ok(())
 }
 
-/// The error for a TUF repository. It keeps the hint of a failed request, such as the option for an unknown issuer.
-fn failed_fetch_error(url: &Url, cause: sigstore_tuf::Error) -> Error {
-    let error = Error::undecided(format!("cannot get the trusted root from {url}")).caused_by(cause);
+/// Fails if `root` cannot be the first root of the TUF repository at `url`. An expired root can, because later ones replace it.
+pub fn check_initial_tuf_root(url: &str, root: &[u8]) -> Result<(), Error> {
+    TrustedMetadataSet::from_root(root).map(|_| ()).map_err(|error| {
+        Error::invalid_request(format!("the TUF root for {url} cannot be used"))
+            .caused_by(error)
+            .hint(MALFORMED_TUF_ROOT_HINT)
+    })
+}
 
+/// Adds the hint for a failed TUF repository. It keeps the hint of the request, such as the option for an unknown issuer.
+fn advise_other_sources(error: Error, setting: TrustedRootSetting) -> Error {
     let request_hint = error.find_cause().and_then(Error::hint_text);
-    let other_sources = "`--offline` uses the cache until it expires; `--trusted-root` uses a file";
-    let hint = request_hint.into_iter().chain([other_sources]).collect::<Vec<_>>().join("\n");
+    let other_sources =
+        format!("`--offline` uses the cache until it expires; {}", setting.advise_root_file());
+    let hint = request_hint.into_iter().chain([other_sources.as_str()]).collect::<Vec<_>>().join("\n");
     error.hint(hint)
 }
 
@@ -575,8 +633,6 @@ fn with_trailing_slash(url: &Url) -> Result<Url, Error> {
 
 #[cfg(test)]
 mod tests {
-    use sigstore_tuf::TrustedMetadataSet;
-
     use super::*;
 
     #[test]
