@@ -34,6 +34,13 @@ pub(crate) fn read_printed_block(page: &str, text: &str) -> String {
     found.unwrap_or_else(|| panic!("{page} has no code block with `{text}`"))
 }
 
+/// The first code span of a page that begins with a text.
+pub(crate) fn read_code_span(page: &str, start: &str) -> String {
+    let text = read_page(page);
+    let found = text.split('`').find(|span| span.starts_with(start));
+    found.unwrap_or_else(|| panic!("{page} has no code span that begins with `{start}`")).to_owned()
+}
+
 /// Asserts that `printed` has the lines that a page shows. In a page, `…` stands for any text.
 #[track_caller]
 pub(crate) fn assert_output_is_shown(shown: &str, printed: &str) {

@@ -1,4 +1,5 @@
-//! The guide "Release your existing Docker build", from an existing `latest` to a quorum of two. act runs its jobs as printed.
+//! The guide "Release your existing Docker build", from an existing `latest` to a quorum of two and its first month.
+//! act runs its jobs as printed.
 //!
 //! Only placeholders, addresses and times are replaced. The actions of GitHub and Docker are stand-ins.
 
@@ -16,6 +17,7 @@ use quorate_support::{ProgramOutput, SOURCE, quorate_program, run_git};
 use serde_json::json;
 
 use super::ci_builder::{publish_on_gitea, run_round_on_gitea};
+use super::first_month::FirstMonth;
 use super::forge_project::{RUNNER_LABELS, assert_contains};
 use super::gitea::{Gitea, use_stand_ins};
 use super::manual::{assert_output_is_shown, read_printed_block, replace_printed};
@@ -71,15 +73,14 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
     project.add_dockerfile(buildkit);
     let workflow = release_twice_with_one_vote(&mut project, &read_block("imagetools create"));
 
-    add_to_image_rule(&project, "sources = ");
     let workflow = take_settings_from_script(&project, &workflow);
     project.release(&workflow, "v1.5.0").exits(0);
 
     add_second_builder(&mut project, &workflow);
     let since = project.run_script(&read_printed_block(BUILDER_PAGE, "git log")).exits(0).stdout;
-    let rebuild =
+    let command =
         replace_printed(&read_printed_block(BUILDER_PAGE, "--since"), "2026-12-30T09:41:07Z", since.trim());
-    let rebuild = format!("cd ../second\nexec {rebuild}");
+    let rebuild = format!("cd ../second\nexec {command}");
     let (server, first_round) = ServerProcess::start(
         &mut project.shell(&replace_printed(&rebuild, "10m", "5s")),
         &project.checkout.path("second/log"),
@@ -94,7 +95,8 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
         [true, true, false],
         "{preview}"
     );
-    project.release(&replace_promote_step(&workflow, &read_block("--wait")), "v1.5.1").exits(0);
+    let workflow = replace_promote_step(&workflow, &read_block("--wait"));
+    project.release(&workflow, "v1.5.1").exits(0);
     drop(server);
 
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.5.1"));
@@ -103,6 +105,18 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
     }
     assert_contains(&run_one_round(&project, &rebuild), "4 earlier, 0 open");
     assert_nothing_needs_attention(|script| project.shell(script), &["1.5.1", "1.5.0"]);
+
+    FirstMonth {
+        project: &mut project,
+        page: PAGE,
+        workflow,
+        wait: "--wait 30m",
+        create_git_tag: "git tag v1.4.2".to_owned(),
+        builder_folder: "../second",
+        rebuild: format!("{} --on-branch main", command.trim_end()),
+        files_of_backport: &["build-image"],
+    }
+    .live();
 }
 
 fn follow_guide_with_flake(
@@ -117,7 +131,6 @@ fn follow_guide_with_flake(
         &replace_build_steps(&read_block("imagetools create"), &steps),
     );
 
-    add_to_image_rule(&project, "sources = ");
     add_second_builder(&mut project, &workflow);
     let gitea = Gitea::start(gitea, modules);
     let _runner = gitea.start_runner(runner, &RUNNER_LABELS);
@@ -163,7 +176,7 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
 
     let workflow = add_policy_and_merge_job(&mut project, &before);
     project.edit_policy("name = \"{", "name = \"v{");
-    add_to_image_rule(&project, "git_tags = ");
+    project.edit_policy("refs = [\"refs/tags/v*\"]\n", &read_block("git_tags = "));
     let workflow = replace_line(&workflow, "CANDIDATE: ", "");
     let workflow = replace_line(&workflow, "quorate assemble", &read_block("GITHUB_ENV"));
     project.release(&workflow, "web/v1.4.2").exits(0);
@@ -180,8 +193,7 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
     let branch_settings = read_printed_block("guides/promote.md", r#"["refs/heads/main"]"#);
     let rule = &branch_settings[branch_settings.find("[[image.tag]]").unwrap()..];
     project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), rule);
-    add_to_image_rule(&project, "sources = ");
-    project.edit_policy(r#"["refs/tags/*"]"#, r#"["refs/tags/*", "refs/heads/main"]"#);
+    project.edit_policy(r#"["refs/tags/web/v*"]"#, r#"["refs/tags/web/v*", "refs/heads/main"]"#);
     add_second_builder(&mut project, &workflow);
     project.run_workflow().exits(0);
     let commit = project.checkout.git(&["rev-parse", "HEAD"]);
@@ -226,7 +238,9 @@ fn add_policy_and_merge_job(project: &mut MergeProject<'_>, before: &str) -> Str
     let printed = project.run_script(&read_block("quorate policy new")).exits(0).stdout;
     let unvoted = printed.lines().last().unwrap();
     assert_eq!(unvoted, project.tag_digest("latest"));
+    project.edit_policy("[[image]]\n", &format!("[[image]]\n{}", read_block("sources = ")));
     project.checkout.secrets = vec![("BUILDER_KEY", project.read("github.key"))];
+    fs::remove_file(project.checkout.path("github.key")).unwrap();
 
     let build_jobs = before.split_once("  merge:\n").map_or(before, |(build_jobs, _)| build_jobs);
     build_jobs.to_owned()
@@ -236,10 +250,11 @@ fn add_policy_and_merge_job(project: &mut MergeProject<'_>, before: &str) -> Str
 /// Generates `build-image`. Returns the workflow whose build job takes its settings from that script.
 fn take_settings_from_script(project: &MergeProject<'_>, workflow: &str) -> String {
     project.run_script(&read_block("quorate init")).exits(0);
+    assert_contains(&project.run_script(&read_block("--settings")).exits(0).stdout, "build-args");
 
     let login = "      - uses: docker/login-action";
     let setup = "      - uses: docker/setup-buildx-action@v4\n";
-    let workflow = workflow.replacen(login, &format!("{}{login}", read_block("--settings")), 1);
+    let workflow = workflow.replacen(login, &format!("{}{login}", read_block("id: settings")), 1);
     let workflow = replace_printed(&workflow, setup, &format!("{setup}{}", read_block("driver-opts")));
     set_build_inputs(&workflow, &read_block("no-cache"))
 }
@@ -321,11 +336,6 @@ fn verify(project: &MergeProject<'_>, tag: &str) -> ProgramOutput {
 /// The first code block of the guide that contains `text`.
 fn read_block(text: &str) -> String {
     read_printed_block(PAGE, text)
-}
-
-/// Adds the block of the guide with `text` below `[[image]]`.
-fn add_to_image_rule(project: &MergeProject<'_>, text: &str) {
-    project.edit_policy("[[image]]\n", &format!("[[image]]\n{}", read_block(text)));
 }
 
 fn replace_build_steps(workflow: &str, steps: &str) -> String {

@@ -4,6 +4,7 @@ pub(crate) mod actions;
 pub(crate) mod build_scripts;
 pub(crate) mod ci_builder;
 pub(crate) mod current_policy;
+mod first_month;
 pub(crate) mod first_releases;
 pub(crate) mod forge;
 pub(crate) mod forge_project;

@@ -1,4 +1,4 @@
-//! The guide "Release a nix2container matrix", from an existing `latest` to two votes. act runs its workflow as printed.
+//! The guide "Release a nix2container matrix", from an existing `latest` to two votes and its first month. act runs its workflow as printed.
 //!
 //! Only placeholders, addresses, times and the system of each runner are replaced.
 
@@ -13,6 +13,7 @@ use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::{first_build_detail, list_build_statuses};
 
 use super::actions::WorkflowResult;
+use super::first_month::FirstMonth;
 use super::forge_project::assert_contains;
 use super::manual::{assert_output_is_shown, read_printed_block, replace_printed};
 use super::merge_project::MergeProject;
@@ -57,6 +58,19 @@ fn release_with_copy_to(project: &mut MergeProject<'_>, workflow: &str) {
 
     assert_output_is_shown(&project.fill_in_registry(&read_block("✓ promoted")), &run.log);
     assert_released(project, "git-v1.4.2");
+
+    let adopt = workflow.split_once(" --adopt ").unwrap().1.split_whitespace().next().unwrap();
+    FirstMonth {
+        project,
+        page: PAGE,
+        workflow: replace_printed(workflow, &format!(" --adopt {adopt}"), ""),
+        wait: "--wait 1h",
+        create_git_tag: read_block("git push"),
+        builder_folder: "../app",
+        rebuild: read_block("--every"),
+        files_of_backport: &[],
+    }
+    .live();
 }
 
 fn release_with_push(project: &mut MergeProject<'_>, workflow: &str) {

@@ -8,8 +8,8 @@ use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
 use super::{
-    BUILDER_PAGE, add_policy_and_merge_job, add_second_builder, add_to_image_rule, assert_shown, read_block,
-    replace_line, set_build_inputs, take_settings_from_script,
+    BUILDER_PAGE, add_policy_and_merge_job, add_second_builder, assert_shown, read_block, replace_line,
+    set_build_inputs, take_settings_from_script,
 };
 use crate::jobs::manual::{read_printed_block, replace_printed};
 use crate::jobs::merge_project::{MergeProject, STUBS};
@@ -128,7 +128,6 @@ fn assert_small_change(before: &str, after: &str) {
 }
 
 fn release_twice_with_two_votes(project: &mut MergeProject<'_>, workflow: &str) {
-    add_to_image_rule(project, "sources = ");
     let log = project.release(workflow, "v1.5.0").exits(0).log;
     assert_shown(project, "not passed on", &log);
     add_second_builder(project, workflow);

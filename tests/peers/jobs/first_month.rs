@@ -1,0 +1,123 @@
+//! What follows the last step of a guide for a merge job: a second release, a backport, a git tag that the page does not protect,
+//! and a withdrawal during the wait.
+
+use quorate_support::peers::process::ServerProcess;
+
+use super::actions::WorkflowResult;
+use super::forge_project::assert_contains;
+use super::manual::{read_code_span, read_printed_block, replace_printed};
+use super::merge_project::MergeProject;
+
+const NEWEST: &str = "1.6.0";
+
+/// A project that needs two votes, and has an old release `v1.4.1` from before the guide.
+pub(super) struct FirstMonth<'a, 'b> {
+    pub(super) project: &'a mut MergeProject<'b>,
+    pub(super) page: &'static str,
+    pub(super) workflow: String,
+    /// The option with which the workflow waits, such as `--wait 1h`.
+    pub(super) wait: &'static str,
+    /// The commands that create the git tag `v1.4.2`.
+    pub(super) create_git_tag: String,
+    /// The folder of the second builder, with its copy of the policy.
+    pub(super) builder_folder: &'static str,
+    /// The command of the second builder, with `--every 10m` and `--on-branch main`.
+    pub(super) rebuild: String,
+    /// The files that the page copies to the branch of an older line, in addition to the workflow.
+    pub(super) files_of_backport: &'static [&'static str],
+}
+
+impl FirstMonth<'_, '_> {
+    pub(super) fn live(mut self) {
+        self.release_with_second_vote(NEWEST, "", 0);
+        self.assert_latest_is_newest();
+        self.verify("latest", 0, &format!("version {NEWEST}"));
+
+        self.release_backport();
+        self.refuse_unprotected_git_tag();
+        self.withdraw_during_wait();
+    }
+
+    fn release_backport(&mut self) {
+        let checkout = &self.project.checkout;
+        checkout.git(&["switch", "--quiet", "--discard-changes", "--create", "release/1.3", "v1.4.1"]);
+        for file in self.files_of_backport {
+            checkout.git(&["checkout", "main", "--", file]);
+        }
+        let branches = read_code_span(self.page, "--on-branch '");
+        self.rebuild = replace_printed(&self.rebuild, "--on-branch main", &branches);
+
+        self.release_with_second_vote("1.3.1", "", 0);
+        self.verify("1.3.1", 0, "version 1.3.1");
+        self.assert_latest_is_newest();
+        self.project.checkout.git(&["switch", "--quiet", "main"]);
+    }
+
+    /// act knows no environments, so the job has the key, as on a plan without them. Only the policy stops this git tag.
+    fn refuse_unprotected_git_tag(&mut self) {
+        let workflow = replace_printed(&self.workflow, "tags: [v*]", "tags: ['*']");
+        self.commit(&replace_printed(&workflow, self.wait, "--wait 1s"), "9.9.9");
+        self.project.run_workflow_for("refs/tags/9.9.9").exits(1);
+
+        let rebuild = replace_printed(&self.rebuild, "--every 10m", "--output json");
+        let round = self.project.run_script(&format!("cd {}\n{rebuild}", self.builder_folder)).exits(0);
+        assert!(!round.stdout.contains("9.9.9"), "{}", round.stdout);
+
+        self.verify("git-9.9.9", 1, "ref-not-allowed");
+        self.assert_latest_is_newest();
+    }
+
+    fn withdraw_during_wait(&mut self) {
+        let steps = read_printed_block("runbooks/roll-back.md", "policy withdraw");
+        let withdraw = replace_printed(steps.lines().next().unwrap(), ":1.5.0", ":git-v1.7.0");
+        let withdraw = format!(
+            "{}\ngit -c user.name=a -c user.email=a@r.example commit --message Withdraw quorate.toml",
+            withdraw.trim_start_matches("$ ")
+        );
+        self.release_with_second_vote("1.7.0", &withdraw, 1).logs("CVE-2026-1234");
+
+        // The release has both votes, so the policy from before the wait approves it.
+        self.verify("git-v1.7.0", 0, "version 1.7.0");
+        self.assert_latest_is_newest();
+        self.project.run_script("quorate resolve ghcr.io/acme/app:1.7.0").exits(2).notes("there is no image");
+    }
+
+    /// Once CI has voted, and so has read the policy, the maintainer runs `during_wait`. Then the second builder votes.
+    /// The workflow must exit with `code`.
+    fn release_with_second_vote(&mut self, version: &str, during_wait: &str, code: i32) -> WorkflowResult {
+        let git_tag = format!("v{version}");
+        self.commit(&replace_printed(&self.workflow, self.wait, "--wait 10m"), &git_tag);
+
+        let folder = self.builder_folder;
+        let rebuild = replace_printed(&self.rebuild, "--every 10m", &format!("--ref refs/tags/{git_tag}"));
+        let script = format!(
+            "count_votes() {{ quorate verify ghcr.io/acme/app:git-{git_tag} --policy {folder}/quorate.toml 2>&1 | grep -c ' 1 (2 needed)'; }}
+            until [ \"$(count_votes)\" = 2 ]; do sleep 1; done
+            {during_wait}
+            cd {folder}
+            exec {rebuild}"
+        );
+        let log = self.project.checkout.path("log-of-the-wait");
+        let _builder = ServerProcess::start(&mut self.project.shell(&script), &log, |_| Some(()));
+
+        self.project.run_workflow_for(&format!("refs/tags/{git_tag}")).exits(code)
+    }
+
+    fn commit(&mut self, workflow: &str, git_tag: &str) {
+        self.project.commit(workflow, git_tag);
+        self.project.run_script(&replace_printed(&self.create_git_tag, "v1.4.2", git_tag)).exits(0);
+    }
+
+    /// Verifies a tag with the builder's copy of the policy.
+    #[track_caller]
+    fn verify(&self, tag: &str, code: i32, text: &str) {
+        let verify = replace_printed(&read_printed_block(self.page, "quorate verify"), "latest", tag);
+        let report = self.project.run_script(&format!("cd {}\n{verify}", self.builder_folder)).exits(code);
+        assert_contains(&report.stdout, text);
+    }
+
+    #[track_caller]
+    fn assert_latest_is_newest(&self) {
+        assert_eq!(self.project.tag_digest("latest"), self.project.tag_digest(NEWEST));
+    }
+}
