@@ -324,7 +324,7 @@ impl<'a> ForgeProject<'a> {
         self.run(&["key", "generate", "../record.key"]).exits(0);
         self.write("record.key.pub", &self.read("../record.key.pub"));
         self.add_secret("RECORD_KEY", &self.read("../record.key"));
-        self.edit(WORKFLOW, "--wait 5m", "--wait 5m --record --key env:RECORD_KEY");
+        self.edit(WORKFLOW, "promote \"$image\"", "promote \"$image\" --record --key env:RECORD_KEY");
         self.edit(WORKFLOW, "      LOGIN:", "      RECORD_KEY: ${{ secrets.RECORD_KEY }}\n      LOGIN:");
         self.push_changes("Require two builders");
     }

@@ -111,7 +111,7 @@ jobs:
       - if: env.TASK == 'withdrawal'
         run: quorate verify "$CANDIDATE"
       - if: env.TASK == 'build'
-        run: quorate promote "$CANDIDATE$REF_SUFFIX" --expect-commit "$COMMIT" --wait 2h --dry-run || true
+        run: quorate promote "$CANDIDATE$REF_SUFFIX" --expect-commit "$COMMIT" --wait 2h --dry-run || echo WAIT_FAILED=true >>"$GITHUB_ENV"
       # The release may have been withdrawn while it waited for votes.
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
@@ -130,7 +130,9 @@ jobs:
           if [ "$TASK" = build ] && late-votes is-pending "$candidate" "$COMMIT"; then echo PENDING=true >>"$GITHUB_ENV"; exit 0; fi #if allows_pending
           if [ "$TASK" = build ] && late-votes explain-pending "$candidate" "$COMMIT"; then exit 1; fi #if fails_pending
           if [ "$TASK" = late-votes ]; then releases="$(late-votes list __repository__ __commit_prefix__)" || failed=$?; fi #if has_late_votes
+          # This wait only outlasts an outage. A wait for votes would miss a withdrawal.
+          if [ -z "${WAIT_FAILED-}" ]; then wait=5m; else wait=; fi
           while read -r image commit tags _ && [ -n "$image" ]; do
-            quorate promote "$image" --expect-commit "$commit" ${tags:+"--tag=$tags"} --wait 5m || failed=$?
+            quorate promote "$image" --expect-commit "$commit" ${tags:+"--tag=$tags"} ${wait:+"--wait=$wait"} || failed=$?
           done <<<"$releases"
           exit "$failed"
