@@ -36,6 +36,9 @@ use super::value_parsers::{
 };
 use crate::ops::withdraw;
 
+const MISSING_RELEASE_HINT: &str = "check the reference. A release that still waits for votes has no version tag, so name its \
+    candidate, which `quorate status` shows";
+
 /// Create, check or extend a policy
 #[derive(Args)]
 #[command(after_long_help = "\
@@ -210,7 +213,10 @@ impl CliCommand for PolicyArgs {
             PolicySubcommand::Withdraw { image, reason } => {
                 let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
                 registry.announce_access(&image.repository, Access::Pull)?;
-                let (digest, configs) = withdraw::fetch_config_digests(&registry, image).await?;
+                let (digest, configs) =
+                    withdraw::fetch_config_digests(&registry, image).await.map_err(|error| {
+                        if error.is_not_found() { error.hint(MISSING_RELEASE_HINT) } else { error }
+                    })?;
 
                 let policy = files::find_default_policy().and_then(|path| files::read_policy(&path).ok());
                 if policy.is_some_and(|policy| policy.image_rules().len() > 1) {

@@ -334,7 +334,10 @@ fn find_lost_approvals(report: &StatusReport) -> Option<Error> {
 
     let mut hint = "check whether these releases may end".to_owned();
     if refusals.iter().any(|refusal| refusal.reason.is_some_and(is_revocation)) {
-        hint.push_str(". If not, push the revocation, and get new votes before you roll it out to clusters");
+        hint.push_str(
+            ". If the key is stolen, push the revocation and roll it out now, because the key counts until then. These \
+             releases are then refused until they have new votes",
+        );
     } else if refusals.iter().any(|refusal| refusal.lacks_votes) {
         hint.push_str(". If not, get their missing votes first, or deploy a newer release if a builder cannot repeat their builds");
     }

@@ -846,6 +846,7 @@ codes! {
                 meaning: "The git tag, or the commit of a branch, has no signature by a valid key of `--signed-by`. Or the \
                     tag was signed under another name.",
                 fix: "ask the project who pushed it; delete a stranger's tag, and sign a real release with `git tag -s`. \
+                    An SSH key needs the git settings `gpg.format=ssh` and `user.signingKey`. \
                     If a maintainer has a new key, get it from that maintainer, and add it to `--signed-by`";
             SourceOffBranch = "source-off-branch",
                 meaning: "No branch of `--on-branch` contains the commit.",

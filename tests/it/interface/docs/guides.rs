@@ -103,3 +103,19 @@ fn each_printed_job_reads_the_policy_again_after_its_wait() {
     }
     assert!(waits >= 9, "only {waits} jobs wait");
 }
+
+/// A spare without one of the checks would complete the quorum for a git tag that the second builder refuses.
+#[test]
+fn no_printed_builder_checks_only_the_branch() {
+    let jobs = list_printed_jobs().into_iter().map(|(file, job)| (file, job.replace("\\\n", " ")));
+    let mut builders = 0;
+    for (file, job) in jobs {
+        for line in
+            job.lines().filter(|line| line.contains("quorate rebuild ") && line.contains("--on-branch"))
+        {
+            assert!(line.contains("--signed-by"), "{file}: {line}");
+            builders += 1;
+        }
+    }
+    assert!(builders >= 3, "only {builders} builders check their source");
+}
