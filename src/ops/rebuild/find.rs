@@ -340,7 +340,10 @@ impl RebuildRun<'_> {
                 tasks.extend(plan(image, std::slice::from_ref(git_ref)).await?);
             } else {
                 let tried: Vec<&str> = shared_tags.iter().chain(&own_tag).map(Tag::as_str).collect();
-                let detail = format!("waiting for its candidate; looked for {}", tried.join(", "));
+                let detail = format!(
+                    "waiting for its candidate; looked for {}. If its CI job has failed for good, delete the git tag",
+                    tried.join(", ")
+                );
                 let row = new_report_row(project, git_ref, None).with_status(RebuildStatus::Waiting, detail);
                 tasks.push(RebuildTask::Report(row));
             }

@@ -418,7 +418,7 @@ fn the_platforms_must_match_the_policy_or_the_option() {
 error: the images do not fit together (platform-missing)
   caused by: there is no image for linux/arm64, which the policy requires
 
-hint: add the image, or list the expected platforms with `--platform`
+hint: add the image. If no policy requires it, list the platforms with `--platform`
 --- exit code 1
 
 "#

@@ -37,7 +37,7 @@ linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ 1.5.1   new
 ✓ latest  1.5.0 → 1.5.1
 --- stderr
-note: the earlier release 1.5.0 is no longer approved (1 vote is missing on linux/amd64: garnix or basement); to keep it valid, have the missing builders attest it
+note: the earlier release 1.5.0 is no longer approved (1 vote is missing on linux/amd64: garnix or basement); to keep it valid, have the missing builders attest it. If they cannot repeat its build, deploy a later release
 --- exit code 0
 
 "#]]);

@@ -104,8 +104,13 @@ impl PromoteReport {
                 && !image.belongs_to_other_rule
             {
                 let repair = image.repair.as_deref().unwrap_or(VOTE_AGAIN);
+                let otherwise = if image.repair.is_none() {
+                    ". If they cannot repeat its build, deploy a later release"
+                } else {
+                    ""
+                };
                 notes.insert(format!(
-                    "the earlier release {name} is no longer approved ({}); to keep it valid, {repair}",
+                    "the earlier release {name} is no longer approved ({}); to keep it valid, {repair}{otherwise}",
                     image.cause
                 ));
             }

@@ -482,7 +482,7 @@ codes! {
                 fix: "leave one of them out; if they should differ, find out which build handed over the wrong image";
             PlatformMissing = "platform-missing",
                 meaning: "There is no image for a platform that `--platform` or the policy requires.",
-                fix: "add the image, or list the expected platforms with `--platform`";
+                fix: "add the image. If no policy requires it, list the platforms with `--platform`";
             PlatformExtra = "platform-extra",
                 meaning: "There is an image for a platform that is not in `--platform` or the policy.",
                 fix: "leave the image out, or list the expected platforms with `--platform`";
