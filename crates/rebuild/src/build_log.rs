@@ -31,8 +31,8 @@ pub(crate) fn read_last_lines(log: &Path) -> io::Result<Vec<String>> {
     Ok(lines.split_off(lines.len().saturating_sub(MAX_SHOWN_LINES)))
 }
 
-/// Removes the sequences that set colours. Maven prints them even into a file.
-fn remove_colors(text: &str) -> String {
+/// Removes the sequences that set colours. Maven and Nix 2.8 print them even into a file.
+pub(crate) fn remove_colors(text: &str) -> String {
     let is_parameter = |c: char| c.is_ascii_digit() || c == ';';
     let mut parts = text.split("\u{1b}[");
     let first = parts.next();

@@ -22,7 +22,7 @@ const CAUSES: [(&[&str], &str); 3] = [
     ),
 ];
 /// Parts of Nix's messages in lower case, and the hint for their cause.
-const NIX_CAUSES: [(&[&str], &str); 5] = [
+const NIX_CAUSES: [(&[&str], &str); 6] = [
     (
         &["is required to build", "required system", "exec format error"],
         "a step for another platform needs an emulator: install QEMU (Debian: `qemu-user-static`) and add the system to `extra-platforms` in nix.conf, or build only this machine's `--platform`",
@@ -40,6 +40,10 @@ const NIX_CAUSES: [(&[&str], &str); 5] = [
             "permission denied (publickey",
         ],
         "if this input is private, give this user a login that can read it: `netrc-file` or `access-tokens` in nix.conf, or a login of git",
+    ),
+    (
+        &["bad owner or permissions on"],
+        "in the sandbox, ssh refuses settings that it includes from a file of root. As this user, run `mkdir -p ~/.ssh; touch ~/.ssh/config` and `git config --global core.sshCommand 'ssh -F ~/.ssh/config'`",
     ),
     (&["requires lock file changes"], "the project must run `nix flake lock`, and commit `flake.lock`"),
     (

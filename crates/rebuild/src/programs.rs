@@ -12,6 +12,8 @@ use quorate_types::oci::Digest;
 use ring::digest::{Context, SHA256};
 use tokio::process::Command;
 
+use crate::build_log::remove_colors;
+
 /// The exit code of a shell that does not find the program.
 const EXIT_CODE_NOT_FOUND: i32 = 127;
 /// A program fails if it prints more text. This is enough for 200,000 git refs.
@@ -107,8 +109,9 @@ pub(crate) struct ProgramEnd {
 impl ProgramEnd {
     /// The messages as the cause of an error. Nix prints warnings and a trace first, which would fill the shortened text.
     pub(crate) fn to_cause(&self) -> String {
-        let after_trace = self.messages.rsplit_once("\n       error: ").map(|(_, error)| error);
-        let mut messages = after_trace.unwrap_or(&self.messages).trim();
+        let plain = remove_colors(&self.messages);
+        let after_trace = plain.rsplit_once("\n       error: ").map(|(_, error)| error);
+        let mut messages = after_trace.unwrap_or(&plain).trim();
         while let Some((_, rest)) =
             messages.split_once('\n').filter(|(line, _)| line.starts_with("warning: "))
         {
@@ -169,6 +172,12 @@ mod tests {
         let mut shell = command_with_umask("sh");
         shell.args(["-c", &format!("head -c {} /dev/zero {script}", MAX_TEXT_BYTES + 1)]);
         shell
+    }
+
+    #[test]
+    fn a_cause_has_no_colour_codes() {
+        let messages = "error: cannot open '\u{1b}[35;1m/state\u{1b}[0m'\n".to_owned();
+        assert_eq!(ProgramEnd { has_succeeded: false, messages }.to_cause(), "error: cannot open '/state'");
     }
 
     #[tokio::test]

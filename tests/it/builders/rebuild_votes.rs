@@ -1,7 +1,9 @@
 //! `rebuild` after votes that are corrected, revoked or expired, and without a policy.
 
 use jiff::Timestamp;
-use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
+use quorate_support::upstream::{
+    UpstreamProject, first_build_detail, list_build_statuses, remove_root_warning,
+};
 use quorate_support::waiting::poll_until;
 use quorate_support::{ProgramOutput, SOURCE};
 
@@ -120,7 +122,7 @@ fn a_run_warns_if_it_signs_without_the_policy() {
     let mut rebuild = project.rebuild_command(&options);
     rebuild.env_remove("QUORATE_POLICY").env("QUORATE_POLICY_REF", "origin/main");
 
-    ProgramOutput::from_command(&mut rebuild).shows(snapbox::str![[r#"
+    remove_root_warning(ProgramOutput::from_command(&mut rebuild)).shows(snapbox::str![[r#"
 --- stdout
 server1.example/acme/app
 ✓ v1.0.0  linux/amd64  identical, voted

@@ -9,7 +9,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::Command;
 
-use crate::upstream::UpstreamProject;
+use crate::upstream::{ROOT_WARNING, UpstreamProject};
 use crate::{AMD64, ARM64, ProgramOutput, clean_command};
 
 /// The architecture and the Nix system of this machine.
@@ -113,10 +113,12 @@ impl FlakeProject {
         steps.split_whitespace().collect::<Vec<_>>().join(" ")
     }
 
-    /// The warnings of a run, except for the one that each run with an old Nix has.
+    /// The warnings of a run, except for those that each run with an old Nix, or as root, has.
     pub fn list_warnings(run: &ProgramOutput) -> Vec<&str> {
         let warnings = run.stderr.lines().filter(|line| line.contains("warning"));
-        warnings.filter(|line| !line.contains("outside the sandbox of Nix")).collect()
+        warnings
+            .filter(|line| !line.contains("outside the sandbox of Nix") && *line != ROOT_WARNING)
+            .collect()
     }
 
     pub fn rebuild_command(&self, more: &[&str]) -> Command {

@@ -166,3 +166,11 @@ pub fn list_build_statuses(run: &ProgramOutput) -> Vec<String> {
 pub fn first_build_detail(run: &ProgramOutput) -> String {
     run.json()["builds"][0]["detail"].as_str().unwrap().to_owned()
 }
+
+/// The warning before the first build of a flake, if root runs the tests.
+pub const ROOT_WARNING: &str = "warning: Nix runs as root, so a flake may take over this machine. Run `rebuild` in an account of its own";
+
+/// The output that each account gets.
+pub fn remove_root_warning(run: ProgramOutput) -> ProgramOutput {
+    ProgramOutput { stderr: run.stderr.replace(&format!("{ROOT_WARNING}\n"), ""), ..run }
+}

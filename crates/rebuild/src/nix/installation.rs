@@ -92,6 +92,20 @@ impl NixInstallation {
     }
 }
 
+/// Bubblewrap does not confine root, which can change the settings of the kernel. Build users only help against the steps of
+/// a build, and not against programs that an evaluation starts. This is no error, because containers run as root.
+pub(super) fn warn_once_of_root(messages: &dyn Messages) {
+    static WARNING: Once = Once::new();
+
+    if is_root() {
+        WARNING.call_once(|| {
+            messages.warn(
+                "Nix runs as root, so a flake may take over this machine. Run `rebuild` in an account of its own",
+            );
+        });
+    }
+}
+
 fn state_directory() -> PathBuf {
     folder_from_variable("NIX_STATE_DIR", "/nix/var/nix")
 }

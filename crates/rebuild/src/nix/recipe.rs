@@ -16,7 +16,7 @@ use super::export_attributes::{add_upgrade_hint, may_change_derivation};
 use super::flake_build::FlakeBuild;
 use super::flake_image::collect_image;
 use super::folder::NixFolder;
-use super::installation::NixInstallation;
+use super::installation::{NixInstallation, warn_once_of_root};
 use super::sandbox_paths::SandboxPaths;
 use super::store::{NixStore, StoreKind};
 use super::store_choice::StoreChoice;
@@ -218,6 +218,9 @@ impl FlakeRecipe {
 
             let store = self.own_store(sandbox).await?;
             store.installation.warn_once_of_old_version(messages);
+            if sandbox.is_some() {
+                warn_once_of_root(messages);
+            }
             StoreChoice::make(&store, order.job.is_some(), messages).await
         };
         self.choice.get_or_try_init(choose).await

@@ -15,7 +15,6 @@ use super::command::{FEATURE_OPTIONS, command_without_secrets, store_directory, 
 use super::folder::NixFolder;
 use super::installation::NixInstallation;
 use super::sandbox_paths::SandboxPaths;
-use crate::id_mapping::is_root;
 use crate::machine_view::{BindMount, MachineView};
 use crate::programs::run_for_text;
 use crate::sandbox::Sandbox;
@@ -98,7 +97,7 @@ struct ListedPathInfo {
 impl NixStore<'_> {
     /// A program that cannot read the secrets, and can only write to the folders of Nix and to `other_folder`.
     ///
-    /// Each program that reads the store runs like this, because an old Nix lets a flake write anything there.
+    /// Each program that reads the store runs like this, because a flake may have written anything there.
     pub(super) fn isolated_command(&self, program: &str, other_folder: Option<&Path>) -> Command {
         let mut writable = match self.kind {
             StoreKind::Own => {
@@ -153,7 +152,10 @@ impl NixStore<'_> {
         // The settings of a flake that the user has once accepted would override the options below.
         let data_folder = self.folder.data_folder();
         command.env("XDG_DATA_HOME", &data_folder).env("NIX_DATA_HOME", data_folder);
-        command.env("TMPDIR", &self.temporary_folder);
+        // Without a sandbox, a step uses the real path of `TMPDIR`, and a build user cannot enter the state folder.
+        if self.kind == StoreKind::Own || self.sandbox.is_some() {
+            command.env("TMPDIR", &self.temporary_folder);
+        }
 
         let earlier_store = self.earlier_store.as_ref().map(format_own_store_uri);
         let substituters: Vec<&str> =
@@ -167,7 +169,7 @@ impl NixStore<'_> {
         // Nix also trusts the keys with which the machine signs.
         set("secret-key-files", "");
         // The control groups of the machine are read-only for Nix.
-        if is_root() && self.installation.find_setting("use-cgroups") == Some("true") {
+        if self.installation.find_setting("use-cgroups") == Some("true") {
             set("use-cgroups", "false");
         }
 

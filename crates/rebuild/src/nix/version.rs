@@ -20,6 +20,8 @@ impl NixVersion {
     /// Whether this version reads a commit with `git archive`. That command applies the attributes for archives, adds a
     /// folder for each submodule, and runs the filters of the repository.
     ///
+    /// Other versions are not safe from programs of a flake either: Determinate Nix also runs that command for some inputs.
+    ///
     /// An unknown version counts as such a version, so that it gets the warning, and causes no wrong dissent.
     pub(crate) fn uses_git_archive(self) -> bool {
         self.is_lix || self.numbers.is_none_or(|numbers| numbers < [2, 20, 0])

@@ -6,7 +6,7 @@ use libtest_mimic::Trial;
 use quorate_support::flake_project::FlakeProject;
 use quorate_support::git_server::{GitServer, PRIVATE_LOGIN};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::upstream::list_build_statuses;
+use quorate_support::upstream::{ROOT_WARNING, list_build_statuses};
 use serde_json::json;
 
 use super::machines::is_nix_before;
@@ -51,7 +51,64 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
         let name = format!("rebuild_{group}::nix_only_writes_to_its_own_folders");
         trials.push(account.trial(peers, &name, needs, |account, _| writes_of_nix(account)));
     }
+    for account in [TestAccount::Root, TestAccount::UserWithoutIds] {
+        let name = "rebuild_account::only_root_is_warned_of_its_account";
+        trials.push(account.trial(peers, name, needs, |account, _| warning_of_root(account)));
+    }
+    let name = "rebuild_account::the_hint_for_an_input_over_ssh_works";
+    let with_ssh = [Peer::Nix, Peer::Bwrap, Peer::SshKeygen];
+    trials.push(TestAccount::UserWithoutIds.trial(peers, name, with_ssh, |user, _| input_over_ssh(user)));
     trials
+}
+
+fn warning_of_root(account: TestAccount) {
+    let project = FlakeProject::new();
+    project.write_flake(r#"app = image "echo code >program";"#);
+    project.release("v1.0.0");
+    project.release("v1.1.0");
+    let count_warnings = |script: &str| {
+        let run = account.run(&project.upstream, &mut project.shell_command(script)).exits(0);
+        run.stderr.lines().filter(|line| *line == ROOT_WARNING).count()
+    };
+
+    let building_half = "quorate rebuild --build-only builds --state building";
+    assert_eq!(project.upstream.without_key_files(|| count_warnings(building_half)), 0);
+    for script in [
+        "cd origin; quorate rebuild --quiet --check --package app --state ../state",
+        "quorate rebuild --quiet --key basement.key",
+    ] {
+        assert_eq!(count_warnings(script), usize::from(account == TestAccount::Root), "{script}");
+    }
+}
+
+/// The real ssh reads its settings, and a shell then serves the repository. So no server is contacted.
+fn input_over_ssh(user: TestAccount) {
+    let project = FlakeProject::new();
+    let upstream = &project.upstream;
+    let ssh = project.run_shell("command -v ssh").stdout;
+    let serve = format!("{} -G \"$@\" >/dev/null; for last; do :; done; exec sh -c \"$last\"", ssh.trim());
+    upstream.install_script("ssh", &serve);
+    project.run_shell(
+        "git init -q -b main library; cd library; echo code >program; git add .
+         git -c user.name=a -c user.email=a@r.example commit -qm a",
+    );
+    let url = format!("git+ssh://git@forge.invalid{}?ref=main", upstream.env.path("library").display());
+    let input = format!(r#"library = {{ url = "{url}"; flake = false; }};"#);
+    project.write_flake_in(".", &input, r#"app = image "cp ${inputs.library}/program .";"#);
+    project.run_shell("cd origin; git add .; nix flake lock");
+    let commit = project.release("v1.0.0");
+
+    let include_settings =
+        "mount -t tmpfs -o mode=755 settings /etc/ssh; cd /etc/ssh; touch distribution.conf
+        echo 'Include /etc/ssh/distribution.conf' >ssh_config; chmod 644 ./*; cd ~";
+    let run = |script: &str| user.run_with(upstream, &project.shell_command(script), &[], include_settings);
+    let refused = run("quorate rebuild --key basement.key").exits(3).json();
+
+    let hint = refused["builds"][0]["hint"].as_str().unwrap();
+    let commands: Vec<&str> = hint.split('`').skip(1).step_by(2).collect();
+    assert_eq!(commands.len(), 2, "{hint}");
+    run(&format!("{}; quorate rebuild --key basement.key --retry", commands.join("; "))).exits(0);
+    assert!(upstream.is_approved(&commit));
 }
 
 /// With an old Nix, a real flake attacks. A current Nix runs no filters, so a script before Nix attacks in its place.

@@ -7,7 +7,7 @@ use libtest_mimic::Trial;
 use quorate_support::ProgramOutput;
 use quorate_support::flake_project::FlakeProject;
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::upstream::{first_build_detail, list_build_statuses};
+use quorate_support::upstream::{ROOT_WARNING, first_build_detail, list_build_statuses};
 
 use crate::builds::accounts::TestAccount;
 
@@ -48,6 +48,10 @@ pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
     }
     let name = "rebuild_store::the_own_store_works_with_build_users";
     trials.push(TestAccount::Root.trial(peers, name, needs, |root, [nix, _]| build_users(root, nix)));
+    let name = "rebuild_store::build_users_work_without_a_sandbox";
+    trials.push(
+        TestAccount::Root.trial(peers, name, needs, |root, [nix, _]| unsandboxed_build_users(root, nix)),
+    );
     trials
 }
 
@@ -64,9 +68,35 @@ fn build_users(root: TestAccount, nix: &Path) {
     );
     // With build users, a current Nix does not build below a folder that everyone can write to.
     let rebuild = project.rebuild_command(&["--state", "/mnt"]);
-    let run = root.run_with(&project.upstream, &rebuild, &[], &add_group).exits(0);
+    let run = root.run_with(&project.upstream, &rebuild, &[], &add_group).exits(0).notes(ROOT_WARNING);
     assert_eq!(FlakeProject::list_warnings(&run), [""; 0]);
     assert_eq!(project.take_steps(), "library image");
+    assert!(project.upstream.is_approved(&commit));
+}
+
+/// Like the image `nixos/nix` in an unprivileged container. Below `chroot`, no namespace can be created.
+fn unsandboxed_build_users(root: TestAccount, nix: &Path) {
+    let mut project = FlakeProject::new();
+    project.write_flake(r#"app = image "echo code >$TMPDIR/notes; cp $TMPDIR/notes program";"#);
+    project.configure_nix("sandbox = false");
+    project.run_shell("sed -i s,/machine/,$PWD/machine/, origin/*.nix");
+    let commit = project.release("v1.0.0");
+
+    project.configure_nix("build-users-group = builders");
+    let add_group = format!(
+        "{{ cat /etc/group; echo builders:x:4242:home; }} >etc/group; mount --bind etc/group /etc/group
+         mount -t tmpfs -o mode=755 container /mnt; mkdir /mnt/root; mount --rbind / /mnt/root
+         chmod 755 .; chmod o+w machine/steps; PATH={}:$PATH:/usr/sbin",
+        nix.parent().unwrap().display()
+    );
+    let container = project.shell_command(
+        "chroot /mnt/root setpriv --bounding-set -sys_admin env -C \"$PWD\" quorate rebuild --build-only builds",
+    );
+    let build = || root.run_with(&project.upstream, &container, &[], &add_group);
+    project.upstream.without_key_files(build).exits(0).notes(WARNING);
+    assert_eq!(project.run_shell("stat -c %a state").stdout, "700\n");
+
+    project.rebuild(&["--sign-only", "builds", "--state", "signing"]).exits(0);
     assert!(project.upstream.is_approved(&commit));
 }
 
