@@ -94,9 +94,7 @@ impl ServiceArgs {
         mut run_once: impl AsyncFnMut() -> Result<(CommandOutput, String), Error>,
         final_document: impl FnOnce() -> Value,
     ) -> Result<CommandOutput, Error> {
-        if let Some(url) = &self.notify_url {
-            require_secure_secret_url(url, &session.plain_http_hosts())?;
-        }
+        self.check_notification_url(session)?;
         let Some(every) = self.every else {
             let (output, _metrics) = run_once().await?;
             return Ok(output);
@@ -144,6 +142,13 @@ impl ServiceArgs {
                 () = tokio::time::sleep(every) => {}
             }
         }
+    }
+
+    pub(super) fn check_notification_url(&self, session: &CommandSession) -> Result<(), Error> {
+        if let Some(url) = &self.notify_url {
+            require_secure_secret_url(url, &session.plain_http_hosts())?;
+        }
+        Ok(())
     }
 
     pub(super) fn has_notification_target(&self) -> bool {

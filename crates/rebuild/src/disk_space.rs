@@ -13,19 +13,23 @@ use crate::unwritable::FOLDER_OPTIONS;
 const DISK_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const MB: u64 = 1_000_000;
 const GB: u64 = 1_000 * MB;
+/// With less space, even the search for work may fail.
+const NEARLY_FULL_BELOW: u64 = 100 * MB;
 
 /// The files of earlier builds that no vote needs. Each list begins with the oldest files.
 #[derive(Default)]
 pub struct RemovableFiles {
     /// Failed builds, and logs.
     pub leftovers: Vec<PathBuf>,
+    /// The folders of the building half for jobs that are no longer open.
+    pub old_results: Vec<PathBuf>,
     /// The images of each job whose builds differ. A person may still want to compare them.
     pub differences: Vec<Vec<PathBuf>>,
 }
 
 impl BuildMachine {
     fn bytes_to_start(&self) -> u64 {
-        self.min_free_gb.saturating_mul(GB)
+        self.min_free_gb.saturating_mul(GB).max(MB)
     }
 
     /// A running build is stopped when only a tenth of `min_free_gb` is left.
@@ -59,7 +63,7 @@ impl BuildMachine {
         // The path itself may be a link to another disk.
         let lacks_space = |path: &Path| path.parent().is_some_and(|folder| count_missing_bytes(folder) > 0);
 
-        for path in &removable.leftovers {
+        for path in removable.leftovers.iter().chain(&removable.old_results) {
             if lacks_space(path) {
                 warn_if_not_removed(self.remove_folder(path, messages).await, messages);
             }
@@ -99,6 +103,11 @@ impl BuildMachine {
         }
         Ok(())
     }
+}
+
+/// Whether the disk of a folder may be too full for a git fetch, or for the state.
+pub fn is_nearly_full(folder: &Path) -> bool {
+    count_free_bytes(folder).is_some_and(|free| free < NEARLY_FULL_BELOW)
 }
 
 /// The free space of the file system that has a folder. `None` if it is not known.

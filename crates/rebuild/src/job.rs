@@ -72,6 +72,18 @@ impl RebuildJob {
     }
 }
 
+/// The first digits of the commit, if a name has the form of [`RebuildJob::folder_name`].
+pub(crate) fn find_commit_in_folder_name(name: &str) -> Option<&str> {
+    let has_digits = |text: &str, count| {
+        text.len() == count && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+    };
+    let (commit, rest) = name.split_once('-')?;
+    let (suffix, hash) = rest.rsplit_once('-')?;
+
+    let is_system = NixSystem::from_suffix(suffix).is_ok_and(|system| system.tag_suffix() == suffix);
+    (has_digits(commit, 12) && is_system && has_digits(hash, 32)).then_some(commit)
+}
+
 fn serialize_as_text<S: Serializer>(value: &impl Display, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.collect_str(value)
 }
@@ -80,4 +92,25 @@ fn deserialize_from_text<'de, D: Deserializer<'de>, T: FromStr<Err: Display>>(
     deserializer: D,
 ) -> Result<T, D::Error> {
     String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_shortened_or_extended_name_is_the_name_of_a_job() {
+        let name = format!("0123456789ab-arm64-{}", "c".repeat(32));
+        assert_eq!(find_commit_in_folder_name(&name), Some("0123456789ab"));
+
+        for at in 0..name.len() {
+            let (start, end) = name.split_at(at);
+            for other in
+                [format!("{start}{}", &end[1..]), format!("{start}0{end}"), format!("{start}é{}", &end[1..])]
+            {
+                assert_eq!(find_commit_in_folder_name(&other), None, "{other}");
+            }
+        }
+        assert_eq!(find_commit_in_folder_name(&format!("{name}.unremovable-1")), None);
+    }
 }

@@ -15,6 +15,7 @@
 //!   caveat           faults of the machine that may explain a difference
 //! programs, git      run git, Nix and the sandbox
 //! output             the folder of a build, read as untrusted input
+//! job_folder         recognises the folders of earlier jobs without a state
 //! removal            removes such folders
 //! log_writer         writes the log of a build, up to a limit
 //! build_log          the lines that explain a failed build
@@ -37,6 +38,7 @@ mod failure_hint;
 mod git;
 pub mod id_mapping;
 pub mod job;
+pub mod job_folder;
 mod log_writer;
 pub mod machine;
 mod machine_view;
@@ -55,4 +57,4 @@ pub mod state;
 mod unwritable;
 pub mod work_list;
 
-pub use unwritable::unwritable_path_error;
+pub use unwritable::{is_disk_full, unwritable_path_error};

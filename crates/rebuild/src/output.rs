@@ -36,6 +36,12 @@ pub(crate) fn to_result_variable(checkout: &Path, image: &Path) -> OsString {
     path
 }
 
+/// The text of a marker. The building half could have made it a pipe, or a link to the key.
+pub(crate) fn read_marker(marker: &Path) -> Option<String> {
+    marker.symlink_metadata().ok().filter(fs::Metadata::is_file)?;
+    Some(String::from_utf8_lossy(&files::read_file(marker).ok()?).into_owned())
+}
+
 /// The first or second build of a job.
 pub struct BuildFolder(PathBuf);
 
@@ -108,10 +114,8 @@ impl BuildFolder {
     }
 
     pub(crate) fn find_old_nix(&self) -> Option<NixVersion> {
-        let marker = self.0.join(OLD_NIX_MARKER);
-        // The building half could have made the marker a pipe, or a link to the key.
-        marker.symlink_metadata().ok().filter(fs::Metadata::is_file)?;
-        Some(NixVersion::parse(&String::from_utf8_lossy(&files::read_file(&marker).ok()?)))
+        let copy = || read_marker(&self.0.join(COMPLETE_MARKER)).filter(|text| !text.is_empty());
+        read_marker(&self.0.join(OLD_NIX_MARKER)).or_else(copy).map(|text| NixVersion::parse(&text))
     }
 
     pub fn log_path(&self) -> PathBuf {
@@ -119,12 +123,30 @@ impl BuildFolder {
     }
 
     /// Marks the build as complete. The next run replaces a folder without this mark.
+    ///
+    /// The mark repeats the version of an old Nix, so that a clean-up cannot remove that doubt and leave a complete build.
     pub fn mark_complete(&self) -> Result<(), Error> {
-        fs::write(self.0.join(COMPLETE_MARKER), "").map_err(unwritable_path_error(&self.0))
+        let old_nix = self.find_old_nix().map(|version| version.to_string()).unwrap_or_default();
+        fs::write(self.0.join(COMPLETE_MARKER), old_nix).map_err(unwritable_path_error(&self.0))
     }
 
     pub fn is_complete(&self) -> bool {
         self.0.join(COMPLETE_MARKER).exists()
+    }
+
+    /// Whether the build is complete, and its image has not been removed.
+    pub fn has_result(&self) -> bool {
+        self.is_complete() && !files::is_absent(&self.image_path())
+    }
+
+    /// Whether the folder exists, and no link leads to it. A build without a sandbox can replace it by a link.
+    pub fn is_real_folder(&self) -> bool {
+        self.0.canonicalize().is_ok_and(|resolved| resolved == self.0)
+    }
+
+    /// Whether the build is complete, without following a link.
+    pub(crate) fn has_own_complete_marker(&self) -> bool {
+        self.is_real_folder() && read_marker(&self.0.join(COMPLETE_MARKER)).is_some()
     }
 
     /// When the build has ended. `None` if the folder does not exist.

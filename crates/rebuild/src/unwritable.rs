@@ -17,3 +17,11 @@ pub fn unwritable_path_error(path: &Path) -> impl Fn(io::Error) -> Error {
         files::blame_folder(error, cause, folder, FOLDER_OPTIONS)
     }
 }
+
+/// Whether a full disk has caused an error. A program such as git only reports that in its messages.
+pub fn is_disk_full(error: &Error) -> bool {
+    let causes = error.causes().join(" ").to_lowercase();
+    ["no space left on device", "disk quota exceeded", "quota exceeded (os error"]
+        .iter()
+        .any(|message| causes.contains(message))
+}

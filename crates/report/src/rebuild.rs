@@ -215,6 +215,15 @@ impl RebuildRow {
         Self { lacks_space: true, ..self.with_error(error) }
     }
 
+    pub fn lacks_space(&self) -> bool {
+        self.lacks_space
+    }
+
+    /// The commit, if an error has left it open whether the commit needs a build.
+    pub fn find_undecided_commit(&self) -> Option<&CommitHash> {
+        self.commit.as_ref().filter(|_| matches!(self.status, RebuildStatus::Failed | RebuildStatus::Invalid))
+    }
+
     /// The row of a candidate without a counted vote. `rejected` begins with the most important vote.
     pub fn waiting(self, rejected: &[RejectedVote]) -> Self {
         const WAITING: &str = "waiting for the first vote";

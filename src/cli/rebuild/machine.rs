@@ -69,8 +69,8 @@ pub(super) struct BuildMachineArgs {
     build_timeout: Duration,
     /// Start no build with less free disk space, and stop a build at a tenth of it
     ///
-    /// To free this space, `rebuild` removes failed builds and logs, then paths of its Nix store, and then the images of
-    /// differences.
+    /// To free this space, `rebuild` removes failed builds and logs, then old results of `--build-only`, then paths of its
+    /// Nix store, and then the images of differences.
     #[arg(long, value_name = "GB", default_value_t = 10, env = "QUORATE_MIN_FREE")]
     min_free: u64,
 }

@@ -3,6 +3,7 @@
 mod check;
 mod logins;
 mod machine;
+mod notifications;
 mod scope;
 mod secrets;
 mod source;
@@ -21,7 +22,7 @@ use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::machine::BuildMachine;
-use quorate_rebuild::state::StateFolder;
+use quorate_rebuild::state::{RebuildState, StateFolder};
 use quorate_rebuild::unwritable_path_error;
 use quorate_rebuild::work_list::RebuildWorkList;
 use quorate_report::attest::AttestOutcome;
@@ -51,7 +52,8 @@ use super::value_parsers::{flatten_lists, parse_image_name};
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::ops::attest::{VoteContext, VoteRequest, sign_new_votes};
 use crate::ops::rebuild::{
-    RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, WorkingRequest, uncounted_vote_error,
+    KeptBuilds, RebuildProject, RebuildRun, SignVoteCallback, VoterSettings, WorkingRequest,
+    uncounted_vote_error,
 };
 use crate::ops::sign::slot_for_builder;
 
@@ -183,7 +185,11 @@ impl CliCommand for RebuildArgs {
         }
 
         self.warn_of_unread_policy(session);
-        let mut folder = StateFolder::open(&path)?;
+        let folder = StateFolder::open(&path);
+        if let Err(error) = &folder {
+            self.notify_if_disk_is_full(error, &mut RebuildState::default(), session).await;
+        }
+        let mut folder = folder?;
         // A service only retries in its first run.
         let mut retry = self.retry;
         let known_manifests = self.service.every.map(|_| ContentStore::for_service());
@@ -196,6 +202,9 @@ impl CliCommand for RebuildArgs {
             ));
             // A service ends its build at the first signal.
             let run = session.interrupt.run_with_grace_period(Duration::ZERO, run).await;
+            if let Some(Err(error)) = &run {
+                self.notify_if_disk_is_full(error, &mut folder.state, session).await;
+            }
             run.unwrap_or_else(|| Err(Error::interrupted("interrupted")))
         };
 
@@ -215,6 +224,10 @@ impl RebuildArgs {
     /// Whether a policy is read. With `--source`, only a policy that an option names is read.
     fn needs_policy(&self) -> bool {
         self.rules.policy.is_some() || self.rules.policy_digest.0.is_some() || self.scope.source.is_none()
+    }
+
+    fn read_policy(&self, session: &CommandSession) -> Result<Option<Policy>, Error> {
+        self.needs_policy().then(|| self.rules.read_given_file(session)).transpose()
     }
 
     fn warn_of_unread_policy(&self, session: &CommandSession) {
@@ -262,7 +275,7 @@ impl RebuildArgs {
         known_manifests: Option<&ContentStore>,
         session: &CommandSession,
     ) -> Result<(CommandOutput, String), Error> {
-        let policy = if self.needs_policy() { Some(self.rules.read_given_file(session)?) } else { None };
+        let policy = self.read_policy(session)?;
         let policy = policy.as_ref();
         let registry = session.registry_client(timeouts::TRANSFER_SECONDS)?;
         let registry = &known_manifests.map(|known| registry.with_manifest_store(known)).unwrap_or(registry);
@@ -295,7 +308,22 @@ impl RebuildArgs {
 
         let sign: SignVoteCallback<'_> =
             &|request| self.sign_vote(request, policy, trusts.as_ref(), session).boxed_local();
-        let builds = self.handover_folder().cloned().unwrap_or_else(|| folder.path().join("builds"));
+        let builds_folder = self.create_builds_folder(folder)?;
+        let published_folder = folder.path().join("published");
+        let messages = &PrintableLines(session);
+        if let Some(machine) = machine.as_ref().filter(|_| !self.dry_run) {
+            let kept = KeptBuilds {
+                builds_folder: &builds_folder,
+                published_folder: &published_folder,
+                is_building_half: !is_signing,
+                old_results: Vec::new(),
+                messages,
+            };
+            Box::pin(kept.make_space_for_search(machine, folder)).await?;
+        }
+
+        let listed_jobs =
+            self.work.as_deref().filter(|_| self.build_only.is_some()).map(read_jobs).transpose()?;
         let rebuild = RebuildRun {
             registry,
             step_timeout: session.timeout_or(timeouts::TRANSFER_SECONDS),
@@ -307,26 +335,22 @@ impl RebuildArgs {
             voter: self.to_voter(builder, key)?,
             machine,
             sign: is_signing.then_some(sign),
-            builds_folder: std::fs::create_dir_all(&builds)
-                .and_then(|()| builds.canonicalize())
-                .map_err(unwritable_path_error(&builds))?,
-            published_folder: folder.path().join("published"),
-            given_jobs: match &self.work {
-                Some(path) if self.build_only.is_some() => Some(self.scope.select_jobs(read_jobs(path)?)),
-                _ => None,
-            },
+            builds_folder,
+            published_folder,
+            given_jobs: listed_jobs.clone().map(|jobs| self.scope.select_jobs(jobs)),
+            listed_jobs: listed_jobs.unwrap_or_default(),
             dry_run: self.dry_run,
             retry,
-            messages: &PrintableLines(session),
+            messages,
             format_request: &|image, request| format_working_request(image, request, session),
         };
 
         let (report, jobs) = rebuild.run(folder).await?;
+        let notified = self.notify_of_new_findings(&report, folder, session).await;
         if let Some((path, builds)) = self.work.as_ref().zip(self.sign_only.as_ref()) {
             RebuildWorkList::V1 { jobs }.write(path, builds)?;
         }
 
-        let notified = self.notify_of_new_findings(&report, folder, session).await;
         let metrics = report.render_metrics();
 
         // The first error determines the exit code. The others are only printed.
@@ -336,6 +360,13 @@ impl RebuildArgs {
         let error = errors.next();
         errors.for_each(|error| session.printer.print_error(&error));
         Ok((CommandOutput::new(report, error), metrics))
+    }
+
+    /// Returns the folder as a path without links.
+    fn create_builds_folder(&self, state: &StateFolder) -> Result<PathBuf, Error> {
+        let builds = self.handover_folder().cloned().unwrap_or_else(|| state.path().join("builds"));
+        let created = std::fs::create_dir_all(&builds).and_then(|()| builds.canonicalize());
+        created.map_err(unwritable_path_error(&builds))
     }
 
     /// The machine that builds. `None` in the signing half.
@@ -367,28 +398,6 @@ impl RebuildArgs {
             .to_sandboxed_machine(self.collect_secrets(session, state), state, &logins)
             .await
             .map(Some)
-    }
-
-    /// Sends one notification for each new finding. After an error, the next run sends it again.
-    async fn notify_of_new_findings(
-        &self,
-        report: &RebuildReport,
-        folder: &mut StateFolder,
-        session: &CommandSession,
-    ) -> Result<(), Error> {
-        let findings = report.finding_ids();
-        if self.dry_run || !self.service.has_notification_target() {
-            return Ok(());
-        }
-        if folder.state.match_notified(&findings) {
-            return folder.save();
-        }
-
-        let service = ServiceClient::with_client(&session.http_client(timeouts::TRANSFER_SECONDS)?);
-        self.service.send_notification(&service, &report.render_json()).await?;
-
-        folder.state.notified.extend(findings);
-        folder.save()
     }
 
     /// This builder in the policy.

@@ -208,7 +208,10 @@ impl RebuildScopeArgs {
         Ok(patterns)
     }
 
-    fn list_images(&self, policy: Option<&Policy>) -> Result<Vec<(Repository, Option<Reference>)>, Error> {
+    pub(super) fn list_images(
+        &self,
+        policy: Option<&Policy>,
+    ) -> Result<Vec<(Repository, Option<Reference>)>, Error> {
         if !self.images.is_empty() {
             return Ok(self.images.clone());
         }

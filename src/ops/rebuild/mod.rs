@@ -4,6 +4,7 @@
 
 pub(crate) mod check;
 mod difference;
+mod disk_space;
 mod find;
 mod former_sources;
 mod named_image;
@@ -15,11 +16,14 @@ mod vote;
 use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU8;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+pub(crate) use disk_space::KeptBuilds;
 pub(crate) use named_image::{FormatRequestCallback, WorkingRequest};
 use quorate_clients::registry::Registry;
+use quorate_rebuild::disk_space::is_nearly_full;
+use quorate_rebuild::is_disk_full;
 use quorate_rebuild::job::RebuildJob;
 use quorate_rebuild::machine::BuildMachine;
 use quorate_rebuild::mirror::GitMirror;
@@ -28,7 +32,7 @@ use quorate_rebuild::state::StateFolder;
 use quorate_report::rebuild::{RebuildReport, RebuildRow, RebuildStatus, RebuildSubject};
 use quorate_system::clock;
 use quorate_system::messages::Messages;
-use quorate_types::error::Error;
+use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_verify::policy::{AgreementLevel, Glob};
 pub(crate) use since::TagTimeLimit;
@@ -114,6 +118,23 @@ fn keep_one_source_for_each_build(
     tasks
 }
 
+/// The row of a project whose work is not known. A full disk stays until a person acts, so it is notified.
+fn report_unread_project(project: &RebuildProject, error: &Error, state: &Path) -> RebuildRow {
+    let row = RebuildRow::new(&project.repository, None, None);
+    // The messages of git may be translated.
+    let may_lack_space =
+        is_disk_full(error) || (error.kind() == ErrorKind::Undecided && is_nearly_full(state));
+    if may_lack_space { row.with_missing_space(error) } else { row.with_error(error) }
+}
+
+/// Returns the error of a full disk as a value. The run then goes on, because it may still free space or vote.
+fn try_saving_state(folder: &StateFolder) -> Result<Option<Error>, Error> {
+    match folder.save() {
+        Err(error) if is_disk_full(&error) => Ok(Some(error)),
+        saved => saved.map(|()| None),
+    }
+}
+
 /// One run.
 pub(crate) struct RebuildRun<'a> {
     pub(crate) registry: &'a Registry,
@@ -134,6 +155,8 @@ pub(crate) struct RebuildRun<'a> {
     pub(crate) published_folder: PathBuf,
     /// The jobs that the signing half found. With them, no registry is read.
     pub(crate) given_jobs: Option<Vec<RebuildJob>>,
+    /// All jobs of that list, also those that another machine builds.
+    pub(crate) listed_jobs: Vec<RebuildJob>,
     pub(crate) dry_run: bool,
     /// Whether to forget all earlier results and failures, and to replace votes that lack a proof.
     pub(crate) retry: bool,
@@ -183,15 +206,26 @@ impl RebuildRun<'_> {
         let mut mirrors = BTreeMap::new();
         let mut tasks = Vec::new();
         let mut rows = Vec::new();
+        let mut unread = Vec::new();
         // All votes are read before the first build, while the git refs are still current.
         for project in &self.scope.projects {
             match self.find_project_tasks(project, &mut mirrors, folder).await {
                 Ok(found) => tasks.extend(found.into_iter().map(|task| (project, task))),
-                Err(error) => rows.push(RebuildRow::new(&project.repository, None, None).with_error(&error)),
+                Err(error) => {
+                    rows.push(report_unread_project(project, &error, folder.path()));
+                    unread.push(project);
+                }
             }
         }
-        folder.save()?;
+        let mut save_error = try_saving_state(folder)?;
 
+        let kept = KeptBuilds {
+            builds_folder: &self.builds_folder,
+            published_folder: &self.published_folder,
+            is_building_half: self.sign.is_none(),
+            old_results: self.list_old_results(&tasks, &unread),
+            messages: self.messages,
+        };
         let tasks =
             tasks.into_iter().map(|(project, task)| (project, self.confirm_by_all_sources(task, &mirrors)));
 
@@ -200,17 +234,23 @@ impl RebuildRun<'_> {
             match (task, mirrors.get(&project.url)) {
                 (RebuildTask::Report(row), _) => rows.push(row),
                 (RebuildTask::Run((job, SourceProof { signer, branch })), Some(mirror)) => {
-                    let row = Box::pin(self.run_job(&job, mirror, folder)).await.with_source(signer, branch);
+                    let row =
+                        Box::pin(self.run_job(&job, mirror, &kept, folder)).await.with_source(signer, branch);
                     if matches!(row.status, RebuildStatus::Unbuilt | RebuildStatus::Failed) {
                         unbuilt.push(job);
                     }
                     rows.push(row);
-                    folder.save()?;
+                    save_error = try_saving_state(folder)?;
                 }
                 (RebuildTask::Run(_), None) => {}
             }
         }
 
+        if let (Some(error), Some(project)) = (save_error, self.scope.projects.last())
+            && !rows.iter().any(RebuildRow::lacks_space)
+        {
+            rows.push(RebuildRow::new(&project.repository, None, None).with_missing_space(&error));
+        }
         if rows.iter().all(|row| row.status != RebuildStatus::Invalid) {
             self.warn_of_revoked_key();
         }

@@ -2,6 +2,7 @@
 
 use quorate_rebuild::caveat::explain_old_nix;
 use quorate_rebuild::job::{RebuildJob, ResultRefScope};
+use quorate_rebuild::job_folder::JobFolder;
 use quorate_rebuild::machine::{BuildAttempt, BuildMachine, BuildOrder};
 use quorate_rebuild::mirror::GitMirror;
 use quorate_rebuild::output::BuildFolder;
@@ -14,6 +15,7 @@ use quorate_types::error::{Error, ErrorKind};
 use quorate_verify::attestation::BuildContent;
 
 use super::RebuildRun;
+use super::disk_space::{KeptBuilds, list_build_folders};
 
 /// The numbers of the two builds of a job.
 pub(super) const FIRST_BUILD: usize = 1;
@@ -37,6 +39,7 @@ impl RebuildRun<'_> {
         &self,
         job: &RebuildJob,
         mirror: &GitMirror,
+        kept: &KeptBuilds<'_>,
         folder: &mut StateFolder,
     ) -> RebuildRow {
         let row = RebuildRow::new(&job.repository, Some((&job.git_ref, &job.commit)), Some(job.system))
@@ -50,13 +53,14 @@ impl RebuildRun<'_> {
         let mut record = folder.state.builds.get(&id).cloned().unwrap_or_default();
         record.used = clock::now();
 
-        let row =
-            match self.build_compare_and_vote(job, mirror, &mut record, &mut folder.state, row.clone()).await
-            {
-                Ok(row) => row,
-                Err(JobFailure::MissingSpace(error)) => row.with_missing_space(&error),
-                Err(JobFailure::Other(error)) => self.report_failure(job, &error, row),
-            };
+        let row = match self
+            .build_compare_and_vote(job, mirror, kept, &mut record, &mut folder.state, row.clone())
+            .await
+        {
+            Ok(row) => row,
+            Err(JobFailure::MissingSpace(error)) => row.with_missing_space(&error),
+            Err(JobFailure::Other(error)) => self.report_failure(job, &error, row),
+        };
 
         folder.state.builds.insert(id, record);
         if row.status == RebuildStatus::Voted {
@@ -82,6 +86,7 @@ impl RebuildRun<'_> {
         &self,
         job: &RebuildJob,
         mirror: &GitMirror,
+        kept: &KeptBuilds<'_>,
         record: &mut BuildRecord,
         state: &mut RebuildState,
         row: RebuildRow,
@@ -91,20 +96,12 @@ impl RebuildRun<'_> {
             return Ok(row.with_status(RebuildStatus::Unbuilt, "would be built"));
         }
 
-        let settings = self.machine.as_ref().map(BuildMachine::fingerprint);
-        // A vote removes the folder of its build, but leaves the result. A renewed vote needs a new build.
-        let has_expired_result = job.renews_vote
-            && record.result(FIRST_BUILD).is_some()
-            && !self.build_folder(job, FIRST_BUILD).is_complete();
-        if settings.is_some() && (record.settings != settings || has_expired_result) {
-            self.remove_builds(&self.build_id(job)).await?;
-            let last_used = record.used;
-            *record = BuildRecord::default();
-            record.used = last_used;
-            record.settings = settings;
+        if let Some(machine) = &self.machine {
+            Box::pin(self.discard_unusable_builds(job, machine, kept, record, state)).await?;
         }
 
-        let Some(first) = self.ensure_build_result(job, FIRST_BUILD, mirror, record, state).await? else {
+        let Some(first) = self.ensure_build_result(job, FIRST_BUILD, mirror, kept, record, state).await?
+        else {
             return Ok(row.with_status(RebuildStatus::Unbuilt, "waiting for `--build-only`"));
         };
         statement.content = first;
@@ -120,7 +117,8 @@ impl RebuildRun<'_> {
             return Ok(row);
         }
 
-        let Some(second) = self.ensure_build_result(job, SECOND_BUILD, mirror, record, state).await? else {
+        let Some(second) = self.ensure_build_result(job, SECOND_BUILD, mirror, kept, record, state).await?
+        else {
             return Ok(
                 row.with_status(RebuildStatus::Unbuilt, "waiting for a second build by `--build-only`")
             );
@@ -129,7 +127,7 @@ impl RebuildRun<'_> {
             return Ok(row.with_status(RebuildStatus::Built, "built twice, because the first result differs"));
         }
 
-        let folders = self.list_build_folders(&self.build_id(job));
+        let folders = list_build_folders(&self.builds_folder, &self.build_id(job));
         if is_unstable(second) {
             return Ok(self.report_unstable(&folders, row).await);
         }
@@ -140,6 +138,55 @@ impl RebuildRun<'_> {
             return Ok(row.with_error(&doubt).with_status(RebuildStatus::Differs, detail));
         }
         Ok(self.dissent_if_requested(job, statement, row).await)
+    }
+
+    /// Removes the builds of a job and their results if they must be made again.
+    async fn discard_unusable_builds(
+        &self,
+        job: &RebuildJob,
+        machine: &BuildMachine,
+        kept: &KeptBuilds<'_>,
+        record: &mut BuildRecord,
+        state: &RebuildState,
+    ) -> Result<(), Error> {
+        let settings = Some(machine.fingerprint());
+        if record.settings == settings && !self.lacks_needed_folder(job, record) {
+            return Ok(());
+        }
+
+        // A building half with a new state folder repeats each open build. It must not lose a result that it cannot replace.
+        let id = self.build_id(job);
+        let first = self.build_folder(job, FIRST_BUILD);
+        let is_handed_over = kept.is_building_half
+            && record.settings.is_none()
+            && first.is_real_folder()
+            && first.has_result();
+        if is_handed_over && !self.retry && kept.make_space_for_build(machine, state, &id).await.is_err() {
+            self.messages.note(&format!(
+                "disk space is missing, so {} for {} keeps the result of an earlier run",
+                short_ref_name(&job.git_ref),
+                job.system.platform()
+            ));
+            return Ok(());
+        }
+
+        self.remove_builds(&id).await?;
+        let last_used = record.used;
+        *record = BuildRecord::default();
+        record.used = last_used;
+        record.settings = settings;
+        Ok(())
+    }
+
+    /// Whether a stored result is not enough, because the folder of its build is gone or incomplete.
+    ///
+    /// A vote removes that folder, and a renewed vote needs a new build. For a difference, only the folder shows whether a
+    /// fault of this machine can explain it (invariant 46).
+    fn lacks_needed_folder(&self, job: &RebuildJob, record: &BuildRecord) -> bool {
+        let differs = record.result(FIRST_BUILD).is_some_and(|first| !job.is_expected_result(first));
+        let is_lost =
+            |number| record.result(number).is_some() && !self.build_folder(job, number).is_complete();
+        (job.renews_vote || differs) && (is_lost(FIRST_BUILD) || is_lost(SECOND_BUILD))
     }
 
     /// The name of a job's folder and stored results. Two halves always build each ref, because the signing half does not
@@ -162,6 +209,7 @@ impl RebuildRun<'_> {
         job: &RebuildJob,
         build_number: usize,
         mirror: &GitMirror,
+        kept: &KeptBuilds<'_>,
         record: &mut BuildRecord,
         state: &mut RebuildState,
     ) -> Result<Option<BuildContent>, JobFailure> {
@@ -188,12 +236,15 @@ impl RebuildRun<'_> {
             return Err(Error::undecided(&*failure.detail).hint(hint).into());
         }
 
-        let must_build = !folder.is_complete();
+        let must_build = !folder.has_result();
         if must_build {
             let id = self.build_id(job);
-            Box::pin(self.make_space_for_build(machine, state, &id))
+            Box::pin(kept.make_space_for_build(machine, state, &id))
                 .await
                 .map_err(JobFailure::MissingSpace)?;
+            if kept.is_building_half {
+                JobFolder::create(&self.builds_folder, &id, &job.repository)?;
+            }
             // The next shortage is a new finding.
             state.notified.remove(MISSING_SPACE_FINDING);
             self.messages.progress(&format!(
@@ -233,7 +284,7 @@ impl RebuildRun<'_> {
         };
         let built = built.await;
         if must_build {
-            Box::pin(self.free_space_after_build(machine, state, &folder)).await;
+            Box::pin(kept.free_space_after_build(machine, state, &folder)).await;
         }
         let result = built.inspect_err(|error| {
             if error.kind() != ErrorKind::Request {
@@ -246,8 +297,7 @@ impl RebuildRun<'_> {
         }
 
         // The building half records no result: it must hand over the image itself, in every run.
-        let is_building_half = self.sign.is_none();
-        if !is_building_half {
+        if !kept.is_building_half {
             record.add_result(result);
         }
         Ok(Some(result))

@@ -7,6 +7,7 @@ use quorate_support::ProgramOutput;
 use quorate_support::flake_project::FlakeProject;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::upstream::{first_build_detail, list_build_statuses};
+use serde_json::Value;
 
 /// Each line of `counts` has the large files of the builds of three commits, and of the Nix store.
 const FILL_AND_BUILD: &str = r#"rebuild() { quorate rebuild --key basement.key --min-free 1 --ref "$1" >&2; }
@@ -23,7 +24,10 @@ fill 0; rebuild v2.1.0; count "$@" >>counts
 fill "$(du -sB1 state/quorate-nix | cut -f1)"; rebuild v2.2.0; count "$@" >>counts"#;
 
 pub(super) fn trials(peers: &Peers) -> Vec<Trial> {
-    let tests: [(&str, fn()); 3] = [
+    let tests: [(&str, fn()); 6] = [
+        ("signed_results_yield_to_the_next_release", signed_results),
+        ("a_disk_without_a_free_byte_is_freed", freed_full_disk),
+        ("a_disk_without_a_free_byte_is_notified", notified_full_disk),
         ("failed_builds_go_before_the_store_and_the_oldest_difference", order_of_removal),
         ("a_stopped_or_failed_flake_leaves_only_its_log", files_of_nix),
         ("a_folder_that_cannot_be_removed_is_a_warning", unremovable_folder),
@@ -108,4 +112,78 @@ fn unremovable_folder() {
     );
     let run = run.exits(0).notes("warning: cannot remove `");
     assert_eq!(list_build_statuses(&run), ["v1.0.0 voted"]);
+}
+
+/// Runs a script while the folder `disk` is a file system with 50 MB more than `--min-free`. `fill` takes its last byte.
+fn run_on_small_disk(project: &FlakeProject, script: &str) -> ProgramOutput {
+    let disk = project.upstream.env.path("disk");
+    fs::create_dir(&disk).unwrap();
+    let script = format!("export QUORATE_MIN_FREE=1; fill() {{ ! cat /dev/zero >>disk/ballast; }}\n{script}");
+    run_with_mounts(
+        project,
+        &["--size", "1050000000", "--tmpfs", disk.to_str().unwrap(), "sh", "-euc", &script],
+    )
+}
+
+/// The disk has room for one result. As in the manual, each building run has a new state folder.
+fn signed_results() {
+    let project = FlakeProject::new();
+    let commits = ["v1.0.0", "v1.1.0", "v1.2.0"].map(|tag| {
+        project.write_flake(&format!(r#"app = image "head -c 30MB /dev/zero >{tag}";"#));
+        project.release(tag)
+    });
+
+    let script = "for tags in v1.0.0 v1.0.0,v1.1.0 'v*'; do
+        export QUORATE_REBUILD_REF=$tags; mkdir keys; mv *.key keys
+        quorate rebuild --build-only disk --state \"$(mktemp -d -p .)\" >&2
+        mv keys/* .; rmdir keys
+        quorate rebuild --sign-only disk --key basement.key >&2
+    done; ls disk";
+    let kept = run_on_small_disk(&project, script).exits(0).stdout;
+    assert!(commits.iter().all(|commit| project.upstream.is_approved(commit)));
+    assert!(kept.lines().count() == 1 && kept.starts_with(&commits[2][..12]), "{kept}");
+}
+
+/// The Nix store of `rebuild` has grown until the disk is full.
+fn freed_full_disk() {
+    let project = FlakeProject::new();
+    let commits = ["v1.0.0", "v1.1.0"].map(|tag| {
+        project.write_flake(&format!(r#"app = image "touch {tag}";"#));
+        project.release(tag)
+    });
+
+    let script = "rebuild() { quorate rebuild --key basement.key --state disk/state \"$@\"; }
+        rebuild --ref v1.0.0; git -C origin branch next
+        fill; mv disk/ballast disk/state/quorate-nix/cache; rebuild";
+    run_on_small_disk(&project, script).exits(0);
+    assert!(commits.iter().all(|commit| project.upstream.is_approved(commit)));
+}
+
+/// Each run fails at another write: the state, the keys of `--signed-by`, a new mirror, and the list of `--work`.
+fn notified_full_disk() {
+    let project = FlakeProject::new();
+    project.write_flake(r#"app = image "echo code >program";"#);
+    let commit = project.release("v1.0.0");
+    project.upstream.install_script("notify", "cat >>notifications; echo >>notifications");
+    project.upstream.env.write("allowed_signers", "");
+
+    let script =
+        "rebuild() { quorate rebuild --key basement.key --notify-program bin/notify \"$@\" >&2 || echo $?; }
+        rebuild --state disk/state --dry-run; fill
+        rebuild --state disk/state
+        rebuild --state disk/state --sign-only builds
+        rebuild --state disk/state --signed-by allowed_signers
+        rebuild --state disk/new
+        rebuild --sign-only builds --work disk/work.json
+        rm disk/ballast; rebuild --state disk/state";
+    let run = run_on_small_disk(&project, script).exits(0);
+    assert_eq!(run.stdout, "3\n".repeat(5), "{}", run.stderr);
+
+    let notifications = project.upstream.read("notifications");
+    let outcomes: Vec<Value> = serde_json::Deserializer::from_str(&notifications)
+        .into_iter::<Value>()
+        .map(|report| report.unwrap()["outcome"].clone())
+        .collect();
+    assert_eq!(outcomes, ["failed"; 5], "{}", run.stderr);
+    assert!(project.upstream.is_approved(&commit));
 }

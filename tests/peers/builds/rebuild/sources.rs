@@ -59,7 +59,15 @@ fn unused_submodule() {
     upstream.env.bed.registry.clear_requests();
 
     // The second run uses the stored results.
-    for more in [&[][..], &[], &["--sign-only", "builds"]] {
+    for (clean_up, more) in [
+        (":", &[][..]),
+        (":", &[]),
+        ("rm -rf state/builds/*", &[]),
+        ("rm state/builds/*/*/old-nix", &[]),
+        (":", &["--sign-only", "builds"]),
+        ("rm builds/*/*/old-nix", &["--sign-only", "builds"]),
+    ] {
+        project.run_shell(clean_up);
         let options = [&["--record-dissent", "--notify-program", "bin/notify"], more].concat();
         let run = project.rebuild(&options).exits(1).notes("upgrade Nix");
         assert_eq!(list_build_statuses(&run), ["v1.0.0 differs"]);
