@@ -18,6 +18,7 @@ use quorate_system::ci;
 use quorate_system::messages::{MessageLevel, Messages};
 use quorate_types::error::Error;
 use quorate_types::text::strip_hidden_chars;
+use quorate_types::url_login::remove_logins_from_text;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -126,7 +127,7 @@ impl Printer {
     /// Prints a message, unless the printer is quiet.
     pub fn print_message(&self, text: &str) {
         if !self.quiet {
-            write_stderr(&self.neutralize_in_ci(text));
+            self.write_message(text);
         }
     }
 
@@ -137,7 +138,12 @@ impl Printer {
 
     /// Prints a warning, also if the printer is quiet: a job that hides its progress must still learn of a risk.
     pub fn print_warning(self, text: &str) {
-        write_stderr(&self.neutralize_in_ci(&format!("warning: {}", self.wrap_after("warning: ", text))));
+        self.write_message(&format!("warning: {}", self.wrap_after("warning: ", text)));
+    }
+
+    /// Like an error, a message can repeat a value that the user has put into the wrong option.
+    fn write_message(self, text: &str) {
+        write_stderr(&self.neutralize_in_ci(&remove_logins_from_text(text)));
     }
 
     /// Asks a question and waits for a line of input; `None` at the end of the input. Only call this if

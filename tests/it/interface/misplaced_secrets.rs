@@ -148,8 +148,9 @@ impl Job {
         let text = format!("{}{result}", output.stderr).to_lowercase();
         let must_refuse = canary.is_key && !matches!(place, Place::Variable(_));
         let is_refused = output.code == 2 && text.contains("contains a private key");
-        (text.contains(&canary.part) || must_refuse && !is_refused)
-            .then(|| format!("{command}, {place:?}, {:.20}: {text:.400}", canary.words[0]))
+        let leak = text.lines().find(|line| line.contains(&canary.part));
+        let fault = leak.or((must_refuse && !is_refused).then_some("the key is not refused"))?;
+        Some(format!("{command}, {place:?}: {fault}"))
     }
 
     fn list_usual_arguments(&self, command: &str) -> Vec<String> {

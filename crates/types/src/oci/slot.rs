@@ -34,7 +34,10 @@ impl FromStr for Slot {
         if (1..=32).contains(&text.len()) && text.bytes().all(is_allowed) {
             Ok(Self(text.to_owned()))
         } else {
-            Err(SlotError(text.chars().take(crate::MAX_QUOTED_CHARS).collect()))
+            // The cut could remove the `@` by which an error recognises a login.
+            Err(SlotError(
+                crate::url_login::remove_url_logins(text).chars().take(crate::MAX_QUOTED_CHARS).collect(),
+            ))
         }
     }
 }
