@@ -89,9 +89,11 @@ fn unsandboxed_build_users(root: TestAccount, nix: &Path) {
          chmod 755 .; chmod o+w machine/steps; PATH={}:$PATH:/usr/sbin",
         nix.parent().unwrap().display()
     );
-    let container = project.shell_command(
+    let mut container = project.shell_command(
         "chroot /mnt/root setpriv --bounding-set -sys_admin env -C \"$PWD\" quorate rebuild --build-only builds",
     );
+    // A current Nix builds in its state folder, which must not be below a folder that everyone can write to.
+    container.env("NIX_STATE_DIR", "/mnt/var");
     let build = || root.run_with(&project.upstream, &container, &[], &add_group);
     project.upstream.without_key_files(build).exits(0).notes(WARNING);
     assert_eq!(project.run_shell("stat -c %a state").stdout, "700\n");
