@@ -85,6 +85,8 @@ pub(super) struct PromoteArgs {
     ///
     /// `quorate` also waits for the image's tag, and outlasts outages and rate limits. It does not wait if a builder
     /// dissents. `--timeout` limits each single step.
+    ///
+    /// The policy is read once. To notice a withdrawal, wait with `--dry-run`, fetch the policy again, and then promote.
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, env = "QUORATE_WAIT")]
     wait: Option<Duration>,
     /// Afterwards, remove this candidate tag. May be repeated

@@ -495,6 +495,7 @@ fn no_login_in_a_url_is_signed() {
         ["--source-uri", "https://gitlab-ci-token:hunter2@git.example/acme/app.git"],
         ["--substituters", "https://cache.nixos.org https://ci:hunter2@cache.example/?priority=30"],
         ["--invocation", "https://hunter2@ci.example/run/7"],
+        ["--ref", "https://hunter2@git.example/acme/app.git"],
     ]
     .concat();
 
@@ -509,6 +510,7 @@ fn no_login_in_a_url_is_signed() {
         json!(["https://cache.nixos.org", "https://cache.example/?priority=30"])
     );
     assert_eq!(signed["invocation"], "https://ci.example/run/7");
+    assert_eq!(signed["ref"], "https://git.example/acme/app.git");
 
     let result = ["--nar-hash", NAR_HASH, "--config-digest", &release.images[0].config_digest];
     assert_eq!(run_predicate(&env, AMD64.1, &[&options[..], &result].concat()).exits(0).json(), signed);

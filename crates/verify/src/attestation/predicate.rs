@@ -102,7 +102,8 @@ impl BuildPredicate {
     pub fn without_logins(&self) -> Self {
         let mut build = self.clone();
         let BuildRemarks { substituters, invocation, .. } = &mut build.remarks;
-        for url in build.source_uri.iter_mut().chain(invocation).chain(substituters.iter_mut().flatten()) {
+        let urls = [&mut build.source_uri, &mut build.git_ref, invocation].into_iter().flatten();
+        for url in urls.chain(substituters.iter_mut().flatten()) {
             *url = remove_url_logins(url);
         }
         build
