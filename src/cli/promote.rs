@@ -234,9 +234,9 @@ impl CliCommand for PromoteArgs {
         let warnings = report.list_warnings();
         let mut output =
             to_command_output(report, &policy).with_warnings(branch_warning).with_warnings(warnings);
-        // A waiting job fails in its preview.
-        let promotion = session.typed.without_switch("--dry-run");
-        let with_adopt = |digests: &str| promotion.with_replaced_option("--adopt", Some(digests));
+        // This run has not planned the moves that the option allows, so it only advises a preview (invariant 36).
+        let promotion = session.typed.without_switch("--dry-run").without_option("--adopt");
+        let with_adopt = |digests: &str| promotion.with_options(&["--adopt", digests, "--dry-run"]);
         output.error = output.error.map(|error| complete_adopt_hint(error, with_adopt));
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);

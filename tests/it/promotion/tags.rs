@@ -472,8 +472,8 @@ error: no tag moved, because `alpine` cannot move (tag-unverified)
 
 hint: the tag moves with the next release of its own rule that is not older than 1.3.0. To release now, and leave the tags of 1.3.0 where they are, use:
 --tag 1.2.0-edge
-If 1.3.0 is no release, and the tag was moved by hand, run this command, in a checkout of the default branch:
-quorate promote server1.example/acme/app:git-edge120 --adopt sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
+If 1.3.0 is no release, and the tag was moved by hand, run this in a checkout of the default branch, and then again without `--dry-run`:
+quorate promote server1.example/acme/app:git-edge120 --adopt sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb --dry-run
 --- exit code 1
 
 "#]]);
@@ -568,8 +568,8 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 note: using the policy `quorate.toml`
 error: no tag moved, because `1` cannot move (tag-unverified)
 
-hint: check the image that the tag names. If an old workflow has just pushed it, as for a backport, copy the new workflow to that branch. If the tag may leave the image, run this command, in a checkout of the default branch:
-quorate promote server1.example/acme/app:git-10 --adopt sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb,sha256:cccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccc
+hint: check the image that the tag names. If an old workflow has just pushed it, as for a backport, copy the new workflow to that branch. If the tag may leave the image, run this in a checkout of the default branch, and then again without `--dry-run`:
+quorate promote server1.example/acme/app:git-10 --adopt sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb,sha256:cccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccccc --dry-run
 --- exit code 1
 
 "#]]);

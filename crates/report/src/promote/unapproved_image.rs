@@ -219,7 +219,9 @@ pub fn complete_adopt_hint(error: Error, format_command: impl Fn(&str) -> Option
     let completed = error.hint_text().and_then(|hint| {
         let (advice, digests) = hint.rsplit_once(ADD_ADOPT_OPTION)?;
         let command = format_command(digests)?;
-        Some(format!("{advice}run this command, in a checkout of the default branch:\n{command}"))
+        Some(format!(
+            "{advice}run this in a checkout of the default branch, and then again without `--dry-run`:\n{command}"
+        ))
     });
     match completed {
         Some(hint) => error.hint(hint),
