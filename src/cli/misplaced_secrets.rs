@@ -79,18 +79,24 @@ pub(super) fn hide_variable_values(command: Command) -> Command {
 
 /// Replaces an error that would repeat a login: in an address, or in `--creds`, where other tools take `user:password`.
 pub(super) fn hide_login(error: clap::Error) -> clap::Error {
+    let is_about_value = error.kind() == clap::error::ErrorKind::ValueValidation;
     let has_login = |typed: &str| contains_login(typed) || remove_logins_from_text(typed) != typed;
     if error.context().any(|(_, value)| matches!(value, ContextValue::String(typed) if has_login(typed))) {
+        // For other kinds of errors, this field has what the user typed.
+        let option = error.get(ContextKind::InvalidArg).filter(|_| is_about_value);
+        let place = option.map(|name| format!(": `{name}`")).unwrap_or_default();
         return clap::Error::raw(
             error.kind(),
-            "an invalid argument contains a login\n\n\
-             hint: remove `user:password@`. For a registry, use `docker login` or `--creds-env VAR`\n",
+            format!(
+                "an invalid argument contains a login{place}\n\n\
+                 hint: remove `user:password@`. For a registry, use `docker login` or `--creds-env VAR`\n"
+            ),
         );
     }
 
     let is_about_creds =
         error.get(ContextKind::InvalidArg).is_some_and(|name| name.to_string().starts_with("--creds <"));
-    if error.kind() != clap::error::ErrorKind::ValueValidation || !is_about_creds {
+    if !is_about_value || !is_about_creds {
         return error;
     }
 

@@ -151,6 +151,7 @@ impl CliCommand for InitArgs {
             "git_tags",
             "image_tags",
             "only",
+            "pieces",
             "transparency",
             "forge_login_env",
             "dry_run",
