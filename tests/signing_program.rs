@@ -167,7 +167,9 @@ fn refuse_key_store_names() {
         ("pkcs11:token=x", "`--key program:PATH`"),
         ("k8s://ns/app", "`--key env:NAME`"),
     ] {
-        let run = env.quorate(&["key", "public", key]).exits(2).fails_with(key);
-        assert!(run.stderr.contains(hint), "{}", run.stderr);
+        // The rest of the name can have a PIN.
+        let (scheme, rest) = key.split_once(':').unwrap();
+        let run = env.quorate(&["key", "public", key]).exits(2).fails_with(&format!("`{scheme}:"));
+        assert!(run.stderr.contains(hint) && !run.stderr.contains(rest), "{}", run.stderr);
     }
 }

@@ -161,8 +161,10 @@ fn release_a_fix_while_the_builder_is_down(project: &mut Project) {
     let explanation = project.run("quorate explain missing").exits(0).stdout;
     assert!(explanation.contains("spare"), "{explanation}");
 
+    // Signed git tags need ssh-keygen, which only the tests with peers have.
+    let page = OPERATIONS_PAGE.replace("\\\n", "").replace("--signed-by allowed_signers", "");
     for start in ["quorate key generate", "quorate policy add-builder", "quorate rebuild"] {
-        let step = find_line(OPERATIONS_PAGE, start).replace("../", "");
+        let step = find_line(&page, start).replace("../", "");
         project.run(&step.replace("1.6.1", "1.0.1").replace("amd64,arm64", "amd64")).exits(0);
     }
     project.promote("1.0.1").exits(0);

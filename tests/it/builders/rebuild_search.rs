@@ -29,7 +29,8 @@ fn a_candidate_is_found_by_its_git_tag() {
         let project = new_project();
         let commit = publish_and_vote(&project, git_tag);
         let detail = first_build_detail(&project.rebuild(&OTHER_PREFIX).exits(0));
-        assert!(detail.contains(&format!("ci-{commit}, ")) && detail.ends_with(candidate), "{detail}");
+        assert!(detail.contains(&format!("ci-{commit}, ")), "{detail}");
+        assert!(detail.contains(&format!("{candidate}. If its CI job has failed")), "{detail}");
 
         publish_as(&project, git_tag, IMAGE, candidate);
         assert_eq!(list_build_statuses(&project.rebuild(&OTHER_PREFIX).exits(0)), ["v1.4.2 voted"]);

@@ -643,7 +643,7 @@ hint: to check manifests, name their files, or `-` for a pipe. To check a cluste
 --- exit code 2
 
 "#]]);
-    audit("{}", &["--kubeconfig", "absent"]).exits(2).fails_with("`absent`");
+    audit("{}", &["--kubeconfig", "absent"]).exits(2).fails_with("the file of `--kubeconfig`");
     audit("{}", &["--context", "other"]).exits(2).fails_with("no context `other`");
     audit("{}", &["--namespace", "shop*"]).exits(2).fails_with("is not the name of a namespace");
     audit("{}", &["--events", "web.yaml"]).exits(2).fails_with("--events");

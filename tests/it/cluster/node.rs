@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use quorate::cluster::kept::KeptVotes;
 use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, Tuf, client};
 use quorate_support::waiting::wait_for_expiry;
-use quorate_support::{AMD64, ARM64, OTHER_NAR_HASH, ProgramOutput, TestEnv};
+use quorate_support::{AMD64, ARM64, OTHER_NAR_HASH, ProgramOutput, TestEnv, quorate_program};
 use quorate_types::oci::media_type;
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
@@ -268,7 +268,7 @@ fn the_printed_command_of_a_refusal_runs() {
 fn write_containerd_config(env: &TestEnv, image_options: &str, bin_dir: &str) {
     fs::create_dir_all(env.path("verifiers")).unwrap();
     if !env.path("verifiers/10-quorate").exists() {
-        std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_quorate"), env.path("verifiers/10-quorate")).unwrap();
+        std::os::unix::fs::symlink(quorate_program(), env.path("verifiers/10-quorate")).unwrap();
     }
 
     let dump = format!(

@@ -114,7 +114,8 @@ fn the_help_shows_a_regular_variable_only_while_it_is_set() {
         ("QUORATE_PACK", "app.json"),
     ] {
         let help = help_at_80_columns("verify", &[(name, value)]);
-        assert_eq!(list_variables(&help), [format!("{name}={value}")]);
+        // A value can be a secret.
+        assert_eq!(list_variables(&help), [if value.is_empty() { format!("{name}=") } else { name.into() }]);
     }
 }
 

@@ -44,7 +44,7 @@ fn each_command_that_reads_a_policy_warns_about_it() {
         "status",
         "verify APP:1.0.0",
         "webhook check",
-        "webhook manifests --policy quorate.toml --image registry.example/quorate:1",
+        &format!("webhook manifests --policy quorate.toml --image registry.example/quorate@sha256:{:064}", 0),
     ] {
         check_quiet_run(&env, command, "`[trust.spare]` has no effect");
     }

@@ -4,7 +4,7 @@
 
 use std::fs;
 
-use quorate_bed::TlsAuthority;
+use quorate_bed::{TlsAuthority, Tuf};
 use quorate_support::webhook_client::{WebhookClient, pod_with_image};
 use quorate_support::{AMD64, ARM64, ProgramOutput, SOURCE, TestEnv, build_image};
 use serde_json::{Value, json};
@@ -231,10 +231,11 @@ fn a_workload_with_a_refused_image_gets_a_warning_again() {
 #[test]
 fn manifests_ignore_the_variables_of_other_commands_again() {
     let env = TestEnv::start();
+    env.write("1.root.json", Tuf::start(&env.bed.trusted_root()).first_root());
     let print = |before: &str| {
         let script = format!(
             "unset QUORATE_TRUSTED_ROOT
-            export QUORATE_TUF_URL=https://tuf.example QUORATE_TUF_ROOT=root.json QUORATE_EVIDENCE_FROM=ghcr.io/acme/votes
+            export QUORATE_TUF_URL=https://tuf.example QUORATE_TUF_ROOT=1.root.json QUORATE_EVIDENCE_FROM=ghcr.io/acme/votes
             {before} quorate webhook manifests --image ghcr.io/acme/quorate@sha256:{}",
             "a".repeat(64)
         );

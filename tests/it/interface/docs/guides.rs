@@ -71,7 +71,9 @@ fn only_the_protected_git_tags_can_use_the_key_of_a_merge_job() {
 fn list_printed_jobs() -> Vec<(String, String)> {
     let mut jobs = Vec::new();
     for page in list_pages().into_iter().filter(|page| !page.starts_with("docs/reference/cli/")) {
-        for (language, block) in list_blocks(&read(&page)) {
+        // A block in a list is indented.
+        let text = read(&page).lines().map(str::trim_start).collect::<Vec<_>>().join("\n");
+        for (language, block) in list_blocks(&text) {
             let commands: Vec<&str> =
                 block.lines().filter(|line| language != "console" || line.starts_with("$ ")).collect();
             jobs.push((page.clone(), commands.join("\n")));
