@@ -98,17 +98,21 @@ pub(super) struct InitArgs {
     /// Image tag of a version, such as `v{version}` [default: as the old workflow]
     #[arg(long, value_name = "FORM", env = "QUORATE_INIT_IMAGE_TAGS")]
     image_tags: Option<ImageTagPrefix>,
-    /// Public repository with the CI workflows of quorate [default: where this program was installed from; if that is
-    /// unknown, the project gets copies]
+    /// Public repository of the CI workflows of quorate
     ///
-    /// Without a commit, `init` pins the git tag `ci-vVERSION` of its own version. With the value `copies`, the project gets copies without a question.
-    #[arg(long, value_name = "HOST/OWNER/quorate[@COMMIT]", env = "QUORATE_PIECES")]
+    /// Write `HOST/OWNER/quorate`, optionally with `@COMMIT`. Without a commit, `init` pins the git tag `ci-vVERSION` of its
+    /// own version. With the value `copies`, the project gets copies without a question.
+    ///
+    /// By default, `init` takes the repository that this program was installed from. If that is unknown, the project gets
+    /// copies.
+    #[arg(long, value_name = "REPOSITORY", env = "QUORATE_PIECES")]
     pieces: Option<PiecesArg>,
     /// Public key of the CI jobs [default: none on github.com and gitlab.com, or else a new key]
     #[arg(long, value_name = "FILE", env = "QUORATE_INIT_PUBLIC_KEY")]
     public_key: Option<PathBuf>,
-    /// On Forgejo and Gitea: variable with `user:password` of an owner, to store the secrets and protect the git tags
+    /// On Forgejo and Gitea: variable with `user:password` of an owner
     ///
+    /// With it, `init` stores the secrets and protects the git tags.
     /// The login is not stored. The jobs get a new token that can only write packages. Existing secrets do not change.
     #[arg(long, value_name = "VAR", env = "QUORATE_FORGE_LOGIN_ENV")]
     forge_login_env: Option<String>,
