@@ -28,6 +28,7 @@ const BENCHMARKS: &str = "benches/README.md";
 const OTHER_PAGES: &[&str] = &[
     "ARCHITECTURE.md",
     "CHANGELOG.md",
+    "CHANGELOG-before-0.13.md",
     "COMPATIBILITY.md",
     "CONTRIBUTING.md",
     "EXTENDING.md",
