@@ -397,12 +397,16 @@ fn the_hints_lead_from_a_moved_latest_to_a_clean_status() {
 
     for follows_status in [false, true] {
         user.env.move_tag_by_hand("latest", "git-v1.5.0");
-        let promote = "quorate promote APP:1.4.3";
-        let refused = user.run(promote).exits(1);
+        let refused = user.run("quorate promote APP:1.4.3").exits(1);
         let of_status = user.ask_status().remove(0);
-        assert!(refused.stderr.trim_end().ends_with(&adopt) && of_status.contains(&adopt), "{of_status}");
+        let preview = refused.stderr.lines().last().unwrap();
+        assert!(
+            preview.ends_with(&format!("{adopt} --dry-run")) && of_status.contains(&adopt),
+            "{of_status}"
+        );
+        user.run(preview).exits(0);
 
-        let remedy = if follows_status { of_status } else { format!("{promote} {adopt}") };
+        let remedy = if follows_status { of_status } else { preview.replace(" --dry-run", "") };
         let restored = user.run(&remedy).exits(0);
         for text in [refused.stdout, refused.stderr, restored.stderr] {
             assert!(!text.contains("no longer") && !text.contains("withdraw"), "{text}");
