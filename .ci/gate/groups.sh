@@ -25,7 +25,7 @@ declare -rA GROUP_TOOLS=(
     [dockerfiles]="golang npm docker-registry gitea gitea-runner node forge-modules buildah buildkit runc bwrap newuidmap
         mount nix $NEWER_NIX nix2container skopeo git-lfs mmdebstrap base-images go other-go dpkg rpm zip jar ssh-keygen gpg
         dbus-uuidgen ko goreleaser dockerfile-parser docker-engine buildx busybox ip"
-    [services]='debian-keys mmdebstrap mount newuidmap systemd-nspawn'
+    [services]='debian-keys mmdebstrap mount newuidmap systemd-nspawn aics-witness'
     [cluster]='golang docker-registry etcd kube-apiserver kube-controller-manager kube-scheduler kube-proxy kubelet kubectl
         coredns helm prometheus containerd containerd-shim-runc-v2 runc cni-plugins ip iptables mount crictl gatekeeper
         docker-credential-ecr-login'

@@ -74,6 +74,16 @@ Environment=QUORATE_MIN_FREE=0 QUORATE_REBUILD_CACHE=none
 UNIT
 }
 
+# Starts a witness for the key of a release log, and prints its line for `releases.tlog`: start_witness KEY
+start_witness() {
+    local address=127.0.0.1:7380 config=--config=/srv/witness.json key
+    key="$(aics-witness init --name witness.example --listen $address --db /srv/witness.db --key-file /srv/witness.key $config)"
+    aics-witness add-log --origin "${1%%+*}" --vkey "$1" $config >&2
+    systemd-run --quiet --unit=witness aics-witness serve $config
+    wait_for curl --silent --fail $address/healthz
+    echo "witness one $key http://$address"
+}
+
 write_policy() {
     cat >$FILES/quorate.toml <<TOML
 version = 1
