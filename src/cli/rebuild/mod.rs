@@ -293,7 +293,7 @@ impl RebuildArgs {
         for warning in self.scope.list_ref_warnings(policy, &scope.projects) {
             session.warn(&warning);
         }
-        let machine = self.create_machine(&scope.projects, folder.path(), registry, session).await?;
+        let machine = self.create_machine(policy, &scope.projects, folder.path(), registry, session).await?;
 
         let trusts = match policy {
             Some(policy) => Some(self.rules.trust.load_policy_trusts(policy, registry, session).await?),
@@ -372,6 +372,7 @@ impl RebuildArgs {
     /// The machine that builds. `None` in the signing half.
     async fn create_machine(
         &self,
+        policy: Option<&Policy>,
         projects: &[RebuildProject],
         state: &Path,
         registry: &Registry,
@@ -381,10 +382,12 @@ impl RebuildArgs {
             return Ok(None);
         }
 
-        let images: Vec<&Repository> = projects.iter().map(|project| &project.repository).collect();
-        let vote_stores = self.attach_to.as_ref().map_or_else(|| images.clone(), |store| vec![store]);
+        // The projects lack the copies, to which a build must not push either.
+        let images = self.scope.list_images(policy)?;
+        let built: Vec<&Repository> = projects.iter().map(|project| &project.repository).collect();
+        let vote_stores = self.attach_to.as_ref().map_or(built, |store| vec![store]);
         let logins = logins::LoginCheck {
-            images,
+            images: images.iter().map(|(repository, _)| repository).collect(),
             vote_stores,
             may_be_offline: self.work.is_some(),
             registry,

@@ -14,6 +14,7 @@ use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::source::{is_same_source, to_source_uri};
 use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
+use quorate_verify::policy::rebuild::is_copy_of_other_repository;
 use quorate_verify::policy::{Builder, Glob, Policy};
 
 use crate::cli::value_parsers::{
@@ -23,7 +24,7 @@ use crate::ops::rebuild::{RebuildProject, RebuildScope, TagTimeLimit};
 
 #[derive(Args)]
 pub(super) struct RebuildScopeArgs {
-    /// Repositories or candidates [default: all images of the policy]
+    /// Repositories or candidates [default: all images of the policy, except copies]
     #[arg(value_name = "IMAGE", value_parser = parse_repository_or_candidate)]
     images: Vec<(Repository, Option<Reference>)>,
     /// Git repository to fetch [default: of the policy]
@@ -112,6 +113,12 @@ impl RebuildScopeArgs {
         let mut projects = Vec::new();
         let mut images = BTreeSet::new();
         for (repository, candidate) in self.list_images(policy)? {
+            if self.images.is_empty()
+                && policy.is_some_and(|policy| is_copy_of_other_repository(policy, &repository))
+            {
+                continue;
+            }
+
             let rules = policy.map(|policy| policy.rules_for_repository(&repository));
             if rules.as_ref().is_some_and(Vec::is_empty) {
                 return Err(Error::invalid_request(format!("the policy has no rule for `{repository}`"))

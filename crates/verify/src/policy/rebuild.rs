@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use quorate_types::oci::{Digest, NixSystem};
+use quorate_types::oci::{Digest, NixSystem, Repository};
 use quorate_types::reason::Reason;
 use quorate_types::text::truncate_explanation;
 
@@ -18,6 +18,17 @@ use super::model::{ImageRule, Policy};
 use super::question::ImageEvidence;
 use super::vote_renewal::{VoteRenewal, plan_vote_renewal};
 use crate::attestation::{Attestation, BuildContent, BuildPredicate, CommitHash, StatementClaim};
+
+/// Whether a repository only holds copies from another repository of the policy. Builders vote there, because a vote for the
+/// copy would not count.
+pub fn is_copy_of_other_repository(policy: &Policy, repository: &Repository) -> bool {
+    let counts_own_votes = |name: &Repository| {
+        let rules = policy.rules_for_repository(name);
+        rules.iter().any(|rule| rule.accepts_statement_name(name, name))
+    };
+    let rules = policy.rules_for_repository(repository);
+    !counts_own_votes(repository) && rules.iter().flat_map(|rule| rule.accepted_names()).any(counts_own_votes)
+}
 
 /// A git ref to rebuild. No field comes from a vote or a registry.
 #[derive(Debug, Clone, Copy)]

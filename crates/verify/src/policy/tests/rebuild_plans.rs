@@ -7,7 +7,9 @@ use super::sample_changes::{WITH_PROVENANCES, waive};
 use super::samples::{SampleImage, sample_policy, sample_time};
 use super::vectors::sample_commit;
 use crate::attestation::{Attestation, CommitHash, Statement};
-use crate::policy::rebuild::{RebuildAction, RefToRebuild, plan_rebuild_actions, rule_allows_ref};
+use crate::policy::rebuild::{
+    RebuildAction, RefToRebuild, is_copy_of_other_repository, plan_rebuild_actions, rule_allows_ref,
+};
 use crate::policy::rejected_votes::find_rejected_votes;
 
 const SOURCE: &str = "git+https://git.example/app";
@@ -328,5 +330,25 @@ fn a_wait_is_only_explained_by_an_uncorrected_vote_of_another_builder_for_this_b
         let image = statements_of(mistaken).change_statements(|vote| vote.build.target = None);
         let rejections = list_rejections(TARGETS, &image.with_statements_of(statements_of(later)));
         assert_eq!(rejections, vec![(Reason::TargetMissing, true); count], "{mistaken}, then {later}");
+    }
+}
+
+#[test]
+fn a_repository_is_a_copy_if_it_only_counts_the_votes_of_another_rule() {
+    for (of_app, of_copy, is_copy) in [
+        ("", "names = ['ghcr.io/acme/app']", true),
+        ("names = ['ghcr.io/acme/old', 'ghcr.io/acme/app']", "names = ['ghcr.io/acme/app']", true),
+        ("", "", false),
+        ("", "names = ['ghcr.io/acme/app', 'ghcr.io/acme/copy']", false),
+        ("", "names = ['ghcr.io/acme/without-rule']", false),
+        ("names = ['ghcr.io/acme/copy']", "names = ['ghcr.io/acme/app']", false),
+    ] {
+        let copy =
+            format!("repository = 'ghcr.io/acme/copy'\nplatforms = ['linux/amd64']\nquorum = 2\n{of_copy}");
+        let policy = sample_policy(&format!("quorum = 2\n{of_app}\n[[image]]\n{copy}"), "");
+        let found = ["app", "copy"].map(|name| {
+            is_copy_of_other_repository(&policy, &format!("ghcr.io/acme/{name}").parse().unwrap())
+        });
+        assert_eq!(found, [false, is_copy], "{of_app}, {of_copy}");
     }
 }
