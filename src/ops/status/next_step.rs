@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_report::printed_command::PrintedCommand;
-use quorate_report::status::{ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
+use quorate_report::status::{ReleaseRow, ReleaseState, Remedy, RepositoryStatus, RowTag};
 use quorate_report::style::join_with_conjunction;
 use quorate_report::verdict::describe_taken_version;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
@@ -21,7 +21,10 @@ impl StatusRun<'_> {
             return None;
         }
 
-        let mut plans = repositories.iter().flat_map(|status| &status.rows).flat_map(|row| &row.promotion);
+        let wanted = repositories.iter().flat_map(|status| {
+            status.rows.iter().filter(move |row| !is_version_sought_by_later_commit(status, row))
+        });
+        let mut plans = wanted.flat_map(|row| &row.promotion);
         if let Some(command) = plans.find_map(|promotion| promotion.command.clone()) {
             return Some(command);
         }
@@ -92,6 +95,31 @@ impl StatusRun<'_> {
     }
 }
 
+/// After a git tag was moved, the promotion of its former commit would take the immutable tag from the new commit.
+fn is_version_sought_by_later_commit(status: &RepositoryStatus, row: &ReleaseRow) -> bool {
+    let is_rival = |other: &ReleaseRow| {
+        other.state == ReleaseState::Waiting
+            && other.version == row.version
+            && other.sequence > row.sequence
+            && other.outlook.as_ref().is_some_and(|outlook| outlook.obstacle.is_none())
+    };
+    row.state == ReleaseState::Ready
+        && row.version.is_some()
+        && !row.tags.iter().any(RowTag::is_version_tag)
+        && status.rows.iter().any(is_rival)
+}
+
+/// One builder can state a version for any commit, so the reader still gets the command for the approved commit.
+fn offer_earlier_commit(status: &RepositoryStatus, row: &ReleaseRow) -> Option<Remedy> {
+    let command = row.promotion.as_ref()?.command.as_ref()?;
+    let commit = row.commit.as_ref().filter(|_| is_version_sought_by_later_commit(status, row))?.as_str();
+    let detail = format!(
+        "a later commit has votes for {} too. Only if its git tag still points to {commit:.7}, release that commit",
+        name_release(row)
+    );
+    Some(Remedy::new(detail, command.to_string()))
+}
+
 /// Such a release is no longer approved, but it has still replaced the older candidates.
 fn has_lost_votes_by_revocation(row: &ReleaseRow) -> bool {
     let mut checks = row.tags.iter().filter(|tag| tag.is_alarm()).flat_map(|tag| &tag.check);
@@ -149,6 +177,8 @@ impl StatusRun<'_> {
                 let command =
                     row.promotion.as_ref().and_then(|promotion| promotion.completing_command.clone());
                 remedies.extend(self.list_choices(&behind, &status.repository, row, approved, command));
+            } else if build.is_none() {
+                remedies.extend(offer_earlier_commit(status, row));
             }
         }
 

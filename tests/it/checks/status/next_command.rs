@@ -253,3 +253,34 @@ quorate attest server1.example/acme/app:1.5.0 --votes FILE
         .exits(0);
     assert_eq!(["latest", "1"].map(|tag| env.tag_digest(tag).unwrap()), [good.digest.as_str(); 2]);
 }
+
+#[test]
+fn the_former_commit_of_a_moved_git_tag_is_not_the_next_step() {
+    let env = start_with_line_tags();
+    env.release_version("1.0.0", "10");
+    env.approved_version("2.0.0", "20");
+    let read_next = || run_status(&env, 0, &[])["next"].as_str().unwrap().to_owned();
+    env.candidate_with_one_vote("refs/tags/v2.1.0", "25");
+    assert!(read_next().contains(":git-20"), "{}", read_next());
+
+    let fix = env.candidate_with_one_vote("refs/tags/v2.0.0", "30");
+    assert!(read_next().contains(":git-30 "), "{}", read_next());
+    let report = run_status(&env, 0, &[]);
+    let remedy = &report["repositories"][0]["remedies"][0];
+    assert!(remedy["command"].as_str().unwrap().contains(":git-20"), "{report:#}");
+
+    env.vote(&fix, "garnix", "refs/tags/v2.0.0", "30");
+    run_next_command(&env).exits(0);
+    assert_eq!(env.tag_digest("2.0.0"), Some(fix.digest));
+}
+
+#[test]
+fn one_vote_for_a_released_version_hides_no_repair() {
+    let env = start_with_line_tags();
+    let release = env.release_version("1.0.0", "10");
+    env.candidate_with_one_vote("refs/tags/v1.0.0", "20");
+    push_index_without_votes(&env, "latest");
+
+    run_next_command(&env).exits(0);
+    assert_eq!(env.tag_digest("latest"), Some(release.digest));
+}
