@@ -178,7 +178,7 @@ on:
       image:
         description: >-
           The release by digest. It is set if every tag in `tags` names the release. If `tags` is empty, one tag is
-          enough
+          enough. If a run has several late versions, and one is for `latest`, the outputs describe only that one
         value: >-
           ${{ startsWith(jobs.promote.outputs.digest, 'sha256:') && format('{0}/{1}{2}@{3}', inputs.registry,
           inputs.namespace && format('{0}/', inputs.namespace) || '', inputs.image-name, jobs.promote.outputs.digest)
@@ -340,9 +340,10 @@ jobs:
       group: quorate-promote-${{ inputs.registry }}/${{ inputs.namespace }}/${{ inputs.image-name }}
       cancel-in-progress: false
       queue: max
+    # GitHub keeps the last value that is not empty. So if a run moves `latest`, its other versions set no output.
     outputs:
-      digest: ${{ steps.promote.outputs.digest }}
-      tags: ${{ steps.promote.outputs.tags }}
+      digest: ${{ (contains(steps.promote.outputs.tags, 'latest') || !contains(needs.assemble.outputs.releases, 'latest')) && steps.promote.outputs.digest || '' }}
+      tags: ${{ (contains(steps.promote.outputs.tags, 'latest') || !contains(needs.assemble.outputs.releases, 'latest')) && steps.promote.outputs.tags || '' }}
     steps:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:

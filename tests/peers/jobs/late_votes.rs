@@ -271,7 +271,9 @@ fn release_on_github(act: &Path) {
     project.write(WORKFLOWS[0], &(project.read(WORKFLOWS[0]) + copy_login));
     assert_only_one_job_moves_tags(&project.read(".github/workflows/quorate-release.yml"));
 
-    project.run_releases(|image, trigger| {
+    print_output_of_each_version(&project);
+
+    let run_jobs = |image: Image, trigger: Trigger<'_>| {
         let Project { checkout, .. } = &project;
         let (event, git_ref) = match trigger {
             Trigger::Bot(git_tag) => ("workflow_dispatch", format!("refs/tags/{git_tag}")),
@@ -290,12 +292,50 @@ fn release_on_github(act: &Path) {
             "the promote job started for a pending release:\n{}",
             run.log
         );
-        if image == Image::Cuda && event == "schedule" {
-            let released = checkout.env.tag_digest("1.1.0-cuda").expect(&run.log);
-            assert_contains(&run.log, &format!("deploys {}@{released}", checkout.env.repository()));
-        }
         JobRun { has_passed: run.code == 0, log: run.log }
-    });
+    };
+    project.run_releases(run_jobs);
+    deploy_only_newest_release(&project, run_jobs);
+}
+
+/// act keeps the output of the first job of a matrix, so each job prints its value.
+fn print_output_of_each_version(project: &Project<'_>) {
+    const WORKFLOW: &str = ".github/workflows/quorate-release.yml";
+    const NEXT_STEP: &str = "      - id: page\n";
+
+    let workflow = project.read(WORKFLOW);
+    let (_, job) = workflow.split_once("\n  promote:\n").unwrap();
+    let output = job.lines().find_map(|line| line.strip_prefix("      digest: ")).unwrap();
+    let step = format!("      - run: echo \"output of ${{{{ matrix.version }}}} is <{output}>\"\n");
+    project.edit(WORKFLOW, NEXT_STEP, &(step + NEXT_STEP));
+}
+
+/// The variant has the printed job `deploy`.
+fn deploy_only_newest_release(project: &Project<'_>, run: impl Fn(Image, Trigger<'_>) -> JobRun) {
+    let env = &project.checkout.env;
+    let release_late = |versions: &[&str]| {
+        for version in versions {
+            project.tag(version);
+            run(Image::Cuda, Trigger::Bot(&format!("v{version}"))).assert_passed();
+            project.attest(Image::Cuda, "builds/app-cuda").exits(0);
+        }
+        run(Image::Cuda, Trigger::Schedule).assert_passed()
+    };
+
+    let log = release_late(&["2.0.0", "1.1.1"]);
+    let newest = env.tag_digest("latest-cuda").expect(&log);
+    assert!(env.tag_digest("1.1.1-cuda").is_some(), "{log}");
+    for line in [
+        format!("output of 2.0.0 is <{newest}>"),
+        "output of 1.1.1 is <>".to_owned(),
+        format!("deploys {}@{newest}", env.repository()),
+    ] {
+        assert_contains(&log, &line);
+    }
+
+    let log = release_late(&["2.1.0-rc.1"]);
+    assert_contains(&log, "output of 2.1.0-rc.1 is <sha256:");
+    assert!(!log.contains(&format!("deploys {}", env.host())), "{log}");
 }
 
 /// act has no reviewers, so this checks the text of the workflow. On GitHub, reviewers approve the job with the
