@@ -175,7 +175,7 @@ impl PublishArgs {
         if rules.is_empty() {
             return Err(Error::invalid_request(format!("the policy has no rule for `{public}`")).hint(
                 format!(
-                    "check the name, or set these lines in the `[[image]]` of the publisher's policy. Keep any other \
+                    "check the name, and that `--to` is the public repository. If both are right, set these lines in the `[[image]]` of the publisher's policy. Keep any other \
                      `names`:\nrepository = \"{public}\"\nnames = [\"{public}\", \"{build}\"]"
                 ),
             ));

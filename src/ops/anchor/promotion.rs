@@ -8,14 +8,14 @@ use quorate_judge::log_check::{
 };
 use quorate_report::anchor::{LoggedReleaseReport, ReleaseLogAction};
 use quorate_types::error::Error;
-use quorate_types::oci::{Descriptor, Tag};
+use quorate_types::oci::{Descriptor, Repository, Tag};
 #[cfg(feature = "anchor-evm")]
 use quorate_types::{error::ErrorKind, reason::Reason};
 use quorate_verify::anchor::ReleaseLog;
 use quorate_verify::anchor::check::ReleaseLogQuery;
 use quorate_verify::anchor::protection::TagProtection;
 use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
-use quorate_verify::policy::{ReleaseLogRule, Verdict};
+use quorate_verify::policy::{Policy, ReleaseLogRule, Verdict};
 
 use super::log_writer::{add_release, to_log_manifest};
 use super::{ReleaseLogKeys, attach_verified_proofs, report_planned_entry, report_without_proof};
@@ -249,7 +249,11 @@ async fn require_log_entries(
         return Err(log_unavailable_error(log));
     }
     if let Some(refusal) = checked.verdict.refusals.first() {
-        let hint = "the policy requires this before tags move: add it with `--release-log-key KEY`, the key of the log";
+        let mut hint =
+            "the policy requires this before tags move: add it with `--release-log-key KEY`, the key of the log".to_owned();
+        if is_build_repository_of_log(source.context.policy, &verdict.repository) {
+            hint.push_str(". If a publisher has that key, list only your public repositories in `images` of `[[anchor]]` instead");
+        }
         return Err(Error::invalid_request(format!("{} ({})", refusal.detail, refusal.reason)).hint(hint));
     }
 
@@ -258,6 +262,14 @@ async fn require_log_entries(
         .into_iter()
         .map(|entry| report_without_proof(entry, ReleaseLogAction::Already))
         .collect())
+}
+
+/// Whether a log of `repository` is stored in another repository, which takes its releases from there.
+fn is_build_repository_of_log(policy: &Policy, repository: &Repository) -> bool {
+    let stores = policy.release_logs_for(repository).into_iter().map(|log| &log.reference().repository);
+    let mut rules =
+        stores.filter(|store| *store != repository).flat_map(|store| policy.rules_for_repository(store));
+    rules.any(|rule| rule.accepted_names().contains(repository))
 }
 
 fn log_unavailable_error(log: &str) -> Error {

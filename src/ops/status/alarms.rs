@@ -247,9 +247,15 @@ impl RemedyText<'_, '_> {
         };
 
         let key = if vote.needs_new_key { "its new key and " } else { "" };
+        let has_withdrawn = self.alarms.iter().any(|(row, _)| row.state == ReleaseState::Withdrawn);
+        let for_withdrawn = if has_withdrawn {
+            ", and `rebuild IMAGE:VERSION` for a withdrawn release that you know"
+        } else {
+            ""
+        };
         let detail = format!(
             "{problem}. Vote only for releases that you know, and withdraw the others. A second builder runs `quorate rebuild \
-             --since any`. Otherwise, have {} check out and build each release, first those in use, and vote with {key}today's \
+             --since any`{for_withdrawn}. Otherwise, have {} check out and build each release, first those in use, and vote with {key}today's \
              policy. For `{}`",
             vote.builder, self.tag.name
         );

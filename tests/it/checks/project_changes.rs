@@ -255,6 +255,8 @@ fn a_withdrawn_release_and_a_prerelease_lead_to_their_votes() {
         project.env.vote(&first, "garnix", "refs/tags/v1.0.0", "1");
         project.follow_vote(&shared, "1.2.0", final_sequence);
         project.follow_vote(&shared, "1.2.0-rc.1", 3);
+        // `rebuild --since any` skips a withdrawn release.
+        assert!(project.run("status").stdout.contains("IMAGE:VERSION"));
         project.follow_vote(&withdrawn, "1.1.0", 2);
         project.assert_clean();
     }

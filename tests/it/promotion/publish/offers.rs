@@ -188,6 +188,23 @@ fn only_a_version_older_than_the_quorum_gets_a_note() {
 }
 
 #[test]
+fn the_note_after_a_rollback_ends_with_the_next_release_of_the_line() {
+    let project = Project::start(VERSION_RULES);
+    let [good, _] = ["1.4.2", "1.5.0"].map(|version| project.release(version));
+    project.publish(0, &[]);
+    let withdrawal = project.operate(&["policy", "withdraw", &project.public_image("1.5.0")]).exits(0);
+    project.extend_public_policy(&withdrawal.stdout);
+    project.operate(&["promote", &project.public_image("1.4.2")]).exits(0);
+    project.assert_public(&[("latest", Some(&good))]);
+    assert_eq!(project.publish_nothing(0, &[])["check"]["differingTags"], serde_json::json!(["latest"]));
+
+    let fix = project.release("1.5.1");
+    project.publish(0, &[]);
+    project.assert_public(&[("1.5", Some(&fix)), ("latest", Some(&fix))]);
+    assert_eq!(project.publish_nothing(0, &[])["check"]["differingTags"], serde_json::json!([]));
+}
+
+#[test]
 fn no_backport_and_no_idle_run_undoes_a_rollback() {
     let project = Project::start(VERSION_RULES);
     let [good, _] = ["1.0.0", "1.1.0"].map(|version| project.release(version));

@@ -179,6 +179,62 @@ fn a_release_that_a_new_log_lacks_is_submitted_and_keeps_latest() {
 }
 
 #[test]
+fn a_new_log_needs_no_version_from_before_the_first_vote() {
+    let project = Project::start(VERSION_RULES);
+    project.force_public_tag(&project.build("refs/tags/v0.9.0"), "0.9.0");
+    project.release("1.0.0");
+    project.publish(0, &[]);
+    let _witness = require_release_log(&project);
+
+    let submit = |version| {
+        project.operate(&["anchor", "submit", &project.public_image(version), "--key", "releases.key"])
+    };
+    submit("0.9.0").exits(1);
+    submit("1.0.0").exits(0);
+    project.publish_nothing(0, &["--all", "--release-log-key", "releases.key"]);
+    project.operate(&["status", &project.public]).exits(0);
+}
+
+#[test]
+fn ci_is_led_to_a_policy_that_needs_no_key_of_the_publishers_log() {
+    let project = Project::start(VERSION_RULES);
+    let _witness = require_release_log(&project);
+    let build = project.build("refs/tags/v1.0.0");
+    for builder in ["github", "garnix"] {
+        project.vote(&build, builder);
+    }
+    let policy = fs::read_to_string(project.env.path("quorate.toml")).unwrap();
+    let (public, names) = (&project.public, [&project.public, &project.env.repository()]);
+    let rule = format!("repository = '{public}'\nnames = {names:?}\nplatforms = ['linux/amd64']\nquorum = 2");
+    let policy =
+        format!("{policy}\n[[image]]\n{rule}\n[[anchor]]\nlog = \"releases.tlog\"\nmax_age = \"7d\"\n");
+    project.env.write("quorate.toml", &policy);
+
+    project
+        .env
+        .quorate(&["promote", &build.release.reference])
+        .exits(2)
+        .notes("only your public repositories in `images`");
+    project.env.write("quorate.toml", format!("{policy}images = ['{public}']"));
+    project.promote_in_ci(&build);
+}
+
+#[test]
+fn a_copy_of_a_published_project_keeps_its_names() {
+    let project = Project::start(VERSION_RULES);
+    project.release("1.0.0");
+    project.publish(0, &[]);
+
+    let own = format!("{}/mine/app", project.registry.host());
+    let policy = fs::read_to_string(project.env.path("public.toml")).unwrap();
+    let policy =
+        policy.replace(&format!("repository = \"{}\"", project.public), &format!("repository = \"{own}\""));
+    project.env.write("public.toml", policy);
+    project.operate(&["publish", &project.public, "--to", &own, "--source", "source", "--all"]).exits(0);
+    project.operate(&["verify", &format!("{own}:latest")]).exits(0);
+}
+
+#[test]
 fn a_release_log_needs_its_key() {
     let project = Project::start(VERSION_RULES);
     let _witness = require_release_log(&project);
@@ -186,6 +242,7 @@ fn a_release_log_needs_its_key() {
 
     let output = project.run(&[]);
     assert!(output.code != 0 && output.stdout.contains("--release-log-key"), "{}", output.stdout);
+    assert!(!output.stdout.contains("`images`"), "{}", output.stdout);
     project.assert_public(&[("1.1.0", None)]);
 
     // The older version rightly gets no `latest`.
