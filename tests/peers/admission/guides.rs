@@ -9,7 +9,7 @@ use quorate_support::waiting::poll_until;
 use quorate_support::webhook_client::pod_with_image;
 use quorate_support::webhook_replica::WebhookReplica;
 use quorate_support::{ProgramOutput, TestEnv};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::jobs::manual::read_printed_block;
 
@@ -30,6 +30,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             list_unapproved_images(bash);
         }),
         peers.trial("guides::a_pull_request_cannot_approve_its_own_image", [], |[]| check_pull_requests()),
+        peers.trial("guides::the_updaters_only_select_versions", [], |[]| filter_tags_of_a_release()),
     ]
 }
 
@@ -86,6 +87,27 @@ fn list_unapproved_images(bash: &Path) {
 
     let expected = format!("shop {}\nshop other.test/solver:1\ntools {absent}\n", unapproved.reference);
     assert_eq!(listed.stdout + &listed.stderr, expected);
+}
+
+/// The updaters have Go's regular expressions, with which those of Perl agree for these patterns.
+fn filter_tags_of_a_release() {
+    let env = TestEnv::start();
+    let candidate = env.assemble_candidate("git-1", "1");
+    env.attest_all(&candidate, &["github", "garnix"]);
+    env.quorate(&["promote", &candidate.reference, "--tag", "1.4.2,1.4,1,latest,1.4.2-cuda"]).exits(0);
+    let listed = quorate_bed::client::get(&env.host(), "/v2/acme/app/tags/list", None).unwrap().body;
+    let listed: Value = serde_json::from_slice(&listed).unwrap();
+    let tags: Vec<_> = listed["tags"].as_array().unwrap().iter().map(|tag| tag.as_str().unwrap()).collect();
+    env.write("tags", tags.join("\n"));
+
+    for field in ["pattern: '", "allowTags: 'regexp:"] {
+        let settings = read_printed_block("guides/gitops.md", field);
+        let pattern = settings.split_once(field).unwrap().1.split('\'').next().unwrap();
+        assert_eq!(
+            run_script(&env, &format!("grep --perl-regexp '{pattern}' tags")).exits(0).stdout,
+            "1.4.2\n"
+        );
+    }
 }
 
 fn check_pull_requests() {

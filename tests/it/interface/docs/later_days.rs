@@ -136,6 +136,44 @@ fn a_backport_leaves_staging_to_the_highest_version() {
     assert_eq!(resolve(&reader, "app:latest"), resolve(&reader, "app:1.5.0"));
 }
 
+/// The commands of the staging job, or of the release job, for a version.
+fn read_job(index: usize, version: &str) -> String {
+    let steps = blocks(&chapter(PROMOTE_TO, "Use environments"), "console").remove(index);
+    let job: Vec<_> = steps.lines().filter_map(|line| line.strip_prefix("$ ")).collect();
+    job.join("\n").replace("1.4.2", version)
+}
+
+#[test]
+fn the_jobs_of_a_git_tag_use_the_policy_of_main() {
+    let mut reader = start_with_production();
+    let with_environments = reader.read("quorate.toml");
+    reader.add_candidate("1.5.0", &["github"]);
+    reader.prepare(&read_job(0, "1.5.0"));
+
+    // The commit of the backport has a policy from before the environments.
+    let without_rule = with_environments.replace("environment = \"staging\"", "");
+    reader.write(
+        "quorate.toml",
+        &without_rule.replace("environments = { staging = 1, production = 2 }", "quorum = 2"),
+    );
+    reader.add_candidate("1.4.3", &["github", "garnix"]);
+    reader.write("quorate.toml", &with_environments);
+    reader.add_candidate("1.6.0", &["github"]);
+    reader.prepare(
+        "quorate policy withdraw ghcr.io/acme/app:git-v1.6.0 --reason broken >> quorate.toml
+        git commit --message withdraw quorate.toml; git push",
+    );
+
+    let run_job = |index, version| {
+        reader.run_in_shell(&format!("git checkout v{version}\n{}", read_job(index, version)))
+    };
+    run_job(0, "1.6.0").exits(1).notes("withdrawn");
+    run_job(0, "1.4.3").exits(1).notes("tag-not-newest");
+    run_job(1, "1.4.3").exits(0);
+    assert_eq!(resolve(&reader, "app:staging"), resolve(&reader, "app:git-v1.5.0"));
+    assert_eq!(resolve(&reader, "app:latest"), resolve(&reader, "app:git-v1.4.3"));
+}
+
 #[test]
 fn a_job_copies_no_release_that_was_withdrawn_meanwhile() {
     let mut reader = start_with_production();

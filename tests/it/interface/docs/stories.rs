@@ -315,7 +315,7 @@ fn the_deployment_script_starts_only_the_judged_image() {
         let output = clean_command("/bin/sh")
             .arg("deploy")
             .envs(&reader.environment)
-            .env("PATH", folder.join("bin"))
+            .env("PATH", format!("{}:{}", folder.join("bin").display(), reader.environment["PATH"]))
             .env("STARTED", &started)
             .current_dir(&folder)
             .output()
@@ -328,6 +328,15 @@ fn the_deployment_script_starts_only_the_judged_image() {
         deploy(&reader),
         (Some(0), Some(format!("set image deployment/app app={repository}@{digest}")))
     );
+
+    // The job has the checkout of the git tag, and the withdrawal is on `main`.
+    reader.prepare(
+        "quorate policy withdraw ghcr.io/acme/app:1.4.2 --reason broken >> quorate.toml
+        git commit --message withdraw quorate.toml; git push; git checkout v1.4.2",
+    );
+    assert_eq!(deploy(&reader), (Some(1), None));
+    reader.prepare("git switch main; git revert --no-edit HEAD; git push");
+    assert_eq!(deploy(&reader).0, Some(0));
 
     reader.follow(&chapter(DISSENT, "Sign a dissent"));
     assert_eq!(deploy(&reader), (Some(1), None));
