@@ -86,6 +86,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             jobs::next_recipe::trials,
             jobs::ci_builder::trials,
             jobs::first_releases::trials,
+            jobs::new_platform::trials,
             jobs::printed_jobs::trials,
             jobs::merge_job::trials,
             jobs::nix_matrix::trials,

@@ -357,6 +357,12 @@ fn check_images(program: &Path) {
         evaluate_module(program, &format!("{APP} self.rev = \"1234\";"), packages),
         json!([{"app-image": amd64}, {"app-image": arm64}, {}])
     );
+    // A new platform has no package until `linuxSystems` lists it.
+    let one_system = APP.replace(" \"aarch64-linux\"", "");
+    assert_eq!(
+        evaluate_module(program, &format!("{one_system} self.rev = \"1234\";"), packages),
+        json!([{"app-image": amd64}, {}, {}])
+    );
     // The label shows uncommitted changes. Without a revision, there is no label.
     for (about, labels) in [
         ("self.dirtyRev = \"1234-dirty\";", json!({"org.opencontainers.image.revision": "1234-dirty"})),

@@ -101,6 +101,13 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             vote_for_cross_flake(act, nix);
         },
     ));
+    trials.push(peers.trial(
+        "ci_builder::an_older_project_with_a_private_base_image",
+        [Act, SshKeygen],
+        |[act, _]| {
+            vote_for_older_project(act);
+        },
+    ));
     trials
 }
 
@@ -257,6 +264,15 @@ impl<'a> SecondBuilder<'a> {
         commit
     }
 
+    /// Signs a git tag again, some days after the commits of the test.
+    fn sign_git_tag_later(&self, git_tag: &str) {
+        let script = format!(
+            "cd origin; GIT_COMMITTER_DATE='1764000000 +0000' \
+             git -c user.name=a -c user.email=a@r.example -c gpg.format=ssh tag -f -m release -u ../maintainer {git_tag}"
+        );
+        ProgramOutput::from_command(&mut self.project.env.example_command(&script)).exits(0);
+    }
+
     /// Writes the jobs to `path`, with the addresses of the test.
     fn write_jobs(&self, path: &str, example: &str, example_host: &str) -> PathBuf {
         let variables = [
@@ -323,7 +339,7 @@ fn with_builder_on_github(
     act: &Path,
     nix: Option<&Path>,
     example: &str,
-    play: impl FnOnce(&SecondBuilder<'_>, &Path),
+    play: impl FnOnce(&mut SecondBuilder<'_>, &Path),
 ) {
     let mut checkout = Checkout::new(act, RegistryOptions::default());
     let issuer = Issuer::start("https://token.actions.githubusercontent.com");
@@ -343,7 +359,7 @@ fn with_builder_on_github(
     builder.checkout.docker_hub = builder.project.env.host();
     let file = builder.write_jobs(".github/workflows/rebuild.yml", &example, "ghcr.io");
     issuer.set_job_claims(github_job("home/rebuild", "rebuild.yml", "refs/heads/main", &builder.commit()));
-    play(&builder, &file);
+    play(&mut builder, &file);
 }
 
 /// GitHub merges the outputs of all rows of a matrix, and act only keeps those of the first row.
@@ -374,7 +390,7 @@ fn vote_for_cross_flake(act: &Path, nix: &Path) {
     let example = replace_printed(&example, "ubuntu-24.04-arm", "ubuntu-24.04");
 
     with_builder_on_github(act, Some(nix), &example, |builder, file| {
-        let SecondBuilder { project, checkout, .. } = builder;
+        let SecondBuilder { project, checkout, .. } = &*builder;
         let cross = "x86_64-linux // (with copy ./aarch64-linux; { image-arm64 = image; app = image; });";
         project.env.write("origin/flake.nix", replace_printed(&format_flake("."), "x86_64-linux;", cross));
         let commit = builder.release("v1.0.0");
@@ -391,6 +407,33 @@ fn vote_for_cross_flake(act: &Path, nix: &Path) {
             .unwrap();
         Round::run_with_act(checkout, file).ends(VOTED);
         builder.verify(&commit).exits(0);
+    });
+}
+
+/// The project has an unsigned release from before its first signed git tag, and its build needs a login.
+fn vote_for_older_project(act: &Path) {
+    const BUILD_STEP: &str = "      - run: ./quorate rebuild --build-only";
+    const PULL_CONFIG: &str = r#"{"auths":{"base.example":{"auth":"cmVhZGVyOnNlY3JldA=="}}}"#;
+
+    with_builder_on_github(act, None, &read_example("github", None), |builder, file| {
+        let edit = |old: &str, new: &str| {
+            fs::write(file, replace_printed(&fs::read_to_string(file).unwrap(), old, new)).unwrap();
+        };
+        let old = builder.release_unsigned("v0.9.0");
+        let script = format!("grep -q base.example \"$DOCKER_CONFIG/config.json\" || exit\n{BUILD_SCRIPT}");
+        builder.project.env.write("origin/build-image", script);
+        let commit = builder.release("v1.0.0");
+        builder.sign_git_tag_later("v1.0.0");
+        Round::run_with_act(&builder.checkout, file)
+            .ends(["success", "failure", "failure"])
+            .logs("source-unsigned");
+
+        edit("QUORATE_SINCE: any", "QUORATE_SINCE: '2025-11-22T00:00:00Z'");
+        edit(BUILD_STEP, &(read_printed_block("guides/ci-builder.md", "PULL_CONFIG") + BUILD_STEP));
+        builder.checkout.secrets.push(("PULL_CONFIG", PULL_CONFIG.to_owned()));
+        Round::run_with_act(&builder.checkout, file).ends(VOTED);
+        builder.verify(&commit).exits(0);
+        builder.verify(&old).exits(1);
     });
 }
 

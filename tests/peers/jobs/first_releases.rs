@@ -20,13 +20,18 @@ use quorate_support::{
 use serde_json::json;
 
 use super::actions::{Checkout, files_below, pinned_actions, run_workflow_parser};
+use super::forge_project::assert_contains;
 use super::gitlab::GitLab;
+use super::manual::read_printed_block;
 use super::untidy_project::{GITLAB_JOBS, add_dockerfile, add_earlier_job};
 
 /// The old workflow of a project, which pushes `latest`.
 const OLD_WORKFLOW: &str = "on: push\njobs:\n  docker:\n    runs-on: ubuntu-latest\n    steps:\n      \
     - uses: docker/build-push-action@v6\n        with:\n          platforms: linux/amd64,linux/arm64\n          \
     tags: registry.example/acme/app:latest\n          push: true\n";
+
+/// The `.gitlab-ci.yml` of a project without jobs of its own.
+pub(super) const INCLUDE: &str = "include: .gitlab/release-images.yml\n";
 
 /// The scripts of [`GITLAB_JOBS`] that run for a git tag. No job with the key runs a default script.
 const SCRIPTS_OF_A_RELEASE: &str = "default before lint
@@ -129,6 +134,11 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
                 release_flake_on_gitlab(&project, [node, modules], &CROSS_PACKAGES);
             },
         ),
+        peers.trial(
+            &name("gitlab_signs_on_the_untagged_runner"),
+            [Peer::Node, Peer::ForgeModules],
+            move_signing_job,
+        ),
         peers.trial(&name("docker_hub"), [Peer::Act, Peer::Buildkit], release_on_docker_hub),
         peers.trial(
             &name("github_parses_the_generated_files"),
@@ -141,14 +151,14 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
 }
 
 /// A project that does not use quorate yet.
-struct Project<'a> {
-    checkout: Checkout<'a>,
+pub(super) struct Project<'a> {
+    pub(super) checkout: Checkout<'a>,
     /// The registry user. The password is `secret`.
     user: &'static str,
 }
 
 impl<'a> Project<'a> {
-    fn new(act: &'a Path, origin: &str, user: &'static str, auth: Auth) -> Self {
+    pub(super) fn new(act: &'a Path, origin: &str, user: &'static str, auth: Auth) -> Self {
         let checkout = Checkout::new(act, RegistryOptions { auth, ..RegistryOptions::default() });
         checkout.git(&["rm", "-q", "-r", ".github", ".forgejo", "quorate.toml", "*.key.pub"]);
         checkout.git(&["remote", "set-url", "origin", origin]);
@@ -184,7 +194,7 @@ impl<'a> Project<'a> {
     }
 
     /// Runs `init` for the Sigstore of the test bed, and returns the next steps.
-    fn init(&self, program: &Path, options: &[&str]) -> String {
+    pub(super) fn init(&self, program: &Path, options: &[&str]) -> String {
         let Checkout { env, .. } = &self.checkout;
         let mut init = clean_command(program);
         init.args(["init", "--image", &env.repository()]).args(options);
@@ -195,7 +205,7 @@ impl<'a> Project<'a> {
     }
 
     /// Runs a command as the maintainer, for the image with this tag.
-    fn quorate(&self, words: &[&str], tag: &str) -> ProgramOutput {
+    pub(super) fn quorate(&self, words: &[&str], tag: &str) -> ProgramOutput {
         let Checkout { env, .. } = &self.checkout;
         let environment = [
             ("LOGIN", &*format!("{}:secret", self.user)),
@@ -215,7 +225,7 @@ impl<'a> Project<'a> {
     }
 
     /// Commits and tags a version with content of its own.
-    fn tag(&self, version: &str) {
+    pub(super) fn tag(&self, version: &str) {
         for (architecture, system) in [AMD64, ARM64] {
             let image = quorate_support::build_image(architecture, version).docker_archive();
             self.checkout.env.write(&format!("repository/builds/{system}"), image);
@@ -332,7 +342,7 @@ impl<'a> Project<'a> {
 }
 
 /// Runs the generated workflow below `folder`, and returns its log.
-fn run_workflow(checkout: &Checkout, folder: &str) -> String {
+pub(super) fn run_workflow(checkout: &Checkout, folder: &str) -> String {
     let file = checkout.path(&format!("repository/{folder}/workflows/release-images.yml"));
     checkout.run(file.to_str().unwrap()).exits(0).log
 }
@@ -418,7 +428,7 @@ fn gitlab_project(node: &Path) -> Project<'_> {
 }
 
 fn release_flake_on_gitlab(project: &Project<'_>, [node, modules]: [&Path; 2], packages: &[&str]) {
-    project.checkout.env.write("repository/.gitlab-ci.yml", "include: .gitlab/release-images.yml\n");
+    project.checkout.env.write("repository/.gitlab-ci.yml", INCLUDE);
     let options = ["--public-key", "../github.key.pub", "--job-image", "a.example/ci:1", "--offline"];
     project.init(quorate_program(), &[packages, &options].concat());
     project.tag("1.0.0");
@@ -427,6 +437,36 @@ fn release_flake_on_gitlab(project: &Project<'_>, [node, modules]: [&Path; 2], p
     gitlab.set("CI_COMMIT_TAG", "v1.0.0");
     gitlab.create_pipeline(&project.checkout).run(&[]).assert_passed();
     project.quorate(&["verify"], "latest").exits(0);
+}
+
+/// gitlab-ci-local has no runners, so this compares the tags of the jobs after it has merged the files.
+fn move_signing_job([node, modules]: [&Path; 2]) {
+    let project = gitlab_project(node);
+    project.checkout.env.write("repository/.gitlab-ci.yml", INCLUDE);
+    let options =
+        ["--build=make", "--public-key=../github.key.pub", "--job-image=a.example/ci:1", "--offline"];
+    let line = read_printed_block("guides/other-ci.md", "tags: []");
+    assert_contains(&project.init(quorate_program(), &options), line.trim());
+    project.commit("use quorate");
+
+    let gitlab = GitLab::new(&project.checkout, [node, modules]);
+    let list_tagged_jobs = |lines: &str| {
+        let pipeline = gitlab.create_pipeline(&project.checkout);
+        let jobs = format!("{INCLUDE}{lines}");
+        let merged = pipeline.write_jobs(&jobs).run(&["--preview"]).assert_passed();
+        let (mut job, mut tagged) = ("", Vec::new());
+        for line in merged.lines() {
+            if !line.is_empty() && !line.starts_with(' ') {
+                job = line;
+            } else if line == "  tags:" {
+                tagged.push(job.to_owned());
+            }
+        }
+        tagged.sort();
+        tagged
+    };
+    assert_eq!(list_tagged_jobs(""), ["quorate:build:", "quorate:image:"]);
+    assert_eq!(list_tagged_jobs(&line), ["quorate:build:"]);
 }
 
 /// The job image has no `quorate`, so each pipeline compiles it from the repository that `init` was installed from.

@@ -21,6 +21,8 @@ use super::forge_project::{
     assert_contains,
 };
 use super::gitea::{Gitea, WorkflowRun, use_stand_ins};
+use super::manual::replace_printed;
+use super::new_platform::{list_platforms, require_arm64};
 use super::untidy_project::{add_dockerfile, add_earlier_job};
 
 const DOCKERFILE: &str = "FROM scratch\nCOPY message model.bin theme/*.css /\n";
@@ -39,6 +41,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("forge::each_release_of_a_project_stays_pullable", needs, release_on_gitea),
         peers.trial("forge::a_late_vote_still_releases", needs, release_after_late_votes),
         peers.trial("forge::a_variant_is_released_next_to_its_image", needs, release_variant),
+        peers.trial("forge::the_steps_after_the_first_release_work", needs, follow_later_steps),
     ]
 }
 
@@ -206,7 +209,81 @@ fn release_variant([gitea, modules, runner, node, bwrap, buildkit, _, skopeo, _]
     project.run_second_builder("latest", ProjectRepository);
 }
 
+/// A limited token, a backport whose second vote is in another repository, a withdrawn candidate, and a new platform.
+fn follow_later_steps([gitea, modules, runner, node, bwrap, buildkit, ..]: [&Path; 9]) {
+    let gitea = Gitea::start(gitea, modules);
+    let _runner = gitea.start_runner([runner, node, bwrap, buildkit], &RUNNER_LABELS);
+    let mut project = ForgeProject::create(&gitea, buildkit);
+    project.write("Dockerfile", "FROM scratch\nCOPY message /\n");
+    project.adopt_quorate(&["--platform=amd64"]);
+    project.edit(WORKFLOW, "--wait 2h", "--wait 1s");
+    project.replace_token_of_init();
+    let first = project.push_version("1.0.0");
+    project.finish_release(&first, "1.0.0", ProjectRepository);
+
+    project.add_second_builder();
+    project.run_second_builder("1.0.0", OwnRepository);
+    project.edit("quorate.toml", "quorum = 1", "quorum = 2");
+    project.push_changes("Require two builders");
+
+    // The jobs of a backport only count the second vote if its branch names the repository too.
+    project.git(&["checkout", "--quiet", "-b", "hotfix", "v1.0.0"]);
+    let [blind, fixed] = [("1.0.1", false), ("1.0.2", true)].map(|(version, names_repository)| {
+        project.git(&["checkout", "--quiet", "hotfix"]);
+        if names_repository {
+            project.git(&["checkout", "--quiet", "main", "--", WORKFLOW]);
+        }
+        let candidate = project.push_pending_version(version);
+        project.git(&["checkout", "--quiet", "main"]);
+        project.run_second_builder(&candidate, OwnRepository);
+        let run = gitea.find_run(REPOSITORY, &format!("v{version}"));
+        run.rerun_all_jobs();
+        (run, candidate)
+    });
+    assert_contains(&blind.0.wait_for_job("release", "failure"), "votes are missing");
+    project.finish_release(&fixed.0, "1.0.2", OwnRepository);
+
+    project.verify(&blind.1, OwnRepository).exits(0);
+    project.withdraw(&blind.1);
+    assert_contains(&project.verify(&blind.1, OwnRepository).exits(1).stdout, "withdrawn");
+
+    project.add_arm64();
+    let grown = project.push_version("1.1.0");
+    project.cast_second_vote(&grown, "1.1.0", OwnRepository);
+    project.finish_release(&grown, "1.1.0", OwnRepository);
+    for (tag, platforms) in [("1.0.2", &["linux/amd64"][..]), ("latest", &["linux/amd64", "linux/arm64"])] {
+        assert_eq!(list_platforms(&project.verify(tag, OwnRepository).exits(0).json()), platforms, "{tag}");
+    }
+}
+
 impl<'a> ForgeProject<'a> {
+    /// Gives the jobs the token of an account that can only write the packages of the organisation, and deletes the first token.
+    fn replace_token_of_init(&self) {
+        const ACCOUNT: &str = "packages";
+
+        self.gitea.create_account(ACCOUNT);
+        self.let_account_push(ACCOUNT);
+        self.add_secret("REGISTRY_TOKEN", &self.gitea.create_token(ACCOUNT, "write:package"));
+        self.gitea.delete_token(USER, &format!("quorate {REPOSITORY} "));
+    }
+
+    /// Follows "Add a platform" for the policy, the jobs and the second builder.
+    fn add_arm64(&mut self) {
+        let time = self.git(&["log", "-1", "--format=%ct"]);
+        self.write("quorate.toml", &require_arm64(&self.read("quorate.toml"), &time));
+
+        let workflow = self.read(WORKFLOW);
+        let [start, end] = ["\n  build-amd64:\n", "\n  release:\n"].map(|job| workflow.rfind(job).unwrap());
+        let copies = workflow[start..end].replace("amd64", "arm64").replace("x86_64", "aarch64");
+        self.write(WORKFLOW, &[&workflow[..end], &copies, &workflow[end..]].concat());
+        self.edit(WORKFLOW, "needs: [image-amd64]", "needs: [image-amd64, image-arm64]");
+        self.edit(WORKFLOW, "--arch amd64", "--arch amd64,arm64");
+        // The second builder now votes while the job waits.
+        self.edit(WORKFLOW, "--wait 1s", "--wait 2h");
+
+        self.advice = replace_printed(&self.advice, "--platform amd64", "--platform amd64,arm64");
+    }
+
     /// Pushes a git tag that starts no workflow, and runs the line that `init` printed for the bot.
     fn release_as_bot(&self, version: &str) -> WorkflowRun<'a> {
         let git_tag = format!("v{version}");
@@ -314,9 +391,13 @@ impl<'a> ForgeProject<'a> {
 
     /// Gives the account of the second builder write access to the packages of the organisation.
     pub(crate) fn let_second_builder_push(&self) {
-        let team = json!({ "name": "builders", "units_map": { "repo.packages": "write" } });
+        self.let_account_push(SECOND_ACCOUNT);
+    }
+
+    fn let_account_push(&self, account: &str) {
+        let team = json!({ "name": account, "units_map": { "repo.packages": "write" } });
         let team = self.gitea.call("POST", &format!("orgs/{ORGANISATION}/teams"), &team);
-        self.gitea.call("PUT", &format!("teams/{}/members/{SECOND_ACCOUNT}", team["id"]), &Value::Null);
+        self.gitea.call("PUT", &format!("teams/{}/members/{account}", team["id"]), &Value::Null);
     }
 
     fn require_two_votes_and_a_record(&self) {

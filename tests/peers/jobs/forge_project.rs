@@ -234,10 +234,7 @@ impl<'a> ForgeProject<'a> {
 
     /// Adds a second builder whose account has no rights in the project. The release job also reads its repository.
     pub(crate) fn add_second_builder(&self) {
-        let account = json!({
-            "username": SECOND_ACCOUNT, "password": PASSWORD, "email": "friend@r.example", "must_change_password": false,
-        });
-        self.gitea.call("POST", "admin/users", &account);
+        self.gitea.create_account(SECOND_ACCOUNT);
         let login = format!("{SECOND_ACCOUNT}:{}", self.gitea.create_token(SECOND_ACCOUNT, "write:package"));
         let logins = json!({ "auths": { self.gitea.host(): { "auth": STANDARD.encode(login) } } });
         let home = self.home.path().join(SECOND_ACCOUNT);

@@ -73,12 +73,28 @@ impl Gitea {
         if answer.is_empty() { Value::Null } else { serde_json::from_slice(&answer).unwrap() }
     }
 
+    /// Creates a user whose password is [`PASSWORD`].
+    pub(crate) fn create_account(&self, user: &str) {
+        let email = format!("{user}@r.example");
+        let account =
+            json!({ "username": user, "password": PASSWORD, "email": email, "must_change_password": false });
+        self.call("POST", "admin/users", &account);
+    }
+
     /// Creates an access token with scopes that are separated by commas, for a user whose password is [`PASSWORD`].
     pub(crate) fn create_token(&self, user: &str, scope: &str) -> String {
-        let login = format!("Basic {}", STANDARD.encode(format!("{user}:{PASSWORD}")));
         let request = json!({ "name": scope, "scopes": scope.split(',').collect::<Vec<_>>() });
-        let token = self.send(&login, "POST", &format!("users/{user}/tokens"), &request);
+        let token = self.send(&format_login(user), "POST", &format!("users/{user}/tokens"), &request);
         serde_json::from_slice::<Value>(&token).unwrap()["sha1"].as_str().unwrap().to_owned()
+    }
+
+    /// Deletes the token of a user whose name begins with `prefix`.
+    pub(crate) fn delete_token(&self, user: &str, prefix: &str) {
+        let (login, path) = (format_login(user), format!("users/{user}/tokens"));
+        let tokens: Vec<Value> =
+            serde_json::from_slice(&self.send(&login, "GET", &path, &Value::Null)).unwrap();
+        let token = tokens.iter().find(|token| token["name"].as_str().unwrap().starts_with(prefix)).unwrap();
+        self.send(&login, "DELETE", &format!("{path}/{}", token["id"]), &Value::Null);
     }
 
     /// Creates a public repository, and returns its URL.
@@ -223,6 +239,11 @@ impl Gitea {
         let [id, number] = ["id", "run_number"].map(|field| found.as_ref().unwrap()[field].as_u64().unwrap());
         WorkflowRun { gitea: self, repository, id, number }
     }
+}
+
+/// Gitea only manages tokens after a login with the password.
+fn format_login(user: &str) -> String {
+    format!("Basic {}", STANDARD.encode(format!("{user}:{PASSWORD}")))
 }
 
 /// Points the third-party actions in a workflow or action at their stand-ins.
