@@ -8,8 +8,9 @@ use quorate_types::oci::Repository;
 use super::samples::{SampleImage, SampleLog, sample_policy, sample_time};
 use crate::anchor::ReleaseLogEntry;
 use crate::checked_release::ReleaseLogCheck;
+use crate::monitor::repositories::{find_judged_repository, list_policy_repositories};
 use crate::policy::model::{ContractRule, RepositoryScope};
-use crate::policy::requested_quorum::RequestedQuorum;
+use crate::policy::requested_quorum::{RequestedQuorum, advise_on_lower_environment};
 use crate::policy::{Policy, ReleaseExpectations, Verdict, VerdictPurpose};
 use crate::unread_votes::{
     UnreadVotes, can_decide_locally, is_pending, is_valid_without_unread_votes, lacks_votes,
@@ -196,6 +197,36 @@ fn a_caller_can_raise_the_quorum_but_not_lower_it() {
         let resolved = requested.resolve(&policy, &parse_repository(repository), &VerdictPurpose::Verify);
         let quorum = resolved.map(|required| required.map(|required| required.quorum.get()));
         assert_eq!(quorum.map_err(|error| error.kind()), expected, "{requested:?}");
+    }
+}
+
+#[test]
+fn only_a_tag_with_a_lower_quorum_than_the_checks_needs_its_own_policy() {
+    const RULES: &str = "environments = { staging = 1, production = 2 }\n\
+        tag = [{ name = 'staging', rule = 'forward', environment = 'staging' }, { name = 'latest', rule = 'newest' }]";
+
+    for (line, tag, has_advice) in [
+        ("", "staging", true),
+        ("", "latest", false),
+        ("verify = 'staging'", "staging", false),
+        ("verify = 'staging'", "latest", false),
+    ] {
+        let policy = sample_policy(&format!("{line}\n{RULES}"), "");
+        let advice = advise_on_lower_environment(&policy, &parse_repository("app"), &tag.parse().unwrap());
+        let names_line = advice.map(|advice| advice.contains("`verify = \"staging\"`"));
+        assert_eq!(names_line, has_advice.then_some(true), "{line}, {tag}");
+    }
+}
+
+#[test]
+fn monitor_searches_the_names_in_the_same_registry_with_the_rule_of_their_copy() {
+    let lines = "quorum = 2\nnames = ['ghcr.io/acme/build', 'ghcr.io/acme/own', 'quay.io/acme/app']\n\
+                 [[image]]\nrepository = 'ghcr.io/acme/own'\nplatforms = ['linux/amd64']\nquorum = 2";
+    let policy = sample_policy(lines, "");
+    assert_eq!(list_policy_repositories(&policy), ["app", "build", "own"].map(parse_repository).into());
+
+    for (searched, judged) in [("app", "app"), ("build", "app"), ("own", "own"), ("other", "other")] {
+        assert_eq!(find_judged_repository(&policy, &parse_repository(searched)), parse_repository(judged));
     }
 }
 
