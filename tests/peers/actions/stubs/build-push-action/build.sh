@@ -14,8 +14,9 @@ while read -r option; do
     *) echo "unknown option of the driver: $option" >&2 && exit 1 ;;
     esac
 done <<<"${DRIVER_OPTS-}"
-as_root=()
-if ((EUID)); then as_root=(unshare --map-auto --map-root-user --mount); fi
+# As in a container, the mounts are private. If one vanished while bubblewrap starts in another test, that start would fail.
+as_root=(unshare --mount)
+if ((EUID)); then as_root+=(--map-auto --map-root-user); fi
 # Without XDG_RUNTIME_DIR, runc would write to /run.
 daemon+=("XDG_RUNTIME_DIR=$folder" "${as_root[@]}")
 
