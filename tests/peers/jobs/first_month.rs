@@ -100,7 +100,9 @@ impl FirstMonth<'_, '_> {
         let log = self.project.checkout.path("log-of-the-wait");
         let _builder = ServerProcess::start(&mut self.project.shell(&script), &log, |_| Some(()));
 
-        self.project.run_workflow_for(&format!("refs/tags/{git_tag}")).exits(code)
+        let run = self.project.run_workflow_for(&format!("refs/tags/{git_tag}"));
+        assert_eq!(run.code, code, "{}{}", run.log, self.project.read("log-of-the-wait"));
+        run
     }
 
     fn commit(&mut self, workflow: &str, git_tag: &str) {
