@@ -23,20 +23,18 @@ fn private_registry(password: &str) -> Registry {
 
 #[test]
 fn a_production_copy_needs_no_build_but_stays_out_of_its_reach() {
-    let (project, production) = (UpstreamProject::new(), private_registry("push-token"));
-    project.release_image(&build_image("amd64", "one").docker_archive());
+    let (project, production) = (new_project(), private_registry("push-token"));
+    publish_and_vote(&project, "v1.0.0");
     let (original, copy) = (project.env.repository(), format!("{}/acme/app", production.host()));
     let rule =
         format!("repository = '{copy}'\nnames = ['{original}']\nplatforms = ['linux/amd64']\nquorum = 2");
     project.env.write("quorate.toml", format!("{}[[image]]\n{rule}\n", project.read("quorate.toml")));
-    let build = ["--build", "cp image.tar \"$RESULT\""];
 
-    assert_eq!(list_build_statuses(&project.rebuild(&build).exits(0)), ["v1.0.0 voted"]);
+    assert_eq!(list_build_statuses(&project.rebuild(&["--package", "app"]).exits(0)), ["v1.0.0 voted"]);
     assert!(production.requests().is_empty());
 
     project.env.write("pull.json", docker_config(&production.host(), "push-token"));
-    let with_login = [&build[..], &["--pull-login", "pull.json"]].concat();
-    project.rebuild(&with_login).exits(2).fails_with(&format!("can push to `{copy}`"));
+    project.rebuild(&["--pull-login", "pull.json"]).exits(2).fails_with(&format!("can push to `{copy}`"));
 }
 
 #[test]
