@@ -297,10 +297,7 @@ fn the_deployment_script_starts_only_the_judged_image() {
 
     let mut reader = Reader::after_releases(&["1.4.2"]);
     let folder = reader.folder.clone();
-    let script = blocks(&read("docs/guides/verify.md"), "sh")
-        .into_iter()
-        .find(|block| block.contains("kubectl"))
-        .unwrap();
+    let script = blocks(&chapter("docs/guides/verify.md", "Deploy an image"), "sh").join("\n");
     reader.write("deploy", &script);
     fs::create_dir(folder.join("bin")).unwrap();
     symlink(quorate_program(), folder.join("bin/quorate")).unwrap();
