@@ -20,9 +20,10 @@ use quorate_terminal::Printer;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::reference::ReferenceError;
-use quorate_types::oci::{Digest, Reference, Repository, Tag};
+use quorate_types::oci::{Reference, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use quorate_verify::policy::{ImageRule, Policy, VerdictPurpose};
 use url::Url;
@@ -38,8 +39,7 @@ use super::signing::SigningArgs;
 use super::timeouts;
 use super::unstated_git_tag::find_unstated_git_tag;
 use super::value_parsers::{
-    NAME_SEPARATORS, NO_REQUIREMENT, SeparatedList, flatten_lists, list_parser, parse_duration,
-    parse_image_name, parse_page_url,
+    NO_REQUIREMENT, SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_page_url,
 };
 use crate::ops::promote::{PromoteRequest, promote_release};
 
@@ -78,9 +78,12 @@ pub(super) struct PromoteArgs {
     /// Allow tags to move back to an older release
     #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_ALLOW_ROLLBACK")]
     allow_rollback: bool,
-    /// Allow tags to move away from this image, which the policy does not approve. May be repeated
-    #[arg(long, value_name = "OLD_DIGEST", value_parser = list_parser(NAME_SEPARATORS, parse_adopted_digest), env = "QUORATE_ADOPT")]
-    adopt: Vec<SeparatedList<Digest>>,
+    /// Allow tags to leave this unapproved image: a digest, or `previous`. May be repeated
+    ///
+    /// With `previous`, a tag may leave an image without any vote, with a warning, if that image has the highest version
+    /// tag that the tag accepts, and that version is lower than the release. This value can stay in a workflow.
+    #[arg(long, value_name = "OLD_IMAGE", env = "QUORATE_ADOPT")]
+    adopt: Vec<SeparatedList<AdoptedImage>>,
     /// Wait this long for missing votes, such as `30m`
     ///
     /// `quorate` also waits for the image's tag, and outlasts outages and rate limits. It does not wait if a builder
@@ -337,11 +340,6 @@ impl PromoteArgs {
             })
             .collect()
     }
-}
-
-/// A tag is not accepted, because it could move after the user has checked its image.
-fn parse_adopted_digest(text: &str) -> Result<Digest, String> {
-    text.parse().map_err(|error| format!("{error}; `quorate resolve IMAGE:TAG` prints the digest of a tag"))
 }
 
 /// The image that a tag must name before it moves.

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Parser};
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Tag};
+use quorate_types::oci::Tag;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
 
 use super::option_files::{format_path, read_option_file};
@@ -33,7 +34,7 @@ struct PromoteVariables {
     #[arg(long, env = "QUORATE_PROMOTE_TAG")]
     tag: Vec<SeparatedList<Tag>>,
     #[arg(long, env = "QUORATE_ADOPT")]
-    adopt: Vec<SeparatedList<Digest>>,
+    adopt: Vec<SeparatedList<AdoptedImage>>,
     #[arg(long, default_value = NO_REQUIREMENT, env = "QUORATE_QUORUM")]
     quorum: ValueOrAny<NonZeroU32>,
     #[arg(long, env = "QUORATE_ENVIRONMENT")]

@@ -35,8 +35,8 @@ inputs:
     default: ""
   adopt:
     description: >-
-      The digest of an image that was released before the project used quorate. Tags such as `latest` may move away from
-      this image
+      Images from before the project used quorate, which tags such as `latest` may leave: `previous` for the release with
+      the highest version tag, or digests, separated by commas
     default: ""
   dry-run:
     description: If `true`, the action moves no tag, and only reports what it would do

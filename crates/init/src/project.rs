@@ -4,6 +4,7 @@ use quorate_types::nix::Installable;
 use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag};
 use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::TransparencyLevel;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 
 use crate::forge::GITHUB_SYSTEMS;
 use crate::{
@@ -38,6 +39,8 @@ pub struct ProjectSettings {
     /// The description of the index.
     pub(crate) description: Option<String>,
     pub(crate) existing_workflows: ExistingWorkflows,
+    /// Whether the jobs have `--adopt previous`, instead of the digest in `extras`.
+    adopts_previous: bool,
 }
 
 /// The release workflow that a project has already. The jobs of a further image behave like it.
@@ -200,6 +203,7 @@ impl ProjectSettings {
             latest_tag: "latest".to_owned(),
             description: None,
             existing_workflows: ExistingWorkflows::default(),
+            adopts_previous: false,
         })
     }
 
@@ -351,6 +355,21 @@ impl ProjectSettings {
     #[doc(hidden)]
     pub fn with_existing_workflows(self, existing_workflows: ExistingWorkflows) -> Self {
         Self { existing_workflows, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn with_previous_adopted(self, adopts_previous: bool) -> Self {
+        Self { adopts_previous, ..self }
+    }
+
+    /// The value of `--adopt` in the jobs.
+    #[doc(hidden)]
+    pub fn adopted_image(&self) -> Option<AdoptedImage> {
+        if self.adopts_previous {
+            Some(AdoptedImage::Previous)
+        } else {
+            self.extras.adopt.map(AdoptedImage::Digest)
+        }
     }
 
     pub(crate) fn has_older_workflows(&self) -> bool {

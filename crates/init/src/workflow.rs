@@ -144,7 +144,7 @@ fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
         .with_quoted("build", project.build_command())
         .with_condition("is_flake", project.build_command().is_none())
         .with_quoted("builder", project.forge.builder_name())
-        .with_quoted("adopt", extras.adopt.map(|digest| digest.to_string()).as_deref())
+        .with_quoted("adopt", project.adopted_image().map(|image| image.to_string()).as_deref())
         .with_condition("has_key", project.has_key())
         .with_condition("has_trusted_root", extras.trusted_root)
         .with_condition("has_signing_config", extras.signing_config)

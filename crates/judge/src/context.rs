@@ -18,6 +18,7 @@ use quorate_types::oci::{Descriptor, Digest, Repository, Tag};
 use quorate_verify::attestation::{BundleRejection, NamedTrusts};
 use quorate_verify::policy::decision::promotion::{CommitHints, decide_promotion};
 use quorate_verify::policy::plan::ceilings::TagCeilings;
+use quorate_verify::policy::plan::previous_release::list_vote_subjects;
 use quorate_verify::policy::{DecisionInput, ImageRule, Policy, ReleaseExpectations, Verdict, decide};
 use quorate_verify::unread_votes;
 use quorate_verify::unread_votes::UnreadVotes;
@@ -428,10 +429,35 @@ impl<'a> JudgingContext<'a> {
 
     /// Whether any repository has a bundle that may be a vote on the image of one platform. Nothing is verified.
     pub async fn has_bundles(&self, repository: &Repository, image: Digest) -> Result<bool, Error> {
+        let found = self.collect_votes_everywhere(repository, image).await?;
+        Ok(found.iter().any(|collected| !collected.bundles.is_empty()))
+    }
+
+    /// Whether each repository has answered that it has no statement about any platform of an image. A bundle counts
+    /// whoever has signed it, and also if the registry only lists it.
+    pub async fn is_without_votes(
+        &self,
+        repository: &Repository,
+        image: &RawManifest,
+    ) -> Result<bool, Error> {
+        let Some(subjects) = list_vote_subjects(&image.media_type, &image.bytes) else { return Ok(false) };
+
+        let reads = subjects.into_iter().map(|subject| self.collect_votes_everywhere(repository, subject));
+        let found = try_join_all(reads).await?;
+        Ok(found
+            .iter()
+            .flatten()
+            .all(|collected| collected.bundles.is_empty() && collected.skipped.is_empty()))
+    }
+
+    async fn collect_votes_everywhere(
+        &self,
+        repository: &Repository,
+        image: Digest,
+    ) -> Result<Vec<CollectedBundles>, Error> {
         let location = repository.into();
         let places = self.vote_repositories(repository).into_iter().chain(self.origin_repositories(location));
-        let found = try_join_all(places.map(|place| self.collect_votes(location, place, image))).await?;
-        Ok(found.iter().any(|collected| !collected.bundles.is_empty()))
+        try_join_all(places.map(|place| self.collect_votes(location, place, image))).await
     }
 
     /// The repositories that may have votes on an image of `repository`.

@@ -25,7 +25,7 @@ use quorate_verify::policy::TransparencyLevel;
 use self::part::InitPart;
 use self::pieces_arg::{COPIES, PiecesArg};
 use self::prompt::{TerminalPrompt, asks_optional_questions, parse_one_line_command};
-use self::review::{Proposal, SettingsReview};
+use self::review::{Proposal, SettingsReview, connect_unless_offline};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS};
 use super::option_files::{format_path, read_public_key};
@@ -192,7 +192,8 @@ impl InitArgs {
         let review = SettingsReview { session, detected: &detected, forge, is_offline: self.offline };
         let Proposal { request, settings, is_reviewed, .. } = review.settle(request).await?;
 
-        let plan = InitPlan::new(&request, forge, detected, settings, &origin).await?;
+        let registry = connect_unless_offline(session, self.offline)?;
+        let plan = InitPlan::new(&request, forge, detected, settings, &origin, registry.as_ref()).await?;
         if plan.project.build_lacks_result() {
             session.warn(
                 "`--build` does not mention `$RESULT`, and the job fails if the image is not there. For a Dockerfile, remove \

@@ -4,6 +4,7 @@
 
 use std::fmt::Display;
 
+use quorate_clients::registry::Registry;
 use quorate_init::{
     BuildMethod, FlakeOutputs, FlakePackage, Forge, GitTagPattern, SettingOption, list_flake_builds,
 };
@@ -20,6 +21,13 @@ use crate::ops::init::{DetectedProject, InitPlan, InitRequest, InitSettings, is_
 /// Seconds to wait for the registry.
 const REGISTRY_TIMEOUT_SECONDS: u64 = 10;
 const QUESTION: &str = "Enter to accept, the number of a setting to change it, or `q` to quit:";
+
+pub(super) fn connect_unless_offline(
+    session: &CommandSession,
+    is_offline: bool,
+) -> Result<Option<Registry>, Error> {
+    (!is_offline).then(|| session.registry_client(REGISTRY_TIMEOUT_SECONDS)).transpose()
+}
 
 pub(super) struct SettingsReview<'a> {
     pub(super) session: &'a CommandSession,
@@ -114,8 +122,7 @@ impl SettingsReview<'_> {
         let Self { session, detected, forge, is_offline } = *self;
         TerminalPrompt::new(session.printer).ask_for_missing(&mut request, forge, detected).await?;
 
-        let registry =
-            if is_offline { None } else { Some(session.registry_client(REGISTRY_TIMEOUT_SECONDS)?) };
+        let registry = connect_unless_offline(session, is_offline)?;
         let previous = previous.map(|previous| &previous.settings);
         let settings = InitSettings::derive(&request, forge, detected, registry.as_ref(), previous).await?;
         Ok(Proposal { rows: settings.to_rows(&request, detected), request, settings, is_reviewed: false })

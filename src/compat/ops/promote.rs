@@ -13,6 +13,7 @@ use quorate_system::messages::TextCallback;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
 use quorate_verify::attestation::{CommitHash, NamedTrusts};
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::moves::{ExpectedTagTarget, MoveAllowances};
 use quorate_verify::policy::{Policy, RequiredQuorum};
 
@@ -76,7 +77,13 @@ impl<'a> PromoteRequest<'a> {
             checked_out_commit: None,
             expect_old: request.old.clone(),
             allow_rollback: request.allow.rollback,
-            adopt: request.adopt.iter().copied().chain(request.allow.adopt).collect(),
+            adopt: request
+                .adopt
+                .iter()
+                .copied()
+                .chain(request.allow.adopt)
+                .map(AdoptedImage::Digest)
+                .collect(),
             wait: request.wait,
             step_timeout: request.look,
             copy_timeout: request.copying,

@@ -136,6 +136,12 @@ impl EarlierSetup {
         Ok(earlier)
     }
 
+    pub(super) fn adopts_previous(&self) -> bool {
+        let lines = self.workflow.lines().filter_map(|line| line.split_once(':'));
+        let mut values = lines.filter(|(key, _)| matches!(key.trim(), "adopt" | "QUORATE_ADOPT"));
+        values.any(|(_, value)| value.contains("previous"))
+    }
+
     pub(super) fn classify_workflow(&self) -> ExistingWorkflows {
         let has_line = |start: &str| self.workflow.lines().any(|line| line.trim_start().starts_with(start));
 

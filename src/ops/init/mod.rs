@@ -9,6 +9,7 @@ mod fresh_copies;
 pub(crate) mod new_files;
 mod pieces;
 mod plan;
+mod previous_release;
 mod private_sigstore;
 mod request;
 mod search;

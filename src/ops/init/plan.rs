@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use quorate_clients::registry::Registry;
 use quorate_init::{
     BuildChoice, BuildMethod, FlakePackage, Forge, GeneratedFile, LatestTagState, OptionalProjectSettings,
     POLICY_PATH, ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, have_same_name,
@@ -19,6 +20,7 @@ use super::detect::DetectedProject;
 use super::earlier_setup::EarlierSetup;
 use super::forge_settings::ForgeApi;
 use super::pieces::{ProgramOrigin, ci_file_copies};
+use super::previous_release::is_previous_release;
 use super::request::InitRequest;
 use super::search::find_hidden_workflows;
 use super::settings::InitSettings;
@@ -67,9 +69,19 @@ impl InitPlan {
         detected: DetectedProject,
         settings: InitSettings,
         origin: &ProgramOrigin,
+        registry: Option<&Registry>,
     ) -> Result<Self, Error> {
         let new_key = request.prepare_new_key(forge, &detected)?;
         let project = build_project(request, forge, &detected, &settings, new_key.as_ref(), origin)?;
+        // The jobs of a further image use the program of the first image, which may be too old for `previous`.
+        let knows_previous = request.earlier.as_ref().is_none_or(EarlierSetup::adopts_previous);
+        let adopts_previous = match (registry, settings.latest) {
+            (Some(registry), LatestTagState::PointsTo(latest)) if knows_previous => {
+                Box::pin(is_previous_release(registry, &project, latest)).await == Some(true)
+            }
+            _ => false,
+        };
+        let project = project.with_previous_adopted(adopts_previous);
 
         let top = &detected.checkout.top;
         let [mut policy, mut workflow] = plan_project_files(&project)?;

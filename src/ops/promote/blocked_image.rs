@@ -1,6 +1,6 @@
 //! An image that the registry refuses to serve, as Harbor does after its scanner has found a vulnerability.
 //!
-//! The position of such a release is not known. So a tag only leaves it with `--adopt`.
+//! The position of such a release is not known. So a tag only leaves it if `--adopt` has its digest.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -71,7 +71,7 @@ impl PromotionRun<'_> {
         // `--adopt` would move a tag back from a higher version.
         let (newer, older): (Vec<_>, Vec<_>) =
             stuck.iter().partition(|(tag, _)| tag.higher_version_tag.is_some());
-        let adopted = older.iter().map(|(_, (digest, _))| **digest).chain(self.request.adopt.iter().copied());
+        let adopted = older.iter().map(|(_, (digest, _))| **digest);
         let mut requested = self.request.tags.clone();
         let advice = if newer.is_empty() {
             "if this release is to replace the blocked release".to_owned()

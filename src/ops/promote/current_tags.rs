@@ -15,6 +15,7 @@ use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::plan::moves::CurrentTagTarget;
 use quorate_verify::policy::plan::newest_release::MAX_RIVAL_TAGS;
 use quorate_verify::policy::plan::planner::{PlanStep, TagPlanner};
+use quorate_verify::policy::plan::previous_release::PreviousReleaseSearch;
 use quorate_verify::policy::plan::{CurrentTag, NewerReleaseResult, TagMoveOptions, TagPlan, plan_tags};
 use quorate_verify::policy::{Approval, TagKind};
 
@@ -134,6 +135,12 @@ impl PromotionRun<'_> {
                     let list = self.list_tags_once(&mut tag_list).await;
                     let higher = self.find_higher_version_tag(approval, &planner.tags()[index], list).await?;
                     planner.record_higher_version_tag(index, higher);
+                }
+                PlanStep::FindPreviousVersionTag(index) => {
+                    let list = self.list_tags_once(&mut tag_list).await;
+                    let previous =
+                        Box::pin(self.find_previous_version_tag(approval, &tags[index], list)).await?;
+                    planner.record_previous_version_tag(index, previous);
                 }
                 PlanStep::SearchNewerRelease(request) => {
                     let list = self.list_tags_once(&mut tag_list).await;
@@ -277,7 +284,7 @@ impl PromotionRun<'_> {
                 },
             };
 
-            let current = CurrentTag { tag: tag.clone(), kind: *kind, target, higher_version_tag: None };
+            let current = CurrentTag::new(tag.clone(), *kind, target);
             images.push(ImageUnderTag { current, manifest: manifest.clone(), position });
         }
         images
@@ -295,17 +302,55 @@ impl PromotionRun<'_> {
         current: &CurrentTag,
         list: &RepositoryTagList,
     ) -> Result<Option<Tag>, Error> {
-        let listed = match list {
-            RepositoryTagList::Read(listed) => listed,
-            RepositoryTagList::Unsupported => return Ok(None),
-            RepositoryTagList::Failed(error) => return Err(error.clone()),
-        };
+        let Some(listed) = list.require_tags()? else { return Ok(None) };
 
-        let mut higher = approval.list_higher_version_tags(&current.tag, &self.request.tags, listed);
-        higher.truncate(MAX_RIVAL_TAGS);
+        let higher = approval.list_higher_version_tags(&current.tag, &self.request.tags, listed);
+        self.find_tag_of_same_image(current, higher).await
+    }
+
+    /// The version tag that shows that a tag points to its previous release, if that image has no votes.
+    async fn find_previous_version_tag(
+        &self,
+        approval: &Approval,
+        tagged: &ImageUnderTag,
+        list: &RepositoryTagList,
+    ) -> Result<Option<Tag>, Error> {
+        // An image that the registry blocks has no position, and only its digest adopts it.
+        let ImageUnderTag { current, manifest: Some(image), position: Some(_) } = tagged else {
+            return Ok(None);
+        };
+        let Some(listed) = list.require_tags()? else { return Ok(None) };
+
+        let repository = self.request.destination();
+        let rules = self.context.policy.rules_for_repository(repository);
+        let search = PreviousReleaseSearch::for_approval(&rules, &current.tag, approval);
+        let tags = search.map(|search| search.list_version_tags(listed)).unwrap_or_default();
+        let Some(previous) = self.find_tag_of_same_image(current, tags).await? else { return Ok(None) };
+
+        // The votes for the position do not show this: they leave out unreadable repositories, and an image without an index.
+        let is_without_votes =
+            self.step_context().is_without_votes(repository, image).await.map_err(|error| {
+                let hint = error.hint_text().unwrap_or("run the same command again").to_owned();
+                Error::undecided(format!("no tag moved: it is not known whether `{previous}` has votes"))
+                    .caused_by(error)
+                    .hint(format!(
+                        "{hint}. If `{}` may leave that image in any case, add:\n--adopt {}",
+                        current.tag, image.digest
+                    ))
+            })?;
+        Ok(is_without_votes.then_some(previous))
+    }
+
+    /// The first of these tags that has the same image as `current`.
+    async fn find_tag_of_same_image(
+        &self,
+        current: &CurrentTag,
+        mut tags: Vec<Tag>,
+    ) -> Result<Option<Tag>, Error> {
+        tags.truncate(MAX_RIVAL_TAGS);
         let digests =
-            fetch_tag_digests(&self.step_context().registry, self.request.destination(), &higher).await?;
-        Ok(higher.into_iter().find(|tag| digests.get(tag).copied() == current.target.other_digest()))
+            fetch_tag_digests(&self.step_context().registry, self.request.destination(), &tags).await?;
+        Ok(tags.into_iter().find(|tag| digests.get(tag).copied() == current.target.other_digest()))
     }
 }
 

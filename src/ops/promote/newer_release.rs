@@ -44,6 +44,11 @@ impl RepositoryTagList {
     pub(super) fn tags(&self) -> Option<&BTreeSet<Tag>> {
         if let Self::Read(tags) = self { Some(tags) } else { None }
     }
+
+    /// `None` only if the registry has no such list.
+    pub(super) fn require_tags(&self) -> Result<Option<&BTreeSet<Tag>>, Error> {
+        if let Self::Failed(error) = self { Err(error.clone()) } else { Ok(self.tags()) }
+    }
 }
 
 impl PromotionRun<'_> {

@@ -1,5 +1,6 @@
 //! The plan of a promotion, for `status` and `publish`. It runs the steps of `promote` up to the first write.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use quorate_judge::context::JudgingContext;
@@ -10,10 +11,11 @@ use quorate_system::files::journal::Journal;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::messages::NoMessages;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Reference, Repository, Tag};
+use quorate_types::oci::{Reference, Repository, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::RequiredQuorum;
 use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 
 use super::steps::PlannedPromotion;
 use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun};
@@ -28,7 +30,7 @@ pub(crate) struct PromoteArguments {
     /// The versions of the commit that count. No option sets them, so a printed command needs `git_ref`.
     pub(crate) only_versions: Vec<ReleaseVersion>,
     pub(crate) tags: Vec<Tag>,
-    pub(crate) adopt: Vec<Digest>,
+    pub(crate) adopt: Vec<AdoptedImage>,
     pub(crate) raised_quorum: Option<RequiredQuorum>,
 }
 
@@ -47,8 +49,7 @@ impl PromoteArguments {
     }
 
     pub(crate) fn to_command(&self) -> PrintedCommand {
-        let adopt = self.adopt.iter().copied().collect();
-        self.to_dry_run(&Interrupt::default()).to_command(&self.tags, &adopt)
+        self.to_dry_run(&Interrupt::default()).to_command(&self.tags, &BTreeSet::new())
     }
 
     pub(crate) fn to_dry_run<'a>(&self, interrupt: &'a Interrupt) -> PromoteRequest<'a> {

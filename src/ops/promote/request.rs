@@ -16,6 +16,7 @@ use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::model::names::suggest_rule_name;
 use quorate_verify::policy::model::version::{GitTagTemplate, ReleaseVersion};
 use quorate_verify::policy::plan::TagMoveOptions;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use quorate_verify::policy::{Approval, Policy, RequiredQuorum, TagKind};
 
@@ -52,7 +53,7 @@ pub(crate) struct PromoteRequest<'a> {
     /// Whether tags may move back to an older release.
     pub(crate) allow_rollback: bool,
     /// Unapproved images that tags may leave.
-    pub(crate) adopt: Vec<Digest>,
+    pub(crate) adopt: Vec<AdoptedImage>,
     /// How long to wait for missing votes, and for a registry or service that is down.
     pub(crate) wait: Option<Duration>,
     /// The time limit for each step, such as judging the image once, or writing the tags.
@@ -108,7 +109,7 @@ impl PromoteRequest<'_> {
             are_tags_named: !self.tags.is_empty(),
             expected_targets: self.expect_old.clone(),
             allow_rollback: self.allow_rollback,
-            adopted_digests: self.adopt.clone(),
+            adopted: self.adopt.clone(),
         }
     }
 
@@ -138,15 +139,18 @@ impl PromoteRequest<'_> {
         GitTagTemplate::default().parse_version(&format!("refs/tags/{git_tag}"))
     }
 
-    /// The main options of this request as a command, with other values for `--tag` and `--adopt`.
-    pub(super) fn to_command(&self, tags: &[Tag], adopt: &BTreeSet<Digest>) -> PrintedCommand {
+    /// The main options of this request as a command, with other values for `--tag`, and further ones for `--adopt`.
+    pub(super) fn to_command(&self, tags: &[Tag], also_adopted: &BTreeSet<Digest>) -> PrintedCommand {
+        let digests = also_adopted.iter().copied().map(AdoptedImage::Digest);
+        let adopt: BTreeSet<_> = self.adopt.iter().copied().chain(digests).collect();
+
         PrintedCommand::new("promote", self.image_name())
             .with_options("--to", &self.to)
             .with_options("--expect-commit", &self.commit)
             .with_options("--ref", &self.git_ref)
             .with_options("--votes-from", &self.evidence_from)
             .with_options("--tag", tags)
-            .with_options("--adopt", adopt)
+            .with_options("--adopt", &adopt)
     }
 
     /// The tags of the request, and how each may move.

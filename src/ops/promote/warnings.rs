@@ -1,6 +1,6 @@
 //! The warnings for a promotion that succeeds, but protects less than its user may expect.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::verdict::describe_refusal;
@@ -114,7 +114,7 @@ impl PromotionRun<'_> {
         let request = self.request;
         let loses_image_tag = request.untag.iter().any(|removed| request.is_image_tag(removed.tag()));
         let mut command = if verdict.digest == promoted && !loses_image_tag {
-            request.to_command(&request.tags, &request.adopt.iter().copied().collect())
+            request.to_command(&request.tags, &BTreeSet::new())
         } else {
             let git_refs = verdict
                 .approval()

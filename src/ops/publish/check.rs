@@ -9,6 +9,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::TagKind;
 use quorate_verify::policy::alarms::{CheckedTag, FirstApprovals};
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::offers::{OfferSkipCause, TagRoute, is_channel};
 use quorate_verify::policy::plan::scheduled_job::{FailureCause, JobStep};
 
@@ -104,7 +105,7 @@ impl PublishRun<'_> {
             prefix: None,
             forge_tags: Some(self.publisher.names.git_tags.clone()),
             tags: Vec::new(),
-            adopt: self.request.adopt.clone(),
+            adopt: self.request.adopt.iter().copied().map(AdoptedImage::Digest).collect(),
             quorum: self.request.quorum,
             environment: self.request.environment.clone(),
         }

@@ -8,6 +8,7 @@ use quorate_types::oci::{Digest, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::offers::OfferSkipCause;
 use quorate_verify::policy::plan::publisher::OfferStep;
 use quorate_verify::policy::plan::tag_names::{TagName, VersionOffer};
@@ -259,7 +260,7 @@ impl PublishRun<'_> {
                 &VerdictPurpose::Promote(tags.clone()),
             )?,
             tags,
-            adopt: request.adopt.clone(),
+            adopt: request.adopt.iter().copied().map(AdoptedImage::Digest).collect(),
             ..PromoteArguments::new(request.build.at_digest(image))
         })
     }

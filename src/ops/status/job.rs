@@ -7,8 +7,9 @@ use quorate_report::promote::{PromoteReport, TagAction};
 use quorate_report::status::{JobTask, ReleaseRow, ReleaseState, Remedy, RepositoryStatus};
 use quorate_report::verdict::describe_refusal;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::oci::{Repository, Tag};
 use quorate_verify::policy::alarms::RemedyRank;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
 use quorate_verify::policy::plan::release_tags::ImageVersions;
 use quorate_verify::policy::plan::scheduled_job::{
@@ -31,7 +32,7 @@ pub(crate) struct JobOptions {
     pub(crate) forge_tags: Option<ForgeTags>,
     // The options that the job gives `promote`.
     pub(crate) tags: Vec<Tag>,
-    pub(crate) adopt: Vec<Digest>,
+    pub(crate) adopt: Vec<AdoptedImage>,
     pub(crate) quorum: Option<NonZeroU32>,
     pub(crate) environment: Option<String>,
 }

@@ -8,6 +8,7 @@ use quorate_report::status::{PlannedTag, Promotion};
 use quorate_types::error::Error;
 use quorate_types::reason::Reason;
 use quorate_verify::anchor::release::ReleaseRecord;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::{Refusal, TagKind, Verdict};
 
 use super::StatusRun;
@@ -100,7 +101,7 @@ impl StatusRun<'_> {
         let is_unverified = |tag: &&TagReport| matches!(tag.refusal, Some((Reason::TagUnverified, _)));
         let unverified: Vec<_> = report.tags.iter().filter(is_unverified).collect();
         if !unverified.is_empty() {
-            let adopt = unverified.iter().filter_map(|tag| tag.before).collect();
+            let adopt = unverified.iter().filter_map(|tag| tag.before).map(AdoptedImage::Digest).collect();
             let command = self.try_command(&PromoteArguments { adopt, ..arguments.clone() }).await;
 
             if report.were_blocking_tags_moved_by_hand() {

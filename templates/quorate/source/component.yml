@@ -85,7 +85,8 @@ spec:
       default: ""
     adopt:
       description: >-
-        The digest of an image from before the project used quorate. Tags such as `latest` may move away from this image
+        Images from before the project used quorate, which tags such as `latest` may leave: `previous` for the release
+        with the highest version tag, or digests, separated by commas
       default: ""
     commit-time:
       description: Writes the time of the commit into the index, as its creation time

@@ -590,6 +590,24 @@ fn the_first_release_replaces_the_current_latest() {
     let back = format!("--tag {0}:latest {0}@{before}", env.repository());
     assert!(output.contains(&back), "{output}");
     assert!(!init(&["--offline"]).contains(&before));
+
+    // Without git tags, the first release is 1.0.0.
+    let with_digest = format!("\n          adopt: '{before}'\n");
+    env.move_tag_by_hand("0.9.0", "latest");
+    let output = init(&[]);
+    assert!(output.contains("\n          adopt: 'previous'\n") && output.contains(&back), "{output}");
+    assert!(init(&["--branch", "main"]).contains(&with_digest));
+    env.push("0.9.1", "amd64", "another image");
+    assert!(init(&[]).contains(&with_digest));
+
+    let adopts_previous = |version: &str, digest: &str| {
+        env.move_tag_by_hand(version, digest);
+        env.move_tag_by_hand("latest", digest);
+        init(&[]).contains("adopt: 'previous'")
+    };
+    assert!(!adopts_previous("0.9.2", &env.approved_version("0.9.2", "10").digest));
+    assert!(adopts_previous("0.9.3", &before));
+    assert!(!adopts_previous("1.4.1", &before));
 }
 
 #[test]

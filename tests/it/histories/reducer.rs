@@ -8,7 +8,7 @@ use super::steps::{Action, History, PLATFORMS, PromoteOption, Step};
 type Simplification = fn(&mut History);
 
 /// The options that a history can lose, by their names in `HISTORY_WITHOUT`.
-const OPTIONS: [(&str, Simplification); 12] = [
+const OPTIONS: [(&str, Simplification); 13] = [
     ("faults", |history| history.steps.iter_mut().for_each(|step| step.fault = None)),
     ("repeats", |history| history.steps.iter_mut().for_each(|step| step.is_repeated = false)),
     ("release-log", |history| history.setup.has_release_log = false),
@@ -17,6 +17,7 @@ const OPTIONS: [(&str, Simplification); 12] = [
     ("long-lists", |history| history.setup.has_long_tag_lists = false),
     ("arm64", |history| history.setup.platforms = &PLATFORMS[..1]),
     ("adopt", |history| remove_option(history, PromoteOption::Adopt)),
+    ("adopt-previous", |history| remove_option(history, PromoteOption::AdoptPrevious)),
     ("allow-rollback", |history| remove_option(history, PromoteOption::AllowRollback)),
     ("expect-commit", |history| remove_option(history, PromoteOption::ExpectCommit)),
     ("record", |history| remove_option(history, PromoteOption::Record)),

@@ -136,6 +136,31 @@ fn a_newer_image_that_the_log_lacks_does_not_keep_latest() {
     assert_keeps_all_promises(&History { setup, steps: steps.concat() });
 }
 
+/// The first job is a backport, which must not take `latest`. Then the same option serves both lines.
+#[test]
+fn a_project_with_earlier_releases_adopts_the_previous_ones() {
+    let builds = [("1.3.0", 'A'), ("1.4.1", 'B'), ("1.3.1", 'C'), ("1.4.2", 'D')];
+    let [old_line, old, fix, first] = [0_u8, 1, 2, 3].map(|commit| {
+        let (version, content) = builds[usize::from(commit)];
+        build_of(commit.into(), &format!("refs/tags/v{version}"), content)
+    });
+    let by_hand = |tag: &str| Action::EditRegistry(RegistryEdit::MoveTag(tag.to_owned()));
+    let adopt = |build| {
+        Action::Promote(Promotion {
+            options: [PromoteOption::AdoptPrevious].into(),
+            ..Promotion::of_candidate(build)
+        })
+    };
+    let steps = [
+        run_jobs(old_line, ["1.3.0", "1.3"].map(by_hand)),
+        run_jobs(old, ["1.4.1", "1.4", "1", "latest"].map(by_hand)),
+        run_jobs(fix, [vote_by(0, fix), adopt(fix)]),
+        run_jobs(first, [vote_by(0, first), promote_candidate(first), adopt(first)]),
+        vec![Step::new(fix, adopt(fix))],
+    ];
+    assert_keeps_all_promises(&History { setup: simple_setup(), steps: steps.concat() });
+}
+
 /// One builder moves `latest` back, and dissents about the newer release. Only the withdrawal makes the tag valid.
 #[test]
 fn a_dissent_about_a_logged_release_does_not_free_latest() {

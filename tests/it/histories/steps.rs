@@ -238,6 +238,8 @@ impl Promotion {
 pub enum PromoteOption {
     /// `--adopt`, with the image of each mutable tag.
     Adopt,
+    /// `--adopt previous`.
+    AdoptPrevious,
     AllowRollback,
     /// `--expect-commit`, with the commit of the build.
     ExpectCommit,

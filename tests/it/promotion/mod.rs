@@ -11,6 +11,7 @@ mod latest_tag;
 mod mixed_votes;
 mod outdated_policy;
 mod policy_ref;
+mod previous_release;
 mod promote;
 mod promote_faults;
 mod promote_record;

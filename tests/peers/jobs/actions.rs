@@ -500,14 +500,16 @@ fn keep_own_build(act: &Path) {
     checkout.git(&["commit", "-q", "-a", "-m", "one builder is enough"]);
     checkout.env.push("latest", "amd64", "from before");
     let before = checkout.env.tag_digest("latest").unwrap();
+    checkout.env.move_tag_by_hand("1.4.1", "latest");
+    checkout.git(&["tag", "v1.4.2"]);
     // `latest` does not move without permission, and not in a dry run.
     checkout.run("own-build.yml").exits(1).logs("tag-unverified");
-    checkout.variables.push(("ADOPT", before.clone()));
+    checkout.variables.push(("ADOPT", "previous".into()));
     checkout.variables.push(("DRY_RUN", "yes".into()));
     checkout.run("own-build.yml").exits(0).logs("can be promoted (dry run)");
     assert_eq!(checkout.env.tag_digest("latest"), Some(before.clone()));
     checkout.variables.pop();
-    checkout.run("own-build.yml").exits(0);
+    checkout.run("own-build.yml").exits(0).logs("left the image of `1.4.1`");
     let commit = checkout.git(&["rev-parse", "HEAD"]);
     assert_ne!(checkout.env.tag_digest("latest"), Some(before));
     assert_eq!(checkout.env.tag_digest("latest"), checkout.env.tag_digest(&format!("git-{commit}")));

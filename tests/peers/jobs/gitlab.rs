@@ -229,11 +229,15 @@ fn run_release(checkout: &Checkout, gitlab: &mut GitLab) {
     checkout.with_page_and_record_key();
     checkout.env.push("latest", "amd64", "from before");
     let before = checkout.tag_digest("latest").unwrap();
+    checkout.env.push("1.4.1", "amd64", "from before");
+    gitlab.set("CI_COMMIT_TAG", "v1.4.2");
     let pipeline = gitlab.create_pipeline(checkout);
     // An image without votes is only replaced if the pipeline adopts it, and not in a dry run.
-    pipeline.include(&inputs_with(&json!({}))).run(&[]).assert_job_failed(PROMOTE, 1, "tag-unverified");
+    let for_git_tags = inputs_with(&json!({ "promote-if": "$CI_COMMIT_TAG" }));
+    pipeline.include(&for_git_tags).run(&[]).assert_job_failed(PROMOTE, 1, "tag-unverified");
     let mut inputs = inputs_with(&json!({
-        "adopt": before, "page": "empty.html", "record-key": checkout.path("record.key"), "dry-run": true,
+        "promote-if": "$CI_COMMIT_TAG",
+        "adopt": "previous", "page": "empty.html", "record-key": checkout.path("record.key"), "dry-run": true,
     }));
     pipeline.include(&inputs).run(&[PROMOTE]).assert_passed();
     assert_eq!((checkout.tag_digest("latest"), pipeline.read_page()), (Some(before), None));
@@ -241,7 +245,9 @@ fn run_release(checkout: &Checkout, gitlab: &mut GitLab) {
     inputs["dry-run"] = false.into();
     let log = pipeline.include(&inputs).run(&[PROMOTE]).assert_passed();
     assert!(pipeline.read_page().unwrap().contains("\"bundle\":"));
-    for text in ["record  signed and attached", "/artifacts/file/quorate-pages/app.html"] {
+    for text in
+        ["left the image of `1.4.1`", "record  signed and attached", "/artifacts/file/quorate-pages/app.html"]
+    {
         assert!(log.contains(text), "{text}: {log}");
     }
     let candidate = format!("git-{}", checkout.git(&["rev-parse", "HEAD"]));

@@ -312,13 +312,18 @@ impl InitAdvice<'_> {
             return None;
         }
 
+        let (value, otherwise) = if self.project.branch().is_some() || self.project.is_further_image() {
+            ("DIGEST", "")
+        } else {
+            ("previous", ". If that image has no version tag, use its digest")
+        };
         let setting = match self.project.forge() {
-            Forge::GitHub => "`adopt: DIGEST` to the job `release`",
-            Forge::GitLab => "`adopt: DIGEST` below `inputs:`",
-            Forge::Forgejo | Forge::Gitea => "`QUORATE_ADOPT: DIGEST` to the job `release`",
+            Forge::GitHub => format!("`adopt: {value}` to the job `release`"),
+            Forge::GitLab => format!("`adopt: {value}` below `inputs:`"),
+            Forge::Forgejo | Forge::Gitea => format!("`QUORATE_ADOPT: {value}` to the job `release`"),
         };
         Some(AdviceParagraph::new(format!(
-            "if `quorate resolve {}:{}` prints a digest, add {setting}",
+            "if `quorate resolve {}:{}` prints a digest, add {setting}{otherwise}",
             self.project.image(),
             self.project.latest_tag()
         )))

@@ -3,6 +3,7 @@
 use quorate_init::{
     BuildChoice, ExistingReleaseJobs, Forge, ImageVariant, LatestTagState, POLICY_PATH, PushingLineKind,
 };
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 
 use super::advice::InitAdvice;
 use super::old_steps::list_other_steps;
@@ -79,10 +80,17 @@ impl InitAdvice<'_> {
             Forge::GitLab => "quorate:promote",
             Forge::GitHub | Forge::Forgejo | Forge::Gitea => "release",
         };
+        let adoption = match self.project.adopted_image() {
+            Some(AdoptedImage::Previous) => "",
+            _ if self.project.is_further_image() => {
+                ", and add the digest of its image tag, such as `1.3`, to `adopt`"
+            }
+            _ => ", and add `previous` to `adopt`",
+        };
         Some(AdviceParagraph::new(format!(
             "delete the job that pushes `{}` or a version, or its push; removing only its tags is not enough. {places}, but \
-             `init` can miss one. Before a backport, make the same changes on its branch, and add the digest of its image tag, such as `1.3`, to `adopt`. Jobs that need the old push, such as a deployment, must now follow the job \
-             `{release_job}` in {}",
+             `init` can miss one. Before a backport, make the same changes on its branch{adoption}. Jobs that need the old \
+             push, such as a deployment, must now follow the job `{release_job}` in {}",
             self.project.latest_tag(),
             self.project.workflow_path()
         )))

@@ -343,6 +343,8 @@ impl PromoteReport {
                 tag.action = if earlier_tag.before.is_some() { TagAction::Moved } else { TagAction::Created };
                 tag.before = earlier_tag.before;
                 tag.before_version = earlier_tag.before_version;
+                tag.allowed = earlier_tag.allowed;
+                tag.unapproved_before = earlier_tag.unapproved_before;
             } else if tag.action == TagAction::Skipped
                 && earlier_tag.moves_to_newer_release()
                 && earlier_tag.after == tag.after

@@ -47,6 +47,7 @@ impl PromoteReport {
 
         let verb = if self.dry_run { "would move" } else { "moved" };
         let mut warnings = self.risks.clone();
+        warnings.extend(self.warn_of_previous_releases());
         for ((release, image), tags) in tags_by_release {
             warnings.push(format!(
                 "{} {verb} to {release}, the newest approved release. A rollback only lasts with a withdrawal: if \

@@ -1,9 +1,9 @@
 //! The notes and hints of `promote` about an image that a tag names, and that the policy does not approve.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::error::Error;
-use quorate_types::oci::Digest;
+use quorate_types::oci::{Digest, Tag};
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
 use quorate_verify::policy::decision::withdrawn_images::ReleaseImages;
@@ -31,6 +31,8 @@ pub struct UnapprovedImage {
     /// The name of the release, if its votes or a version tag show that the image is one.
     release_name: Option<String>,
     sign: ReleaseSign,
+    /// The version tag by which `--adopt previous` lets a tag leave the image.
+    previous_version_tag: Option<Tag>,
     /// Whether the image is only refused under this tag, so that it needs no repair.
     belongs_to_other_rule: bool,
     /// Whether the image has its quorum, so that no tag is advised to leave it for an older release.
@@ -67,6 +69,7 @@ impl UnapprovedImage {
             images: verdict.images.clone(),
             release_name,
             sign: ReleaseSign::under_tag(current),
+            previous_version_tag: current.previous_version_tag.clone(),
             belongs_to_other_rule: false,
             only_lacks_log_entry: verdict.only_lacks_log_entry(),
             cause,
@@ -116,6 +119,28 @@ impl PromoteReport {
             }
         }
         notes
+    }
+
+    /// A warning for each image that tags leave by `--adopt previous`. Nobody has examined that image.
+    pub(super) fn warn_of_previous_releases(&self) -> Vec<String> {
+        let mut tags_by_image: BTreeMap<(&Tag, Digest), Vec<String>> = BTreeMap::new();
+        for tag in self.tags.iter().filter(|tag| tag.is_written()) {
+            if let Some(UnapprovedImage { digest, previous_version_tag: Some(previous), .. }) =
+                &tag.unapproved_before
+            {
+                tags_by_image.entry((previous, *digest)).or_default().push(format!("`{}`", tag.tag));
+            }
+        }
+
+        let verb = if self.dry_run { "would leave" } else { "left" };
+        let warn = |((previous, digest), tags): ((&Tag, Digest), Vec<String>)| {
+            format!(
+                "{} {verb} the image of `{previous}`, which has no votes (`--adopt previous`). If that is not your release \
+                 from before the first vote, find out who pushed {digest}",
+                tags.join(", ")
+            )
+        };
+        tags_by_image.into_iter().map(warn).collect()
     }
 
     /// Whether no release job has moved the tags that cannot leave their unapproved images. The remedy is `--adopt` then,

@@ -386,8 +386,9 @@ codes! {
                 meaning: "The tag names an image that the policy does not approve.",
                 cause: "an image from before `quorate`, or a newer release that has a dissent, has lost its votes, or no \
                     longer meets the policy",
-                fix: "leave the tag out with `--tag`, or restore or withdraw the newer release; for an image from before \
-                    `quorate`, or a tag that was moved by hand, add `--adopt DIGEST`",
+                fix: "leave the tag out with `--tag`, or restore or withdraw the newer release; for the last release before \
+                    `quorate`, add `--adopt previous`; for an image without a version tag, or a tag that was moved by hand, \
+                    add `--adopt DIGEST`",
                 see: "reference/promotion.md#a-tag-names-an-unapproved-image";
             TagFeed = "tag-feed",
                 meaning: "The tag does not accept releases with this target, git ref or version.",

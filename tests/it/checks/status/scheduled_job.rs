@@ -117,6 +117,23 @@ quorate promote server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
 }
 
 #[test]
+fn the_job_adopts_only_the_previous_release() {
+    let env = start_with_line_tags();
+    let adopt = [("QUORATE_ADOPT", "previous")];
+    push_index_without_votes(&env, "latest");
+    env.approved_version("1.4.2", "10");
+    assert_eq!(plan_job(&env, &adopt), ["1.4.2 fail refused"]);
+    env.quorate_with(&PLAN, &adopt).exits(0).stdout.find("--adopt previous --dry-run").unwrap();
+
+    env.move_tag_by_hand("1.4.1", "latest");
+    assert_eq!(plan_job(&env, &[]), ["1.4.2 fail refused"]);
+    assert_eq!(plan_job(&env, &adopt), ["1.4.2 promote 1,1.4.2,latest"]);
+
+    env.move_tag_by_hand("2.0.0", "latest");
+    assert_eq!(plan_job(&env, &adopt), ["1.4.2 fail refused"]);
+}
+
+#[test]
 fn a_tag_behind_a_release_fails_the_job_with_the_choices_of_status() {
     let env = start_with_line_tags();
     let good = env.release_version("1.4.0", "10");

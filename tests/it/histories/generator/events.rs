@@ -250,7 +250,9 @@ impl Generator {
     fn promote_other(&mut self, build: Build, fault: Option<Fault>) {
         let other = self.pick_other_build(build);
         let mut promotion = Promotion::of_candidate(other);
-        promotion.options.extend(self.random.has_chance(60).then_some(PromoteOption::Adopt));
+        let adoption =
+            if self.random.has_chance(60) { PromoteOption::Adopt } else { PromoteOption::AdoptPrevious };
+        promotion.options.insert(adoption);
         self.add_with_fault(other, Action::Promote(promotion), fault);
     }
 

@@ -156,6 +156,9 @@ impl Player<'_> {
         for digest in &request.adopted {
             add(&["--adopt", digest]);
         }
+        if request.has(PromoteOption::AdoptPrevious) {
+            add(&["--adopt", "previous"]);
+        }
         if *target == RepositoryRole::Mirror {
             add(&["--to", &self.project.repository(RepositoryRole::Mirror)]);
         }

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use super::{ANY_RESULT, CheckResult, check_exit_code};
 use crate::histories::git::{Commit, GitRef, Version};
-use crate::histories::model::{Completeness, Fit, Holder, Image, Model, Position, TagKind, TagRules};
+use crate::histories::model::{
+    ApprovedCommit, Completeness, Fit, Holder, Image, Model, Position, TagKind, TagRules,
+};
 use crate::histories::process::Outcome;
-use crate::histories::steps::{PromoteOption, Promotion, RepositoryRole};
+use crate::histories::steps::{ConcurrentEvent, PromoteOption, Promotion, RepositoryRole};
 
 /// A promotion with the values of its options.
 pub struct Request<'a> {
@@ -203,6 +205,7 @@ impl<'a> Request<'a> {
         let kind = model.classify(tag);
         let fit = release.fit_tag(tag);
         let is_adopted = self.adopted.contains(&current.digest);
+        let is_previous = self.adopts_as_previous(model, release, tag, current);
         let may_move_back = self.has(PromoteOption::AllowRollback);
 
         match current.as_holder(tag) {
@@ -211,7 +214,12 @@ impl<'a> Request<'a> {
             _ if current.completeness == Completeness::Some => Unspecified,
             _ if current.completeness == Completeness::None => NamesTheRelease,
             _ if current.is_withdrawn_for(tag) => NamesTheRelease,
-            Holder::Stranger | Holder::Former(_) if is_adopted => NamesTheRelease,
+            Holder::Stranger
+                if is_previous && matches!(self.promotion.meanwhile, ConcurrentEvent::Rival { .. }) =>
+            {
+                Unspecified
+            }
+            Holder::Stranger | Holder::Former(_) if is_adopted || is_previous => NamesTheRelease,
             Holder::Former(_) | Holder::Release(_) if may_move_back => NamesTheRelease,
             Holder::Former(held)
                 if Fit::Accepted(held) <= fit && !self.has_higher_tag(model, release, tag, current) =>
@@ -224,6 +232,44 @@ impl<'a> Request<'a> {
             Holder::Release(_) if current.is_valid_release() => StaysOnNewer,
             Holder::Release(_) => Unspecified,
         }
+    }
+
+    /// Whether `--adopt previous` lets a tag leave its `current` image.
+    pub fn adopts_as_previous(&self, model: &Model, release: &Image, tag: &str, current: &Image) -> bool {
+        let place = self.promotion.target;
+        let repository = model.repository(place);
+        let platforms: Vec<&str> =
+            repository.find(&current.digest).into_iter().flat_map(|index| index.children()).collect();
+        let has_votes =
+            model.list_votes(place).any(|stored| platforms.contains(&stored.vote.subject.as_str()));
+        let is_blocked =
+            self.has_higher_tag(model, release, tag, current) && !self.has(PromoteOption::AllowRollback);
+        if !self.has(PromoteOption::AdoptPrevious) || has_votes || is_blocked {
+            return false;
+        }
+
+        let is_accepted = |version: &Version| release.tag_rules.accepts_ref(tag, GitRef::Tag(*version));
+        let own: BTreeSet<Version> = release
+            .commits_for(tag)
+            .iter()
+            .flat_map(ApprovedCommit::list_versions)
+            .filter(is_accepted)
+            .collect();
+        let version_tags = (model.list_release_tags(place))
+            .filter(|(name, _)| model.classify(name) == TagKind::Immutable)
+            .filter_map(|(name, digest)| {
+                let name = name.trim_start_matches('v');
+                Some((Version::parse(name).or_else(|| Version::parse(&format!("{name}.0")))?, digest))
+            });
+
+        // A rival can create a version tag after the process has listed the tags.
+        let has_rival = matches!(self.promotion.meanwhile, ConcurrentEvent::Rival { .. });
+        let previous = version_tags
+            .filter(|(version, _)| is_accepted(version) && !own.contains(version))
+            .map(|(version, digest)| (version, *digest == current.digest))
+            .filter(|(_, is_current)| *is_current || !has_rival)
+            .max();
+        previous.is_some_and(|(version, is_current)| is_current && Some(&version) < own.last())
     }
 
     /// Whether a tag with a higher version than the release names the `current` image.

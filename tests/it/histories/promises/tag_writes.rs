@@ -104,7 +104,11 @@ fn check_move(
         let is_adopted = request.adopted.contains(&from.digest);
         let may_leave = |held: Fit| to.fit_tag(tag) >= held || request.has(PromoteOption::AllowRollback);
         match from.as_holder(tag) {
-            Holder::Stranger => is_adopted,
+            Holder::Stranger => {
+                let release = request.find_release(model);
+                is_adopted
+                    || release.is_some_and(|release| request.adopts_as_previous(model, &release, tag, &from))
+            }
             Holder::Former(held) => is_adopted || may_leave(Fit::Accepted(held)),
             Holder::Release(held) => may_leave(held) || is_adopted && !from.is_valid_release(),
         }

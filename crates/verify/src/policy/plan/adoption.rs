@@ -1,10 +1,50 @@
-//! Whether `promote` and `status` advise `--adopt` for a tag that cannot leave an unapproved image.
+//! The values of `--adopt`, and whether `promote` and `status` advise that option for a tag that cannot leave an unapproved image.
 //!
 //! That image may be a newer release that has lost its approval. `--adopt` would then move the tag back (invariant 36).
+
+use std::fmt;
+use std::str::FromStr;
+
+use quorate_types::oci::Digest;
 
 use super::CurrentTag;
 use super::moves::CurrentTagTarget;
 use super::release_tags::{ReleaseTags, TagChange, TagForm};
+
+/// An unapproved image that moving tags may leave.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum AdoptedImage {
+    /// For each tag, its [previous release](super::previous_release), if that has no votes.
+    Previous,
+    Digest(Digest),
+}
+
+impl AdoptedImage {
+    const PREVIOUS: &'static str = "previous";
+}
+
+/// A tag is not accepted, because it could move after the user has checked its image.
+impl FromStr for AdoptedImage {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        if text == Self::PREVIOUS {
+            return Ok(Self::Previous);
+        }
+        text.parse().map(Self::Digest).map_err(|error| {
+            format!("{error}; write `previous`, or the digest that `quorate resolve IMAGE:TAG` prints")
+        })
+    }
+}
+
+impl fmt::Display for AdoptedImage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Previous => f.write_str(Self::PREVIOUS),
+            Self::Digest(digest) => write!(f, "{digest}"),
+        }
+    }
+}
 
 /// The strongest sign that the unapproved image under a tag is a release.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,8 +94,6 @@ impl ReleaseSign {
 
 #[cfg(test)]
 mod tests {
-    use quorate_types::oci::Digest;
-
     use super::AdoptAdvice::{IfMovedByHand, Never, Remedy};
     use super::*;
     use crate::policy::model::tag::TagKind;
@@ -81,10 +119,8 @@ mod tests {
         ] {
             let higher_version_tag = higher_tag.map(|tag| tag.parse().unwrap());
             let current = CurrentTag {
-                tag: "latest".parse().unwrap(),
-                kind: TagKind::Newest,
-                target,
                 higher_version_tag,
+                ..CurrentTag::new("latest".parse().unwrap(), TagKind::Newest, target)
             };
             let advise = |form, change| {
                 let tag = ReleaseTag { name: "1.4".parse().unwrap(), form, version: None, change };

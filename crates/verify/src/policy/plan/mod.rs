@@ -10,6 +10,7 @@ pub mod moves;
 pub mod newest_release;
 pub mod offers;
 pub mod planner;
+pub mod previous_release;
 pub mod publisher;
 pub mod release_tags;
 pub mod scheduled_job;
@@ -17,9 +18,10 @@ pub mod tag_names;
 
 use std::collections::BTreeMap;
 
-use quorate_types::oci::{Digest, Tag};
+use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
+use self::adoption::AdoptedImage;
 use self::moves::{CurrentTagTarget, ExpectedTagTarget, MoveAllowances, TagMove};
 use super::decision::approval::{Approval, TagSearchScope};
 use super::decision::refusal::Refusal;
@@ -35,7 +37,7 @@ pub struct TagMoveOptions {
     /// Whether tags may move back to an older release.
     pub allow_rollback: bool,
     /// Unapproved images that tags may leave.
-    pub adopted_digests: Vec<Digest>,
+    pub adopted: Vec<AdoptedImage>,
 }
 
 /// A tag before the promotion.
@@ -46,6 +48,15 @@ pub struct CurrentTag {
     pub target: CurrentTagTarget,
     /// A tag with a higher version that names the same unapproved image. Such an image may have lost its votes.
     pub higher_version_tag: Option<Tag>,
+    /// With [`AdoptedImage::Previous`]: the tag of the previous version, if it points to the same image without votes.
+    pub previous_version_tag: Option<Tag>,
+}
+
+impl CurrentTag {
+    /// A tag whose image has not been compared with any version tag.
+    pub fn new(tag: Tag, kind: TagKind, target: CurrentTagTarget) -> Self {
+        Self { tag, kind, target, higher_version_tag: None, previous_version_tag: None }
+    }
 }
 
 /// The result of the search for a newer release than the promoted one.
@@ -132,9 +143,11 @@ pub fn plan_tags(
 
 /// The step for a tag if no newer release exists.
 fn plan_step_by_rules(approval: &Approval, current: &CurrentTag, options: &TagMoveOptions) -> TagStep {
-    let CurrentTag { tag, kind, target: before, higher_version_tag } = current;
+    let CurrentTag { tag, kind, target: before, higher_version_tag, previous_version_tag } = current;
     let expected = options.expected_targets.get(tag).copied().unwrap_or_default();
-    let adopt = before.other_digest().filter(|digest| options.adopted_digests.contains(digest));
+    let adopt = before.other_digest().filter(|digest| {
+        previous_version_tag.is_some() || options.adopted.contains(&AdoptedImage::Digest(*digest))
+    });
     let allowances = MoveAllowances { rollback: options.allow_rollback, adopt };
     let tag_move = moves::plan_tag_move(approval, tag, *kind, before, expected, &allowances);
 

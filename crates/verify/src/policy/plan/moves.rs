@@ -89,7 +89,7 @@ pub enum TagMove {
     Replace,
     /// The tag moves back to an older release, because the caller permits it.
     Rollback,
-    /// The tag moves away from an image that is not approved, because the caller names its digest.
+    /// The tag moves away from an image that is not approved, because the caller adopts it.
     Adopt,
     /// The tag already names the digest.
     Keep,

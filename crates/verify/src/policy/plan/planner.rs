@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
+use super::adoption::AdoptedImage;
 use super::moves::{CurrentTagTarget, TagMove};
 use super::newest_release::SearchRequest;
 use super::{
@@ -23,6 +24,8 @@ pub enum PlanStep {
     /// The tag points to an unapproved image. It may be a newer release that has lost its votes, which only a tag with a
     /// higher version shows.
     FindHigherVersionTag(usize),
+    /// The tag may only leave its image if that is the [previous release](super::previous_release), and has no votes.
+    FindPreviousVersionTag(usize),
     SearchNewerRelease(SearchRequest),
     Done(TagPlan),
 }
@@ -34,6 +37,7 @@ pub struct TagPlanner<'a> {
     tags: Vec<CurrentTag>,
     with_checked_logs: BTreeSet<usize>,
     with_checked_versions: BTreeSet<usize>,
+    with_checked_previous: BTreeSet<usize>,
     searched_tags: BTreeSet<Tag>,
     search_results: BTreeMap<Tag, NewerReleaseResult>,
 }
@@ -46,6 +50,7 @@ impl<'a> TagPlanner<'a> {
             tags,
             with_checked_logs: BTreeSet::new(),
             with_checked_versions: BTreeSet::new(),
+            with_checked_previous: BTreeSet::new(),
             searched_tags: BTreeSet::new(),
             search_results: BTreeMap::new(),
         }
@@ -65,6 +70,11 @@ impl<'a> TagPlanner<'a> {
         {
             return PlanStep::FindHigherVersionTag(position);
         }
+        if let Some(position) =
+            self.find_open_tag(&self.with_checked_previous, Self::may_be_on_previous_release)
+        {
+            return PlanStep::FindPreviousVersionTag(position);
+        }
         match self.find_open_search() {
             Some(request) => PlanStep::SearchNewerRelease(request),
             None => PlanStep::Done(plan_tags(self.approval, &self.tags, &self.search_results, self.options)),
@@ -82,6 +92,13 @@ impl<'a> TagPlanner<'a> {
         self.with_checked_versions.insert(position);
         if let Some(current) = self.tags.get_mut(position) {
             current.higher_version_tag = higher;
+        }
+    }
+
+    pub fn record_previous_version_tag(&mut self, position: usize, previous: Option<Tag>) {
+        self.with_checked_previous.insert(position);
+        if let Some(current) = self.tags.get_mut(position) {
+            current.previous_version_tag = previous;
         }
     }
 
@@ -126,6 +143,16 @@ impl<'a> TagPlanner<'a> {
             TagStep::Write(TagMove::Replace) | TagStep::Refuse(Refusal { reason: Reason::TagUnverified, .. })
         );
         is_unapproved && depends_on_order && !self.options.allow_rollback
+    }
+
+    fn may_be_on_previous_release(&self, current: &CurrentTag) -> bool {
+        self.options.adopted.contains(&AdoptedImage::Previous)
+            && matches!(current.target, CurrentTagTarget::Other { .. })
+            && current.higher_version_tag.is_none()
+            && matches!(
+                self.plan_by_rules(current),
+                TagStep::Refuse(Refusal { reason: Reason::TagUnverified, .. })
+            )
     }
 
     fn plan_by_rules(&self, current: &CurrentTag) -> TagStep {

@@ -7,6 +7,7 @@ use serde::Deserialize;
 
 use crate::policy::decision::promotion::{CommitHints, decide_promotion};
 use crate::policy::model::version::ReleaseVersion;
+use crate::policy::plan::adoption::AdoptedImage;
 use crate::policy::plan::moves::CurrentTagTarget;
 use crate::policy::plan::planner::{PlanStep, TagPlanner};
 use crate::policy::plan::{CurrentTag, NewerReleaseResult, TagMoveOptions, TagStep};
@@ -121,12 +122,7 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
                 CurrentTagTarget::judge_tagged_image(&policy, &candidate, &evidence, sample_time(), tag).0
             }
         };
-        CurrentTag {
-            tag: tag.clone(),
-            kind: policy.image_rules()[0].find_tag_kind(tag).unwrap(),
-            target: before,
-            higher_version_tag: None,
-        }
+        CurrentTag::new(tag.clone(), policy.image_rules()[0].find_tag_kind(tag).unwrap(), before)
     };
     let current: Vec<_> =
         if requested_tags.is_empty() { approval.release_tags() } else { requested_tags.clone() }
@@ -136,12 +132,15 @@ fn plan_case(case: &PromotionCase, rules: &str) -> (String, BTreeMap<String, Str
     let options = TagMoveOptions {
         are_tags_named: !requested_tags.is_empty(),
         allow_rollback: has_option("rollback"),
-        adopted_digests: Vec::from_iter(has_option("adopt").then(|| image("old").candidate.digest())),
+        adopted: Vec::from_iter(
+            has_option("adopt").then(|| AdoptedImage::Digest(image("old").candidate.digest())),
+        ),
         ..TagMoveOptions::default()
     };
     let mut planner = TagPlanner::new(approval, current.clone(), &options);
     let plan = loop {
         match planner.next_step() {
+            PlanStep::FindPreviousVersionTag(position) => planner.record_previous_version_tag(position, None),
             PlanStep::CheckReleaseLogs(position) => planner.record_release_logs(position, false),
             PlanStep::FindHigherVersionTag(position) => {
                 planner.record_higher_version_tag(

@@ -134,7 +134,7 @@ fn the_image_under_a_tag_decides_what_else_is_read() {
         let approval = approve(LINES, git_ref);
         let tag = tag.parse().unwrap();
         let kind = approval.permitted_tag_kind(&tag).unwrap();
-        let current = [CurrentTag { tag, kind, target, higher_version_tag: None }];
+        let current = [CurrentTag::new(tag, kind, target)];
         let options = TagMoveOptions { allow_rollback, ..TagMoveOptions::default() };
 
         let mut planner = TagPlanner::new(&approval, current.to_vec(), &options);
@@ -148,6 +148,10 @@ fn the_image_under_a_tag_decides_what_else_is_read() {
                 PlanStep::FindHigherVersionTag(position) => {
                     reads.push("version tags".to_owned());
                     planner.record_higher_version_tag(position, None);
+                }
+                PlanStep::FindPreviousVersionTag(position) => {
+                    reads.push("previous release".to_owned());
+                    planner.record_previous_version_tag(position, None);
                 }
                 PlanStep::SearchNewerRelease(request) => {
                     reads.push(format!("{:?}", request.scope));
@@ -171,7 +175,7 @@ fn the_answers_to_the_planner_decide_its_next_step() {
             let version = ReleaseVersion::parse(version);
             let target =
                 CurrentTagTarget::Release { digest, sequence: 4, commit: sample_commit('a'), version };
-            CurrentTag { tag: tag(name), kind: TagKind::Newest, target, higher_version_tag: None }
+            CurrentTag::new(tag(name), TagKind::Newest, target)
         });
         let planner = TagPlanner::new(&approval, current.to_vec(), &options);
         assert!(matches!(planner.next_step(), PlanStep::CheckReleaseLogs(1)));
@@ -236,12 +240,7 @@ fn the_version_tags_of_a_git_ref_have_its_whole_version() {
 fn a_rollback_ignores_a_newer_release_that_is_known() {
     let [tag, newer] = ["latest", "1.5.0"].map(|name| name.parse::<Tag>().unwrap());
     let searches = [(tag.clone(), NewerReleaseResult::NewerRelease(newer.clone()))].into();
-    let current = [CurrentTag {
-        tag,
-        kind: TagKind::Newest,
-        target: CurrentTagTarget::Absent,
-        higher_version_tag: None,
-    }];
+    let current = [CurrentTag::new(tag, TagKind::Newest, CurrentTagTarget::Absent)];
 
     for (allow_rollback, step) in
         [(false, TagStep::WriteNewer(TagMove::Create, newer)), (true, TagStep::Write(TagMove::Create))]

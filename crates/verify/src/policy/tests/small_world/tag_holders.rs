@@ -141,7 +141,7 @@ impl World {
             CurrentTagTarget::judge_tagged_image(policy, &candidate, &holder.evidence, sample_time(), &tag);
 
         let searches = [(tag.clone(), NewerReleaseResult::NoNewerRelease)].into();
-        let current = CurrentTag { tag, kind: TagKind::Newest, target, higher_version_tag: None };
+        let current = CurrentTag::new(tag, TagKind::Newest, target);
         plan_tags(approval, &[current], &searches, &TagMoveOptions::default()).steps.pop()
     }
 
