@@ -39,6 +39,7 @@ mod release_records;
 mod resolve;
 mod run;
 mod scheduled_job;
+mod selected_commit;
 mod service;
 mod session;
 mod signing;

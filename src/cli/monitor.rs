@@ -97,7 +97,8 @@ impl CliCommand for MonitorArgs {
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         if self.service.every.is_some() && self.rules.policy_ref.is_given() {
-            return Err(Error::invalid_request("`--policy-ref` and `--every` cannot be combined")
+            let option = if self.rules.policy_ref.fetch_policy { "--fetch-policy" } else { "--policy-ref" };
+            return Err(Error::invalid_request(format!("`{option}` and `--every` cannot be combined"))
                 .hint("`monitor` fetches no later commits, so give it a file with `--policy FILE`"));
         }
 

@@ -1,7 +1,6 @@
 //! The policy in the current folder, if the default branch has later changes to it (invariant 9).
 
 use quorate_system::ci::default_branch::{BranchComparison, OutdatedPolicy, compare_with_default_branch};
-use quorate_system::ci::named_commit::FETCH_MAIN;
 use quorate_system::files;
 use quorate_types::text::to_printable_line;
 
@@ -36,10 +35,10 @@ pub(super) async fn warn_of_outdated_policy(
     match Box::pin(compare_with_default_branch(&path)).await {
         Ok(None) => {}
         Ok(Some(comparison)) if comparison.branches.is_empty() => {
-            check.missing_branch_warning = Some(format_warning(&format!(
-                "this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Name the current \
-                 policy with `--policy`, or fetch that branch, for example:\n{FETCH_MAIN}"
-            )));
+            check.missing_branch_warning = Some(format_warning(
+                "this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Add \
+                 `--fetch-policy`, or name the current policy with `--policy`",
+            ));
         }
         Ok(Some(comparison)) => check.later_policy = warn_of_later_changes(&local, comparison, session),
         Err(why) => session.warn(&format_warning(&to_printable_line(&why))),
@@ -122,7 +121,7 @@ fn warn_with_advice(local: &str, outdated: &OutdatedPolicy, advice: &str, sessio
 
     if !outdated.has_common_commit {
         session.print_note(&format!(
-            "this clone shares no commit with `{branch}`, whose policy may be the older one. Run `git fetch --unshallow` first"
+            "this clone shares no commit with `{branch}`, whose policy may be the older one. `--fetch-policy` reads the current one"
         ));
     }
 }

@@ -72,7 +72,7 @@ impl CliCommand for PackArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.approval.rules.load_given_or_local_policy(session).await?;
         let page_parts = match &self.page {
-            Some(page) => Some((read_empty_page(page)?, self.read_policy_files().await?)),
+            Some(page) => Some((read_empty_page(page)?, self.read_policy_files(session).await?)),
             None => None,
         };
 
@@ -126,9 +126,9 @@ impl CliCommand for PackArgs {
 }
 
 impl PackArgs {
-    async fn read_policy_files(&self) -> Result<PolicyWithFiles, Error> {
+    async fn read_policy_files(&self, session: &CommandSession) -> Result<PolicyWithFiles, Error> {
         let path = self.approval.rules.policy_path();
-        if let Some(committed) = self.approval.rules.policy_ref.read_policy_files(path).await? {
+        if let Some(committed) = self.approval.rules.policy_ref.read_policy_files(path, session).await? {
             return Ok(committed);
         }
 

@@ -1,26 +1,24 @@
-//! `--policy-ref`: the policy of a branch or commit (invariant 9).
+//! `--policy-ref` and `--fetch-policy`: the policy of a branch or commit (invariant 9).
 
 use std::path::Path;
+use std::sync::Arc;
 
 use clap::Args;
-use quorate_report::style::quote_for_shell;
-use quorate_system::ci::commit_files::CheckoutFolders;
-use quorate_system::ci::committed_policy::{PolicyWithFiles, has_uncommitted_policy, read_committed_policy};
-use quorate_system::ci::committed_root::read_committed_root;
-use quorate_system::ci::default_branch::find_unpushed_policy;
-use quorate_system::ci::named_commit::{NamedCommit, to_git_error};
-use quorate_system::files;
+use clap::builder::BoolishValueParser;
+use quorate_system::ci::committed_policy::{PolicyWithFiles, read_committed_policy};
+use quorate_system::sync::lock;
 use quorate_types::error::Error;
-use quorate_types::text::to_printable_line;
 use quorate_verify::policy::Policy;
 
 use super::policy_url::refuse_policy_url;
+use super::selected_commit::SelectedCommit;
 use super::session::CommandSession;
+use super::timeouts;
 
 /// The path of the policy without `--policy`.
 pub(super) const DEFAULT_POLICY: &str = "quorate.toml";
 
-/// The option of commands that read a policy once.
+/// The options of commands that can read their policy from git.
 #[derive(Args)]
 pub(super) struct PolicyRefArg {
     /// Git branch or commit with the policy
@@ -28,6 +26,12 @@ pub(super) struct PolicyRefArg {
     /// For example `origin/main`. `--policy` is then its path, by default `quorate.toml`.
     #[arg(long, value_name = "REF", env = "QUORATE_POLICY_REF")]
     policy_ref: Option<String>,
+    /// Read the current policy from the git remote
+    ///
+    /// The branch is the default branch of `origin`, unless `--policy-ref` names another, such as `upstream/main`. The
+    /// checkout stays unchanged.
+    #[arg(long, value_parser = BoolishValueParser::new(), env = "QUORATE_FETCH_POLICY")]
+    pub(super) fetch_policy: bool,
 }
 
 /// Takes the place of [`PolicyRefArg`] in a service, which would never see a later commit.
@@ -35,11 +39,12 @@ pub(super) struct PolicyRefArg {
 pub(super) struct NoPolicyRef {}
 
 impl PolicyRefArg {
+    /// Whether the policy comes from a commit.
     pub(super) fn is_given(&self) -> bool {
-        self.policy_ref.is_some()
+        self.policy_ref.is_some() || self.fetch_policy
     }
 
-    /// The policy that this option and the `path` of `--policy` name. `None` if neither is given.
+    /// The policy that these options and the `path` of `--policy` name. `None` if none is given.
     pub(super) async fn read_named_policy(
         &self,
         path: Option<&Path>,
@@ -51,102 +56,55 @@ impl PolicyRefArg {
         self.read_policy(or_default_policy(path), session).await.map(Some)
     }
 
-    /// The policy at `path`: in the named commit, or without this option on the disk.
+    /// The policy at `path`: in the named commit, or without these options on the disk.
     pub(super) async fn read_policy(&self, path: &Path, session: &CommandSession) -> Result<Policy, Error> {
-        match &self.policy_ref {
-            Some(name) => Box::pin(read_and_announce(name, path, session)).await,
-            None => session.read_policy(path),
+        refuse_policy_url(path, &session.typed)?;
+        let Some(selected) = self.select_commit(session).await? else { return session.read_policy(path) };
+
+        let policy = Box::pin(selected.read_and_announce_policy(path, session)).await?;
+        // Printed commands keep `--fetch-policy`, which takes no hash.
+        if !self.fetch_policy {
+            session.typed.set_policy_commit(selected.hash().clone());
         }
+        Ok(policy)
     }
 
-    /// Reads the policy with its files, and prints nothing. `None` without this option.
-    pub(super) async fn read_policy_files(&self, path: &Path) -> Result<Option<PolicyWithFiles>, Error> {
-        let Some(name) = &self.policy_ref else { return Ok(None) };
-        let (checkout, named) = Box::pin(find_commit(name)).await?;
-        Box::pin(read_committed_policy(checkout.at(&named.commit), path)).await.map(Some)
+    /// Reads the policy with its files, and prints nothing. `None` without these options.
+    pub(super) async fn read_policy_files(
+        &self,
+        path: &Path,
+        session: &CommandSession,
+    ) -> Result<Option<PolicyWithFiles>, Error> {
+        let Some(selected) = self.select_commit(session).await? else { return Ok(None) };
+        Box::pin(read_committed_policy(selected.files(), path)).await.map(Some)
+    }
+
+    /// The commit of these options. It is selected once, because a branch can move during a run.
+    pub(super) async fn select_commit(
+        &self,
+        session: &CommandSession,
+    ) -> Result<Option<Arc<SelectedCommit>>, Error> {
+        if let Some(selected) = session.selected_commit() {
+            return Ok(Some(selected));
+        }
+
+        let name = self.policy_ref.as_deref();
+        let selected = match name {
+            Some(name) if name.trim().is_empty() => {
+                return Err(Error::invalid_request("`--policy-ref` is empty").hint(
+                    "name a branch such as `origin/main`, or remove the option and QUORATE_POLICY_REF",
+                ));
+            }
+            _ if self.fetch_policy => {
+                Box::pin(SelectedCommit::fetch(name, session.timeout_or(timeouts::CHECK_SECONDS))).await?
+            }
+            Some(name) => Box::pin(SelectedCommit::resolve(name)).await?,
+            None => return Ok(None),
+        };
+        Ok(Some(lock(&session.selected_commit).insert(Arc::new(selected)).clone()))
     }
 }
 
 pub(super) fn or_default_policy(path: Option<&Path>) -> &Path {
     path.unwrap_or(Path::new(DEFAULT_POLICY))
-}
-
-async fn read_and_announce(name: &str, path: &Path, session: &CommandSession) -> Result<Policy, Error> {
-    refuse_policy_url(path, &session.typed)?;
-    let (checkout, named) = find_commit(name).await?;
-    if let Some(upstream) = named.find_later_upstream().await {
-        session.warn(&to_printable_line(&format!(
-            "`{name}` is behind `{upstream}`, so its policy may be outdated. Update the branch, or use `--policy-ref {}`",
-            quote_for_shell(&upstream)
-        )));
-    }
-
-    match Box::pin(find_unpushed_policy(&checkout, &named, path)).await {
-        Ok(None) => {}
-        Ok(Some(local)) => session.warn(&to_printable_line(&format!(
-            "`{}` has changes to the policy that `{name}` lacks, so they do not apply. Push them, and run the command again",
-            local.short_name
-        ))),
-        Err(why) => session.print_note(&to_printable_line(&format!("`{name}` is not compared with its local branch: {why}"))),
-    }
-
-    let PolicyWithFiles { policy, text, .. } =
-        read_committed_policy(checkout.at(&named.commit), path).await?;
-    if Box::pin(has_uncommitted_policy(&checkout, path, &text)).await {
-        session.warn(&to_printable_line(&format!(
-            "`{}` has changes that are not committed. They do not apply until `{name}` has them",
-            path.display()
-        )));
-    }
-
-    let date = named.read_date().await?;
-    let branch = if named.git_ref.is_some() { format!("`{name}`, ") } else { String::new() };
-    session.print_note(&to_printable_line(&format!(
-        "using the policy `{}` of {branch}commit {:.12} from {date}",
-        path.display(),
-        named.commit.as_str()
-    )));
-
-    session.print_policy_warnings(&policy);
-    session.typed.set_named_commit(named.commit);
-    Ok(policy)
-}
-
-/// The content of the file in `--trusted-root` or `--tuf-root`, unless it is to be read from the disk.
-pub(super) async fn read_root_of_named_commit(
-    path: &Path,
-    session: &CommandSession,
-) -> Result<Option<Vec<u8>>, Error> {
-    let Some(commit) = session.typed.named_commit() else { return Ok(None) };
-    let Some(root) = read_committed_root(&find_checkout().await?, commit, path).await? else {
-        return Ok(None);
-    };
-
-    // A link to a pipe would block the read.
-    if path.is_file() && !files::read_file(path).is_ok_and(|on_disk| on_disk == root) {
-        session.print_note(&to_printable_line(&format!(
-            "using `{}` of commit {:.12}, because of `--policy-ref`. The file on the disk differs",
-            path.display(),
-            commit.as_str()
-        )));
-    }
-    Ok(Some(root))
-}
-
-async fn find_commit(name: &str) -> Result<(CheckoutFolders, NamedCommit), Error> {
-    if name.trim().is_empty() {
-        return Err(Error::invalid_request("`--policy-ref` is empty")
-            .hint("name a branch such as `origin/main`, or remove the option and QUORATE_POLICY_REF"));
-    }
-
-    Ok((find_checkout().await?, NamedCommit::resolve(name).await?))
-}
-
-async fn find_checkout() -> Result<CheckoutFolders, Error> {
-    CheckoutFolders::find().await.map_err(to_git_error)?.ok_or_else(|| {
-        Error::invalid_request(
-            "`--policy-ref` needs a git checkout, but this folder is in none, or `git` is not installed",
-        )
-        .hint("run the command in a clone of the project, or name a file with only `--policy FILE`")
-    })
 }

@@ -24,6 +24,7 @@ use quorate_types::oci::{Reference, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
+use quorate_verify::policy::plan::ceilings::TagCeilings;
 use quorate_verify::policy::plan::moves::ExpectedTagTarget;
 use quorate_verify::policy::{ImageRule, Policy, VerdictPurpose};
 use url::Url;
@@ -33,7 +34,7 @@ use super::help::HelpPage;
 use super::outdated_policy::warn_of_outdated_policy;
 use super::policy_args::ApprovalArgs;
 use super::pushed_tags::MissingIndex;
-use super::release_records::ReleaseRecordArgs;
+use super::release_records::{RecordServices, ReleaseRecordArgs};
 use super::session::CommandSession;
 use super::signing::SigningArgs;
 use super::timeouts;
@@ -41,10 +42,16 @@ use super::unstated_git_tag::find_unstated_git_tag;
 use super::value_parsers::{
     NO_REQUIREMENT, SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_page_url,
 };
-use crate::ops::promote::{PromoteRequest, promote_release};
+use crate::ops::anchor::ReleaseLogKeys;
+use crate::ops::promote::{
+    FollowedBranch, PromoteRequest, PromotionPolicy, PromotionProgress, continue_promotion,
+};
 
 /// The most steps of a promotion that have the time limit [`timeouts::CHECK_SECONDS`].
 const MAX_TIMED_STEPS: u32 = 10;
+
+const STALE_POLICY_WARNING: &str = "the policy was read before the wait, so this run can miss a withdrawal. With \
+    `--fetch-policy`, the policy at the end of the wait decides";
 
 /// Move tags to an image that enough builders approve
 ///
@@ -54,7 +61,7 @@ const MAX_TIMED_STEPS: u32 = 10;
 #[allow(clippy::struct_excessive_bools, reason = "each is an option of its own")]
 #[command(after_help = "\
 Examples:
-  quorate promote ghcr.io/acme/app:git-0123abc --wait 30m
+  quorate promote ghcr.io/acme/app:git-0123abc --fetch-policy --wait 30m
   quorate promote ghcr.io/acme/app:git-0123abc --tag latest,1.4.2 \\
       --policy quorate.toml")]
 pub(super) struct PromoteArgs {
@@ -89,7 +96,7 @@ pub(super) struct PromoteArgs {
     /// `quorate` also waits for the image's tag, and outlasts outages and rate limits. It does not wait if a builder
     /// dissents. `--timeout` limits each single step.
     ///
-    /// The policy is read once. To notice a withdrawal, wait with `--dry-run`, fetch the policy again, and then promote.
+    /// With `--fetch-policy`, the policy at the end of the wait decides. Otherwise, the policy is read once.
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, env = "QUORATE_WAIT")]
     wait: Option<Duration>,
     /// Afterwards, remove this candidate tag. May be repeated
@@ -127,7 +134,7 @@ pub(super) struct PromoteArgs {
 impl CliCommand for PromoteArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "promote",
-        &["image", "tags", "policy", "policy_ref", "quorum", "wait", "adopt", "dry_run"],
+        &["image", "tags", "policy", "fetch_policy", "quorum", "wait", "adopt", "dry_run"],
     )
     .with_rare_options(&["expect_old", "no_attachments", "verifier_id", "journal", "page_url"])];
 
@@ -142,7 +149,44 @@ impl CliCommand for PromoteArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
+        let follows_branch = self.approval.rules.policy_ref.fetch_policy;
+        let mut progress = PromotionProgress::new(self.wait, &session.interrupt, session);
+        let mut keys = PromotionKeys::default();
+
+        loop {
+            match Box::pin(self.promote_by_current_policy(&mut progress, &mut keys, session)).await {
+                Ok(Some(output)) => return Ok(output),
+                Ok(None) => {}
+                Err(error) if follows_branch && progress.pause_after_error(&error).await => {}
+                Err(error) => {
+                    let report = progress.end_with_error(error)?;
+                    let (error, warnings) = (report.unfinished.clone(), report.list_warnings());
+                    return Ok(CommandOutput::new(report, error).with_warnings(warnings));
+                }
+            }
+            session.forget_selected_commit();
+        }
+    }
+}
+
+/// The keys of a run. They are read once, and checked with each policy.
+#[derive(Default)]
+struct PromotionKeys {
+    record_services: Option<RecordServices>,
+    log_keys: Option<ReleaseLogKeys>,
+}
+
+impl PromoteArgs {
+    /// Reads the policy and all that depends on it, and promotes. Returns `None` if the branch of the policy has moved.
+    async fn promote_by_current_policy(
+        &self,
+        progress: &mut PromotionProgress<'_>,
+        PromotionKeys { record_services: services, log_keys }: &mut PromotionKeys,
+        session: &CommandSession,
+    ) -> Result<Option<CommandOutput>, Error> {
         let policy = self.approval.rules.load_given_or_local_policy(session).await?;
+        let commit = session.selected_commit();
+        let branch = commit.as_ref().and_then(|commit| commit.fetched.as_ref()).map(FollowedBranch::new);
         let default_branch = warn_of_outdated_policy(self.approval.rules.is_policy_named(), session).await;
         let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
 
@@ -164,9 +208,9 @@ impl CliCommand for PromoteArgs {
         let trust_args = &self.approval.rules.trust;
         let trusts = trust_args.load_policy_trusts(&policy, &registry, session).await?;
 
-        let services = self.records.load_services(trust_args, &self.signing, &registry, session).await?;
+        self.records.renew_services(services, trust_args, &self.signing, &registry, session).await?;
         let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
-        let log_keys = self.records.load_log_keys(&policy, destination, session)?;
+        *log_keys = self.records.load_log_keys(log_keys.take(), &policy, destination, session)?;
 
         let request = PromoteRequest {
             log_keys: log_keys.as_ref(),
@@ -197,8 +241,14 @@ impl CliCommand for PromoteArgs {
             interrupt: &session.interrupt,
         };
 
+        let current = PromotionPolicy {
+            policy: &policy,
+            trusts: &trusts,
+            ceilings: TagCeilings::NONE,
+            followed_branch: branch.as_ref(),
+        };
         let result = tokio::select! {
-            result = promote_release(&registry, &policy, &trusts, &request, session) => result,
+            result = Box::pin(continue_promotion(&registry, current, &request, progress, session)) => result,
             never = acknowledge_interrupt(&session.interrupt, session.printer) => match never {},
         };
 
@@ -206,14 +256,18 @@ impl CliCommand for PromoteArgs {
         let lacks_log_key = log_keys.is_none() && !policy.release_logs_for(destination).is_empty();
         let for_candidate = |candidate: &Reference| self.format_dry_run(candidate, lacks_log_key, session);
         let missing_index = MissingIndex { image, policy: Some(&policy), for_candidate: &for_candidate };
-        let mut report = match result {
+        let report = match result {
             // With `--untag`, an earlier run may have removed the tag.
             Err(error) if self.untag.is_empty() => {
                 return Err(missing_index.advise_on_missing_tag(error, session).await);
             }
             result => result?,
         };
+        let Some(mut report) = report else { return Ok(None) };
 
+        if branch.is_none() && progress.has_waited_for_votes() && report.has_written() {
+            session.warn(STALE_POLICY_WARNING);
+        }
         if report.record.is_some()
             && let Some(text) = services.as_ref().and_then(|services| services.token_warning.as_ref())
         {
@@ -244,7 +298,7 @@ impl CliCommand for PromoteArgs {
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
         }
-        Ok(output)
+        Ok(Some(output))
     }
 }
 

@@ -116,7 +116,7 @@ impl CliCommand for PublishArgs {
         let services =
             self.records.load_services(&self.rules.trust, &self.signing, &registry, session).await?;
         let record_signer = self.records.prepare_signer(services.as_ref(), &policy)?;
-        let log_keys = self.records.load_log_keys(&policy, &self.to, session)?;
+        let log_keys = self.records.load_log_keys(None, &policy, &self.to, session)?;
 
         let request = PublishRequest {
             registry: &registry,

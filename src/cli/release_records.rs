@@ -73,23 +73,38 @@ impl ReleaseRecordArgs {
         registry: &Registry,
         session: &CommandSession,
     ) -> Result<Option<RecordServices>, Error> {
+        let mut services = None;
+        self.renew_services(&mut services, trust, signing, registry, session).await?;
+        Ok(services)
+    }
+
+    /// Loads the services, but keeps the key of earlier `services`: it may have come from a pipe.
+    pub(super) async fn renew_services(
+        &self,
+        services: &mut Option<RecordServices>,
+        trust: &TrustArgs,
+        signing: &SigningArgs,
+        registry: &Registry,
+        session: &CommandSession,
+    ) -> Result<(), Error> {
         if !self.record {
-            return Ok(None);
+            return Ok(());
         }
 
         let (trust, addresses) =
             trust.load_trust_and_services(signing, TransparencyLevel::default(), registry, session).await?;
         let token_warning = signing.token_exposure_warning(self.key.as_ref(), &addresses);
-        let key =
-            signing.load_key(self.key.as_ref(), "QUORATE_PROMOTE_KEY", &self.key_passphrase_env).await?;
-        let method = signing.select_signing_method(key, &addresses)?;
-        Ok(Some(RecordServices {
-            method,
-            trust,
-            addresses,
-            client: ServiceClient::with_client(registry.http()),
-            token_warning,
-        }))
+        let method = if let Some(earlier) = services.take() {
+            earlier.method
+        } else {
+            let key =
+                signing.load_key(self.key.as_ref(), "QUORATE_PROMOTE_KEY", &self.key_passphrase_env).await?;
+            signing.select_signing_method(key, &addresses)?
+        };
+
+        let client = ServiceClient::with_client(registry.http());
+        *services = Some(RecordServices { method, trust, addresses, client, token_warning });
+        Ok(())
     }
 
     /// The signer of the record. A builder's key is refused before the first request.
@@ -107,9 +122,10 @@ impl ReleaseRecordArgs {
         Ok(Some(RecordSigner { signing, verifier: self.verifier_id.clone() }))
     }
 
-    /// The keys for the release logs of `repository`, if any are given.
+    /// The keys for the release logs of `repository`, if any are given. The `earlier` keys of this run are only checked again.
     pub(super) fn load_log_keys(
         &self,
+        earlier: Option<ReleaseLogKeys>,
         policy: &Policy,
         repository: &Repository,
         session: &CommandSession,
@@ -118,7 +134,10 @@ impl ReleaseRecordArgs {
             return Ok(None);
         }
 
-        let keys = load_log_keys(&flatten_lists(&self.release_log_key), &self.key_passphrase_env)?;
+        let keys = match earlier {
+            Some(earlier) => earlier.keys,
+            None => load_log_keys(&flatten_lists(&self.release_log_key), &self.key_passphrase_env)?,
+        };
         check_log_keys(keys, &policy.release_logs_for(repository), session).map(Some)
     }
 }

@@ -52,8 +52,15 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
     let settings = command.settings(RunSettings::new(options.timeout));
     let repository = settings.repository.clone();
     let held_warnings = Mutex::new(settings.warns_last.then(Vec::new));
-    let session =
-        CommandSession { options, printer, interrupt: Arc::default(), typed, repository, held_warnings };
+    let session = CommandSession {
+        options,
+        printer,
+        interrupt: Arc::default(),
+        typed,
+        repository,
+        held_warnings,
+        selected_commit: Mutex::default(),
+    };
     let mut outputs = ReportOutputs::new(&session, ci);
     let complete_hint = |error: Error| error.with_user_options(&session.typed.to_user_options());
     let finished = key_check

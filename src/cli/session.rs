@@ -28,6 +28,7 @@ use super::former_names::is_variable_set;
 use super::new_policy_hint::{find_key_file, format_new_policy_commands};
 use super::option_files::format_path;
 use super::policy_url::refuse_policy_url;
+use super::selected_commit::SelectedCommit;
 use super::typed_command::TypedCommand;
 use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_timeout};
 
@@ -99,6 +100,8 @@ pub(super) struct CommandSession {
     pub(super) repository: Option<Repository>,
     /// The warnings that will follow the report. With `None`, each warning is printed at once.
     pub(super) held_warnings: Mutex<Option<Vec<String>>>,
+    /// The commit of `--policy-ref` or `--fetch-policy`, once the run has selected it.
+    pub(super) selected_commit: Mutex<Option<Arc<SelectedCommit>>>,
 }
 
 impl Messages for CommandSession {
@@ -138,6 +141,15 @@ impl CommandSession {
     /// Later warnings are printed at once.
     pub(super) fn take_held_warnings(&self) -> Vec<String> {
         lock(&self.held_warnings).take().unwrap_or_default()
+    }
+
+    pub(super) fn selected_commit(&self) -> Option<Arc<SelectedCommit>> {
+        lock(&self.selected_commit).clone()
+    }
+
+    /// The next read of the policy selects its commit again.
+    pub(super) fn forget_selected_commit(&self) {
+        lock(&self.selected_commit).take();
     }
 
     /// A command for a hint, with the user's options for the connection and the policy.

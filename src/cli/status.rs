@@ -43,7 +43,7 @@ use crate::ops::status::{StatusRun, ends_soon};
 Examples:
   quorate status
   quorate status ghcr.io/acme/app --all -o json
-  quorate status --policy-ref origin/main --new-policy quorate.toml")]
+  quorate status --fetch-policy --new-policy quorate.toml")]
 pub(super) struct StatusArgs {
     /// Repositories [default: those that the policy names without `*`]
     #[arg(value_name = "REPOSITORY", value_parser = parse_image_name::<Repository>)]
@@ -65,7 +65,7 @@ pub(super) struct StatusArgs {
 
 impl CliCommand for StatusArgs {
     const HELP: &[HelpPage] =
-        &[HelpPage::new("status", &["repositories", "policy", "policy_ref", "all", "new_policy"])];
+        &[HelpPage::new("status", &["repositories", "policy", "fetch_policy", "all", "new_policy"])];
 
     fn run_settings(&self, defaults: RunSettings) -> RunSettings {
         RunSettings {

@@ -1,7 +1,6 @@
 //! The trusted root: options of every command that verifies signatures.
 
 use std::path::PathBuf;
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::builder::BoolishValueParser;
@@ -15,10 +14,8 @@ use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_verify::attestation::{LogOperators, NamedTrusts, SigstoreTrust, TransparencyRequirement};
 use quorate_verify::policy::{Policy, TransparencyLevel, TrustRule, TrustedRootSource};
-use tokio::sync::OnceCell;
 use url::Url;
 
-use super::policy_ref::read_root_of_named_commit;
 use super::session::CommandSession;
 use super::signing::{SigningArgs, require_secure_url};
 use crate::Verifier;
@@ -59,9 +56,6 @@ pub(super) struct TrustArgs {
     /// Whether to use only a Rekor v2 from the signing services that are published with the trusted root.
     #[arg(skip)]
     pub(super) only_v2: bool,
-    /// The file of `--trusted-root` or `--tuf-root` in the commit of `--policy-ref`. A run reads it once.
-    #[arg(skip)]
-    committed_root: Arc<OnceCell<Option<Vec<u8>>>>,
 }
 
 /// Instances of Sigstore.
@@ -132,13 +126,12 @@ impl TrustArgs {
     }
 
     async fn resolve_trust_source(&self, session: &CommandSession) -> Result<TrustedRootLocation, Error> {
-        let Some(path) = self.trusted_root.as_ref().or(self.tuf_root.as_ref()) else {
-            return self.locate_root(None, session);
+        let path = self.trusted_root.as_ref().or(self.tuf_root.as_ref());
+        let committed = match path.zip(session.selected_commit()) {
+            Some((path, commit)) => commit.read_root(path, session).await?,
+            None => None,
         };
-
-        let read = || Box::pin(read_root_of_named_commit(path, session));
-        let committed = self.committed_root.get_or_try_init(read).await?;
-        self.locate_root(committed.clone(), session)
+        self.locate_root(committed, session)
     }
 
     /// The trusted root of the options. `committed` replaces the file on the disk.

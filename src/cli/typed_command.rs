@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::{LazyLock, OnceLock};
 
 use clap::CommandFactory as _;
+use clap::builder::{BoolishValueParser, TypedValueParser as _};
 use quorate_report::printed_command::{CommandOption, UserOptions};
 use quorate_report::style::quote_for_shell;
 use quorate_system::files;
@@ -37,7 +38,7 @@ const SHARED_OPTIONS: [&str; 16] = [
     "--creds-env",
 ];
 /// Like [`SHARED_OPTIONS`], but without a value.
-const SHARED_SWITCH: &str = "--offline";
+const SHARED_SWITCHES: [&str; 2] = ["--fetch-policy", "--offline"];
 
 /// The arguments after the name of the program.
 pub(super) struct TypedCommand {
@@ -47,8 +48,6 @@ pub(super) struct TypedCommand {
     current_policy: OnceLock<String>,
     /// A commit with the policy that this command has read.
     policy_commit: OnceLock<CommitHash>,
-    /// The commit of `--policy-ref`. It is resolved once, because a branch can move during a run.
-    named_commit: OnceLock<CommitHash>,
 }
 
 impl TypedCommand {
@@ -59,12 +58,7 @@ impl TypedCommand {
     }
 
     fn from_words(words: Vec<String>) -> Self {
-        Self {
-            words,
-            current_policy: OnceLock::new(),
-            policy_commit: OnceLock::new(),
-            named_commit: OnceLock::new(),
-        }
+        Self { words, current_policy: OnceLock::new(), policy_commit: OnceLock::new() }
     }
 
     /// From now on, printed checks and votes get this `--policy-ref` instead of the policy in the current folder.
@@ -75,16 +69,6 @@ impl TypedCommand {
     /// From now on, printed votes name this commit, unless its policy is outdated.
     pub(super) fn set_policy_commit(&self, commit: CommitHash) {
         let _ = self.policy_commit.set(commit);
-    }
-
-    /// From now on, the trusted root of an option comes from this commit, and printed votes name the commit.
-    pub(super) fn set_named_commit(&self, commit: CommitHash) {
-        self.set_policy_commit(commit.clone());
-        let _ = self.named_commit.set(commit);
-    }
-
-    pub(super) fn named_commit(&self) -> Option<&CommitHash> {
-        self.named_commit.get()
     }
 
     pub(super) fn is_local_policy_replaced(&self) -> bool {
@@ -101,9 +85,8 @@ impl TypedCommand {
             }
         }
 
-        if self.words.iter().any(|word| word == SHARED_SWITCH) {
-            options.push(CommandOption { name: SHARED_SWITCH, value: None });
-        }
+        let switches = SHARED_SWITCHES.into_iter().filter(|name| self.has_switch(name));
+        options.extend(switches.map(|name| CommandOption { name, value: None }));
 
         let commit = self
             .current_policy
@@ -117,7 +100,9 @@ impl TypedCommand {
     fn add_options_for_checks(&self, mut options: UserOptions) -> UserOptions {
         // A check takes no policy from the current folder, as the running command has.
         let has_policy = ["QUORATE_POLICY", "QUORATE_POLICY_REF"].into_iter().any(is_variable_set)
-            || !self.list_values(&["--policy", "--policy-ref"]).is_empty();
+            || !self.list_values(&["--policy", "--policy-ref"]).is_empty()
+            || self.has_switch("--fetch-policy")
+            || is_switched_on("QUORATE_FETCH_POLICY");
         if let Some(commit) = self.current_policy.get() {
             options = options.with_option_for_checks("--policy-ref", commit.clone());
         } else if !has_policy && let Some(policy) = files::find_default_policy() {
@@ -139,6 +124,10 @@ impl TypedCommand {
             return options;
         }
         options.with_log_keys(keys.into_iter().map(str::to_owned).collect())
+    }
+
+    fn has_switch(&self, name: &str) -> bool {
+        self.words.iter().any(|word| word == name)
     }
 
     /// The values of the options with one of these names.
@@ -206,6 +195,13 @@ impl TypedCommand {
             self.words.iter().map(|word| if is_image(word) { other.to_string() } else { word.clone() });
         Self::from_words(words.collect()).with_options(options)
     }
+}
+
+/// Whether a variable turns a switch on.
+pub(super) fn is_switched_on(variable: &str) -> bool {
+    let parse =
+        |value: OsString| BoolishValueParser::new().parse_ref(&clap::Command::default(), None, &value);
+    std::env::var_os(variable).is_some_and(|value| parse(value).unwrap_or_default())
 }
 
 /// Advice with its command, if that can be printed.
@@ -290,7 +286,7 @@ mod tests {
 
     #[test]
     fn each_shared_option_exists() {
-        for option in SHARED_OPTIONS.into_iter().chain([SHARED_SWITCH]) {
+        for option in SHARED_OPTIONS.into_iter().chain(SHARED_SWITCHES) {
             assert!(has_option("verify", option), "{option}");
         }
     }

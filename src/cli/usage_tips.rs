@@ -65,7 +65,7 @@ const HABITS: &[Habit] = &[
     anywhere(
         &["remove-builder"],
         "delete its `[[builder]]` from the policy. Its votes and dissents then no longer count\n\
-         to preview that, use: quorate status --policy-ref origin/main --new-policy quorate.toml",
+         to preview that, use: quorate status --fetch-policy --new-policy quorate.toml",
     ),
     anywhere(&["waive"], "to print a waiver for the policy, use: quorate verify IMAGE --explain-dissent"),
     anywhere(&["--json"], "use `--output json`"),
@@ -82,7 +82,7 @@ const HABITS: &[Habit] = &[
     ),
     after(
         "rebuild",
-        &["--policy-ref"],
+        &["--policy-ref", "--fetch-policy"],
         "`rebuild` only reads a file: update your copy, and use `--policy FILE`",
     ),
     after("push", &["-t"], "name the tag in the target: quorate push SOURCE REPOSITORY:TAG"),

@@ -99,7 +99,7 @@ enum VoteSourceArg {
 impl CliCommand for VerifyArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "verify",
-        &["images", "policy", "policy_ref", "evidence_from", "expect_commit", "report"],
+        &["images", "policy", "fetch_policy", "evidence_from", "expect_commit", "report"],
     )
     .with_policy_help(POLICY_REQUIRED_HELP)];
 

@@ -1,13 +1,14 @@
-//! The git tags of another repository. Git reads them with the logins and settings of the user, and never prompts.
+//! Requests to another git repository, such as for its git tags. Git uses the logins and settings of the user, and never prompts.
 
-use std::process::Stdio;
+use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use quorate_types::error::Error;
 use quorate_verify::policy::plan::forge_tags::ForgeTags;
+use tokio::process::Command;
 
 use crate::clock;
-use crate::process::{ProgramRun, new_command};
+use crate::process::{ProgramError, ProgramRun, new_command};
 use crate::program_messages::describe_messages;
 
 /// Enough for 100,000 annotated git tags.
@@ -15,8 +16,14 @@ const MAX_LISTING_BYTES: usize = 16 << 20;
 /// The pause before each further attempt.
 const RETRY_PAUSES: [Duration; 3] = [Duration::from_secs(1), Duration::from_secs(2), Duration::from_secs(4)];
 /// Git has one exit code for all failures. After these messages, further attempts can get the account or this machine blocked.
-const LOGIN_FAILURES: [&str; 3] =
-    ["Authentication failed", "Permission denied", "Host key verification failed"];
+const LOGIN_FAILURES: [&str; 6] = [
+    "Authentication failed",
+    "could not read Password",
+    "could not read Username",
+    "Host key verification failed",
+    "Permission denied",
+    "Repository not found",
+];
 
 /// The answer of a git repository.
 pub struct GitListing {
@@ -27,8 +34,16 @@ pub struct GitListing {
 
 /// Lists the git tags. All attempts together take at most `time_limit`.
 pub async fn fetch_git_tags(url: &str, time_limit: Duration) -> Result<GitListing, Error> {
+    retry_outages(time_limit, || run_ls_remote(url, time_limit)).await
+}
+
+/// Repeats an attempt whose error can pass by itself. All attempts together take at most `time_limit`.
+pub(crate) async fn retry_outages<T, Attempt: Future<Output = Result<T, Error>>>(
+    time_limit: Duration,
+    attempt: impl Fn() -> Attempt,
+) -> Result<T, Error> {
     let start = clock::monotonic_now();
-    let mut result = run_ls_remote(url, time_limit).await;
+    let mut result = attempt().await;
 
     for pause in RETRY_PAUSES {
         let time_left = time_limit.saturating_sub(clock::age_of(start) + pause);
@@ -38,9 +53,50 @@ pub async fn fetch_git_tags(url: &str, time_limit: Duration) -> Result<GitListin
 
         tokio::time::sleep(pause).await;
         // If the time is over, the earlier error tells more than a timeout.
-        result = tokio::time::timeout(time_left, run_ls_remote(url, time_limit)).await.unwrap_or(result);
+        result = tokio::time::timeout(time_left, attempt()).await.unwrap_or(result);
     }
     result
+}
+
+pub(crate) fn is_login_failure(messages: &str) -> bool {
+    LOGIN_FAILURES.iter().any(|failure| messages.contains(failure))
+}
+
+/// The output of a request that also starts no program to ask for a login.
+pub(crate) async fn run_with_remote(git: &mut Command, time_limit: Duration) -> Result<String, Error> {
+    git.env("GIT_ASKPASS", "")
+        .env("GCM_INTERACTIVE", "never")
+        .env("SSH_ASKPASS_REQUIRE", "force")
+        .env("SSH_ASKPASS", "false");
+
+    // The end of git does not end `git remote-http`.
+    match ProgramRun::new(git, time_limit).in_own_group().capture_output(MAX_LISTING_BYTES).await {
+        Ok(output) => check_success(&output),
+        Err(error @ ProgramError::Timeout(_)) => {
+            Err(Error::undecided(format!("`git` {error}")).into_awaitable())
+        }
+        Err(error) => Err(Error::undecided(format!("`git` {error}"))),
+    }
+}
+
+/// Returns stdout.
+fn check_success(output: &Output) -> Result<String, Error> {
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+
+    let messages = describe_messages(&String::from_utf8_lossy(&output.stderr));
+    let error = Error::undecided(format!("`git` failed: {messages}"));
+    Err(if is_login_failure(&messages) { error } else { error.into_awaitable() })
+}
+
+/// Over HTTP, git also takes a web page without line breaks for an empty repository.
+pub(crate) fn check_is_not_web_page(listing: &str, url: &str) -> Result<(), Error> {
+    if listing.is_empty() && (url.starts_with("https://") || url.starts_with("http://")) {
+        let message = "the answer has no branch and no git tag: it may be a web page, such as the login page of a proxy";
+        return Err(Error::undecided(message).into_awaitable());
+    }
+    Ok(())
 }
 
 /// One attempt. A list that is cut off is an error, because its missing git tags would look deleted.
@@ -54,21 +110,9 @@ async fn run_ls_remote(url: &str, time_limit: Duration) -> Result<GitListing, Er
         .stderr(Stdio::piped());
 
     let output = ProgramRun::new(&mut git, time_limit).capture_output(MAX_LISTING_BYTES).await;
-    let output = output.map_err(|error| Error::undecided(format!("`git` {error}")))?;
-    if !output.status.success() {
-        let messages = describe_messages(&String::from_utf8_lossy(&output.stderr));
-        let error = Error::undecided(format!("`git` failed: {messages}"));
-        let is_login_failure = LOGIN_FAILURES.iter().any(|failure| messages.contains(failure));
-        return Err(if is_login_failure { error } else { error.into_awaitable() });
-    }
-
-    let listing = String::from_utf8_lossy(&output.stdout);
+    let listing = check_success(&output.map_err(|error| Error::undecided(format!("`git` {error}")))?)?;
+    check_is_not_web_page(&listing, url)?;
     let is_empty = listing.is_empty();
-    // Over HTTP, git also takes a web page without line breaks for an empty repository.
-    if is_empty && (url.starts_with("https://") || url.starts_with("http://")) {
-        let message = "the answer has no branch and no git tag: it may be a web page, such as the login page of a proxy";
-        return Err(Error::undecided(message).into_awaitable());
-    }
 
     let tag_lines: Vec<&str> = listing.lines().filter(|line| !line.contains("\trefs/heads/")).collect();
     let tags = tag_lines.join("\n").parse::<ForgeTags>();

@@ -19,4 +19,5 @@ pub mod recently_used;
 #[doc(hidden)]
 pub mod released;
 mod signals;
+mod signing_variables;
 pub mod sync;

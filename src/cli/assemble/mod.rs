@@ -246,7 +246,7 @@ fn parse_base_tag(text: &str) -> Result<BaseTag, ReferenceError> {
 impl CliCommand for AssembleArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "assemble",
-        &["target", "sources", "from_tags", "digests", "platforms", "policy", "policy_ref", "dry_run"],
+        &["target", "sources", "from_tags", "digests", "platforms", "policy", "fetch_policy", "dry_run"],
     )
     .with_rare_options(&["descriptors", "plan", "index_type", "check_content", "raw", "metadata_file"])];
 

@@ -144,7 +144,7 @@ impl AttestArgs {
             ),
             DissentMistake::Rejected(Reason::SignerUnknown, _) => {
                 "sign as a builder that the policy lists. If this policy is out of date, name the current \
-                 one with `--policy-ref` or `--policy`"
+                 one with `--fetch-policy` or `--policy`"
                     .to_owned()
             }
             DissentMistake::Rejected(reason, _) => {

@@ -131,7 +131,7 @@ pub(super) struct AttestArgs {
 impl CliCommand for AttestArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "attest",
-        &["image", "result", "digests", "key", "policy", "policy_ref", "builder", "target", "transparency"],
+        &["image", "result", "digests", "key", "policy", "fetch_policy", "builder", "target", "transparency"],
     )
     .with_rare_options(&[
         "slot",

@@ -48,6 +48,7 @@ use super::service::ServiceArgs;
 use super::session::CommandSession;
 use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
+use super::typed_command::is_switched_on;
 use super::value_parsers::{flatten_lists, parse_image_name};
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::ops::attest::{VoteContext, VoteRequest, sign_new_votes};
@@ -233,6 +234,9 @@ impl RebuildArgs {
     fn warn_of_unread_policy(&self, session: &CommandSession) {
         if is_variable_set("QUORATE_POLICY_REF") {
             session.warn("`rebuild` ignores QUORATE_POLICY_REF, and only reads the file of `--policy`");
+        }
+        if is_switched_on("QUORATE_FETCH_POLICY") {
+            session.warn("`rebuild` ignores QUORATE_FETCH_POLICY, and only reads the file of `--policy`");
         }
         if !self.needs_policy() && self.build_only.is_none() && !self.dry_run {
             session.warn(

@@ -19,7 +19,7 @@ use super::vote_content::{VoteInputs, VotedRelease};
 use crate::ops::sign::slot_for_builder;
 
 const UNKNOWN_KEY_HINT: &str = "use the key that the policy lists for your builder, or a newer policy with \
-    `--policy-ref origin/main`. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` prints its \
+    `--fetch-policy`. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` prints its \
     lines for the policy";
 
 /// The options of `attest`, before anything is read or derived.

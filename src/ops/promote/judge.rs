@@ -102,7 +102,7 @@ impl PromotionRun<'_> {
         &self,
         image: &RawManifest,
         journal: &mut Journal,
-    ) -> Result<(Judgement, EarlyTags), Error> {
+    ) -> Result<(Judgement, EarlyTags), PromotionEarlyEnd> {
         // This runs during the verdict, and a refusal does not wait for it.
         let registry = self.context.registry.with_deadline(self.request.copy_timeout);
         let presence = pin!(copy::find_present_manifests(&registry, self.request.destination(), image));
@@ -113,6 +113,7 @@ impl PromotionRun<'_> {
             };
         let Some(approval) = judgement.judged.verdict.approval() else { return Ok((judgement, None)) };
         Box::pin(self.check_plan_before_copy(approval, &judgement.judged.gathered)).await?;
+        self.confirm_policy().await?;
 
         journal.append_step("copying", json!({ "from": self.request.image.repository.to_string() }))?;
         Box::pin(self.copy_with_attachments(&mut judgement, &presence.await)).await?;
@@ -145,7 +146,7 @@ impl PromotionRun<'_> {
         if let Some(found) = found {
             judgement.attachments = copy_attachments(&context, source, destination, release, found).await;
         }
-        lock(&self.copy_totals).accumulate(&mut copied, &mut judgement.attachments);
+        lock(self.copy_totals).accumulate(&mut copied, &mut judgement.attachments);
         judgement.copied = Some(copied);
         Ok(())
     }

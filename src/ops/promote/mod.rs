@@ -10,6 +10,8 @@
 //! | `current_tags`, `newer_release` | the reads that the planner asks for: the images under the tags, and newer releases |
 //! | `blocked_image` | an image under a tag that the registry refuses to serve |
 //! | `later_policy` | the objections of the default branch, if the policy is outdated |
+//! | `followed_branch` | notices a new commit on the branch of `--fetch-policy` |
+//! | `progress` | the state that outlasts an attempt, and a change of the policy |
 //! | `steps` | the steps after the verdict, and the state that they pass on |
 //! | `tag_write` | the state of one tag, from its planned step to its report |
 //! | `tag_writes` | writes tags, reads them back, and restores them after a failure |
@@ -24,11 +26,13 @@ mod advice;
 mod blocked_image;
 mod copy;
 mod current_tags;
+mod followed_branch;
 mod judge;
 mod later_policy;
 mod newer_release;
 mod other_versions;
 mod preview;
+mod progress;
 mod request;
 mod steps;
 mod tag_write;
@@ -43,10 +47,12 @@ use std::sync::Mutex;
 
 pub(crate) use advice::PromotionAdvisor;
 pub(crate) use blocked_image::BlockedTags;
+pub(crate) use followed_branch::FollowedBranch;
 pub(crate) use later_policy::LaterPolicy;
 pub(crate) use preview::{PromoteArguments, preview_promotion};
+pub(crate) use progress::PromotionProgress;
 use quorate_clients::registry::{RawManifest, Registry};
-use quorate_report::promote::PromoteReport;
+use quorate_report::promote::{PromoteReport, PromotionOutcome};
 use quorate_system::files::journal::{Journal, JournalSubject, TagsBeforeInterruption};
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
@@ -76,7 +82,8 @@ struct PromotionRun<'a> {
     commit_hints: CommitHints,
     /// The tags of the request, and how each may move. Empty if the policy derives them from the votes.
     named_tags: Vec<(Tag, TagKind)>,
-    copy_totals: Mutex<copy::CopyTotals>,
+    copy_totals: &'a Mutex<copy::CopyTotals>,
+    followed_branch: Option<&'a FollowedBranch<'a>>,
     messages: &'a (dyn Messages + Sync),
 }
 
@@ -93,6 +100,8 @@ enum PromotionEarlyEnd {
     Undecided(Error),
     /// The report has the refusal or the failure.
     Reported(Box<PromoteReport>),
+    /// The branch of the policy has a new commit.
+    BranchMoved,
 }
 
 impl From<Error> for PromotionEarlyEnd {
@@ -124,6 +133,35 @@ pub(crate) async fn promote_below_ceilings(
     ceilings: &TagCeilings,
     messages: &(dyn Messages + Sync),
 ) -> Result<PromoteReport, Error> {
+    let progress = &mut PromotionProgress::new(request.wait, request.interrupt, messages);
+    let policy = PromotionPolicy { policy, trusts, ceilings, followed_branch: None };
+    continue_promotion(registry, policy, request, progress, messages)
+        .await?
+        .ok_or_else(to_changed_policy_error)
+}
+
+/// The rules by which a promotion decides.
+#[derive(Clone, Copy)]
+pub(crate) struct PromotionPolicy<'a> {
+    pub(crate) policy: &'a Policy,
+    pub(crate) trusts: &'a NamedTrusts,
+    pub(crate) ceilings: &'a TagCeilings,
+    /// The branch of `--fetch-policy`.
+    pub(crate) followed_branch: Option<&'a FollowedBranch<'a>>,
+}
+
+/// Begins or continues a promotion under one policy. Returns `None` if its branch has moved: the caller then continues with
+/// the new policy.
+///
+/// # Errors
+/// When no decision was reached. Failures after the decision are in the report.
+pub(crate) async fn continue_promotion(
+    registry: &Registry,
+    PromotionPolicy { policy, trusts, ceilings, followed_branch }: PromotionPolicy<'_>,
+    request: &PromoteRequest<'_>,
+    progress: &mut PromotionProgress<'_>,
+    messages: &(dyn Messages + Sync),
+) -> Result<Option<PromoteReport>, Error> {
     let context = JudgingContext::new(
         &registry.with_download_cache(),
         policy,
@@ -131,31 +169,33 @@ pub(crate) async fn promote_below_ceilings(
         &request.evidence_from,
         VotePurpose::LastingResult,
     );
-    let promotion = PromotionRun::new(context.with_ceilings(ceilings), request, messages)?;
+    let copy_totals = progress.copy_totals.clone();
+    let promotion = PromotionRun {
+        followed_branch,
+        ..PromotionRun::new(context.with_ceilings(ceilings), request, &copy_totals, messages)?
+    };
     if request.is_copy() && request.destination().host() != request.image.repository.host() {
         registry.start_login(request.destination());
     }
 
-    let mut wait = PromotionWait::new(request, messages);
-    let image = promotion.wait_for_image(&mut wait).await?;
-    let mut journal = promotion.open_journal(&image)?;
-    let mut report = promotion.promote_until_done(&image, &mut wait, &mut journal).await?;
-    Box::pin(promotion.wait_until_served(&image, &mut report, &mut wait)).await;
-
-    if report.verdict.approval().is_none() {
-        report.unmoved_tags = Box::pin(promotion.read_unmoved_tags()).await;
+    match promotion.promote_until_done(progress).await {
+        Ok(report) => Ok(Some(progress.end_with_report(report))),
+        Err(PromotionEarlyEnd::Reported(report)) => Ok(Some(progress.end_with_report(*report))),
+        Err(PromotionEarlyEnd::Undecided(error)) => progress.end_with_error(error).map(Some),
+        Err(PromotionEarlyEnd::BranchMoved) => Ok(None),
     }
+}
 
-    if let Err(error) = journal.append_step("end", json!({ "outcome": report.outcome().as_str() })) {
-        report.unfinished.get_or_insert(error);
-    }
-    Ok(report)
+/// For a caller that follows no branch, and so cannot read the policy again.
+fn to_changed_policy_error() -> Error {
+    Error::undecided("the policy has changed").hint("run the same command again")
 }
 
 impl<'a> PromotionRun<'a> {
     fn new(
         context: JudgingContext<'a>,
         request: &'a PromoteRequest<'a>,
+        copy_totals: &'a Mutex<copy::CopyTotals>,
         messages: &'a (dyn Messages + Sync),
     ) -> Result<Self, Error> {
         let purpose = VerdictPurpose::Promote(request.tags.clone());
@@ -171,7 +211,8 @@ impl<'a> PromotionRun<'a> {
             )?,
             context: context.with_purpose(VotePurpose::LastingResult),
             commit_hints: request.commit_hints(),
-            copy_totals: Mutex::default(),
+            copy_totals,
+            followed_branch: None,
             messages,
         })
     }
@@ -185,6 +226,7 @@ impl<'a> PromotionRun<'a> {
         let (judged, named_tags) = self.judge_release(image, journal).await?;
         let tags = Box::pin(self.read_and_plan_tags(&judged.image, named_tags)).await?;
         let planned = PlannedPromotion::new(judged, tags, journal)?;
+        self.confirm_policy().await?;
         let recorded = self.record_release(planned, journal).await?;
         let written = self.write_tags(recorded, journal).await;
         let confirmed = self.read_tags_back(written, journal).await?;
@@ -194,47 +236,77 @@ impl<'a> PromotionRun<'a> {
     /// Repeats [`Self::attempt_promotion`] while more votes or the end of an outage can change the result.
     async fn promote_until_done(
         &self,
-        image: &RawManifest,
-        wait: &mut PromotionWait<'_>,
-        journal: &mut Journal,
-    ) -> Result<PromoteReport, Error> {
-        let mut earlier: Option<PromoteReport> = None;
+        progress: &mut PromotionProgress<'_>,
+    ) -> Result<PromoteReport, PromotionEarlyEnd> {
+        let image = self.resume(progress).await?;
+        let PromotionProgress { wait, journal, earlier, .. } = progress;
+
         let mut version_tags = ReadVersionTags::default();
-        loop {
+        let mut report = loop {
             self.context.registry.forget_missing_referrers_apis();
-            match Box::pin(self.attempt_promotion(image, journal)).await.map(Box::new) {
+            let attempt = async {
+                self.watch_policy().await?;
+                self.attempt_promotion(&image, journal).await
+            };
+
+            match Box::pin(attempt).await.map(Box::new) {
                 Ok(report) | Err(PromotionEarlyEnd::Reported(report)) => {
                     let mut report = report.merge_earlier_attempt(earlier.take());
                     self.note_taken_version(&mut report.verdict, &mut version_tags).await;
-                    if !wait.pause_after_report(&report).await {
-                        return Ok(report);
+                    if wait.pause_after_report(&report).await {
+                        *earlier = Some(report);
+                    } else if let Err(end) = self.confirm_refusal(&report).await {
+                        *earlier = Some(report);
+                        wait.pause_after_end(end).await?;
+                    } else {
+                        break report;
                     }
-                    earlier = Some(report);
                 }
-                Err(PromotionEarlyEnd::Undecided(error)) if wait.pause_after_error(&error).await => {}
-                // An earlier attempt may have written tags, and only its report shows them.
-                Err(PromotionEarlyEnd::Undecided(error)) => {
-                    return match earlier.filter(|report| report.unfinished.is_some()) {
-                        Some(report) => Ok(PromoteReport { unfinished: Some(error), ..report }),
-                        None => Err(error),
-                    };
-                }
+                Err(end) => wait.pause_after_end(end).await?,
             }
+            self.record_pause();
+        };
+
+        Box::pin(self.wait_until_served(&image, &mut report, wait)).await;
+        if report.verdict.approval().is_none() {
+            report.unmoved_tags = Box::pin(self.read_unmoved_tags()).await;
         }
+        Ok(report)
     }
 
-    /// The image of the request. Its tag is resolved once, as soon as the registry shows it.
-    async fn wait_for_image(&self, wait: &mut PromotionWait<'_>) -> Result<RawManifest, Error> {
-        let reference = &self.request.image;
+    /// A new policy may approve the release, for example with a further builder.
+    async fn confirm_refusal(&self, report: &PromoteReport) -> Result<(), PromotionEarlyEnd> {
+        if report.outcome() == PromotionOutcome::Refused { self.confirm_policy().await } else { Ok(()) }
+    }
+
+    /// Resolves the image and opens the journal, unless the run has done that under an earlier policy.
+    async fn resume(&self, progress: &mut PromotionProgress<'_>) -> Result<RawManifest, PromotionEarlyEnd> {
+        if let Some(image) = &progress.image {
+            progress
+                .journal
+                .append_step("policy", json!({ "policy": { "digest": self.context.policy.digest() } }))?;
+            return Ok(image.clone());
+        }
+
+        let image = self.wait_for_image(&mut progress.wait).await?;
+        progress.journal = self.open_journal(&image)?;
+        Ok(progress.image.insert(image).clone())
+    }
+
+    /// The image of the request, as soon as the registry shows it.
+    async fn wait_for_image(&self, wait: &mut PromotionWait<'_>) -> Result<RawManifest, PromotionEarlyEnd> {
         loop {
-            let error = match self.step_context().registry.fetch_manifest(reference).await {
-                Ok(Some(image)) => return Ok(image),
-                Ok(None) => self.request.missing_image_error().into_awaitable(),
-                Err(error) => error.into(),
+            let attempt = async {
+                self.watch_policy().await?;
+                let image = self.step_context().registry.fetch_manifest(&self.request.image).await;
+                let missing = || self.request.missing_image_error().into_awaitable();
+                Ok(image.map_err(Error::from)?.ok_or_else(missing)?)
             };
-            if !wait.pause_after_error(&error).await {
-                return Err(error);
+            match Box::pin(attempt).await {
+                Ok(image) => return Ok(image),
+                Err(end) => wait.pause_after_end(end).await?,
             }
+            self.record_pause();
         }
     }
 
@@ -245,9 +317,11 @@ impl<'a> PromotionRun<'a> {
         }
 
         let repository = self.request.destination();
-        let policy = self.context.policy.digest();
-        let (journal, earlier) =
-            Journal::open(path, JournalSubject { repository, digest: image.digest, policy })?;
+        let subject =
+            JournalSubject { repository, digest: image.digest, policy: self.context.policy.digest() };
+        let open =
+            if self.followed_branch.is_some() { Journal::open_after_any_policy } else { Journal::open };
+        let (journal, earlier) = open(path, subject)?;
         if !earlier.is_empty() {
             self.messages.progress(&describe_interrupted_run(&earlier));
         }

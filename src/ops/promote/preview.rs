@@ -1,6 +1,7 @@
 //! The plan of a promotion, for `status` and `publish`. It runs the steps of `promote` up to the first write.
 
 use std::collections::BTreeSet;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use quorate_judge::context::JudgingContext;
@@ -18,7 +19,7 @@ use quorate_verify::policy::model::version::ReleaseVersion;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
 
 use super::steps::PlannedPromotion;
-use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun};
+use super::{PromoteRequest, PromotionEarlyEnd, PromotionRun, to_changed_policy_error};
 
 /// The arguments of `promote` that `status` can suggest, and that `publish` uses.
 #[derive(Clone)]
@@ -94,7 +95,8 @@ pub(crate) async fn preview_promotion(
     let interrupt = Interrupt::default();
     let request =
         PromoteRequest { step_timeout: context.registry.time_left(), ..arguments.to_dry_run(&interrupt) };
-    let promotion = PromotionRun::new(context.clone(), &request, &NoMessages)?;
+    let copy_totals = Mutex::default();
+    let promotion = PromotionRun::new(context.clone(), &request, &copy_totals, &NoMessages)?;
     let image = fetch_required_manifest(&context.registry, &request.image).await?;
 
     let journal = &mut Journal::default();
@@ -110,5 +112,6 @@ pub(crate) async fn preview_promotion(
         Ok(report) => Ok(report),
         Err(PromotionEarlyEnd::Reported(report)) => Ok(*report),
         Err(PromotionEarlyEnd::Undecided(error)) => Err(error),
+        Err(PromotionEarlyEnd::BranchMoved) => Err(to_changed_policy_error()),
     }
 }

@@ -15,9 +15,8 @@ use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use tokio::time::Instant;
 
-use super::PromotionRun;
 use super::copy::list_manifests;
-use super::request::PromoteRequest;
+use super::{PromotionEarlyEnd, PromotionRun};
 
 /// The pause between attempts is this fraction of `--wait`, within [`MIN_PAUSE`] and [`MAX_PAUSE`].
 const PAUSES_PER_WAIT: u32 = 40;
@@ -30,26 +29,41 @@ pub(super) struct PromotionWait<'a> {
     start: Instant,
     /// The reason for waiting that was printed last.
     last_reason: String,
+    has_waited_for_votes: bool,
     interrupt: &'a Interrupt,
     messages: &'a (dyn Messages + Sync),
 }
 
 impl<'a> PromotionWait<'a> {
-    pub(super) fn new(request: &PromoteRequest<'a>, messages: &'a (dyn Messages + Sync)) -> Self {
-        let limit = request.wait.unwrap_or_default();
-        let interrupt = request.interrupt;
-        Self { limit, start: Instant::now(), last_reason: String::new(), interrupt, messages }
+    pub(super) fn new(
+        limit: Option<Duration>,
+        interrupt: &'a Interrupt,
+        messages: &'a (dyn Messages + Sync),
+    ) -> Self {
+        Self {
+            limit: limit.unwrap_or_default(),
+            start: Instant::now(),
+            last_reason: String::new(),
+            has_waited_for_votes: false,
+            interrupt,
+            messages,
+        }
+    }
+
+    pub(super) fn has_waited_for_votes(&self) -> bool {
+        self.has_waited_for_votes
     }
 
     /// Pauses if more votes can approve the release, or if its failure can pass. Returns whether another attempt follows.
     pub(super) async fn pause_after_report(&mut self, report: &PromoteReport) -> bool {
-        match &report.unfinished {
-            Some(error) => self.pause_after_error(error).await,
-            None => {
-                report.verdict.can_still_reach_quorum()
-                    && self.pause(describe_missing_votes(&report.verdict), Duration::ZERO).await
-            }
+        if let Some(error) = &report.unfinished {
+            return self.pause_after_error(error).await;
         }
+
+        let has_paused = report.verdict.can_still_reach_quorum()
+            && self.pause(describe_missing_votes(&report.verdict), Duration::ZERO).await;
+        self.has_waited_for_votes |= has_paused;
+        has_paused
     }
 
     /// Pauses if the error can pass by itself. Returns whether another attempt follows.
@@ -62,6 +76,14 @@ impl<'a> PromotionWait<'a> {
         }
         error.is_awaitable()
             && self.pause(error.to_string(), find_retry_after(error).unwrap_or_default()).await
+    }
+
+    /// Pauses after an error that can pass by itself, and passes on each other end of an attempt.
+    pub(super) async fn pause_after_end(&mut self, end: PromotionEarlyEnd) -> Result<(), PromotionEarlyEnd> {
+        match &end {
+            PromotionEarlyEnd::Undecided(error) if self.pause_after_error(error).await => Ok(()),
+            _ => Err(end),
+        }
     }
 
     async fn pause(&mut self, reason: String, min_pause: Duration) -> bool {

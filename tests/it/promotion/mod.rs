@@ -3,6 +3,8 @@
 mod blocked_release;
 mod complete_release;
 mod example;
+mod fetch_policy;
+mod followed_policy;
 mod former_release;
 mod git_host;
 mod interrupt;
@@ -18,6 +20,7 @@ mod promote_record;
 mod promote_to;
 mod promote_wait;
 mod publish;
+mod remote_project;
 mod same_commit;
 mod same_image;
 mod steps;

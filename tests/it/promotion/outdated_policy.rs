@@ -255,7 +255,7 @@ fn the_default_branch_is_found_in_each_kind_of_checkout() {
     );
     hotfix.git("shallow", "checkout -q v1.4.3");
     hotfix.assert_stops("shallow", line, "withdrawn");
-    hotfix.run("shallow", line).exits(2).notes("git fetch --unshallow");
+    hotfix.run("shallow", line).exits(2).notes("`--fetch-policy` reads the current one");
 
     hotfix.git("project", "branch -m trunk");
     hotfix.git(".", "clone -q project behind");
@@ -392,8 +392,7 @@ linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ latest  1.4.3 → 1.5.0 (newer than this release)
 --- stderr
 note: using the policy `quorate.toml`
-warning: `quorate.toml` is not compared with the default branch: this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Name the current policy with `--policy`, or fetch that branch, for example:
-git fetch origin +refs/heads/main:refs/remotes/origin/main
+warning: `quorate.toml` is not compared with the default branch: this checkout has no `origin/HEAD`, `main` or `master`, so later withdrawals are unknown. Add `--fetch-policy`, or name the current policy with `--policy`
 warning: `latest` moved to 1.5.0, the newest approved release. A rollback only lasts with a withdrawal: if 1.5.0 is broken, withdraw it, and promote again. Releases can share images, so preview that change with `status --all --new-policy`. This command prints the lines for the policy (if the policy is already changed, push and fetch it):
 quorate policy withdraw server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb
 --- exit code 0

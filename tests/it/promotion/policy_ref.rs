@@ -192,9 +192,8 @@ fn a_pushed_branch_never_stands_for_a_branch_of_the_remote() {
             format!("git clone --depth 1 --origin {remote} --branch {name} \"file://$PWD/project\" clone");
         project.run_in(".", &format!("git -C project branch {name} v1; rm -rf clone; {clone}")).exits(0);
 
-        let stop = project.check(&name).exits(2).fails_with("no branch or commit").stderr;
-        project.run(stop.lines().last().unwrap()).exits(0);
-        project.assert_reads_main(&name);
+        project.check(&name).exits(2).fails_with("no branch or commit").notes("add `--fetch-policy`");
+        project.assert_reads_main(&format!("{name} --fetch-policy"));
     }
 
     project.run("git update-ref --no-deref refs/remotes/forge/HEAD HEAD").exits(0);
@@ -202,17 +201,18 @@ fn a_pushed_branch_never_stands_for_a_branch_of_the_remote() {
 }
 
 #[test]
-fn the_printed_fetch_works_in_a_shallow_clone_beside_a_git_tag_main() {
+fn the_advised_switch_works_in_a_shallow_clone_beside_a_git_tag_main() {
     let project = Project::start();
     project.run_in("project", "git tag main v1").exits(0);
+    project
+        .run_in(".", "rm -rf clone; git clone --depth 1 --branch v1 \"file://$PWD/project\" clone")
+        .exits(0);
 
-    for name in ["origin/main", "refs/remotes/origin/main", &project.main_commit()] {
-        project
-            .run_in(".", "rm -rf clone; git clone --depth 1 --branch v1 \"file://$PWD/project\" clone")
-            .exits(0);
-        project.run(project.check(name).exits(2).stderr.lines().last().unwrap()).exits(0);
-        project.assert_reads_main(name);
+    for name in ["origin/main", "refs/remotes/origin/main"] {
+        project.check(name).exits(2).notes("add `--fetch-policy`");
+        project.assert_reads_main(&format!("{name} --fetch-policy"));
     }
+    project.check(&project.main_commit()).exits(2).notes("replace the option with `--fetch-policy`");
 }
 
 #[test]
@@ -357,8 +357,7 @@ hint: name a branch such as `origin/main`, or remove the option and QUORATE_POLI
 --- stderr
 error: this checkout has no branch or commit `trunk`
 
-hint: `--policy-ref` takes a branch such as `origin/main`, or a hash. A git tag needs `refs/tags/`, and lets its author choose the policy. After the policy has been pushed, fetch its branch, for example:
-git fetch origin +refs/heads/main:refs/remotes/origin/main
+hint: `--policy-ref` takes a branch such as `origin/main`, or a hash. A git tag needs `refs/tags/`, and lets its author choose the policy. For the default branch of `origin`, replace the option with `--fetch-policy`
 --- exit code 2
 
 "#]]);
@@ -375,8 +374,7 @@ hint: for the branch of the remote, use `--policy-ref origin/main`
 --- stderr
 error: commit MAIN has no file `other.toml`
 
-hint: give `--policy` the path of the policy from the current folder. If the policy is new, commit and push it, and fetch its branch, for example:
-git fetch origin +refs/heads/main:refs/remotes/origin/main
+hint: give `--policy` the path of the policy from the current folder. If the policy is new, commit and push it, and read it from the remote with `--fetch-policy`
 --- exit code 2
 
 "#]]);
@@ -384,7 +382,7 @@ git fetch origin +refs/heads/main:refs/remotes/origin/main
 --- stderr
 error: the policy `../quorate.toml` is outside the checkout, so no commit has it
 
-hint: give `--policy` a path inside the checkout, or leave out `--policy-ref` to read that file
+hint: give `--policy` a path inside the checkout. To read that file, leave out `--policy-ref` and `--fetch-policy`
 --- exit code 2
 
 "#]]);
@@ -437,7 +435,7 @@ fn a_checked_out_file_never_replaces_one_that_the_commit_lacks() {
 error: the policy `quorate.toml` of commit MAIN is refused
   caused by: line 13: [[builder]] "garnix": cannot read `garnix.key.pub`: the commit has no such file
 
-hint: commit that file too. `--policy-ref` reads no file from the checkout or a submodule (if the policy is already changed, push and fetch it)
+hint: commit that file too. No file is read from the checkout or a submodule (if the policy is already changed, push and fetch it)
 --- exit code 2
 
 "#]]);

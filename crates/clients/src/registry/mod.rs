@@ -215,6 +215,12 @@ impl Registry {
         }
     }
 
+    /// Whether a request to any registry has failed or paused.
+    #[doc(hidden)]
+    pub fn has_paused(&self) -> bool {
+        lock(&self.shared.hosts).values().any(|host| host.has_paused())
+    }
+
     /// A client for another run. It shares the connections, but not tokens, logins and knowledge about
     /// registries.
     #[must_use]

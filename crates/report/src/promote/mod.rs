@@ -292,6 +292,11 @@ impl TagReport {
         (self.points_to_release() || self.is_passed_to_newer_release) && self.after_real_run != self.before
     }
 
+    /// Whether the tag names another image now, or may do so.
+    fn is_changed(&self) -> bool {
+        self.action == TagAction::Unknown || self.is_written() && self.after != self.before
+    }
+
     /// Whether that image is a release that the request does not name.
     fn moves_to_newer_release(&self) -> bool {
         self.is_passed_to_newer_release && self.is_written()
@@ -335,7 +340,13 @@ impl PromoteReport {
         let Some(earlier) = earlier else { return self };
 
         for earlier_tag in earlier.tags {
-            let Some(tag) = self.tags.iter_mut().find(|tag| tag.tag == earlier_tag.tag) else { continue };
+            let Some(tag) = self.tags.iter_mut().find(|tag| tag.tag == earlier_tag.tag) else {
+                // After a change of the policy, this attempt may be refused, or plan other tags.
+                if earlier_tag.is_changed() {
+                    self.tags.push(earlier_tag);
+                }
+                continue;
+            };
             if tag.action == TagAction::Unchanged
                 && earlier_tag.before != tag.before
                 && earlier_tag.action != TagAction::Elsewhere
@@ -360,7 +371,22 @@ impl PromoteReport {
         if let Some(record @ PromotionRecordOutcome::Attached { .. }) = earlier.record {
             self.record = Some(record);
         }
+        if self.anchored.is_empty() {
+            self.anchored = earlier.anchored;
+        }
+        if self.copied.is_none() {
+            self.copied = earlier.copied;
+            self.attachments = earlier.attachments;
+        }
         self
+    }
+
+    /// Whether the run has written a tag, a record or a copy, or has reached a release log.
+    #[doc(hidden)]
+    pub fn has_written(&self) -> bool {
+        let has_record = matches!(self.record, Some(PromotionRecordOutcome::Attached { .. }));
+        let has_other_result = has_record || self.copied.is_some() || !self.anchored.is_empty();
+        !self.dry_run && (has_other_result || self.tags.iter().any(TagReport::is_changed))
     }
 
     /// The outcome, from the verdict and the tags.

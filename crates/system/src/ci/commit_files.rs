@@ -6,8 +6,10 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
 use quorate_verify::attestation::CommitHash;
+use tokio::process::Command;
 
 use super::git;
+use super::remote_branch::FetchedCommit;
 use crate::files::MAX_FILE_BYTES;
 
 /// The most folders and links on the way to one file. Links can form a circle.
@@ -25,6 +27,8 @@ pub struct CheckoutFolders {
 pub struct CommitFiles<'a> {
     checkout: &'a CheckoutFolders,
     commit: &'a CommitHash,
+    /// The download with the files, unless the checkout has them.
+    fetched: Option<&'a FetchedCommit>,
 }
 
 /// Where a path leads in a commit.
@@ -105,7 +109,28 @@ impl CheckoutFolders {
     }
 
     pub fn at<'a>(&'a self, commit: &'a CommitHash) -> CommitFiles<'a> {
-        CommitFiles { checkout: self, commit }
+        CommitFiles { checkout: self, commit, fetched: None }
+    }
+
+    pub fn at_fetched<'a>(&'a self, fetched: &'a FetchedCommit) -> CommitFiles<'a> {
+        CommitFiles { checkout: self, commit: &fetched.commit, fetched: Some(fetched) }
+    }
+
+    pub(super) fn root(&self) -> &Path {
+        &self.root
+    }
+
+    /// Whether the checkout of a commit can have written this absolute path, or a link on the way to it.
+    pub(super) fn can_commit_write(&self, path: &Path) -> bool {
+        let is_in_work_tree = |place: &Path| {
+            let is_git_data =
+                place.starts_with(&self.repository) || place.starts_with(self.root.join(".git"));
+            place.starts_with(&self.root) && *place != self.root && !is_git_data
+        };
+        let resolve_folder =
+            |place: &Path| Some(place.parent()?.canonicalize().ok()?.join(place.file_name()?));
+        let mut places = path.ancestors().filter_map(resolve_folder).chain(path.canonicalize());
+        places.any(|place| is_in_work_tree(&place))
     }
 
     /// Whether an existing file is in this checkout, and not in a further checkout inside it.
@@ -124,6 +149,17 @@ impl CheckoutFolders {
 impl CommitFiles<'_> {
     pub(super) fn describe(&self) -> String {
         format!("commit {:.12}", self.commit.as_str())
+    }
+
+    pub(super) fn is_fetched(&self) -> bool {
+        self.fetched.is_some()
+    }
+
+    /// A run of `git` that finds the objects of this commit.
+    fn new_git_command(&self, arguments: &[&str]) -> Command {
+        let mut git = git::new_git_command(arguments);
+        git.envs(self.fetched.map(|fetched| ("GIT_OBJECT_DIRECTORY", fetched.objects_folder())));
+        git
     }
 
     /// Reads a file by its path from the current folder.
@@ -190,12 +226,12 @@ impl CommitFiles<'_> {
     /// The entry with this path from the top folder.
     async fn find_entry(&self, path: &Path) -> Result<PathEntry, String> {
         let list = ["--literal-pathspecs", "ls-tree", "--full-tree", self.commit.as_str(), "--"];
-        let line = git::read_offline(git::new_git_command(&list).arg(path)).await?;
+        let line = git::read_offline(self.new_git_command(&list).arg(path)).await?;
 
         let line = String::from_utf8_lossy(&line);
         let fields: Vec<&str> = line.split_ascii_whitespace().collect();
         Ok(match fields[..] {
-            ["120000", _, id, ..] => PathEntry::Link(OsStr::from_bytes(&read_blob(id).await?).into()),
+            ["120000", _, id, ..] => PathEntry::Link(OsStr::from_bytes(&self.read_blob(id).await?).into()),
             [_, "blob", id, ..] => PathEntry::File(id.to_owned()),
             [_, "tree", ..] => PathEntry::Folder,
             [_, "commit", id, ..] => PathEntry::Submodule(id.to_owned()),
@@ -208,9 +244,9 @@ impl CommitFiles<'_> {
             return CommitFile::Content(converted);
         }
 
-        match read_blob(id).await {
+        match self.read_blob(id).await {
             Ok(bytes) => CommitFile::Content(bytes),
-            Err(_) if is_too_large(id).await => CommitFile::TooLarge,
+            Err(_) if self.is_too_large(id).await => CommitFile::TooLarge,
             Err(why) => CommitFile::Unreadable(why),
         }
     }
@@ -224,12 +260,12 @@ impl CommitFiles<'_> {
         fs::create_dir_all(work_tree.join(path.parent()?)).ok()?;
         for attributes in path.ancestors().skip(1).map(|folder| folder.join(".gitattributes")) {
             if let PathEntry::File(id) = self.find_entry(&attributes).await.ok()? {
-                fs::write(work_tree.join(attributes), read_blob(&id).await.ok()?).ok()?;
+                fs::write(work_tree.join(attributes), self.read_blob(&id).await.ok()?).ok()?;
             }
         }
 
         let new_command = |arguments: &[&str]| {
-            let mut git = git::new_git_command(arguments);
+            let mut git = self.new_git_command(arguments);
             git.current_dir(&work_tree)
                 .env("GIT_DIR", &self.checkout.repository)
                 .env("GIT_WORK_TREE", &work_tree)
@@ -242,13 +278,14 @@ impl CommitFiles<'_> {
         }
         git::read_offline(new_command(&["cat-file", "--filters", "--path"]).arg(path).arg(id)).await.ok()
     }
-}
 
-async fn read_blob(id: &str) -> Result<Vec<u8>, String> {
-    git::read_offline(&mut git::new_git_command(&["cat-file", "blob", id])).await
-}
+    async fn read_blob(&self, id: &str) -> Result<Vec<u8>, String> {
+        git::read_offline(&mut self.new_git_command(&["cat-file", "blob", id])).await
+    }
 
-async fn is_too_large(id: &str) -> bool {
-    let size = git::read_offline_text(&["cat-file", "-s", id]).await;
-    size.is_ok_and(|size| size.parse::<u64>().is_ok_and(|size| size > MAX_FILE_BYTES))
+    async fn is_too_large(&self, id: &str) -> bool {
+        let size =
+            git::read_offline(&mut self.new_git_command(&["cat-file", "-s", id])).await.unwrap_or_default();
+        String::from_utf8_lossy(&size).trim_end().parse::<u64>().is_ok_and(|size| size > MAX_FILE_BYTES)
+    }
 }

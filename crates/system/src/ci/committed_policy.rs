@@ -8,7 +8,6 @@ use quorate_verify::policy::{Policy, PolicyError};
 
 use super::commit_files::{CheckoutFolders, CommitFile, CommitFiles};
 use super::git;
-use super::named_commit::FETCH_MAIN;
 use crate::files;
 
 /// Each file costs several runs of `git`, and a policy names about one for each key.
@@ -55,7 +54,7 @@ pub async fn read_committed_policy(commit: CommitFiles<'_>, path: &Path) -> Resu
         let error = if read.values().any(|file| matches!(file, CommitFile::Unreadable(_))) {
             to_read_error(commit, path)
         } else if read.values().any(|file| matches!(file, CommitFile::Missing)) {
-            refuse("commit that file too. `--policy-ref` reads no file from the checkout or a submodule")
+            refuse("commit that file too. No file is read from the checkout or a submodule")
         } else {
             refuse("check that commit out, correct the policy with `quorate policy check`, and commit it")
         };
@@ -86,10 +85,10 @@ async fn read_policy_text(commit: CommitFiles<'_>, path: &Path) -> Result<String
             Error::invalid_request(format!("the policy `{shown}` of {} is not UTF-8", commit.describe())).caused_by(error)
         }),
         CommitFile::Outside(_) => Err(Error::invalid_request(format!("the policy `{shown}` is outside the checkout, so no commit has it"))
-            .hint("give `--policy` a path inside the checkout, or leave out `--policy-ref` to read that file")),
+            .hint("give `--policy` a path inside the checkout. To read that file, leave out `--policy-ref` and `--fetch-policy`")),
         CommitFile::Missing => Err(Error::invalid_request(format!("{} has no file `{shown}`", commit.describe())).hint(format!(
-            "give `--policy` the path of the policy from the current folder. If the policy is new, commit and push it, and \
-             fetch its branch, for example:\n{FETCH_MAIN}"
+            "give `--policy` the path of the policy from the current folder. If the policy is new, commit and push it{}",
+            if commit.is_fetched() { "" } else { ", and read it from the remote with `--fetch-policy`" }
         ))),
         CommitFile::TooLarge => Err(Error::invalid_request(format!("cannot read the policy `{shown}` of {}", commit.describe()))
             .caused_by(files::FILE_TOO_LARGE)),

@@ -1,5 +1,5 @@
-//! The file of `--trusted-root` or `--tuf-root`, if a command has `--policy-ref`. Its author can forge votes, so it must not
-//! come from the checked-out release (invariant 9).
+//! The file of `--trusted-root` or `--tuf-root`, if the policy comes from a commit. Its author can forge votes, so it must
+//! not come from the checked-out release (invariant 9).
 
 use std::path::Path;
 
@@ -11,14 +11,13 @@ use super::committed_policy::PARTIAL_CLONE_HINT;
 use super::git;
 use crate::files;
 
-/// The content of `path` in a checkout of `commit`. `None` for a file on the disk that is the same for the checked-out
+/// The content of `path` in a checkout of the `named` commit. `None` for a file on the disk that is the same for the checked-out
 /// commit, such as a download.
 pub async fn read_committed_root(
     checkout: &CheckoutFolders,
-    commit: &CommitHash,
+    named: CommitFiles<'_>,
     path: &Path,
 ) -> Result<Option<Vec<u8>>, Error> {
-    let named = checkout.at(commit);
     let problem = format!("cannot read `{}` of {}", path.display(), named.describe());
     let to_read_error = |why: String| Error::undecided(&problem).caused_by(why).hint(PARTIAL_CLONE_HINT);
 
@@ -36,8 +35,8 @@ pub async fn read_committed_root(
     let place = outside.ok_or_else(|| {
         let path = path.display();
         Error::invalid_request(format!("`{path}` comes from the checked-out commit, and {} lacks it", named.describe())).hint(
-            "a release must not choose its trusted root. Commit the file on the branch of `--policy-ref`, and push and \
-             fetch it. Or name a file that you trust, outside the checkout",
+            "a release must not choose its trusted root. Commit the file on the branch of the policy, and push it. Or \
+             name a file that you trust, outside the checkout",
         )
     })?;
     files::read_file(&place).map(Some).map_err(|error| Error::undecided(&problem).caused_by(error))

@@ -10,6 +10,7 @@ use super::commit_files::{CheckoutFolders, CommitFile, CommitFiles};
 use super::committed_policy::parse_with_files;
 use super::git;
 use super::named_commit::{NamedCommit, split_remote_branch};
+use super::remote_branch::FetchedCommit;
 use crate::files;
 
 /// How the policy in the current folder compares with the default branch.
@@ -154,9 +155,29 @@ pub async fn find_unpushed_policy(
     let Some((remote, branch)) = split_remote_branch(git_ref).await? else { return Ok(None) };
     let Some(local) = find_branch("refs/heads", branch.to_owned()).await else { return Ok(None) };
 
-    let remote = Branch { short_name: format!("{remote}/{branch}"), commit: named.commit.clone() };
+    // The checkout can lack the commit of `--fetch-policy`. Its last fetch then shows what it has pushed.
+    let known = git::find_commit_by_hash(named.commit.as_str()).await;
+    let Some(pushed) = known.or(git::find_commit_of_ref(git_ref).await) else { return Ok(None) };
+
+    let remote = Branch { short_name: format!("{remote}/{branch}"), commit: pushed.clone() };
     let later = select_later_branches(checkout, remote, local, policy).await?;
-    Ok(later.into_iter().find(|copy| copy.commit != named.commit))
+    Ok(later.into_iter().find(|copy| copy.commit != pushed))
+}
+
+/// If `origin` is a fork that only lags behind: the branch at `upstream`, if it has later changes to the policy.
+pub async fn find_later_policy_of_upstream(
+    checkout: &CheckoutFolders,
+    fetched: &FetchedCommit,
+    policy: &Path,
+) -> Option<Branch> {
+    let upstream = find_branch("refs/remotes", format!("upstream/{}", fetched.branch)).await?;
+    if fetched.remote() != "origin" || !git::is_ancestor(&fetched.commit, &upstream.commit).await {
+        return None;
+    }
+
+    let (_, own_files) = read_policy_at(checkout.at_fetched(fetched), policy).await;
+    let (_, later_files) = read_policy_at(checkout.at(&upstream.commit), policy).await;
+    (!are_known_to_be_equal(&own_files, &later_files)).then_some(upstream)
 }
 
 /// The branch at `origin`, or at `upstream` if `origin` is a fork that only lags behind. A fork with commits of its own may be

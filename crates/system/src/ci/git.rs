@@ -13,6 +13,7 @@ use tokio::process::Command;
 
 use crate::process::{ProgramError, ProgramRun, append_up_to, new_command};
 use crate::program_messages::describe_messages;
+use crate::signing_variables::list_signing_variables;
 
 /// A `git` process that takes longer is killed.
 const GIT_TIMEOUT: Duration = Duration::from_secs(20);
@@ -378,7 +379,7 @@ async fn read_git_line(arguments: &[&str]) -> Result<String, String> {
     if output.is_success { output.single_line() } else { Err(output.describe_failure()) }
 }
 
-/// A run of `git` without a pager, a file system monitor, signature checks and replaced commits.
+/// A run of `git` without a pager, a file system monitor, signature checks, replaced commits and the means to sign.
 pub(super) fn new_git_command(arguments: &[&str]) -> Command {
     let mut git = new_command("git");
     git.args(["--no-optional-locks", "--no-replace-objects", "--no-pager"])
@@ -388,6 +389,9 @@ pub(super) fn new_git_command(arguments: &[&str]) -> Command {
         .env("GIT_TERMINAL_PROMPT", "0")
         .env("GIT_NO_LAZY_FETCH", "1")
         .stderr(Stdio::piped());
+    for name in list_signing_variables() {
+        git.env_remove(name);
+    }
     git
 }
 

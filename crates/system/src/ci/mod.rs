@@ -8,6 +8,8 @@ pub mod default_branch;
 pub mod git;
 pub mod named_commit;
 pub mod origin;
+pub mod remote_branch;
+mod remote_settings;
 
 use std::fmt::Write as _;
 use std::io::Write as _;

@@ -14,9 +14,6 @@ use super::git;
 /// Git prints no shorter hashes.
 const MIN_HASH_DIGITS: usize = 7;
 
-/// A plain `git fetch` brings no branch into the clone of a git tag, and `git fetch origin main` prefers a git tag `main`.
-pub const FETCH_MAIN: &str = "git fetch origin +refs/heads/main:refs/remotes/origin/main";
-
 /// One meaning of a name.
 pub struct NamedCommit {
     pub commit: CommitHash,
@@ -48,15 +45,13 @@ impl NamedCommit {
         match meanings.pop() {
             Some(only) => Ok(only),
             None => Err(Error::invalid_request(format!("this checkout has no branch or commit `{shown}`"))
-                .hint(advise_on_unknown_name(name, remote_branch).await)),
+                .hint(advise_on_unknown_name(name, remote_branch.is_some()).await)),
         }
     }
 
     /// The day of the commit, in UTC.
     pub async fn read_date(&self) -> Result<String, Error> {
-        let seconds = git::find_committer_time(&self.commit).await.map_err(to_git_error)?;
-        let time = seconds.and_then(|seconds| Timestamp::from_second(seconds.try_into().ok()?).ok());
-        Ok(time.map_or_else(|| "an invalid date".to_owned(), |time| time.strftime("%F").to_string()))
+        Ok(format_commit_date(git::find_committer_time(&self.commit).await.map_err(to_git_error)?))
     }
 
     /// The upstream of a local branch, such as `origin/main`, if it has commits that the branch lacks.
@@ -70,9 +65,15 @@ impl NamedCommit {
     }
 }
 
+/// The day of a committer time, in UTC.
+pub fn format_commit_date(seconds: Option<u64>) -> String {
+    let time = seconds.and_then(|seconds| Timestamp::from_second(seconds.try_into().ok()?).ok());
+    time.map_or_else(|| "an invalid date".to_owned(), |time| time.strftime("%F").to_string())
+}
+
 /// The error if `git` fails while it looks for the commit.
 pub fn to_git_error(why: String) -> Error {
-    Error::undecided("cannot read the checkout for `--policy-ref`").caused_by(why)
+    Error::undecided("cannot read the checkout for the policy").caused_by(why)
 }
 
 /// The remote and the branch in a name such as `origin/main`. `origin` always counts as a remote, because hints print it.
@@ -126,24 +127,17 @@ async fn list_commits_with_hash(start: &str) -> Result<Vec<NamedCommit>, String>
 }
 
 /// It prints no option for a git tag with this name, because that git tag may be a trap.
-async fn advise_on_unknown_name(name: &str, remote_branch: Option<(&str, &str)>) -> String {
-    if let Some((remote, branch)) = remote_branch {
-        if branch != "HEAD" {
-            let refspec = format!("+refs/heads/{branch}:refs/remotes/{remote}/{branch}");
-            let fetch = format!("git fetch {} {}", quote_for_shell(remote), quote_for_shell(&refspec));
-            return format!(
-                "fetch that branch, after the policy has been pushed:\n{}",
-                to_printable_line(&fetch)
-            );
-        }
-    } else if git::find_commit_of_ref(&format!("refs/remotes/origin/{name}")).await.is_some() {
+async fn advise_on_unknown_name(name: &str, begins_with_remote: bool) -> String {
+    if begins_with_remote {
+        return "add `--fetch-policy`, which reads that branch from the remote".to_owned();
+    }
+    if git::find_commit_of_ref(&format!("refs/remotes/origin/{name}")).await.is_some() {
         return format!("for the branch of the remote, use {}", format_option(&format!("origin/{name}")));
     }
 
-    format!(
-        "`--policy-ref` takes a branch such as `origin/main`, or a hash. A git tag needs `refs/tags/`, and lets its author \
-         choose the policy. After the policy has been pushed, fetch its branch, for example:\n{FETCH_MAIN}"
-    )
+    "`--policy-ref` takes a branch such as `origin/main`, or a hash. A git tag needs `refs/tags/`, and lets its author choose \
+     the policy. For the default branch of `origin`, replace the option with `--fetch-policy`"
+        .to_owned()
 }
 
 fn format_option(name: &str) -> String {

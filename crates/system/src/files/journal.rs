@@ -58,6 +58,26 @@ impl Journal {
     /// When the file is not a journal, belongs to another release or policy, is in use by another run, or
     /// cannot be read or written.
     pub fn open(path: &Path, subject: JournalSubject<'_>) -> Result<(Self, TagsBeforeInterruption), Error> {
+        Self::open_for(path, subject, Some(subject.policy))
+    }
+
+    /// Like [`Self::open`], for a run that follows a branch. Its earlier runs may have had other policies.
+    ///
+    /// # Errors
+    /// Like [`Self::open`].
+    #[doc(hidden)]
+    pub fn open_after_any_policy(
+        path: &Path,
+        subject: JournalSubject<'_>,
+    ) -> Result<(Self, TagsBeforeInterruption), Error> {
+        Self::open_for(path, subject, None)
+    }
+
+    fn open_for(
+        path: &Path,
+        subject: JournalSubject<'_>,
+        earlier_policy: Option<Digest>,
+    ) -> Result<(Self, TagsBeforeInterruption), Error> {
         let shown_path = path.display();
         let failed = |error: std::io::Error| {
             let unusable = Error::invalid_request(format!("cannot use the journal `{shown_path}`"));
@@ -90,8 +110,12 @@ impl Journal {
             return Err(refused(Reason::JournalMalformed, "it has no complete line".to_owned()));
         }
 
-        let earlier = parse_unfinished_writes(bytes.get(..complete_length).unwrap_or_default(), subject)
-            .map_err(|(reason, why)| refused(reason, why))?;
+        let earlier = parse_unfinished_writes(
+            bytes.get(..complete_length).unwrap_or_default(),
+            subject,
+            earlier_policy,
+        )
+        .map_err(|(reason, why)| refused(reason, why))?;
         file.0.set_len(complete_length as u64).map_err(failed)?;
 
         let mut journal = Self(Some((path.to_owned(), file)));
@@ -143,6 +167,7 @@ impl Journal {
 fn parse_unfinished_writes(
     bytes: &[u8],
     subject: JournalSubject<'_>,
+    policy: Option<Digest>,
 ) -> Result<TagsBeforeInterruption, (Reason, String)> {
     let mut unfinished = TagsBeforeInterruption::new();
     let lines = bytes.split(|byte| *byte == b'\n').filter(|line| !line.is_empty());
@@ -157,11 +182,12 @@ fn parse_unfinished_writes(
                 if text("/mediaType") != Some(JOURNAL_MEDIA_TYPE) {
                     return Err(malformed());
                 }
-                for (pointer, expected) in [
+                let image = [
                     ("/image/repository", subject.repository.to_string()),
                     ("/image/digest", subject.digest.to_string()),
-                    ("/policy/digest", subject.policy.to_string()),
-                ] {
+                ];
+                let policy = policy.map(|policy| ("/policy/digest", policy.to_string()));
+                for (pointer, expected) in image.into_iter().chain(policy) {
                     let recorded = text(pointer).ok_or_else(malformed)?;
                     if recorded != expected {
                         let mut detail = format!("it does not belong to {expected}, but to {recorded:?}");

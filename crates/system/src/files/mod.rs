@@ -108,7 +108,7 @@ fn load_policy(path: &Path, appendix: &str, mut on_file: impl FnMut(&str, &[u8])
         Error::invalid_request(format!("cannot read the policy `{shown_path}`"))
             .caused_by(error)
             .hint("check the path in `--policy FILE` or QUORATE_POLICY. If this checkout is older than the policy, update it, or add \
-             `--policy-ref origin/main` if the command has that option")
+             `--fetch-policy` if the command has that option")
     })?;
     if let Some((content, hint)) = recognize_wrong_download(&bytes) {
         return Err(

@@ -1,0 +1,270 @@
+//! `--fetch-policy` reads the policy from the remote, and the checked-out release has no influence on that (invariant 9).
+
+use quorate_bed::Fault;
+use quorate_support::git_server::{GitServer, PRIVATE_LOGIN};
+use snapbox::str;
+
+use super::remote_project::RemoteProject;
+
+const CHECK: &str = "quorate policy check --fetch-policy";
+
+#[test]
+fn a_failed_fetch_is_undecided_and_no_copy_on_the_disk_replaces_it() {
+    let project = RemoteProject::start();
+    let release = project.env.approved_version("1.0.0", "10");
+    project.run("git fetch -q origin +refs/heads/trunk:refs/remotes/origin/trunk").exits(0);
+    project.env.bed.registry.add_fault(Fault::status(503).path("/info/refs"));
+    let down = format!("http://me:s3cret@{}/forge.git", project.env.host());
+    project.run(&format!("git remote set-url origin {down}")).exits(0);
+
+    for command in ["verify", "promote", "promote --wait 1s", "verify --policy-ref origin/trunk", "inspect"] {
+        let run =
+            project.run(&format!("quorate {command} {} --fetch-policy --timeout 1s -v", release.reference));
+        let run = run.exits(3);
+        assert!(!run.stderr.contains("s3cret") && !run.stderr.contains("using the policy"), "{}", run.stderr);
+    }
+    assert_eq!(project.env.tag_digest("latest"), None);
+    project.run(&format!("quorate verify {} --policy-ref origin/trunk", release.reference)).exits(0);
+}
+
+#[test]
+fn only_a_branch_of_a_remote_is_fetched() {
+    let project = RemoteProject::start();
+    let hash = project.run_in("forge", "git rev-parse HEAD").stdout;
+    project.run("git branch trunk").exits(0);
+
+    for name in ["trunk", "refs/heads/trunk", "refs/tags/v1", "v1", "upstream/trunk", hash.trim()] {
+        project
+            .run(&format!("{CHECK} --policy-ref {name}"))
+            .exits(2)
+            .fails_with("needs a branch of a remote");
+    }
+    project.run(&format!("{CHECK} --policy-ref origin/main")).shows(str![[r#"
+--- stderr
+error: the remote `origin` has no branch `main`
+
+hint: push the branch with the policy, and name it with `--policy-ref REMOTE/BRANCH`
+--- exit code 2
+
+"#]]);
+    project.run_in(".", CHECK).exits(2).fails_with("`--fetch-policy` needs a git checkout");
+    project
+        .run("quorate monitor --fetch-policy --every 1h --state ../state")
+        .exits(2)
+        .fails_with("`--fetch-policy` and `--every`");
+
+    for name in ["origin/trunk", "origin/HEAD", "refs/remotes/origin/trunk"] {
+        project.assert_reads_trunk(&format!("{CHECK} --policy-ref {name}"));
+    }
+    project.assert_reads_trunk("git remote rename origin upstream; QUORATE_FETCH_POLICY=true quorate policy check --policy-ref upstream/trunk");
+    project.run(CHECK).shows(str![[r#"
+--- stderr
+error: `--fetch-policy` needs the remote `origin`, which this checkout lacks
+
+hint: add it with `git remote add origin URL`, or name a branch of another remote with `--policy-ref`
+--- exit code 2
+
+"#]]);
+}
+
+#[test]
+fn no_git_tag_passes_for_the_branch() {
+    let project = RemoteProject::start();
+    let names = "HEAD trunk origin/trunk refs/heads/trunk main refs/heads/main $(git rev-parse HEAD)";
+    project
+        .run_in("forge", &format!("for name in {names}; do git update-ref refs/tags/$name v1; done"))
+        .exits(0);
+
+    project.assert_reads_trunk(CHECK);
+    project.assert_reads_trunk(&format!("{CHECK} --policy-ref origin/trunk"));
+    project.run(&format!("{CHECK} --policy-ref origin/main")).exits(2).fails_with("has no branch `main`");
+
+    project.run_in("forge", "git checkout -q --detach v1").exits(0);
+    project.run(CHECK).exits(2).fails_with("has no default branch");
+}
+
+#[test]
+fn the_checked_out_commit_chooses_no_source() {
+    let project = RemoteProject::start();
+    project.run("git clone -q --bare ../forge origin; git -C origin update-ref refs/heads/trunk v1").exits(0);
+
+    let redirect = r#"printf '[url "%s"]\ninsteadOf = %s\n' "$PWD/origin" "$(git remote get-url origin)" >shared.config
+        git config include.path ../shared.config"#;
+    project.assert_reads_trunk(&format!("{redirect}\n{CHECK}"));
+    // Outside the checkout, such a file belongs to the job.
+    let run =
+        project.run(&format!("mv shared.config ..; git config include.path ../../shared.config; {CHECK}"));
+    assert_eq!(run.exits(0).stdout, project.run("quorate policy check").stdout);
+
+    project.run("git config --unset include.path").exits(0);
+    project.assert_reads_trunk(&format!("git remote set-url origin ../forge; {CHECK}"));
+    project
+        .run(&format!("git remote set-url origin origin; {CHECK}"))
+        .exits(2)
+        .fails_with("inside the checkout");
+    project
+        .run(&format!("git remote remove origin; {CHECK}"))
+        .exits(2)
+        .fails_with("which this checkout lacks");
+    project.run_in("job/origin", CHECK).exits(2).fails_with("needs a git checkout");
+}
+
+#[test]
+fn the_checkout_stays_unchanged_and_runs_nothing() {
+    let project = RemoteProject::start();
+    let hooks = r"mkdir hooks ../tmp; printf '#!/bin/sh\necho >>%s/../ran\n' $PWD >hooks/reference-transaction
+        chmod +x hooks/*; git config core.hooksPath hooks; git config core.fsmonitor hooks/reference-transaction";
+    project.run(hooks).exits(0);
+    let list_files = || project.run("find . ../tmp -type f -exec cksum {} + | sort").exits(0).stdout;
+    let before = list_files();
+
+    let run = project.assert_reads_trunk(&format!("TMPDIR=../tmp {CHECK}"));
+    assert_eq!(
+        run.stderr,
+        "note: using the policy `quorate.toml` of `origin/trunk`, commit TRUNK from 2025-11-21\n"
+    );
+    assert_eq!(list_files(), before);
+    assert!(!project.env.path("ran").exists());
+}
+
+#[test]
+fn no_history_is_downloaded() {
+    let project = RemoteProject::start();
+    let lose_history = "parent=$(git rev-parse 'v1^{tree}'); git tag -d v1; rm .git/objects/$(echo $parent | sed 's|..|&/|')";
+    project.run_in("forge", lose_history).exits(0);
+    project.assert_reads_trunk(CHECK);
+}
+
+/// Serves `forge` over HTTP, only with a login, and returns its address.
+fn make_private(project: &RemoteProject) -> (GitServer, String) {
+    project.run_in(".", "mkdir private; git clone -q --bare forge private/app").exits(0);
+    let server = GitServer::start(project.env.folder());
+    let url = server.url("private/app");
+    project.run(&format!("git remote set-url origin {url}")).exits(0);
+    (server, url)
+}
+
+#[test]
+fn a_private_repository_gets_the_login_of_the_checkout() {
+    let project = RemoteProject::start();
+    let (server, url) = make_private(&project);
+    let host = server.host();
+    let with_login = url.replace("://", &format!("://{PRIVATE_LOGIN}@"));
+    let header = format!("http.http://{host}/.extraheader 'Authorization: Basic cmVhZGVyOnNlY3JldA=='");
+
+    let asking = r"printf '#!/bin/sh\necho >>%s/../asked\n' $PWD >../ask; chmod +x ../ask; export GIT_ASKPASS=$PWD/../ask SSH_ASKPASS=$PWD/../ask";
+    project.run(&format!("{asking}\n{CHECK}")).shows(str![[r#"
+--- stderr
+error: cannot fetch the policy from the remote `origin`
+  caused by: `git` failed: fatal: could not read Username for 'http://server1.example': terminal prompts disabled
+
+hint: git needs a login that may read the repository. In a job, give the token `contents: read`, and remove `persist-credentials: false` from the checkout. Elsewhere, set up a credential helper or an SSH key that asks nothing
+--- exit code 3
+
+"#]]);
+    assert!(!project.env.path("asked").exists());
+
+    for login in [
+        // actions/checkout 4 and 5, and then its later versions.
+        format!("git config {header}"),
+        format!("git config -f ../login {header}; git config includeIf.gitdir:$PWD/.git.path $PWD/../login"),
+        // GitLab's runner, and then the same without tokens in addresses.
+        format!("git config -f ../login url.{with_login}.insteadOf {url}; git config include.path $PWD/../login"),
+        "export TOKEN=secret; git config credential.helper '!f() { echo username=reader; echo password=$TOKEN; }; f'".to_owned(),
+        format!("git remote set-url origin {with_login}"),
+    ] {
+        project.run("cp .git/config ../config; rm -f ../login").exits(0);
+        let run = project.assert_reads_trunk(&format!("{login}\n{CHECK} --verbose"));
+        assert!(!run.stderr.contains("secret") && !run.stderr.contains("cmVh"), "{}", run.stderr);
+        project.run("cp ../config .git/config").exits(0);
+    }
+}
+
+#[test]
+fn git_sees_no_signing_key() {
+    let project = RemoteProject::start();
+    let _server = make_private(&project);
+    let lines = format!(
+        r#"git config credential.helper "!f() {{ env >$PWD/../seen; echo username=reader; echo password=secret; }}; f"
+        export BUILDER_KEY="$(cat ../github.key)" ONE_LINE="$(sed '/-----/d' ../github.key)" SIGSTORE_ID_TOKEN=a.b.c OTHER=kept
+        {CHECK}"#
+    );
+    project.assert_reads_trunk(&lines);
+
+    let seen = std::fs::read_to_string(project.env.path("seen")).unwrap();
+    let names = ["BUILDER_KEY=", "ONE_LINE=", "SIGSTORE_ID_TOKEN=", "OTHER="];
+    assert_eq!(names.map(|name| seen.contains(name)), [false, false, false, true]);
+}
+
+#[test]
+fn the_fetched_commit_judges_the_image_with_its_files_and_its_trusted_root() {
+    let project = RemoteProject::start();
+    let release = project.env.candidate_with_one_vote("refs/tags/v1.0.0", "10");
+    let pod =
+        "apiVersion: v1\nkind: Pod\nmetadata:\n  name: a\nspec:\n  containers:\n  - name: a\n    image: ";
+    project.env.write("pod.yaml", format!("{pod}{}@{}\n", project.env.repository(), release.digest));
+    project.run("cp github.key.pub garnix.key.pub; echo {} >root.json").exits(0);
+
+    let image = &release.reference;
+    let commands = [
+        format!("verify {image}"),
+        "audit ../pod.yaml".to_owned(),
+        format!("promote {image} --dry-run"),
+        format!("pack {image} --out ../pack"),
+    ];
+    for command in &commands {
+        project.run(&format!("quorate {command} --fetch-policy")).exits(1);
+    }
+    project.env.vote(&release, "garnix", "refs/tags/v1.0.0", "10");
+    for command in &commands {
+        project
+            .run(&format!("quorate {command} --fetch-policy"))
+            .exits(0)
+            .notes("using `root.json` of commit TRUNK");
+    }
+}
+
+#[test]
+fn printed_commands_keep_the_switch_and_name_no_hash() {
+    let project = RemoteProject::start();
+    project.env.approved_version("1.0.0", "10");
+    let waiting = project.env.candidate_with_one_vote("refs/tags/v1.1.0", "20");
+
+    for command in ["status".to_owned(), format!("promote {}", waiting.reference)] {
+        let run = project.run(&format!("quorate {command} --fetch-policy"));
+        let text = format!("{}{}", run.stdout, run.stderr).replace("\\\n", "");
+        let mut printed = text.lines().filter(|line| line.trim_start().starts_with("quorate ")).peekable();
+        assert!(printed.peek().is_some(), "{text}");
+        assert!(printed.all(|line| line.contains("--fetch-policy") && !line.contains("--policy")), "{text}");
+
+        let run = project.run(&format!("QUORATE_FETCH_POLICY=yes quorate {command}"));
+        assert!(!format!("{}{}", run.stdout, run.stderr).contains("--policy"), "{}", run.stdout);
+    }
+}
+
+#[test]
+fn later_policies_in_the_checkout_cause_warnings() {
+    let project = RemoteProject::start();
+    project.run_in(".", "git clone -q forge own; git clone -q forge parent").exits(0);
+    // The clone lacks the commit that is fetched.
+    project.push_policy();
+    let warn = |lines: &str| {
+        let run = project.run_in("own", &format!("{lines}\n{CHECK} --quiet")).exits(0);
+        run.stderr.split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+
+    assert_eq!(warn(""), "");
+    assert!(
+        warn("echo '# new' >>quorate.toml").contains("`quorate.toml` has changes that are not committed")
+    );
+    assert!(
+        warn("git commit -qam new").contains("`trunk` has changes to the policy that `origin/trunk` lacks")
+    );
+
+    let follow = "git reset -q --hard origin/trunk; git remote add upstream ../parent
+        git -C ../parent pull -q; git -C ../parent commit -q --allow-empty -m other; git fetch -q upstream";
+    assert_eq!(warn(follow), "");
+    let change =
+        "echo '# new' >>../parent/quorate.toml; git -C ../parent commit -qam new; git fetch -q upstream";
+    assert!(warn(change).contains("`origin/trunk` is behind `upstream/trunk`"));
+}
