@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 
 use quorate_bed::{RekorV2, Witness, trusted_root};
-use quorate_support::ProgramOutput;
+use quorate_support::{ProgramOutput, run_git};
 use tempfile::TempDir;
 
 use super::addresses::Addresses;
@@ -84,6 +85,26 @@ impl<'a> Project<'a> {
         command
     }
 
+    /// Pushes the policy to a git remote, and returns the folder of a checkout. That checkout only has the key of the log.
+    pub fn push_policy(&self) -> PathBuf {
+        let folder = self.folder.path();
+        let (forge, job) = (folder.join("forge"), folder.join("job"));
+        if !forge.exists() {
+            run_git(folder, &["init", "--quiet", "forge"]);
+            run_git(folder, &["clone", "--quiet", "forge", "job"]);
+        }
+
+        let files = ["quorate.toml", "trusted_root.json", "releases.tlog"].map(|name| (name, &forge));
+        for (name, destination) in files.into_iter().chain([("releases.key", &job)]) {
+            if folder.join(name).exists() {
+                fs::copy(folder.join(name), destination.join(name)).unwrap();
+            }
+        }
+        run_git(&forge, &["add", "--all"]);
+        run_git(&forge, &["commit", "--quiet", "--allow-empty", "--message=policy"]);
+        job
+    }
+
     pub fn write_policy(&self, policy: &Policy) {
         let mut text = "version = 1\n".to_owned();
         for place in RepositoryRole::ALL {
@@ -141,7 +162,7 @@ impl<'a> Project<'a> {
     }
 
     fn write_signers(&self, text: &mut String, policy: &Policy) -> std::fmt::Result {
-        for builder in BUILDERS {
+        for builder in BUILDERS.into_iter().filter(|builder| policy.unlisted != Some(builder)) {
             let key = fs::read_to_string(self.fixtures.path(&format!("{builder}.key.pub"))).unwrap();
             writeln!(text, "[[builder]]\nname = {builder:?}\noperator = {builder:?}\nkey = {key:?}")?;
             if policy.revoked.contains(builder) {

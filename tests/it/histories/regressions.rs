@@ -718,3 +718,46 @@ fn a_retry_keeps_the_write_of_another_job() {
     assert_eq!(playback.violations, [], "{transcript}");
     assert_eq!(playback.overtaken_commands, [0, 0, 0, 1].map(Some), "{transcript}");
 }
+
+/// A job waits for the vote of the second builder, and the policy changes before that vote.
+fn change_policy_during_wait(quorum: usize, edit: PolicyEdit) -> History {
+    let build = build_of(0, "refs/tags/v1.5.0", 'A');
+    let mut early = Vec::from_iter((quorum > 1).then(|| vote_by(0, build)));
+    if let PolicyEdit::ListBuilder(builder, _) = edit {
+        early.push(Action::EditPolicy(PolicyEdit::ListBuilder(builder, false)));
+    }
+
+    let steps = [Action::EditPolicy(edit), vote_by(1, build)].map(|action| Step::new(build, action)).into();
+    early.push(Action::Promote(Promotion {
+        options: [PromoteOption::FetchPolicy].into(),
+        meanwhile: ConcurrentEvent::LateSteps { steps, are_slow: false },
+        ..Promotion::of_candidate(build)
+    }));
+    History { setup: Setup { quorum, ..simple_setup() }, steps: run_jobs(build, early) }
+}
+
+#[test]
+fn a_waiting_promotion_follows_its_policy() {
+    let edits = [
+        (2, PolicyEdit::WithdrawImage),
+        (2, PolicyEdit::Revoke(BUILDERS[0])),
+        (1, PolicyEdit::RaiseQuorum),
+        (2, PolicyEdit::ListBuilder(BUILDERS[1], true)),
+    ];
+    std::thread::scope(|scope| {
+        for (quorum, edit) in edits {
+            let history = change_policy_during_wait(quorum, edit);
+            scope.spawn(move || assert_keeps_all_promises(&history));
+        }
+    });
+}
+
+/// Without the switch, the program misses the withdrawal.
+#[test]
+fn a_program_that_keeps_its_first_policy_is_found() {
+    let history = change_policy_during_wait(2, PolicyEdit::WithdrawImage);
+    let mut fixtures = Fixtures::new();
+    fixtures.variables.push(("QUORATE_FETCH_POLICY", "false"));
+    let playback = play_history(&fixtures, &history);
+    assert!(!playback.violations.is_empty(), "{}", playback.transcript.join("\n"));
+}

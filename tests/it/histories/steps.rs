@@ -254,6 +254,8 @@ pub enum PromoteOption {
     Abandon,
     /// `--untag`, with all candidate tags of the commit.
     Untag,
+    /// With `--wait`: the job reads the policy from its git remote, and the late steps can change that policy.
+    FetchPolicy,
 }
 
 /// The events during a promotion.
@@ -297,6 +299,8 @@ pub enum PolicyEdit {
     /// Sets `min_sequence` to the sequence of the commit.
     WithdrawEarlierCommits,
     Revoke(&'static str),
+    /// Removes a builder from the policy, or adds it again.
+    ListBuilder(&'static str, bool),
     /// Requires two votes, also of earlier releases.
     RaiseQuorum,
     /// The jobs get a new source. The policy accepts both.

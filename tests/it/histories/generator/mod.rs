@@ -18,8 +18,8 @@ use super::git::{Commit, GitRef, Version};
 use super::model::TagRules;
 use super::random::Random;
 use super::steps::{
-    Action, AfterStatus, BUILDERS, Build, Checker, ConcurrentEvent, History, PLATFORMS, PromoteOption,
-    Promotion, PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
+    Action, AfterStatus, BUILDERS, Build, Checker, ConcurrentEvent, History, PLATFORMS, PolicyEdit,
+    PromoteOption, Promotion, PushMethod, RegistryEdit, RepositoryRole, Setup, Step, Tool,
 };
 
 /// Builds get these versions in random order, so many are hotfixes for an older line.
@@ -252,8 +252,14 @@ impl Generator {
         let start = self.steps.len();
         self.assemble_and_vote(build);
         let late = if self.random.has_chance(25) { start } else { self.steps.len() - 1 };
-        let steps = self.steps.split_off(late);
+        let mut steps = self.steps.split_off(late);
         let mut promotion = Promotion::of_candidate(build);
+        // Every second job follows its policy, which then changes before the last votes.
+        if build.commit.0 % 2 == 1 {
+            let edits = [PolicyEdit::WithdrawImage, PolicyEdit::Revoke(BUILDERS[0]), PolicyEdit::RaiseQuorum];
+            promotion.options.insert(PromoteOption::FetchPolicy);
+            steps.splice(0..0, edits.get(late % 4).map(|edit| Step::new(build, Action::EditPolicy(*edit))));
+        }
         for option in [PromoteOption::ExpectCommit, PromoteOption::Record] {
             promotion.options.extend(self.random.has_chance(30).then_some(option));
         }

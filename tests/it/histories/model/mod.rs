@@ -24,7 +24,10 @@ pub struct Policy {
     pub setup: Setup,
     /// The source of today's jobs.
     pub source: &'static str,
+    /// The builders whose statements do not count.
     pub revoked: BTreeSet<&'static str>,
+    /// The one of these builders that the file does not list at all.
+    pub unlisted: Option<&'static str>,
     /// The digests of the waived statements.
     pub waived: BTreeSet<String>,
     pub withdrawals: Vec<Withdrawal>,
@@ -44,6 +47,7 @@ impl Policy {
             setup,
             source: SOURCE,
             revoked: BTreeSet::new(),
+            unlisted: None,
             waived: BTreeSet::new(),
             withdrawals: Vec::new(),
             first_commit: Commit(0),

@@ -30,8 +30,17 @@ impl Player<'_> {
             PolicyEdit::RenameSource => self.policy.source = RENAMED_SOURCE,
             PolicyEdit::RequireLog(is_required) => self.policy.setup.needs_transparency = is_required,
             // A policy with fewer builders than its quorum is invalid.
-            PolicyEdit::Revoke(_) if !self.policy.revoked.is_empty() => {}
+            PolicyEdit::Revoke(_) | PolicyEdit::ListBuilder(_, false) if !self.policy.revoked.is_empty() => {}
             PolicyEdit::Revoke(builder) => drop(self.policy.revoked.insert(builder)),
+            PolicyEdit::ListBuilder(builder, false) => {
+                self.policy.revoked.insert(builder);
+                self.policy.unlisted = Some(builder);
+            }
+            PolicyEdit::ListBuilder(builder, true) => {
+                if self.policy.unlisted.take_if(|unlisted| *unlisted == builder).is_some() {
+                    self.policy.revoked.remove(builder);
+                }
+            }
         }
         self.project.write_policy(&self.policy);
     }

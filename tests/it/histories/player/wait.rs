@@ -1,5 +1,6 @@
 //! `promote --wait`: the missing steps run while the promotion waits.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use super::Player;
@@ -8,10 +9,12 @@ use crate::histories::model::Model;
 use crate::histories::process::{Outcome, Process};
 use crate::histories::promises::promote::Request;
 use crate::histories::promises::wait::{Waiting, check_waiting, expect_waiting};
-use crate::histories::steps::{RepositoryRole, Step};
+use crate::histories::steps::{PromoteOption, RepositoryRole, Step};
 
 /// `--wait` in seconds. This is the longest wait that still looks for votes every second.
 const WAIT: u64 = 40;
+/// `--wait` for a new builder, which the promotion only notices after a minute, or at the end of the wait.
+const WAIT_FOR_NEW_BUILDER: u64 = 12;
 /// `--timeout` in seconds, if the votes come after it.
 const SHORT_TIMEOUT: u64 = 4;
 /// A promotion counts as waiting when it has sent the same request for votes this often.
@@ -73,12 +76,23 @@ impl Player<'_> {
         fault: Option<Fault>,
         has_short_timeout: bool,
     ) -> WaitingPromotion {
-        let (wait, timeout) = (WAIT * self.patience, SHORT_TIMEOUT * self.patience);
+        let wait = if self.policy.unlisted.is_some() { WAIT_FOR_NEW_BUILDER } else { WAIT };
+        let (wait, timeout) = (wait * self.patience, SHORT_TIMEOUT * self.patience);
         let timeout_option = if has_short_timeout { format!("--timeout {timeout}") } else { String::new() };
         let arguments = self.list_arguments(request, &format!("--wait {wait}s {timeout_option}"));
+        let mut command = self.prepare_command(&arguments);
+        if request.has(PromoteOption::FetchPolicy) {
+            self.log("    # with QUORATE_FETCH_POLICY");
+            let checkout = self.project.push_policy();
+            // A test can weaken the program with this variable. With the switch, printed commands would need this checkout.
+            if command.get_envs().all(|(name, _)| name != "QUORATE_FETCH_POLICY") {
+                command.current_dir(checkout).env("QUORATE_FETCH_POLICY", "true");
+            }
+        }
+
         WaitingPromotion {
             start: Instant::now(),
-            process: self.start(&arguments, fault),
+            process: self.switchboard.spawn(command, self.project.addresses, fault),
             wait: Duration::from_secs(wait),
             timeout: Duration::from_secs(timeout),
         }
@@ -99,9 +113,17 @@ impl Player<'_> {
         for step in late {
             self.perform(step);
         }
+        let follows_policy = request.has(PromoteOption::FetchPolicy);
+        if follows_policy {
+            self.project.push_policy();
+        }
+
         let ready = self.read_model();
         let [old, new] = [before, &ready].map(|model| request.find_release(model).map(|image| image.digest));
         if expect_waiting(&ready, request) != Waiting::Forbidden || old.is_some() && old != new {
+            if follows_policy && old == new {
+                self.check_further_attempts(request, process);
+            }
             return self.log("the waiting promotion is cancelled");
         }
         self.log("the waiting promotion goes on:");
@@ -111,5 +133,19 @@ impl Player<'_> {
         self.has_timed_out &= held_since.elapsed() >= timeout / 2;
         self.has_timed_out |= start.elapsed() >= wait;
         self.check_promotion(&ready, request, outcome);
+    }
+
+    /// The former policy may approve the release by now. Whatever the promotion writes must fit the current policy.
+    fn check_further_attempts(&mut self, request: &Request<'_>, mut process: Process) {
+        let mut first_counts = BTreeMap::new();
+        process.serve_until(&mut self.store, |process, request| {
+            let count = process.count_earlier(request);
+            let first = *first_counts.entry((request.method.clone(), request.path.clone())).or_insert(count);
+            Requests::Votes.includes(request) && count >= first + 2 * READS_BEFORE_WAITING
+        });
+        process.kill();
+
+        let outcome = self.finish(process);
+        self.check_writes(request, &outcome);
     }
 }
