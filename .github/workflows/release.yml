@@ -432,14 +432,38 @@ jobs:
           path: ${{ steps.page.outputs.folder }}
           if-no-files-found: error
           overwrite: true
+      - id: copy
+        name: Find the tags for the copy of a late version
+        if: inputs.late-votes && inputs.copy-to != '' && steps.promote.outputs.image != ''
+        env:
+          IMAGE: ${{ steps.promote.outputs.image }}
+          COMMIT: ${{ matrix.commit }}
+          TAGS: ${{ steps.late.outputs.tags }}
+          TO: ${{ inputs.copy-to }}
+          GITHUB_TOKEN: ${{ github.token }}
+          LOGIN: ${{ secrets.REGISTRY_PASSWORD && format('{0}:{1}', secrets.REGISTRY_USERNAME || github.actor, secrets.REGISTRY_PASSWORD) }}
+          TO_LOGIN: ${{ secrets.COPY_PASSWORD && format('{0}:{1}', secrets.COPY_USERNAME || github.actor, secrets.COPY_PASSWORD) }}
+          ANCHOR_KEY: ${{ secrets.anchor-key }}
+          QUORATE_ANCHOR: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
+          QUORATE_POLICY: ${{ inputs.policy }}
+          QUORATE_POLICY_DIGEST: ${{ inputs.policy-digest }}
+          QUORATE_QUORUM: ${{ inputs.quorum }}
+          QUORATE_ADOPT: ${{ inputs.adopt }}
+          QUORATE_EVIDENCE_FROM: ${{ inputs.evidence-from }}
+          QUORATE_TRUSTED_ROOT: ${{ inputs.trusted-root }}
+        run: |
+          logins="${LOGIN:+${IMAGE%%/*}=LOGIN,}${TO_LOGIN:+${TO%%/*}=TO_LOGIN}"
+          tags="$(QUORATE_CREDS_ENV="${logins%,}" late-votes copy-tags "$IMAGE" "$COMMIT" "$TAGS" "$TO")"
+          echo "tags=$tags" >>"$GITHUB_OUTPUT"
+      # Without tags, the action would move all tags that the policy gives the release.
       - name: Copy the release
-        if: inputs.copy-to != '' && steps.promote.outputs.image != ''
+        if: inputs.copy-to != '' && steps.promote.outputs.image != '' && (!inputs.late-votes || steps.copy.outputs.tags != '')
         uses: $/.github/actions/promote
         with:
           image: ${{ inputs.release && format('{0}/{1}{2}:{3}', inputs.registry, inputs.namespace && format('{0}/', inputs.namespace) || '', inputs.image-name, inputs.release) || steps.promote.outputs.image }}
           to: ${{ inputs.copy-to }}
           expect-commit: ${{ inputs.release && 'any' || matrix.commit || github.sha }}
-          tags: ${{ steps.late.outputs.tags || inputs.tags }}
+          tags: ${{ steps.copy.outputs.tags || inputs.tags }}
           policy: ${{ inputs.policy }}
           policy-digest: ${{ inputs.policy-digest }}
           quorum: ${{ inputs.quorum }}

@@ -2,11 +2,12 @@
 # Prints the work of a job that releases versions after their last vote, as `quorate status --scheduled-job` plans it. It
 # writes nothing. Options of `quorate`, such as the policy and the login, come from the variables QUORATE_….
 #
-#   late-votes list REPOSITORY PREFIX        prints `IMAGE COMMIT TAGS VERSION` for each version to promote
-#   late-votes tags IMAGE COMMIT             prints the TAGS of one such version, or nothing if it needs no promotion now
-#   late-votes repeat IMAGE COMMIT TAGS      for a repeated job: prints TAGS, even if the version is released by now
-#   late-votes is-pending IMAGE COMMIT       succeeds if this version only lacks the votes of other builders
-#   late-votes explain-pending IMAGE COMMIT  the same, for a job that then fails
+#   late-votes list REPOSITORY PREFIX          prints `IMAGE COMMIT TAGS VERSION` for each version to promote
+#   late-votes tags IMAGE COMMIT               prints the TAGS of one such version, or nothing if it needs no promotion now
+#   late-votes repeat IMAGE COMMIT TAGS        for a repeated job: prints TAGS, even if the version is released by now
+#   late-votes copy-tags IMAGE COMMIT TAGS TO  prints those TAGS that the rule of the repository TO has too
+#   late-votes is-pending IMAGE COMMIT         succeeds if this version only lacks the votes of other builders
+#   late-votes explain-pending IMAGE COMMIT    the same, for a job that then fails
 #
 # LATE_VOTES_REMOTE is the name or address of the git repository, and LATE_VOTES_LOGIN its USER:PASSWORD. With them, a
 # version is skipped unless its git tag points to its commit.
@@ -80,6 +81,22 @@ check_git_tags() {
             | {job: {action: "skip", detail: ., remedies: []}}]' <<<"$rows$report")"
 }
 
+# The rule of a copy can lack tags such as `staging`. Its own plan has the others: print_tags_of_copy IMAGE COMMIT TAGS TO
+print_tags_of_copy() {
+    local plan=(quorate promote --quiet --dry-run --output=json "--expect-commit=$2" "--to=$4") report
+    unset QUORATE_PROMOTE_TAG
+    # A plan without `--tag` lacks the tags of a rule with `*`.
+    if "${plan[@]}" "--tag=$3" -- "$1" >/dev/null 2>&1; then
+        echo "$3"
+        return
+    fi
+
+    # Without a plan, the copy gets all tags, and reports its failure itself.
+    report="$("${plan[@]}" -- "$1")" || :
+    jq --raw-output --arg tags "$3" '($tags | split(",")) as $own
+        | if .verdict == "met" then $own - ($own - [.tags[].tag]) else $own end | join(",")' <<<"${report:-null}"
+}
+
 has_action() { jq --exit-status --arg action "$1" 'any(.[]; .job.action == $action)' <<<"$rows" >/dev/null; }
 
 print_rows() { jq --raw-output "$@" <<<"$rows"; }
@@ -120,6 +137,7 @@ case "${1-} $#" in
     if [ "$status" = 0 ] && [ -n "${LATE_VOTES_REMOTE-}" ]; then check_git_tags "$2" "$3" "$4"; fi
     if [ "$status" = 0 ] && ! has_action skip; then echo "$4"; else finish; fi
     ;;
+'copy-tags 5') print_tags_of_copy "${@:2}" ;;
 'is-pending 3')
     is_pending "$2" "$3"
     echo "${GITHUB_ACTIONS:+::notice title=quorate::}pending: votes are missing. The scheduled job releases this version when they arrive"
@@ -129,5 +147,5 @@ case "${1-} $#" in
     echo 'not released: votes are missing. When they have arrived, the next scheduled run releases this version.' \
         'Without a schedule, run this job again'
     ;;
-*) fail 2 'unknown command' 'late-votes list REPOSITORY PREFIX, repeat IMAGE COMMIT TAGS, or tags|is-pending|explain-pending IMAGE COMMIT' ;;
+*) fail 2 'unknown command' 'late-votes list REPOSITORY PREFIX, repeat IMAGE COMMIT TAGS, copy-tags IMAGE COMMIT TAGS TO, or tags|is-pending|explain-pending IMAGE COMMIT' ;;
 esac

@@ -14,20 +14,26 @@ if [ -n "${QUORATE_JOB_MANUAL-}" ]; then
   unset QUORATE_PROMOTE_REF
 fi
 if [ "$QUORATE_JOB_DRY_RUN" != false ]; then dry_run=yes; fi
-# Promotes a release, creates its page, and copies it: promote_release IMAGE COMMIT TAGS
+# Promotes a release, creates its page, and copies it: promote_release IMAGE COMMIT TAGS [late]
 promote_release() {
-  local name="${1##*/}" page url options
+  local name="${1##*/}" page url options tags="$3"
   page="quorate-pages/${name%%[:@]*}.html"
   url="${QUORATE_PAGE_URL:-$CI_JOB_URL/artifacts/file/$page}"
-  options=(${3:+"--tag=$3"} "--policy=$QUORATE_JOB_POLICY" "--policy-digest=$QUORATE_JOB_POLICY_DIGEST"
+  options=("--policy=$QUORATE_JOB_POLICY" "--policy-digest=$QUORATE_JOB_POLICY_DIGEST"
     "--expect-commit=$2" ${wait:+"--wait=$wait"} ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} ${dry_run:+--dry-run})
-  quorate promote "${options[@]}" ${QUORATE_JOB_RECORD_KEY:+--record "--key=$QUORATE_JOB_RECORD_KEY"} \
+  quorate promote ${tags:+"--tag=$tags"} "${options[@]}" ${QUORATE_JOB_RECORD_KEY:+--record "--key=$QUORATE_JOB_RECORD_KEY"} \
     ${QUORATE_JOB_PAGE:+"--page-url=$url"} -- "$1" || return
   if [ -n "$QUORATE_JOB_PAGE" ] && [ -z "$dry_run" ]; then
     quorate pack "--page=$QUORATE_JOB_PAGE" "--out=$page" "--policy=$QUORATE_JOB_POLICY" \
       "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" -- "$1" || return
   fi
-  if [ -n "$QUORATE_JOB_COPY_TO" ]; then quorate promote "${options[@]}" "--to=$QUORATE_JOB_COPY_TO" -- "$1"; fi
+  if [ -z "$QUORATE_JOB_COPY_TO" ]; then return 0; fi
+  if [ -n "${4-}" ]; then
+    tags="$(late_votes copy-tags "$1" "$2" "$3" "$QUORATE_JOB_COPY_TO")" || return
+    # Without tags, the copy would move all tags that the policy gives the release.
+    if [ -z "$tags" ]; then return 0; fi
+  fi
+  quorate promote ${tags:+"--tag=$tags"} "${options[@]}" "--to=$QUORATE_JOB_COPY_TO" -- "$1"
 }
 late_votes() {
   QUORATE_POLICY="$QUORATE_JOB_POLICY" QUORATE_POLICY_DIGEST="$QUORATE_JOB_POLICY_DIGEST" \
@@ -64,7 +70,7 @@ if [ "$QUORATE_JOB_ALLOW_PENDING" = true ] || { [ -z "$has_index" ] && [ -n "$QU
   wait=5m
   unset QUORATE_PROMOTE_REF
   while read -r image commit tags version && [ -n "$image" ]; do
-    promote_release "$image" "$commit" "$tags" </dev/null && continue
+    promote_release "$image" "$commit" "$tags" late </dev/null && continue
     failed=$?
     echo "hint: to complete $version with its page and its copy, run the pipeline of its git tag again" >&2
   done <<<"$releases"
