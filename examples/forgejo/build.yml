@@ -57,16 +57,9 @@ jobs:
       QUORATE_CREDS_ENV: LOGIN
       LOGIN: ${{ github.actor }}:${{ secrets.REGISTRY_TOKEN }}
     steps:
-      # A release is never judged by its own policy.
+      # The checkout keeps its login, with which `--fetch-policy` reads the default branch.
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ github.event.repository.default_branch }}
-          persist-credentials: false
-      - run: quorate assemble "$CANDIDATE" --from-tags "$CANDIDATE" --arch amd64
-      - run: quorate promote "$CANDIDATE" --tag main --expect-commit "$COMMIT" --dry-run --wait 1h || true
-      # The release may have been withdrawn while it waited for votes.
-      - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
-        with:
-          ref: ${{ github.event.repository.default_branch }}
-          persist-credentials: false
-      - run: quorate promote "$CANDIDATE" --tag main --expect-commit "$COMMIT"
+      - run: quorate assemble "$CANDIDATE" --fetch-policy --from-tags "$CANDIDATE" --arch amd64
+      - run: quorate promote "$CANDIDATE" --fetch-policy --tag main --expect-commit "$COMMIT" --wait 1h

@@ -91,6 +91,8 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             jobs::merge_job::trials,
             jobs::nix_matrix::trials,
             jobs::late_votes::trials,
+            jobs::private_repository::trials,
+            jobs::staging::trials,
             jobs::page_upload::trials,
             registries::publisher::workflow::trials,
         ],

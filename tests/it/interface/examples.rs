@@ -347,10 +347,11 @@ fn nix_seed_needs_two_jurisdictions() {
     };
     let promote = || project.run(Runner::GitHub, &format!("DEADLINE=1s {}", script("promote")), &login);
 
-    // The checkout stands in for its own forge.
+    // The forge shares its branches with the checkout.
     let git = |arguments: &[&str]| run_git(project.env.folder(), arguments);
     let forge = project.source.trim_start_matches("git+");
-    let redirect = format!("url.{}.insteadOf", project.env.folder().display());
+    git(&["worktree", "add", "--quiet", "--force", "forge", "main"]);
+    let redirect = format!("url.{}.insteadOf", project.env.path("forge").display());
     git(&["config", &redirect, forge]);
 
     publish(Runner::GitHub, "github");
@@ -374,7 +375,7 @@ fn nix_seed_needs_two_jurisdictions() {
 
     // If the fetch fails, the result of an earlier fetch does not decide.
     git(&["remote", "set-url", "origin", &format!("{forge}/missing")]);
-    promote().exits(128);
+    promote().exits(3);
     assert_eq!(project.resolve(&format!("{image}:latest")), None);
 
     git(&["remote", "set-url", "origin", forge]);

@@ -307,6 +307,24 @@ impl<'a> Checkout<'a> {
         (run.code == 0).then(|| run.stdout.trim().to_owned())
     }
 
+    /// Lets the jobs reach their `origin`. It has the branches of the checkout, and its `HEAD` is the default branch.
+    fn serve_origin_to_runner(&self) {
+        let forge = self.path("forge.git");
+        if fs::create_dir(&forge).is_ok() {
+            for name in ["objects", "refs", "packed-refs"] {
+                std::os::unix::fs::symlink(self.path("repository/.git").join(name), forge.join(name))
+                    .unwrap();
+            }
+        }
+        self.env.write("forge.git/HEAD", format!("ref: refs/heads/{}\n", self.default_branch));
+
+        let origin = self.git(&["config", "remote.origin.url"]);
+        if origin.contains("://") {
+            self.env
+                .write("runner/.gitconfig", format!("[url \"{}\"]\ninsteadOf = {origin}\n", forge.display()));
+        }
+    }
+
     /// Runs a workflow of `actions/`.
     pub(crate) fn run(&self, workflow: &str) -> WorkflowResult {
         self.run_for(&["push"], workflow)
@@ -318,7 +336,9 @@ impl<'a> Checkout<'a> {
         let binary = quorate_program();
         let steps = tempfile::tempdir().unwrap();
         let mut act = clean_command(self.act);
-        HostedRunner::github(&self.path("runner"), &self.docker_hub)
+        let runner = HostedRunner::github(&self.path("runner"), &self.docker_hub);
+        self.serve_origin_to_runner();
+        runner
             .prepare(&mut act)
             .current_dir(self.path("repository"))
             .env("PATH", self.search_path())

@@ -20,7 +20,7 @@ use super::ci_builder::{publish_on_gitea, run_round_on_gitea};
 use super::first_month::FirstMonth;
 use super::forge_project::{RUNNER_LABELS, assert_contains};
 use super::gitea::{Gitea, use_stand_ins};
-use super::manual::{assert_output_is_shown, read_printed_block, replace_printed};
+use super::manual::{assert_output_is_shown, read_code_span, read_printed_block, replace_printed};
 use super::merge_project::MergeProject;
 use super::raised_quorum::{assert_nothing_needs_attention, preview_policy};
 
@@ -95,7 +95,6 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
         [true, true, false],
         "{preview}"
     );
-    let workflow = replace_promote_step(&workflow, &read_block("--wait"));
     project.release(&workflow, "v1.5.1").exits(0);
     drop(server);
 
@@ -110,7 +109,7 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
         project: &mut project,
         page: PAGE,
         workflow,
-        wait: "--wait 30m",
+        wait: "--wait 1h",
         create_git_tag: "git tag v1.4.2".to_owned(),
         builder_folder: "../second",
         rebuild: format!("{} --on-branch main", command.trim_end()),
@@ -144,8 +143,10 @@ fn follow_guide_with_flake(
     preview_policy(|script| project.shell(&with_votes(script))).exits(0);
 
     // The vote comes after the wait, so the maintainer runs the job again.
-    let promote = replace_printed(&read_block("--wait"), "30m", "1s");
-    project.release(&replace_promote_step(&workflow, &promote), "v1.5.0").exits(1).logs("1 (2 needed)");
+    project
+        .release(&replace_printed(&workflow, "--wait 1h", "--wait 1s"), "v1.5.0")
+        .exits(1)
+        .logs("1 (2 needed)");
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.3"));
     run_builder_job(&project, &gitea);
     project.run_workflow().exits(0);
@@ -169,8 +170,9 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
     project.add_dockerfile(buildkit);
     let before = read_block("imagetools create");
     for line in ["v1.3", "v1.4"] {
+        let tags = format!("{line}.0\" --tag \"$IMAGE:{line}");
         project
-            .release(&replace_printed(&before, "${GITHUB_REF_NAME#v}", line), &format!("web/{line}.0"))
+            .release(&replace_printed(&before, "${GITHUB_REF_NAME#v}", &tags), &format!("web/{line}.0"))
             .exits(0);
     }
 
@@ -182,9 +184,9 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
     project.release(&workflow, "web/v1.4.2").exits(0);
     let newest = project.tag_digest("v1.4.2");
 
-    project.release(&workflow, "web/v1.3.1").exits(1).logs("tag-unverified");
-    let adopt = read_block("DIGEST_OF_LINE").replace("sha256:DIGEST_OF_LINE", &project.tag_digest("v1.3"));
-    project.release(&replace_promote_step(&workflow, &adopt), "web/v1.3.2").exits(0);
+    let without_adopt = replace_printed(&workflow, " --adopt previous", "");
+    project.release(&without_adopt, "web/v1.3.1").exits(1).logs("tag-unverified");
+    project.release(&workflow, "web/v1.3.2").exits(0);
     assert_eq!(project.tag_digest("v1.3"), project.tag_digest("v1.3.2"));
     for tag in ["latest", "v1", "v1.4"] {
         assert_eq!(project.tag_digest(tag), newest, "{tag}");
@@ -194,7 +196,9 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
     let rule = &branch_settings[branch_settings.find("[[image.tag]]").unwrap()..];
     project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), rule);
     project.edit_policy(r#"["refs/tags/web/v*"]"#, r#"["refs/tags/web/v*", "refs/heads/main"]"#);
-    add_second_builder(&mut project, &workflow);
+    let condition = "github.ref_type == 'tag'";
+    let for_branch = format!("{condition} {}", read_code_span(PAGE, "|| github.ref"));
+    add_second_builder(&mut project, &replace_printed(&workflow, condition, &for_branch));
     project.run_workflow().exits(0);
     let commit = project.checkout.git(&["rev-parse", "HEAD"]);
     assert_eq!(project.tag_digest("latest"), project.tag_digest(&format!("git-{commit}")));
@@ -230,21 +234,23 @@ fn release_twice_with_one_vote(project: &mut MergeProject<'_>, before: &str) -> 
     assert_shown(project, "✓ approved", &verify(project, "latest").exits(0).stdout);
     verify(project, "1.4.2").exits(0);
     verify(project, "1.4.1").exits(1);
+
+    // The build jobs of a branch run as before, and the merge job leaves them alone.
+    project.commit(&workflow, "unreleased");
+    let log = project.run_workflow_for("refs/heads/main").exits(0).log;
+    assert!(!log.contains("quorate assemble"), "{log}");
     workflow
 }
 
 /// Creates the policy and its key. Returns the workflow with the new merge job.
 fn add_policy_and_merge_job(project: &mut MergeProject<'_>, before: &str) -> String {
-    let printed = project.run_script(&read_block("quorate policy new")).exits(0).stdout;
-    let unvoted = printed.lines().last().unwrap();
-    assert_eq!(unvoted, project.tag_digest("latest"));
+    project.run_script(&read_block("quorate policy new")).exits(0);
     project.edit_policy("[[image]]\n", &format!("[[image]]\n{}", read_block("sources = ")));
     project.checkout.secrets = vec![("BUILDER_KEY", project.read("github.key"))];
     fs::remove_file(project.checkout.path("github.key")).unwrap();
 
     let build_jobs = before.split_once("  merge:\n").map_or(before, |(build_jobs, _)| build_jobs);
-    build_jobs.to_owned()
-        + &replace_printed(&read_block("quorate attest"), "sha256:DIGEST_OF_LATEST", unvoted)
+    build_jobs.to_owned() + &read_block("quorate attest")
 }
 
 /// Generates `build-image`. Returns the workflow whose build job takes its settings from that script.
@@ -342,10 +348,6 @@ fn replace_build_steps(workflow: &str, steps: &str) -> String {
     let start = workflow.find("      - uses: docker/setup-buildx-action").unwrap();
     let end = workflow.find("      - uses: actions/upload-artifact").unwrap();
     format!("{}{steps}{}", &workflow[..start], &workflow[end..])
-}
-
-fn replace_promote_step(workflow: &str, step: &str) -> String {
-    replace_line(workflow, "quorate promote", step)
 }
 
 fn replace_line(workflow: &str, text: &str, lines: &str) -> String {

@@ -24,5 +24,7 @@ pub(crate) mod next_recipe;
 pub(crate) mod nix_matrix;
 pub(crate) mod page_upload;
 pub(crate) mod printed_jobs;
+pub(crate) mod private_repository;
 mod raised_quorum;
+pub(crate) mod staging;
 mod untidy_project;

@@ -59,11 +59,10 @@ fn release_with_copy_to(project: &mut MergeProject<'_>, workflow: &str) {
     assert_output_is_shown(&project.fill_in_registry(&read_block("✓ promoted")), &run.log);
     assert_released(project, "git-v1.4.2");
 
-    let adopt = workflow.split_once(" --adopt ").unwrap().1.split_whitespace().next().unwrap();
     FirstMonth {
         project,
         page: PAGE,
-        workflow: replace_printed(workflow, &format!(" --adopt {adopt}"), ""),
+        workflow: workflow.to_owned(),
         wait: "--wait 1h",
         create_git_tag: read_block("git push"),
         builder_folder: "../app",
@@ -161,8 +160,8 @@ fn set_up_both_builders(project: &mut MergeProject<'_>) -> String {
         cp ~/.ssh/id_ed25519.pub ../app/allowed_signers";
     project.run_script(exchange_files).exits(0);
 
-    let printed = project.run_script(&read_block("policy check --strict")).exits(0).stdout;
-    replace_printed(&read_block("jobs:"), "sha256:DIGEST_OF_LATEST", printed.lines().last().unwrap())
+    project.run_script(&read_block("policy check --strict")).exits(0);
+    read_block("jobs:")
 }
 
 /// Commits a change, signs its git tag, and runs the workflow.

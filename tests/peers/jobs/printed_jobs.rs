@@ -36,12 +36,14 @@ const MANUAL_JOBS: [PrintedJob; 6] = [
 ];
 
 const PULL_REQUEST_JOB: (&str, &str) = ("guides/reproducible.md", "on: pull_request");
-/// The jobs of the manual that have a test of their own: here, in `gitlab.rs`, `late_votes.rs`, `merge_job.rs` and `nix_matrix.rs`.
-const OTHER_JOBS: [(&str, &str); 5] = [
+/// The jobs of the manual that have a test of their own: here, in `gitlab.rs`, `late_votes.rs`, `merge_job.rs`, `nix_matrix.rs`
+/// and `staging.rs`.
+const OTHER_JOBS: [(&str, &str); 6] = [
     PULL_REQUEST_JOB,
     (super::merge_job::PAGE, "imagetools create"),
     (super::nix_matrix::PAGE, "copyTo"),
     ("guides/late-votes.md", "needs: release"),
+    (super::staging::PAGE, "deploy-staging:"),
     ("guides/other-ci.md", "component:"),
 ];
 
@@ -491,7 +493,12 @@ fn release_on_buildkite(project: &mut PrintedProject<'_>) {
         fs::copy(built, result).unwrap();
         run("--builder buildkite", system);
     }
-    project.checkout.git(&["remote", "set-url", "origin", "."]);
+    project.checkout.git(&[
+        "remote",
+        "set-url",
+        "origin",
+        &format!("file://{}", env.path("repository").display()),
+    ]);
     run("quorate assemble", AMD64.1);
     project.quorate("verify", "acme/app:1.4.2").exits(0);
 }

@@ -155,10 +155,9 @@ fn read_error(message: String, cause: std::io::Error) -> Error {
     let is_missing = cause.kind() == std::io::ErrorKind::NotFound;
     let error = Error::invalid_request(message).caused_by(cause);
     if is_missing {
-        error.hint(
-            "check the path. In a CI job, also check that the download matches the names of the artifacts. \
-             If they have expired, run all jobs again",
-        )
+        error.hint(format!(
+            "check the path. In a CI job, also check that the download matches the names of the artifacts. {EXPIRED_HINT}"
+        ))
     } else {
         error
     }
@@ -170,6 +169,10 @@ fn unusable_file_error(path: &Path, error: HandoverFileError) -> Error {
         .hint("`quorate assemble --help` describes these files")
 }
 
+/// New build jobs can push other images, which a version tag does not accept.
+const EXPIRED_HINT: &str = "If the artifacts have expired, and the candidate exists, run `quorate promote` for it yourself. \
+    Without a candidate, run all jobs again";
+
 /// The entries of a folder, sorted by name. An empty folder is an error.
 fn list_sorted_entries(folder: &Path) -> Result<Vec<DirEntry>, Error> {
     let shown = folder.display();
@@ -178,9 +181,9 @@ fn list_sorted_entries(folder: &Path) -> Result<Vec<DirEntry>, Error> {
         .map_err(|error| read_error(format!("cannot read the folder `{shown}`"), error))?;
 
     if entries.is_empty() {
-        return Err(Error::invalid_request(format!("the folder `{shown}` is empty")).hint(
-            "check that the build jobs pushed their images (`push: true`) and stored their files there",
-        ));
+        return Err(Error::invalid_request(format!("the folder `{shown}` is empty")).hint(format!(
+            "check that the build jobs pushed their images (`push: true`) and stored their files there. {EXPIRED_HINT}"
+        )));
     }
     if entries.len() > MAX_FILES {
         return Err(Error::invalid_request(format!("the folder `{shown}` has more than {MAX_FILES} files"))

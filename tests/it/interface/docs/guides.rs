@@ -86,24 +86,45 @@ fn list_printed_jobs() -> Vec<(String, String)> {
 }
 
 #[test]
-fn each_printed_job_reads_the_policy_again_after_its_wait() {
+fn each_printed_job_that_waits_follows_the_policy() {
     let mut waits = 0;
     for (file, job) in list_printed_jobs() {
         let job = job.replace("\\\n", " ");
-        let is_fetch = |line: &&str| line.contains("git fetch ") || line.contains("uses: actions/checkout@");
-        let steps: Vec<&str> =
-            job.lines().filter(|line| is_fetch(line) || line.contains("quorate promote ")).collect();
+        assert!(
+            !job.contains("+refs/heads/") && !job.contains("--policy-ref origin/main"),
+            "{file} fetches by hand"
+        );
 
-        for (place, wait) in steps.iter().enumerate().filter(|(_, step)| step.contains(" --wait ")) {
-            let [fetch, promote, ..] = &steps[place + 1..] else { panic!("{file}: nothing follows {wait}") };
-            assert!(wait.contains(" --dry-run"), "{file}: {wait}");
-            assert!(is_fetch(fetch) && !fetch.contains("||"), "{file}: {fetch}");
-            // A fetch leaves the files of the checkout as they were.
-            assert!(!fetch.contains("git fetch ") || promote.contains(" --policy-ref "), "{file}: {promote}");
+        for wait in job.lines().filter(|line| line.contains("quorate promote ") && line.contains(" --wait "))
+        {
+            assert!(wait.contains(" --fetch-policy") && !wait.contains("|| true"), "{file}: {wait}");
+            // This job must send its transaction between the wait and the promotion.
+            assert_eq!(wait.contains(" --dry-run"), file == "docs/guides/contract.md", "{file}: {wait}");
             waits += 1;
         }
     }
-    assert!(waits >= 9, "only {waits} jobs wait");
+    assert!(waits >= 8, "only {waits} jobs wait");
+}
+
+/// An older program would ignore the variable, and read the policy of the release.
+#[test]
+fn each_command_of_a_merge_job_has_the_switch() {
+    for page in [NIX_GUIDE, DOCKER_GUIDE] {
+        let workflow =
+            blocks(&read(page), "yaml").into_iter().find(|block| block.contains("secrets.BUILDER_KEY"));
+        let workflow = workflow.unwrap();
+        let (_, job) = split_before(&workflow, "  merge:\n");
+        assert_eq!(job.matches("actions/checkout@").count(), 1, "{page}");
+        assert!(!job.contains("sha256:") && job.contains(" --expect-commit "), "{page}");
+
+        let steps = job.lines().filter_map(|line| line.trim().strip_prefix("- run: quorate "));
+        let commands = steps.map(|step| (step.split(' ').next().unwrap(), step.contains(" --fetch-policy")));
+        assert_eq!(
+            Vec::from_iter(commands),
+            [("assemble", true), ("attest", true), ("promote", true)],
+            "{page}"
+        );
+    }
 }
 
 /// A spare without one of the checks would complete the quorum for a git tag that the second builder refuses.

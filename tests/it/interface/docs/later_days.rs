@@ -186,8 +186,7 @@ fn a_job_copies_no_release_that_was_withdrawn_meanwhile() {
 
     let steps = blocks(&chapter(PROMOTE_TO, "Use another repository"), "console").remove(0);
     let commands = steps.lines().filter_map(|line| line.strip_prefix("$ "));
-    let job: Vec<_> =
-        commands.filter(|line| line.starts_with("git fetch") || line.contains("--to")).collect();
+    let job: Vec<_> = commands.filter(|line| line.contains("--to")).collect();
     reader.run_in_shell(&format!("cd ../job\n{}", job.join("\n"))).exits(1).notes("withdrawn");
     assert!(reader.bed.registry.writes().iter().all(|write| !write.path.contains("app-production")));
 }

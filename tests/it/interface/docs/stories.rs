@@ -100,9 +100,7 @@ fn release_nix_images(page: &str, is_github_job: bool) -> usize {
 
     let (votes, release) = split_page(page, "**The release job**");
     reader.prepare("git checkout v1.4.2");
-    let commands = reader.follow(&votes);
-    reader.prepare("git switch main");
-    let commands = commands + reader.follow(&release);
+    let commands = reader.follow(&votes) + reader.follow(&release);
 
     let table_of_votes = blocks(&votes, "text").remove(0);
     assert!(reader.last_output.contains(&table_of_votes), "{}", reader.last_output);
@@ -232,7 +230,10 @@ fn make_each_policy_change(page: &str) -> usize {
         commands += reader.follow(&edit);
 
         // `main` may have the change by now, but the git tag has the policy from before.
-        reader.prepare(&format!("git switch main\n{}", preview.replace("origin/main", "refs/tags/v1.4.2")));
+        reader.prepare(&format!(
+            "git switch main\n{}",
+            preview.replace("--fetch-policy", "--policy-ref refs/tags/v1.4.2")
+        ));
         // The policy must work without further files.
         reader.prepare("rm *.pub");
         assert_latest(&reader, "1.4.2");
@@ -297,7 +298,9 @@ fn the_deployment_script_starts_only_the_judged_image() {
 
     let mut reader = Reader::after_releases(&["1.4.2"]);
     let folder = reader.folder.clone();
-    let script = blocks(&chapter("docs/guides/verify.md", "Deploy an image"), "sh").join("\n");
+    // As several steps of a job, the lines would lose their variables.
+    let [script]: [String; 1] =
+        blocks(&chapter("docs/guides/verify.md", "Deploy an image"), "sh").try_into().unwrap();
     reader.write("deploy", &script);
     fs::create_dir(folder.join("bin")).unwrap();
     symlink(quorate_program(), folder.join("bin/quorate")).unwrap();

@@ -1,8 +1,8 @@
 name: checkout
-description: Stand-in for actions/checkout. Fetches one commit from the forge with the token of the job, without LFS files, and stores no login.
+description: Stand-in for actions/checkout. Fetches one commit from the forge with the token of the job, without LFS files.
 inputs:
   ref: { description: The git ref instead of the ref of the run, default: "" }
-  persist-credentials: { description: Ignored, default: "false" }
+  persist-credentials: { description: Whether later steps can use the token, default: "true" }
 runs:
   using: composite
   steps:
@@ -10,10 +10,13 @@ runs:
       env:
         REF: ${{ inputs.ref }}
         TOKEN: ${{ github.token }}
+        KEEPS_LOGIN: ${{ inputs.persist-credentials }}
         GIT_LFS_SKIP_SMUDGE: "1"
       run: |
         git init --quiet .
         git config remote.origin.url "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
         login="Authorization: Basic $(printf 'x-access-token:%s' "$TOKEN" | base64 --wrap=0)"
-        git -c "http.extraHeader=$login" fetch --quiet --depth=1 origin "${REF:-$GITHUB_REF}"
+        git config "http.$GITHUB_SERVER_URL/.extraheader" "$login"
+        git fetch --quiet --depth=1 origin "${REF:-$GITHUB_REF}"
+        if [ "$KEEPS_LOGIN" != true ]; then git config --unset "http.$GITHUB_SERVER_URL/.extraheader"; fi
         git checkout --quiet --force --detach FETCH_HEAD

@@ -1,0 +1,101 @@
+//! `--fetch-policy` in a job of a real Gitea, whose git repository is private.
+
+use std::fs;
+use std::path::Path;
+
+use libtest_mimic::Trial;
+use quorate_support::peers::{Peer, Peers};
+use quorate_support::waiting::poll_until;
+use quorate_support::{Release, TestEnv, run_git};
+use serde_json::json;
+
+use super::forge_project::{RUNNER_LABELS, assert_contains};
+use super::gitea::{Gitea, WorkflowRun, use_stand_ins};
+
+const REPOSITORY: &str = "shop/app";
+const WORKFLOW: &str = "release.yml";
+
+pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
+    use Peer::{Buildkit, Bwrap, ForgeModules, GiteaRunner, Node};
+    let needs = [Peer::Gitea, ForgeModules, GiteaRunner, Node, Bwrap, Buildkit];
+    vec![peers.trial("private_repository::a_waiting_job_follows_the_policy", needs, follow_policy)]
+}
+
+/// The folder of `env` is the checkout of the maintainer.
+struct PrivateProject<'a> {
+    gitea: &'a Gitea,
+    env: TestEnv,
+}
+
+impl<'a> PrivateProject<'a> {
+    fn create(gitea: &'a Gitea) -> Self {
+        gitea.call("POST", "orgs", &json!({ "username": "shop" }));
+        let created = gitea.call("POST", "orgs/shop/repos", &json!({ "name": "app", "private": true }));
+
+        let env = TestEnv::start().with_one_platform();
+        run_git(env.folder(), &["init", "--quiet", "--initial-branch=main"]);
+        run_git(env.folder(), &["remote", "add", "origin", created["clone_url"].as_str().unwrap()]);
+        fs::create_dir_all(env.path(".gitea/workflows")).unwrap();
+        Self { gitea, env }
+    }
+
+    fn push_changes(&self) {
+        run_git(self.env.folder(), &["add", ".gitea", "quorate.toml", "root.json", "*.pub"]);
+        run_git(self.env.folder(), &["commit", "--quiet", "--message=Change"]);
+        self.gitea.push(self.env.folder(), "main");
+    }
+
+    /// Pushes a git tag whose job promotes a candidate with one vote. `inputs` are those of its checkout.
+    fn start_job(&self, git_tag: &str, sequence: &str, inputs: &str) -> (Release, WorkflowRun<'a>) {
+        let release = self.env.candidate_with_one_vote(&format!("refs/tags/{git_tag}"), sequence);
+        let workflow = format!(
+            "on: {{ push: {{ tags: [v*] }} }}\njobs:\n  release:\n    runs-on: quorate\n    steps:\n      \
+             - uses: actions/checkout@v7\n        with: {{ {inputs} }}\n      \
+             - run: quorate promote {} --fetch-policy --trusted-root root.json --wait 2m\n",
+            release.reference
+        );
+        let file = format!(".gitea/workflows/{WORKFLOW}");
+        self.env.write(&file, workflow);
+        use_stand_ins(&self.env.path(&file));
+        self.push_changes();
+
+        self.env.bed.registry.clear_requests();
+        run_git(self.env.folder(), &["tag", git_tag]);
+        self.gitea.push(self.env.folder(), git_tag);
+        (release, self.gitea.find_run_of(REPOSITORY, WORKFLOW, git_tag))
+    }
+
+    /// The job only reaches the registry after it has read the policy.
+    fn wait_until_job_waits(&self) {
+        poll_until("the second attempt of the job", || {
+            let requests = self.env.bed.registry.requests();
+            requests.iter().filter(|request| request.path.ends_with(".q-garnix.0")).count() >= 2
+        });
+    }
+}
+
+fn follow_policy([gitea, modules, runner @ ..]: [&Path; 6]) {
+    let gitea = Gitea::start(gitea, modules);
+    let _runner = gitea.start_runner(runner, &RUNNER_LABELS);
+    let project = PrivateProject::create(&gitea);
+    let env = &project.env;
+
+    let (_, run) = project.start_job("v0.9.0", "9", "persist-credentials: false");
+    let log = run.wait_for_job("release", "failure");
+    assert_contains(&log, "cannot fetch the policy");
+    assert_contains(&log, "git needs a login");
+
+    let (first, run) = project.start_job("v1.0.0", "10", "");
+    project.wait_until_job_waits();
+    env.vote(&first, "garnix", "refs/tags/v1.0.0", "10");
+    assert_contains(&run.wait_for_job("release", "success"), "of `origin/main`, commit");
+    assert_eq!(env.tag_digest("latest").as_ref(), Some(&first.digest));
+
+    let (second, run) = project.start_job("v1.1.0", "20", "");
+    project.wait_until_job_waits();
+    env.withdraw(&second);
+    project.push_changes();
+    env.vote(&second, "garnix", "refs/tags/v1.1.0", "20");
+    assert_contains(&run.wait_for_job("release", "failure"), "(withdrawn)");
+    assert_eq!([env.tag_digest("latest"), env.tag_digest("1.1.0")], [Some(first.digest), None]);
+}
