@@ -36,7 +36,7 @@ use quorate_support::source_tree::{list_folder, update_if_requested};
 
 /// The commit of the last release. The lists of commands, schemas and other offers are of this commit.
 /// The list `RELEASES` is in [`folders`].
-const LAST_RELEASE: &str = "f1fcf6d2";
+const LAST_RELEASE: &str = "2772d99a";
 
 #[track_caller]
 fn assert_kept(file: &str, now: &Facts) {
