@@ -914,11 +914,12 @@ quorate:promote:
         # Prints the work of a job that releases versions after their last vote, as `quorate status --scheduled-job` plans it. It
         # writes nothing. Options of `quorate`, such as the policy and the login, come from the variables QUORATE_….
         #
-        #   late-votes list REPOSITORY PREFIX        prints `IMAGE COMMIT TAGS VERSION` for each version to promote
-        #   late-votes tags IMAGE COMMIT             prints the TAGS of one such version, or nothing if it needs no promotion now
-        #   late-votes repeat IMAGE COMMIT TAGS      for a repeated job: prints TAGS, even if the version is released by now
-        #   late-votes is-pending IMAGE COMMIT       succeeds if this version only lacks the votes of other builders
-        #   late-votes explain-pending IMAGE COMMIT  the same, for a job that then fails
+        #   late-votes list REPOSITORY PREFIX          prints `IMAGE COMMIT TAGS VERSION` for each version to promote
+        #   late-votes tags IMAGE COMMIT               prints the TAGS of one such version, or nothing if it needs no promotion now
+        #   late-votes repeat IMAGE COMMIT TAGS        for a repeated job: prints TAGS, even if the version is released by now
+        #   late-votes copy-tags IMAGE COMMIT TAGS TO  prints those TAGS that the rule of the repository TO has too
+        #   late-votes is-pending IMAGE COMMIT         succeeds if this version only lacks the votes of other builders
+        #   late-votes explain-pending IMAGE COMMIT    the same, for a job that then fails
         #
         # LATE_VOTES_REMOTE is the name or address of the git repository, and LATE_VOTES_LOGIN its USER:PASSWORD. With them, a
         # version is skipped unless its git tag points to its commit.
@@ -991,6 +992,22 @@ quorate:promote:
                     | {job: {action: "skip", detail: ., remedies: []}}]' <<<"$rows$report")"
         }
 
+        # The rule of a copy can lack tags such as `staging`. Its own plan has the others: print_tags_of_copy IMAGE COMMIT TAGS TO
+        print_tags_of_copy() {
+            local plan=(quorate promote --quiet --dry-run --output=json "--expect-commit=$2" "--to=$4") report
+            unset QUORATE_PROMOTE_TAG
+            # A plan without `--tag` lacks the tags of a rule with `*`.
+            if "${plan[@]}" "--tag=$3" -- "$1" >/dev/null 2>&1; then
+                echo "$3"
+                return
+            fi
+
+            # Without a plan, the copy gets all tags, and reports its failure itself.
+            report="$("${plan[@]}" -- "$1")" || :
+            jq --raw-output --arg tags "$3" '($tags | split(",")) as $own
+                | if .verdict == "met" then $own - ($own - [.tags[].tag]) else $own end | join(",")' <<<"${report:-null}"
+        }
+
         has_action() { jq --exit-status --arg action "$1" 'any(.[]; .job.action == $action)' <<<"$rows" >/dev/null; }
 
         print_rows() { jq --raw-output "$@" <<<"$rows"; }
@@ -1031,6 +1048,7 @@ quorate:promote:
             if [ "$status" = 0 ] && [ -n "${LATE_VOTES_REMOTE-}" ]; then check_git_tags "$2" "$3" "$4"; fi
             if [ "$status" = 0 ] && ! has_action skip; then echo "$4"; else finish; fi
             ;;
+        'copy-tags 5') print_tags_of_copy "${@:2}" ;;
         'is-pending 3')
             is_pending "$2" "$3"
             echo "${GITHUB_ACTIONS:+::notice title=quorate::}pending: votes are missing. The scheduled job releases this version when they arrive"
@@ -1040,7 +1058,7 @@ quorate:promote:
             echo 'not released: votes are missing. When they have arrived, the next scheduled run releases this version.' \
                 'Without a schedule, run this job again'
             ;;
-        *) fail 2 'unknown command' 'late-votes list REPOSITORY PREFIX, repeat IMAGE COMMIT TAGS, or tags|is-pending|explain-pending IMAGE COMMIT' ;;
+        *) fail 2 'unknown command' 'late-votes list REPOSITORY PREFIX, repeat IMAGE COMMIT TAGS, copy-tags IMAGE COMMIT TAGS TO, or tags|is-pending|explain-pending IMAGE COMMIT' ;;
         esac
       expand: false
   script:
@@ -1085,20 +1103,26 @@ quorate:promote:
         unset QUORATE_PROMOTE_REF
       fi
       if [ "$QUORATE_JOB_DRY_RUN" != false ]; then dry_run=yes; fi
-      # Promotes a release, creates its page, and copies it: promote_release IMAGE COMMIT TAGS
+      # Promotes a release, creates its page, and copies it: promote_release IMAGE COMMIT TAGS [late]
       promote_release() {
-        local name="${1##*/}" page url options
+        local name="${1##*/}" page url options tags="$3"
         page="quorate-pages/${name%%[:@]*}.html"
         url="${QUORATE_PAGE_URL:-$CI_JOB_URL/artifacts/file/$page}"
-        options=(${3:+"--tag=$3"} "--policy=$QUORATE_JOB_POLICY" "--policy-digest=$QUORATE_JOB_POLICY_DIGEST"
+        options=("--policy=$QUORATE_JOB_POLICY" "--policy-digest=$QUORATE_JOB_POLICY_DIGEST"
           "--expect-commit=$2" ${wait:+"--wait=$wait"} ${QUORATE_JOB_ADOPT:+"--adopt=$QUORATE_JOB_ADOPT"} ${dry_run:+--dry-run})
-        quorate promote "${options[@]}" ${QUORATE_JOB_RECORD_KEY:+--record "--key=$QUORATE_JOB_RECORD_KEY"} \
+        quorate promote ${tags:+"--tag=$tags"} "${options[@]}" ${QUORATE_JOB_RECORD_KEY:+--record "--key=$QUORATE_JOB_RECORD_KEY"} \
           ${QUORATE_JOB_PAGE:+"--page-url=$url"} -- "$1" || return
         if [ -n "$QUORATE_JOB_PAGE" ] && [ -z "$dry_run" ]; then
           quorate pack "--page=$QUORATE_JOB_PAGE" "--out=$page" "--policy=$QUORATE_JOB_POLICY" \
             "--policy-digest=$QUORATE_JOB_POLICY_DIGEST" -- "$1" || return
         fi
-        if [ -n "$QUORATE_JOB_COPY_TO" ]; then quorate promote "${options[@]}" "--to=$QUORATE_JOB_COPY_TO" -- "$1"; fi
+        if [ -z "$QUORATE_JOB_COPY_TO" ]; then return 0; fi
+        if [ -n "${4-}" ]; then
+          tags="$(late_votes copy-tags "$1" "$2" "$3" "$QUORATE_JOB_COPY_TO")" || return
+          # Without tags, the copy would move all tags that the policy gives the release.
+          if [ -z "$tags" ]; then return 0; fi
+        fi
+        quorate promote ${tags:+"--tag=$tags"} "${options[@]}" "--to=$QUORATE_JOB_COPY_TO" -- "$1"
       }
       late_votes() {
         QUORATE_POLICY="$QUORATE_JOB_POLICY" QUORATE_POLICY_DIGEST="$QUORATE_JOB_POLICY_DIGEST" \
@@ -1135,7 +1159,7 @@ quorate:promote:
         wait=5m
         unset QUORATE_PROMOTE_REF
         while read -r image commit tags version && [ -n "$image" ]; do
-          promote_release "$image" "$commit" "$tags" </dev/null && continue
+          promote_release "$image" "$commit" "$tags" late </dev/null && continue
           failed=$?
           echo "hint: to complete $version with its page and its copy, run the pipeline of its git tag again" >&2
         done <<<"$releases"

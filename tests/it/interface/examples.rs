@@ -188,6 +188,14 @@ impl Project {
     }
 
     /// Writes the builds for both systems.
+    /// Makes `origin` a forge that shares its branches with the checkout.
+    fn serve_origin(&self) {
+        let git = |arguments: &[&str]| run_git(self.env.folder(), arguments);
+        git(&["worktree", "add", "--quiet", "--force", "forge", "main"]);
+        let redirect = format!("url.{}.insteadOf", self.env.path("forge").display());
+        git(&["config", &redirect, &git(&["config", "remote.origin.url"])]);
+    }
+
     fn build(&self) {
         for (architecture, system) in [AMD64, ARM64] {
             let built = build_image(architecture, "hello").docker_archive();
@@ -310,17 +318,15 @@ fn the_forgejo_example_needs_the_vote_of_a_friend() {
     let variables = job.lines().skip_while(|line| line.trim() != "env:").skip(1);
     let variables: Vec<(&str, &str)> = variables.map_while(|line| line.trim().split_once(": ")).collect();
     let lines: Vec<&str> = job.lines().filter_map(|line| line.trim().strip_prefix("- run: ")).collect();
-    let [assemble, wait, promote] = lines[..] else { panic!("{lines:?}") };
+    let [assemble, promote] = lines[..] else { panic!("{lines:?}") };
+    let promote = promote.replace("--wait 1h", "--wait 1s");
     let shell = |line: &str| project.run(Runner::Forgejo, line, &variables);
+    project.serve_origin();
     shell(assemble).exits(0);
-    let wait = wait.replace("--wait 1h", "--wait 1s");
-    shell(&wait).exits(0);
-    shell(promote).exits(1).fails_with("missing on");
+    shell(&promote).exits(1).notes("missing on");
     assert_eq!(project.resolve(&format!("{repository}:main")), None);
     attest(Runner::OwnMachine, "friend");
-    shell(&wait).exits(0);
-    assert_eq!(project.resolve(&format!("{repository}:main")), None);
-    shell(promote).exits(0);
+    shell(&promote).exits(0);
     assert_eq!(project.resolve(&format!("{repository}:main")), project.resolve(&candidate));
 }
 
@@ -347,12 +353,9 @@ fn nix_seed_needs_two_jurisdictions() {
     };
     let promote = || project.run(Runner::GitHub, &format!("DEADLINE=1s {}", script("promote")), &login);
 
-    // The forge shares its branches with the checkout.
     let git = |arguments: &[&str]| run_git(project.env.folder(), arguments);
     let forge = project.source.trim_start_matches("git+");
-    git(&["worktree", "add", "--quiet", "--force", "forge", "main"]);
-    let redirect = format!("url.{}.insteadOf", project.env.path("forge").display());
-    git(&["config", &redirect, forge]);
+    project.serve_origin();
 
     publish(Runner::GitHub, "github");
     publish(Runner::GitLab, "gitlab");

@@ -62,6 +62,10 @@ fn the_examples_of_the_help_release_and_verify_an_image() {
         &[digests[0], ("--builder github", "--builder github --key ../github.key")],
     );
     prepare(&format!("quorate attest APP:git-{SHORT_COMMIT} --key ../garnix.key --result result-arm64"));
+    prepare(
+        "git init -q -b main ../forge; cp quorate.toml ../forge; git remote add origin ../forge
+        git -C ../forge add .; git -C ../forge -c user.name=a -c user.email=a@r.example commit -qm policy",
+    );
     run_examples(&user, "promote", &[("30m", "1m")]);
 
     let digest = prepare("quorate resolve APP:1.4.2");

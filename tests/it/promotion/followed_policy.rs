@@ -2,7 +2,7 @@
 
 use std::process::Child;
 
-use quorate_bed::{Bed, Fault, RegistryOptions};
+use quorate_bed::{Bed, CannedResponse, Fault, FaultAction, Gate, RegistryOptions};
 use quorate_support::waiting::wait_for_message;
 use quorate_support::{ProgramOutput, Release};
 use serde_json::Value;
@@ -182,7 +182,7 @@ fn a_wait_for_the_tag_or_through_an_outage_is_followed_by_the_same_check() {
         let release = env.approved_version("1.0.0", "10");
         env.withdraw(&release);
         env.move_tag_by_hand("early", &release.digest);
-        env.bed.registry.add_fault(Fault::status(502).path("/tags/list"));
+        env.bed.registry.add_fault(Fault::status(502).path("/referrers/"));
 
         let process = project.start_promotion(&format!("APP:{tag} --fetch-policy --wait 90s"), message);
         project.push_policy();
@@ -192,6 +192,26 @@ fn a_wait_for_the_tag_or_through_an_outage_is_followed_by_the_same_check() {
         ProgramOutput::wait_for(process).exits(1).notes("withdrawn");
         assert_eq!(env.tag_digest("latest"), None);
     }
+}
+
+/// The client repeats this request itself, so no pause of `--wait` follows it.
+#[test]
+fn a_short_outage_is_followed_by_the_same_check() {
+    let project = RemoteProject::start();
+    let env = &project.env;
+    let release = env.approved_version("1.0.0", "10");
+    env.withdraw(&release);
+    let gate = Gate::default();
+    let outage = FaultAction::HeldStatus(gate.clone(), CannedResponse::status(503));
+    env.bed.registry.add_fault(Fault::new(outage).path("/referrers/").times(1));
+
+    let process = project
+        .start_promotion(&format!("{} --fetch-policy --wait 90s", release.reference), "using the policy");
+    project.push_policy();
+    gate.open();
+
+    ProgramOutput::wait_for(process).exits(1).notes("withdrawn");
+    assert_eq!(env.tag_digest("latest"), None);
 }
 
 #[test]

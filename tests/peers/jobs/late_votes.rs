@@ -455,6 +455,21 @@ fn run_script(bash: &Path) {
     assert_eq!(late_votes(".", &["tags", &image, &commit]).exits(0).stdout, format!("{tags}\n"));
     assert_eq!(late_votes("../missing", &list).exits(3).notes("cannot list the git tags").stdout, "");
 
+    // The rule of the copy loses `1`, `1.0` and `latest`, and gets a pattern.
+    let policy = project.read("quorate.toml");
+    let (others, copy_rule) = policy.split_at(policy.rfind("[[image]]").unwrap());
+    let fewer_tags =
+        "tag = [{ name = '{version}', rule = 'immutable' }, { name = 'stable-*', rule = 'forward' }]\n";
+    project.write(
+        "quorate.toml",
+        &[others, copy_rule.split_once("[[image.tag]]").unwrap().0, fewer_tags].concat(),
+    );
+    for (own, of_copy) in [(tags, "1.0.0"), ("1.0,latest", ""), ("1.0.0,stable-eu", "1.0.0,stable-eu")] {
+        let words = ["copy-tags", &image, &commit, own, &project.mirror.repository()];
+        assert_eq!(late_votes(".", &words).exits(0).stdout, format!("{of_copy}\n"));
+    }
+    project.write("quorate.toml", &policy);
+
     project.checkout.git(&["tag", "--delete", "v1.0.0"]);
     for words in [&list[..], &repeat] {
         assert_eq!(late_votes(".", words).exits(0).notes("warning: 1.0.0 is skipped").stdout, "");
