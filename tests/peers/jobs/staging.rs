@@ -28,7 +28,7 @@ fn deploy_releases(act: &Path) {
 
     // The second vote comes late. The tags of the scheduled run include `staging`, which the copy lacks.
     project.0.tag("1.4.2");
-    project.run("push", "refs/tags/v1.4.2").exits(1).logs("1 (2 needed)");
+    project.run("push", "refs/tags/v1.4.2").exits(0).logs("pending: votes are missing");
     let first = project.digest("staging");
     assert_eq!(project.take_deployments(), format!("staging {first}\n"));
 
@@ -45,6 +45,16 @@ fn deploy_releases(act: &Path) {
     assert_eq!(project.digest_of_copy("1.3.1"), project.digest("1.3.1"));
     assert_eq!([project.digest("staging"), project.digest_of_copy("latest")], [first.as_str(); 2]);
     assert_eq!(project.take_deployments(), "");
+
+    // With both votes, the jobs of the git tag deploy to both environments.
+    project.0.tag("1.5.0");
+    project.run("push", "refs/tags/v1.5.0").exits(0);
+    let second = project.digest("staging");
+    assert_eq!(project.take_deployments(), format!("staging {second}\n"));
+    project.vote("1.5.0");
+    project.run("push", "refs/tags/v1.5.0").exits(0);
+    let deployments = project.take_deployments();
+    assert!(["staging", "production"].iter().all(|name| deployments.contains(&format!("{name} {second}\n"))));
 
     repeat_deployments_after_withdrawal(&project, &first);
 }
@@ -132,7 +142,14 @@ impl<'a> StagedProject<'a> {
             ("OWNER/quorate/.github/actions/setup@COMMIT", "./.github/quorate/setup"),
             ("actions/checkout@v7", &pin),
             ("      namespace: acme\n", &own_inputs),
-            ("wait: 2h", &format!("wait: 1s\n      copy-to: {}-production", env.repository())),
+            // Unlike GitHub, act would not start `deploy-staging` after the failure of `release`.
+            (
+                "wait: 2h",
+                &format!(
+                    "wait: 1s\n      allow-pending: true\n      copy-to: {}-production",
+                    env.repository()
+                ),
+            ),
         ];
         let printed = read_printed_block(PAGE, "deploy-staging:");
         let jobs = replacements.iter().fold(printed, |jobs, (old, new)| replace_printed(&jobs, old, new));
