@@ -14,8 +14,8 @@ use quorate_system::files;
 use quorate_system::messages::{Messages, NoMessages};
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
-use quorate_types::oci::reference::contains_login;
 use quorate_types::oci::{Reference, Repository};
+use quorate_types::url_login::contains_login;
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 

@@ -7,8 +7,7 @@ use clap::error::{ContextKind, ContextValue};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Command};
 use quorate_types::error::Error;
-use quorate_types::oci::reference::contains_login;
-use quorate_types::url_login::remove_logins_from_text;
+use quorate_types::url_login::{contains_login, remove_logins_from_text};
 use quorate_verify::attestation::pem::contains_private_key;
 
 /// A shorter invalid value can be a part of a key by chance.

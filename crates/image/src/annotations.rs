@@ -1,10 +1,10 @@
 //! Annotations for an index and its descriptors, in the syntax of buildx.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::oci::Platform;
 use quorate_types::oci::platform::PlatformError;
-use quorate_types::url_login::remove_logins_from_text;
+use quorate_types::url_login::remove_certain_logins;
 
 /// How much of an input a message repeats.
 const MAX_QUOTED_CHARS: usize = 100;
@@ -13,8 +13,12 @@ const MAX_QUOTED_CHARS: usize = 100;
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Annotations {
     index: BTreeMap<String, String>,
+    /// The keys of the index whose values have lost a login.
+    edited_index_keys: BTreeSet<String>,
     /// By platform and key. Without a platform, an annotation is for every descriptor.
     descriptors: BTreeMap<(Option<Platform>, String), String>,
+    /// The keys of the descriptors whose values have lost a login.
+    edited_descriptor_keys: BTreeSet<(Option<Platform>, String)>,
 }
 
 /// Why a text is not an annotation for an index.
@@ -52,51 +56,77 @@ impl Annotations {
             return Err(AnnotationError::Form);
         }
 
-        let value = remove_logins_from_text(value);
         for level in levels.split(',') {
             let (level, platform) = match level.strip_suffix(']').and_then(|level| level.split_once('[')) {
                 Some((level, platform)) => (level, Some(platform.parse::<Platform>()?)),
                 None => (level, None),
             };
 
-            let previous = match (level, platform) {
-                ("index", None) => self.index.insert(key.to_owned(), value.clone()),
+            match (level, platform) {
+                ("index", None) => self.add_to_index(key, value.to_owned())?,
                 ("index", Some(_)) => return Err(AnnotationError::IndexPlatform),
-                ("manifest-descriptor", platform) => {
-                    self.descriptors.insert((platform, key.to_owned()), value.clone())
-                }
+                ("manifest-descriptor", platform) => self.add_to_descriptors(platform, key, value)?,
                 ("manifest" | "index-descriptor", _) => {
                     return Err(AnnotationError::OutOfReach(level.to_owned()));
                 }
                 _ => return Err(AnnotationError::Level(level.chars().take(MAX_QUOTED_CHARS).collect())),
-            };
-            if previous.is_some() {
-                return Err(AnnotationError::Twice(key.to_owned()));
             }
         }
 
         Ok(())
     }
 
-    /// Adds an annotation of the index.
+    /// Adds an annotation of the index. URLs in the value lose their login.
     ///
     /// # Errors
     /// [`AnnotationError::Twice`].
+    #[allow(clippy::needless_pass_by_value, reason = "the signature is released")]
     pub fn add_to_index(&mut self, key: &str, value: String) -> Result<(), AnnotationError> {
-        match self.index.insert(key.to_owned(), value) {
-            None => Ok(()),
-            Some(_) => Err(AnnotationError::Twice(key.to_owned())),
+        let published = remove_certain_logins(&value);
+        if published != value {
+            self.edited_index_keys.insert(key.to_owned());
         }
+        self.index
+            .insert(key.to_owned(), published)
+            .map_or(Ok(()), |_| Err(AnnotationError::Twice(key.to_owned())))
+    }
+
+    fn add_to_descriptors(
+        &mut self,
+        platform: Option<Platform>,
+        key: &str,
+        value: &str,
+    ) -> Result<(), AnnotationError> {
+        let place = (platform, key.to_owned());
+        let published = remove_certain_logins(value);
+        if published != value {
+            self.edited_descriptor_keys.insert(place.clone());
+        }
+        self.descriptors
+            .insert(place, published)
+            .map_or(Ok(()), |_| Err(AnnotationError::Twice(key.to_owned())))
     }
 
     /// Adds the annotations of `other` that are missing here.
     pub fn add_missing(&mut self, other: Self) {
+        let edited = other.edited_index_keys.into_iter();
+        self.edited_index_keys.extend(edited.filter(|key| !self.index.contains_key(key)));
+        let edited = other.edited_descriptor_keys.into_iter();
+        self.edited_descriptor_keys.extend(edited.filter(|key| !self.descriptors.contains_key(key)));
+
         for (key, value) in other.index {
             self.index.entry(key).or_insert(value);
         }
         for (key, value) in other.descriptors {
             self.descriptors.entry(key).or_insert(value);
         }
+    }
+
+    /// The keys of the annotations whose values have lost a login.
+    #[doc(hidden)]
+    pub fn list_edited_keys(&self) -> BTreeSet<&str> {
+        let of_descriptors = self.edited_descriptor_keys.iter().map(|(_, key)| key);
+        self.edited_index_keys.iter().chain(of_descriptors).map(String::as_str).collect()
     }
 
     /// The annotations of the index.
@@ -142,6 +172,18 @@ mod tests {
     fn an_annotation_has_no_login() {
         let annotations = parse_annotations(&["source=https://ci:secret@git.example/app"]).unwrap();
         assert_eq!(annotations.index()["source"], "https://git.example/app");
+    }
+
+    #[test]
+    fn only_a_published_annotation_counts_as_edited() {
+        let mut mine = parse_annotations(&["a=mine", "manifest-descriptor:b=mine"]).unwrap();
+        let theirs = ["a", "manifest-descriptor:b", "c", "manifest-descriptor:d"]
+            .map(|name| format!("{name}=https://ci:secret@git.example"));
+        mine.add_missing(parse_annotations(&theirs.each_ref().map(String::as_str)).unwrap());
+        mine.add_to_index("e", "ci:secret@git.example/app".to_owned()).unwrap();
+
+        assert_eq!(mine.list_edited_keys(), BTreeSet::from(["c", "d", "e"]));
+        assert_eq!(mine.index()["e"], "git.example/app");
     }
 
     #[test]

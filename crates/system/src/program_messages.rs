@@ -8,7 +8,7 @@ const KEPT_CHARS: usize = 400;
 
 /// All messages in one line of a limited length, without logins.
 pub fn describe_messages(stderr: &str) -> String {
-    let lines = stderr.lines().map(|line| remove_logins(to_printable_line(line).trim()));
+    let lines = stderr.lines().map(|line| filter_line(to_printable_line(line).trim()));
     let text = lines.filter(|line| !line.is_empty()).collect::<Vec<_>>().join(" ");
 
     let omitted_chars = text.chars().count().saturating_sub(2 * KEPT_CHARS);
@@ -20,17 +20,12 @@ pub fn describe_messages(stderr: &str) -> String {
     format!("{beginning} … {end}")
 }
 
-fn remove_logins(line: &str) -> String {
+/// The refusal of OpenSSH begins with the `USER@HOST` of an SSH address, and a password in that address is a part of `USER`.
+fn filter_line(line: &str) -> String {
     let line = remove_url_logins(line);
-
-    // The refusal of OpenSSH begins with `USER@HOST`. It takes a password in the address for a part of the user.
-    if let Some((login, rest)) = line.split_once('@')
-        && !login.contains([' ', '/'])
-        && let Some((user, _password)) = login.split_once(':')
-    {
-        return format!("{user}@{rest}");
-    }
-    line
+    let (first_word, rest) = line.split_at(line.find([' ', '/']).unwrap_or(line.len()));
+    let address = remove_url_logins(&format!("ssh://{first_word}"));
+    format!("{}{rest}", address.trim_start_matches("ssh://"))
 }
 
 #[cfg(test)]

@@ -1,4 +1,9 @@
 //! Removes logins from URLs. CI services put tokens into URLs, and statements, annotations and logs are often public.
+//!
+//! There are two rules. Votes and messages must have no secret, so [`remove_url_logins`] also removes doubtful logins.
+//! Annotations are the user's data, so [`remove_certain_logins`] keeps all text that is not clearly a login.
+
+use core::net::Ipv4Addr;
 
 use url::Url;
 
@@ -11,8 +16,15 @@ const PIN_ATTRIBUTE: &str = "pin-value=";
 ///
 /// An SSH address keeps its user, as in `ssh://git@HOST:2222/PATH`. That is no secret, and policies list such sources.
 pub fn remove_url_logins(text: &str) -> String {
+    let start = text.split("://").next().unwrap_or_default();
+    let removed_bytes = start.len() - remove_login_without_scheme(start).len();
+    remove_logins_after_schemes(text.split_at(removed_bytes).1, split_login)
+}
+
+/// Removes each login that `split_login` finds after a `SCHEME://`.
+fn remove_logins_after_schemes(text: &str, split_login: fn(&str) -> Option<(&str, &str)>) -> String {
     let mut parts = text.split("://");
-    let mut result = remove_login_without_scheme(parts.next().unwrap_or_default()).to_owned();
+    let mut result = parts.next().unwrap_or_default().to_owned();
 
     for part in parts {
         let is_ssh = result.ends_with("ssh") || result.ends_with("ssh-ng");
@@ -50,6 +62,64 @@ pub fn remove_logins_from_text(text: &str) -> String {
     result
 }
 
+/// Whether [`remove_url_logins`] finds a password in a value that should be an address. No error may repeat such a value.
+pub fn contains_login(value: &str) -> bool {
+    let address = value.split_once("://").map_or(value, |(_, address)| address);
+    // A digest follows the last `@`, and may be mistyped.
+    let before_digest = address.rsplit_once('@').filter(|(_, rest)| !rest.contains(['/', '.']));
+    let name = before_digest.map_or(address, |(name, _)| name);
+
+    // The whole name counts as the authority, because it may lack a path, and its password may have any character.
+    let url = name.replace(|c: char| c == '/' || c.is_whitespace(), ".") + "/";
+    remove_url_logins(&url) != url
+}
+
+/// A user's text without the login of each URL with `SCHEME://`, and without the login of a text that is only
+/// `user:password@host/path`. Such a login has no comma, quote or space, so JSON and lists stay unchanged.
+///
+/// An SSH address keeps its user, as in [`remove_url_logins`].
+pub fn remove_certain_logins(text: &str) -> String {
+    let is_one_address = |(login, address): &(&str, &str)| {
+        let has_password = login.split_once(':').is_some_and(|(_, password)| !password.is_empty());
+        has_password && !login.contains('/') && address.contains('/') && !text.contains(ends_certain_url)
+    };
+    let rest = split_certain_login(text).filter(is_one_address).map_or(text, |(_, address)| address);
+    remove_logins_after_schemes(rest, split_certain_login)
+}
+
+/// Splits the text after `SCHEME://` at the `@` that ends its login, if a user precedes that `@`, and a host follows it.
+fn split_certain_login(text: &str) -> Option<(&str, &str)> {
+    let url = text.split(ends_certain_url).next()?.split(DIGEST_SEPARATOR).next()?;
+    let authority = url.split(['/', '?', '#']).next()?;
+
+    // If no port follows the colon, it begins a password with an unescaped `/`. But `/@` begins the scope of a package.
+    let has_password = authority.split_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_err());
+    let login = match authority.rsplit_once('@') {
+        Some((login, _)) => login,
+        None if has_password && !url.contains("/@") => url.split_once('@')?.0,
+        None => return None,
+    };
+    let address = text.strip_prefix(login)?.strip_prefix('@')?;
+
+    let user = login.split(':').next()?;
+    let is_user = user.chars().all(|c| c.is_alphanumeric() || "-._~%+=@$!*&".contains(c));
+    (!login.is_empty() && is_user && starts_with_host(address)).then_some((login, address))
+}
+
+fn ends_certain_url(c: char) -> bool {
+    c.is_whitespace() || matches!(c, ',' | '"' | '\'' | '`')
+}
+
+/// The version of a package, as in `left-pad@1.3.0`, is no host.
+fn starts_with_host(address: &str) -> bool {
+    let host = address.split(|c: char| !c.is_alphanumeric() && !"-._".contains(c)).next().unwrap_or_default();
+    let host = host.trim_end_matches('.');
+    let last_label = host.rsplit('.').next().unwrap_or_default();
+    last_label.starts_with(char::is_alphabetic)
+        || host.parse::<Ipv4Addr>().is_ok()
+        || address.starts_with('[')
+}
+
 /// Splits the text after `SCHEME://` at the `@` that ends its login.
 fn split_login(text: &str) -> Option<(&str, &str)> {
     // A password with an unescaped `/` makes the URL invalid, but is still a secret.
@@ -72,8 +142,12 @@ fn remove_login_without_scheme(text: &str) -> &str {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeMap;
+
+    use proptest::collection::vec;
     use proptest::prelude::*;
     use proptest::test_runner::RngSeed;
+    use serde_json::json;
 
     use super::*;
 
@@ -137,6 +211,85 @@ mod tests {
         }
     }
 
+    #[test]
+    fn an_address_has_a_login_also_without_a_path() {
+        for value in [
+            "ci:secret@r.example",
+            "ci:secret@registry/app",
+            "ci:12/se cret@r.example/app@sha256:5f",
+            "docker://ci:se@cret@r.example:5000/app:1",
+        ] {
+            assert!(contains_login(value), "{value}");
+        }
+        for value in
+            ["r.example:5000/app:1@sha256:5f", "r.example/app:1@sha512:5f", "app:1@5f", "git@git.example:a/b"]
+        {
+            assert!(!contains_login(value), "{value}");
+        }
+    }
+
+    #[test]
+    fn data_only_loses_a_certain_login() {
+        for (text, expected) in [
+            ("https://ci:secret@git.example/app", "https://git.example/app"),
+            ("git+https://secret@git.example:8443", "git+https://git.example:8443"),
+            ("https://me@acme.example:se@cret@git.example/a@v1", "https://git.example/a@v1"),
+            ("https://ci:se/cret@git.example/a@v1", "https://git.example/a@v1"),
+            ("https://u:secret@one.example,s3://:secret@two", "https://one.example,s3://two"),
+            (
+                r#"{"to":"a@b.example","url":"http://ci:secret@[::1]/a"}"#,
+                r#"{"to":"a@b.example","url":"http://[::1]/a"}"#,
+            ),
+            ("See https://ci:secret@192.0.2.1.", "See https://192.0.2.1."),
+            ("docker://ci:secret@r.example/app:1@sha256:5f", "docker://r.example/app:1@sha256:5f"),
+            ("ssh://git:secret@git.example:2222/app", "ssh://git@git.example:2222/app"),
+            ("ci:secret@git.example/a?to=https://b.example", "git.example/a?to=https://b.example"),
+            ("ci:secret@localhost:5000/app:1", "localhost:5000/app:1"),
+        ] {
+            assert_eq!(remove_certain_logins(text), expected);
+        }
+
+        for text in [
+            r#"[{"name":"Ops","email":"ops@acme.example","url":"https://acme.example"}]"#,
+            r#"{"base":"alpine@3.20","repo":"acme/app"}"#,
+            r#""https://acme.example\nops@acme.example""#,
+            "https://acme.example,ops@acme.example",
+            "https://acme.example;ops@acme.example",
+            "https://npm.example:8443/@acme/app",
+            "http://localhost:$PORT/@acme/app",
+            "owner:ops@acme.example/a,b",
+            "ask owner:ops@acme.example/a",
+            "mailto:ops@acme.example",
+            "npm:@acme/app",
+            "npm:left-pad@1.3.0/index.js",
+            "docker://app:1.4@sha256:5f",
+            "ssh://git@git.example/app",
+            "pkcs11:token=a?pin-value=1",
+        ] {
+            assert_eq!(remove_certain_logins(text), text);
+        }
+    }
+
+    /// E-mail addresses, packages, images and URLs, all without a login.
+    fn any_ordinary_word() -> impl Strategy<Value = String> {
+        prop_oneof![
+            "(mailto:)?[a-z.+]{1,8}@[a-z]{1,5}\\.example",
+            "(npm:|pkg:npm/)?(@[a-z]{1,5}/)?[a-z-]{1,8}@(latest|[0-9]\\.[0-9]{1,2}(\\.0)?(/index\\.js)?)",
+            "(docker://)?(r\\.example(:5000)?/)?[a-z]{1,5}(:3\\.20)?@sha256:[0-9a-f]{8}",
+            "https://[a-z]{1,5}\\.example(:8443)?(/@?[a-z]{1,5}(@v1|@main)?){0,2}(\\?to=ops@acme\\.example)?",
+            "[a-z]{1,5}/[a-z]{1,5}(@v1)?",
+            "git@git\\.example:acme/app",
+        ]
+    }
+
+    /// The words as each kind of list, and as JSON.
+    fn join_in_each_form(words: &[String]) -> Vec<String> {
+        let object: BTreeMap<_, _> = words.iter().enumerate().collect();
+        let json = [json!(words), json!(object), json!([object])].map(|value| value.to_string());
+        let lists = [",", ", ", " ", "\n", "','"].map(|separator| words.join(separator));
+        json.into_iter().chain(lists).collect()
+    }
+
     proptest! {
         #![proptest_config(ProptestConfig { failure_persistence: None, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
@@ -145,6 +298,25 @@ mod tests {
             let url = format!("https://{user}:{password}@git.example/acme/app");
             prop_assert_eq!(remove_url_logins(&url), "https://git.example/acme/app");
             prop_assert_eq!(remove_logins_from_text(&format!("`{url}`: a@b")), "`https://git.example/acme/app`: a@b");
+        }
+
+        #[test]
+        fn data_without_a_login_stays_byte_for_byte(words in vec(any_ordinary_word(), 1..6)) {
+            for text in join_in_each_form(&words) {
+                prop_assert_eq!(remove_certain_logins(&text), text);
+            }
+        }
+
+        #[test]
+        fn data_loses_the_login_of_a_url_in_any_place(
+            before in vec(any_ordinary_word(), 0..3),
+            login in "[a-z.@-]{0,8}:[a-z][a-z0-9+=:@%._;-]{0,20}",
+            after in vec(any_ordinary_word(), 0..3),
+        ) {
+            let around = |url: String| join_in_each_form(&[&before[..], &[url], &after].concat());
+            let given = around(format!("https://{login}@git.example/app"));
+            let published: Vec<_> = given.iter().map(|text| remove_certain_logins(text)).collect();
+            prop_assert_eq!(published, around("https://git.example/app".to_owned()));
         }
 
         #[test]

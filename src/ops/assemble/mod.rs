@@ -19,6 +19,7 @@ use quorate_storage::{images, layers};
 use quorate_types::error::Error;
 use quorate_types::oci::annotation;
 use quorate_types::oci::{ImageIndex, Tag, media_type};
+use quorate_types::text::to_printable_line;
 
 use self::platform_tags::{check_platform_tags, describe_dropped_platforms};
 use self::sources::{AssembleInputs, MAX_SOURCE_IMAGES, read_sources};
@@ -102,6 +103,7 @@ async fn build_and_write_index(
         release::assemble_release_index(&images, &request.expected, &request.annotations)?;
     let mut warnings = Box::pin(check_platform_tags(registry, &request, &images)).await?;
     warnings.extend(Box::pin(describe_dropped_platforms(registry, &request, &images)).await);
+    warnings.extend(request.annotations.list_edited_keys().into_iter().map(describe_removed_login));
     if request.check_content {
         join_in_order(images.iter().map(|image| check_layer_content(registry, image))).await?;
     }
@@ -161,6 +163,13 @@ async fn preview_version_tags(registry: &Registry, assembled: &mut AssembledInde
         Ok(versions) => assembled.new_versions = versions,
         Err(error) => assembled.warnings.push(describe_unread_target(&error)),
     }
+}
+
+fn describe_removed_login(key: &str) -> String {
+    format!(
+        "a login is removed from the annotation `{}`, because each reader of the index would see it",
+        to_printable_line(key)
+    )
 }
 
 /// A dry run needs no access to the target, so an error there is a warning.

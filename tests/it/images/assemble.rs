@@ -1045,3 +1045,48 @@ fn with_several_images_in_a_repository_all_platforms_are_required() {
     let amd64 = [&debug[..], &["--platform", "linux/amd64"]].concat();
     assert_eq!(platforms(env.quorate(&amd64)), 1);
 }
+
+#[test]
+fn an_annotation_only_loses_a_login_and_then_with_a_warning() {
+    let env = TestEnv::start();
+    let release = env.assemble_candidate("git-1", "one");
+    let ordinary = [
+        ("maintainers", r#"[{"name":"Ops","email":"ops@acme.example","url":"https://acme.example"}]"#),
+        ("base", r#"{"base":"alpine@3.20","repo":"acme/app"}"#),
+        ("contact", "https://acme.example,ops@acme.example"),
+    ];
+    let assemble = |of_option: &[(&str, &str)], of_action: &[(&str, &str)]| {
+        let of_action: Vec<_> = of_action.iter().map(|(key, value)| format!("index:{key}={value}")).collect();
+        let metadata = serde_json::json!({ "tags": [env.reference("git-2")], "annotations": of_action });
+
+        let mut command = env.command(&["assemble", &env.reference("git-2"), &release.reference]);
+        command.args(["--docker-metadata", "--quiet", "-o", "json"]);
+        command.args(of_option.iter().map(|(key, value)| format!("--annotation={key}={value}")));
+        command.env("DOCKER_METADATA_OUTPUT_JSON", metadata.to_string());
+        let run = quorate_support::ProgramOutput::from_command(&mut command).exits(0);
+
+        let index: serde_json::Value = serde_json::from_slice(&env.read_manifest("git-2")).unwrap();
+        (index["annotations"].clone(), run)
+    };
+
+    for (published, run) in [assemble(&ordinary, &[]), assemble(&[], &ordinary)] {
+        assert_eq!(published, ordinary.into_iter().collect::<serde_json::Value>());
+        assert_eq!(run.stderr, "");
+    }
+
+    let (published, run) = assemble(
+        &[("mirror", "ci:secret@git.example/app")],
+        &[("source", "see https://secret@git.example/app")],
+    );
+    assert_eq!(
+        published,
+        serde_json::json!({ "mirror": "git.example/app", "source": "see https://git.example/app" })
+    );
+    let warnings = ["mirror", "source"].map(|key| {
+        format!(
+            "a login is removed from the annotation `{key}`, because each reader of the index would see it"
+        )
+    });
+    assert_eq!(run.json()["warnings"], serde_json::json!(warnings));
+    assert_eq!(run.stderr, format!("warning: {}\nwarning: {}\n", warnings[0], warnings[1]));
+}

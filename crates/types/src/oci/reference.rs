@@ -8,6 +8,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use super::Digest;
+use crate::url_login::contains_login;
 
 const MAX_PATH_BYTES: usize = 255;
 const MAX_DNS_NAME_BYTES: usize = 253;
@@ -72,14 +73,6 @@ pub enum ReferenceError {
     /// The reference begins with `user:password@`.
     #[error("the name contains a login: remove `user:password@`, and use `docker login`")]
     Login,
-}
-
-/// Whether a name or URL has `user:password@` before a host. No error may repeat such a text.
-#[doc(hidden)]
-pub fn contains_login(text: &str) -> bool {
-    let address = text.split_once("://").map_or(text, |(_, address)| address);
-    let Some((_, after_user)) = address.split_once(':') else { return false };
-    after_user.split('@').skip(1).any(|rest| !rest.starts_with("sha256:") && rest.contains(['/', '.']))
 }
 
 /// Cuts long input for an error message.

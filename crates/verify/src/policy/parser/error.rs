@@ -1,7 +1,7 @@
 //! The errors of the policy file, and the checks that all its tables share.
 
-use quorate_types::oci::reference::contains_login;
 use quorate_types::text::is_hidden_char;
+use quorate_types::url_login::contains_login;
 
 const MAX_NAME_BYTES: usize = 100;
 const MAX_VOTE_VALUE_BYTES: usize = 1024;
