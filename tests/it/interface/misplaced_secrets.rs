@@ -105,6 +105,8 @@ impl Job {
             key(vec![encoded.clone()], &encoded[120..136]),
             key(lines.collect(), &encoded[120..136]),
             key(vec![body.clone()], &body[48..64]),
+            key(vec![format!("../{encoded}")], &encoded[120..136]),
+            key(vec![format!("keys/{body}")], &body[48..64]),
         ]
     }
 

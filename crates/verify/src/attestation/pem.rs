@@ -20,6 +20,8 @@ const MIN_LINE_WIDTH: usize = 32;
 const PKCS_OID: [u8; 7] = [0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01];
 /// The characters on a line of PEM (RFC 7468).
 const LINE_WIDTH: usize = 64;
+/// The characters of base64 that encode three bytes.
+const BASE64_GROUP_CHARS: usize = 4;
 
 /// Restores the PEM block in `text`. Other text stays unchanged. Accepts:
 ///
@@ -45,12 +47,29 @@ pub fn normalize_pem_block<'a>(text: &'a str, label: &str) -> Cow<'a, str> {
 }
 
 /// Whether a text contains a private key: as PEM, as base64 of PEM, or as the body of PEM. Spaces may replace its line ends.
-/// Public keys and certificates do not count.
+/// The key may follow the name of a folder. Public keys and certificates do not count.
 pub fn contains_private_key(text: &str) -> bool {
-    let decoded: Vec<Vec<u8>> = list_base64_words(text).filter_map(decode_lenient_base64).collect();
-    has_private_pem_block(text)
-        || has_private_pem_block(&String::from_utf8_lossy(&decoded.concat()))
-        || decoded.iter().any(|der| starts_like_private_key(der))
+    has_private_pem_block(text) || has_encoded_private_pem_block(text) || has_private_pem_body(text)
+}
+
+/// The name of a folder is valid base64 too, so the key can begin at each place of a group.
+fn has_encoded_private_pem_block(text: &str) -> bool {
+    let base64: String = list_base64_words(text).collect();
+    let groups_from = |start: usize| {
+        let rest = base64.get(start..)?;
+        rest.get(..rest.len() - rest.len() % BASE64_GROUP_CHARS)
+    };
+
+    let mut decoded = (0..BASE64_GROUP_CHARS).filter_map(groups_from).filter_map(decode_lenient_base64);
+    decoded.any(|bytes| has_private_pem_block(&String::from_utf8_lossy(&bytes)))
+}
+
+fn has_private_pem_body(text: &str) -> bool {
+    list_base64_words(text).any(|word| {
+        let after_folders = word.match_indices('/').filter_map(|(slash, _)| word.get(slash + 1..));
+        let first_lines = after_folders.chain([word]).map(|body| body.get(..LINE_WIDTH).unwrap_or(body));
+        first_lines.filter_map(decode_lenient_base64).any(|der| starts_like_private_key(&der))
+    })
 }
 
 fn list_base64_words(text: &str) -> impl Iterator<Item = &str> {
@@ -216,7 +235,7 @@ mod tests {
                 lines.concat(),
                 body.join(" "),
             ] {
-                for start in ["", "verify --key=", "env:"] {
+                for start in ["", "verify --key=", "env:", "../", "a/", "ci/", "key/", "/run/secrets/"] {
                     assert_eq!(contains_private_key(&format!("{start}{form}")), is_private, "{start}{form}");
                 }
             }
