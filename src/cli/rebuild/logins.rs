@@ -63,6 +63,17 @@ impl LoginCheck<'_> {
             return Ok(());
         };
 
+        // A test of this login could send it to the wrong registry (invariant 26).
+        if self.has_several_registries() && self.registry.uses_login_without_host(repository) {
+            let message = format!(
+                "`{option}` would give the build a login without a host, and this run checks several registries"
+            );
+            return Err(Error::invalid_request(message).hint(format!(
+                "name the registry of the login: write `HOST=` before the value of `--creds-env` or `--creds`. If that login can \
+                 push, {READ_ONLY_HINT}"
+            )));
+        }
+
         if self.vote_stores.contains(&repository)
             || self.can_push(&self.registry.for_new_run(), repository).await?
         {
@@ -70,6 +81,11 @@ impl LoginCheck<'_> {
             return Err(Error::invalid_request(message).hint(READ_ONLY_HINT));
         }
         Ok(())
+    }
+
+    fn has_several_registries(&self) -> bool {
+        let hosts = self.images.iter().chain(&self.vote_stores).map(|repository| repository.host());
+        hosts.collect::<BTreeSet<_>>().len() > 1
     }
 
     /// Without a sandbox, a build can read every login of its container or job.

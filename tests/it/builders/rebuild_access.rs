@@ -38,6 +38,45 @@ fn a_production_copy_needs_no_build_but_stays_out_of_its_reach() {
 }
 
 #[test]
+fn a_login_without_a_host_is_not_tested_in_several_registries() {
+    let project = new_project();
+    publish_and_vote(&project, "v1.0.0");
+    let production = private_registry("other-token");
+    let rebuild = |mode: &str, creds: &str, passed: &str| {
+        let policy = format!("--policy={}", project.env.path("quorate.toml").display());
+        let options = [mode, &policy, "--package=app", "--creds-env", creds, "--pass-env=TOKEN"];
+        let mut command = project.rebuild_command_without_key(&options);
+        if mode == "--check" {
+            command.current_dir(project.env.path("origin"));
+        }
+        ProgramOutput::from_command(command.env("LOGIN", "home:push-token").env("TOKEN", passed))
+    };
+    rebuild("--dry-run", "LOGIN", "push-token").exits(2).fails_with("the login that pushes");
+
+    let (original, copy) = (project.env.repository(), format!("{}/acme/app", production.host()));
+    let rule =
+        format!("repository = '{copy}'\nnames = ['{original}']\nplatforms = ['linux/amd64']\nquorum = 2");
+    project.env.write("quorate.toml", format!("{}[[image]]\n{rule}\n", project.read("quorate.toml")));
+    project.env.bed.registry.clear_requests();
+
+    for mode in ["--dry-run", "--check"] {
+        let refused = rebuild(mode, "LOGIN", "push-token").exits(2).fails_with("`HOST=`");
+        refused.fails_with("`--pass-env TOKEN` would give the build a login without a host");
+    }
+    assert!(project.env.bed.registry.requests().is_empty());
+
+    let with_host = format!("{}=LOGIN", project.env.host());
+    rebuild("--dry-run", &with_host, "push-token").exits(2).fails_with("the login that pushes");
+    for creds in ["LOGIN", &with_host] {
+        assert_eq!(
+            list_build_statuses(&rebuild("--dry-run", creds, "read-token").exits(0)),
+            ["v1.0.0 unbuilt"]
+        );
+    }
+    assert!(production.requests().is_empty());
+}
+
+#[test]
 fn a_builder_without_write_access_stores_its_votes_in_its_own_registry() {
     let (project, own) = (new_project(), private_registry("push-token"));
     let commit = publish_and_vote(&project, "v1.0.0");

@@ -116,6 +116,11 @@ impl Credentials {
         self.named_sources.iter().any(CredentialSource::lacks_host)
     }
 
+    /// Whether the login for a host comes from a source that names no registry.
+    pub(crate) fn uses_source_without_host(&self, host: &str) -> bool {
+        self.find_named_source(host).is_some_and(CredentialSource::lacks_host)
+    }
+
     /// Whether another search can find a newer login for a host, without a question to the user.
     pub(crate) fn can_renew_login(&self, host: &str) -> bool {
         self.find_named_source(host).is_none()

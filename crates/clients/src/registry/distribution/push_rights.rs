@@ -10,7 +10,13 @@ use crate::registry::transport::request::RegistryRequest;
 use crate::registry::{Registry, RegistryError};
 
 impl Registry {
-    /// The password or token with which this client logs in to a repository.
+    /// Whether the login for a repository names no registry, so that it may belong to another one.
+    #[doc(hidden)]
+    pub fn uses_login_without_host(&self, repository: &Repository) -> bool {
+        self.shared.credentials.uses_source_without_host(repository.host())
+    }
+
+    /// The password or token with which this client logs in to a repository, if that is its only registry.
     pub async fn find_secret(&self, repository: &Repository) -> Option<Secret> {
         self.shared.credentials.find_login(repository, true).await.login.into_secret()
     }
