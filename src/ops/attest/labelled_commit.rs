@@ -13,33 +13,72 @@ use quorate_verify::attestation::source::is_same_source;
 const SHA1_DIGITS: usize = 40;
 /// The length of a full SHA-256 hash.
 const MAX_HASH_DIGITS: usize = 64;
+/// Nix and `git describe` add this to a hash if the checkout has uncommitted changes.
+const DIRTY_SUFFIX: &str = "-dirty";
 
 /// The labels `org.opencontainers.image.source` and `org.opencontainers.image.revision` of an image.
 pub(super) struct LabelledCommit {
-    source: String,
+    /// The flake module writes no source.
+    source: Option<String>,
     /// A full or short hash, in lower case.
     pub(super) hash: String,
+    /// Whether the image was built with uncommitted changes.
+    pub(super) is_dirty: bool,
+}
+
+/// The statement that a check of labels can stop.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum CheckedStatement {
+    Vote,
+    /// A wrong dissent blocks an honest release, so it is also stopped by weaker signs.
+    Dissent,
 }
 
 impl LabelledCommit {
-    /// `None` unless the labels have a source, and a hash as the revision.
+    /// `None` unless the revision looks like a hash.
     pub(super) fn parse(labels: &BTreeMap<String, String>) -> Option<Self> {
-        let source = labels.get(annotation::SOURCE)?.clone();
-        let hash = labels.get(annotation::REVISION)?.trim().to_ascii_lowercase();
+        let revision = labels.get(annotation::REVISION)?.trim().to_ascii_lowercase();
+        let hash = revision.strip_suffix(DIRTY_SUFFIX).unwrap_or(&revision);
 
         let is_hex = hash.bytes().all(|byte| byte.is_ascii_hexdigit());
-        // A date or the number of a build, such as `20261230`.
-        let is_number = hash.len() < SHA1_DIGITS && hash.bytes().all(|byte| byte.is_ascii_digit());
-        let is_hash = is_hex && !is_number && (MIN_HASH_DIGITS..=MAX_HASH_DIGITS).contains(&hash.len());
-        is_hash.then_some(Self { source, hash })
+        let is_hash = is_hex && (MIN_HASH_DIGITS..=MAX_HASH_DIGITS).contains(&hash.len());
+        is_hash.then(|| Self {
+            source: labels.get(annotation::SOURCE).cloned(),
+            hash: hash.to_owned(),
+            is_dirty: hash != revision,
+        })
     }
 
-    /// Whether this is another commit of the project that `build` belongs to. The labels of another project come from a base
+    /// Whether this is another state of the project that `build` belongs to. The labels of another project come from a base
     /// image. `policy_sources` are further addresses of the project.
-    pub(super) async fn contradicts(&self, build: &BuildPredicate, policy_sources: &[String]) -> bool {
+    pub(super) async fn contradicts(
+        &self,
+        build: &BuildPredicate,
+        policy_sources: &[String],
+        statement: CheckedStatement,
+    ) -> bool {
+        if statement == CheckedStatement::Vote && (self.source.is_none() || self.is_dirty) {
+            return false;
+        }
+        if !self.is_dirty && is_revision_of_commit(&self.hash, build.commit.as_str()) {
+            return false;
+        }
+
+        self.belongs_to_project(build, policy_sources).await
+            && (self.is_dirty
+                || !git::is_tag_object_of(&self.hash, &build.commit, build.git_ref.as_deref()).await)
+    }
+
+    async fn belongs_to_project(&self, build: &BuildPredicate, policy_sources: &[String]) -> bool {
+        let Some(labelled_source) = &self.source else {
+            // git also resolves a branch or a git tag whose name looks like a hash.
+            let found = git::find_commit_by_hash(&self.hash).await;
+            return found.is_some_and(|commit| is_revision_of_commit(&self.hash, commit.as_str()));
+        };
+
+        // A date or the number of a build, such as `20261230`.
+        let is_number = self.hash.len() < SHA1_DIGITS && self.hash.bytes().all(|byte| byte.is_ascii_digit());
         let mut sources = build.source_uri.iter().chain(policy_sources);
-        sources.any(|source| is_same_source(source, &self.source))
-            && !is_revision_of_commit(&self.hash, build.commit.as_str())
-            && !git::is_tag_object_of(&self.hash, &build.commit, build.git_ref.as_deref()).await
+        !is_number && sources.any(|source| is_same_source(source, labelled_source))
     }
 }

@@ -12,6 +12,7 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::{BuildPredicate, PublicKey};
 use quorate_verify::policy::{AgreementLevel, Policy};
 
+use super::labelled_commit::CheckedStatement;
 use super::pushed_builds::PushedBuilds;
 use super::request::{VoteContext, VoteOptions, VoteRequest, needs_contract_signature};
 use super::stated_build::StatedBuild;
@@ -59,7 +60,7 @@ impl AttestOptions {
         // For a dissent, the labels are checked later, so that one platform does not stop the others.
         if !self.vote.record_dissent {
             for build in &builds {
-                inputs.check_labels_of_pushed_build(build).await?;
+                inputs.check_labels_of_pushed_build(build, CheckedStatement::Vote).await?;
             }
         }
         Ok(OwnBuilds { options: self, inputs, builds })

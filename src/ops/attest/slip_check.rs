@@ -14,7 +14,7 @@ use quorate_types::reason::BuildMismatchCode;
 use quorate_verify::attestation::BuildPredicate;
 
 use super::attached_votes::limit_optional_reads;
-use super::labelled_commit::LabelledCommit;
+use super::labelled_commit::{CheckedStatement, LabelledCommit};
 use super::vote_content::VoteInputs;
 
 /// A build, and the pushed image from which it differs.
@@ -57,7 +57,7 @@ impl SlipCheck<'_> {
         if let Ok(Some(content)) = &built {
             self.check_built_content(content).await?;
         }
-        self.inputs.check_labels_of_pushed_build(self.build).await?;
+        self.inputs.check_labels_of_pushed_build(self.build, CheckedStatement::Dissent).await?;
 
         if let Some(error) = pushed.err().or(built.err()) {
             let platform = self.build.system.platform();
@@ -130,7 +130,8 @@ impl SlipCheck<'_> {
 
         match (content, metadata) {
             (BuiltContent::Config(config), _) if config.matches_platform(&platform) => {
-                self.inputs.check_labels(self.build, LabelledCommit::parse(&config.labels).as_slice()).await
+                let labelled = LabelledCommit::parse(&config.labels);
+self.inputs.check_labels(self.build, labelled.as_slice(), CheckedStatement::Dissent).await
             }
             (BuiltContent::Config(config), _) => {
                 let error = Error::invalid_request(format!(

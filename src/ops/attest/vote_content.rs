@@ -16,7 +16,7 @@ use quorate_verify::attestation::{BuildContent, BuildPredicate, CommitHash};
 use quorate_verify::policy::model::version::GitTagTemplate;
 use quorate_verify::policy::{ImageRule, Policy};
 
-use super::labelled_commit::LabelledCommit;
+use super::labelled_commit::{CheckedStatement, LabelledCommit};
 use super::pushed_builds::PushedBuilds;
 use super::stated_build::StatedBuild;
 use super::vote_ref::VoteRefFinder;
@@ -124,9 +124,13 @@ impl<'a> VoteInputs<'a> {
     }
 
     /// [`Self::check_labels`] for the image of `--digests`.
-    pub(super) async fn check_labels_of_pushed_build(&self, build: &BuildPredicate) -> Result<(), Error> {
+    pub(super) async fn check_labels_of_pushed_build(
+        &self,
+        build: &BuildPredicate,
+        statement: CheckedStatement,
+    ) -> Result<(), Error> {
         let Some(pushed) = &self.pushed else { return Ok(()) };
-        self.check_labels(build, pushed.list_labelled_commits(build.system)).await
+        self.check_labels(build, pushed.list_labelled_commits(build.system), statement).await
     }
 
     /// Refuses a build if the labels of its image state another commit, unless `--commit` is given.
@@ -134,23 +138,32 @@ impl<'a> VoteInputs<'a> {
         &self,
         build: &BuildPredicate,
         labels: &[LabelledCommit],
+        statement: CheckedStatement,
     ) -> Result<(), Error> {
         if self.stated.origin.commit.is_some() {
             return Ok(());
         }
 
         for labelled in labels {
-            if labelled.contradicts(build, &self.release.sources).await {
-                return Err(self.other_commit_error(build, &labelled.hash));
+            if labelled.contradicts(build, &self.release.sources, statement).await {
+                return Err(self.other_commit_error(build, labelled));
             }
         }
         Ok(())
     }
 
-    fn other_commit_error(&self, build: &BuildPredicate, labelled: &str) -> Error {
+    fn other_commit_error(&self, build: &BuildPredicate, labelled: &LabelledCommit) -> Error {
+        let platform = build.system.platform();
+        let hash = &labelled.hash;
+        if labelled.is_dirty {
+            return Error::invalid_request(format!(
+                "the build for {platform} is labelled with {hash}-dirty, so its checkout had uncommitted changes"
+            ))
+            .hint("build the commit again in a checkout without changes. If the label is wrong, `--commit` turns this check off");
+        }
+
         let error = Error::invalid_request(format!(
-            "the build for {} is labelled with the commit {labelled}, but the vote would be for {}",
-            build.system.platform(),
+            "the build for {platform} is labelled with the commit {hash}, but the vote would be for {}",
             build.commit
         ));
         error.hint(match &self.pushed {

@@ -163,10 +163,20 @@ fn commit_twice(env: &TestEnv) -> [String; 2] {
 }
 
 fn build_labelled(architecture: &str, source: &str, revision: &str) -> Image {
+    let labels =
+        json!({"org.opencontainers.image.source": source, "org.opencontainers.image.revision": revision});
+    build_with_labels(architecture, labels)
+}
+
+/// The flake module writes only this label. A test of the group `peers` takes it from Nix.
+fn build_with_revision(revision: &str) -> Image {
+    build_with_labels("amd64", json!({"org.opencontainers.image.revision": revision}))
+}
+
+fn build_with_labels(architecture: &str, labels: Value) -> Image {
     let image = build_image(architecture, "labelled");
     let mut config: Value = serde_json::from_slice(&image.config).unwrap();
-    config["config"]["Labels"] =
-        json!({"org.opencontainers.image.source": source, "org.opencontainers.image.revision": revision});
+    config["config"]["Labels"] = labels;
     image.with_config(config.to_string().into_bytes())
 }
 
@@ -199,6 +209,56 @@ fn a_result_with_the_label_of_another_commit_gets_no_dissent() {
         for form in write_result_forms(&env, &build_labelled("amd64", source, revision)) {
             run(form, &["--record-dissent"]).exits(0);
         }
+    }
+}
+
+#[test]
+fn a_revision_without_a_source_stops_a_dissent_if_the_checkout_has_that_commit() {
+    let env = TestEnv::start().with_rules("agree = \"image\"").with_one_platform();
+    put_index(&env, "git-1", &[("amd64", &build_image("amd64", "hello"))]);
+    let [old, head] = commit_twice(&env);
+    let run = |form, more: &[&str]| attest_in_checkout(&env, "git-1", &[&[form], more].concat());
+
+    let dirty_head = format!("{head}-dirty");
+    for (built, cause) in [
+        (build_with_revision(&old), "is labelled with the commit"),
+        (build_with_revision(&old[..7]), "is labelled with the commit"),
+        (build_with_revision(&format!("{old}-dirty")), "had uncommitted changes"),
+        (build_with_revision(&dirty_head), "had uncommitted changes"),
+        (build_labelled("amd64", SOURCE, &dirty_head), "had uncommitted changes"),
+    ] {
+        let forms = write_result_forms(&env, &built);
+        for form in forms {
+            assert_slip(&env, |more| run(form, more)).notes(cause).notes("`--commit`");
+        }
+        run(forms[0], &["--record-dissent", "--commit", &head]).exits(0);
+    }
+
+    // The commit of a base image is not in the checkout, and a git tag is no hash.
+    run_git(env.folder(), &["tag", "20261230", &old]);
+    for revision in [&head, COMMIT, &format!("{COMMIT}-dirty"), "20261230", "unknown"] {
+        let [result, ..] = write_result_forms(&env, &build_with_revision(revision));
+        let signed = run(result, &["--record-dissent"]).exits(0);
+        assert!(signed.stdout.starts_with("✓ dissent recorded"), "{revision}: {}", signed.stdout);
+    }
+}
+
+#[test]
+fn a_revision_without_a_source_or_with_changes_stops_no_vote() {
+    let env = TestEnv::start().with_rules("agree = \"image\"").with_one_platform();
+    let [old, head] = commit_twice(&env);
+    let vote = |built: &Image| {
+        put_index(&env, "labelled", &[("amd64", built)]);
+        let [.., digests] = write_result_forms(&env, built);
+        attest_in_checkout(&env, "labelled", &[digests])
+    };
+
+    vote(&build_labelled("amd64", SOURCE, &old)).exits(2).notes("is labelled with the commit");
+    let dirty = format!("{head}-dirty");
+    for built in
+        [build_with_revision(&old), build_with_revision(&dirty), build_labelled("amd64", SOURCE, &dirty)]
+    {
+        vote(&built).exits(0);
     }
 }
 

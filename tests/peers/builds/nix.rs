@@ -18,7 +18,7 @@ use quorate_support::peers::project::{
 };
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::{Peer, Peers};
-use quorate_support::{ProgramOutput, TestEnv, clean_command, run_git, variables_of};
+use quorate_support::{ProgramOutput, TestEnv, build_image, clean_command, run_git, variables_of};
 use serde_json::{Value, json};
 
 /// The repository of this project.
@@ -39,7 +39,7 @@ const APP: &str = r#"
 type Test = fn(&Path);
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
-    let tests: [(&str, Test); 13] = [
+    let tests: [(&str, Test); 14] = [
         ("the_tests_of_the_nix_library_pass", run_nix_tests),
         ("the_library_and_the_program_have_the_same_systems", check_systems),
         ("refusals_state_their_reason", check_refusals),
@@ -48,6 +48,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         ("the_lock_file_pins_all_inputs", check_lock_file),
         ("options_have_the_defaults_of_the_documentation", check_defaults),
         ("images_for_every_system", check_images),
+        ("a_stale_result_of_the_module_gets_no_dissent", check_stale_result),
         ("a_system_without_packages_in_the_inputs", check_rare_system),
         ("an_image_with_a_base_image", from_image),
         ("a_disabled_module_has_no_outputs", check_disabled_module),
@@ -371,6 +372,31 @@ fn check_images(program: &Path) {
         let config = evaluate_module(program, &format!("{APP}{about}"), "flake.images.app.config");
         assert_eq!(config["Labels"], labels);
     }
+}
+
+/// The labels that the module writes show `attest` that a result is not the build of the checked-out commit.
+fn check_stale_result(program: &Path) {
+    let env = TestEnv::start().with_rules("agree = \"image\"");
+    let candidate = env.assemble_candidate("git-1", "hello").reference;
+    run_git(env.folder(), &["init", "--quiet", "--initial-branch=main"]);
+    let [old, head] = ["old", "new"].map(|message| {
+        run_git(env.folder(), &["commit", "--quiet", "--allow-empty", "--message", message]);
+        run_git(env.folder(), &["rev-parse", "HEAD"])
+    });
+
+    let dissent = |revision: String| {
+        let image = build_image("amd64", "other");
+        let mut config: Value = serde_json::from_slice(&image.config).unwrap();
+        config["config"]["Labels"] =
+            evaluate_module(program, &format!("{APP} {revision};"), "flake.images.app.config.Labels");
+        env.write("result", image.with_config(config.to_string().into_bytes()).docker_archive());
+        let builder = ["--builder=basement", "--key=basement.key", "--result=result", "--record-dissent"];
+        env.quorate(&[&["attest", &candidate], &builder[..]].concat())
+    };
+    dissent(format!("self.rev = \"{old}\"")).exits(2).notes("is labelled with the commit");
+    dissent(format!("self.dirtyRev = \"{head}-dirty\"")).exits(2).notes("had uncommitted changes");
+    let signed = dissent(format!("self.rev = \"{head}\"")).exits(0);
+    assert!(signed.stdout.starts_with("✓ dissent recorded"), "{}", signed.stdout);
 }
 
 /// The flakes of nix2container and quorate have no packages for i686.
