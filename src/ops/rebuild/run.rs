@@ -155,13 +155,18 @@ impl RebuildRun<'_> {
         }
 
         // A building half with a new state folder repeats each open build. It must not lose a result that it cannot replace.
+        // But a differing result may come from other settings, and would get a dissent (invariant 46).
         let id = self.build_id(job);
         let first = self.build_folder(job, FIRST_BUILD);
         let is_handed_over = kept.is_building_half
             && record.settings.is_none()
             && first.is_real_folder()
             && first.has_result();
-        if is_handed_over && !self.retry && kept.make_space_for_build(machine, state, &id).await.is_err() {
+        if is_handed_over
+            && !self.retry
+            && kept.make_space_for_build(machine, state, &id).await.is_err()
+            && self.has_expected_result(job, &first).await
+        {
             self.messages.note(&format!(
                 "disk space is missing, so {} for {} keeps the result of an earlier run",
                 short_ref_name(&job.git_ref),
@@ -176,6 +181,11 @@ impl RebuildRun<'_> {
         record.used = last_used;
         record.settings = settings;
         Ok(())
+    }
+
+    async fn has_expected_result(&self, job: &RebuildJob, folder: &BuildFolder) -> bool {
+        let result = folder.read_result(&self.step_registry(), job.system, &job.nar_hashes).await;
+        result.is_ok_and(|result| job.is_expected_result(result))
     }
 
     /// Whether a stored result is not enough, because the folder of its build is gone or incomplete.

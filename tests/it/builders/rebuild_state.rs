@@ -5,7 +5,7 @@ use std::fs;
 
 use quorate_bed::Fault;
 use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
-use quorate_support::{ProgramOutput, run_git};
+use quorate_support::{ProgramOutput, build_image, run_git};
 use serde_json::json;
 
 use super::fake_nix::{new_project, publish_and_vote, publish_candidate};
@@ -176,6 +176,27 @@ fn results_that_wait_for_the_signing_half_are_never_removed() {
     project.rebuild(&["--sign-only", "builds"]).exits(0);
     assert!(project.is_approved(&commit));
     assert_eq!(count_builds(&project), 1);
+}
+
+#[test]
+fn a_differing_result_that_cannot_be_built_again_gets_no_dissent() {
+    let project = new_project();
+    let commit = publish_and_vote(&project, "v1.0.0");
+    project.env.write("wrong.tar", build_image("amd64", "wrong").docker_archive());
+    let wrong_command = format!("--build=cp '{}' \"$RESULT\"", project.env.path("wrong.tar").display());
+    let wrong = project.build_only(&["--state", "building", &wrong_command]).exits(0);
+    assert_eq!(first_build_detail(&wrong), "built twice, because the first result differs");
+    let sign =
+        || list_build_statuses(&project.rebuild(&["--sign-only", "builds", "--record-dissent"]).exits(0));
+
+    let corrected = build_without_space(&project, &[]).exits(3);
+    assert_eq!(list_build_statuses(&corrected), ["v1.0.0 failed"]);
+    assert!(first_build_detail(&corrected).contains("MB are free"), "{}", corrected.stdout);
+    assert_eq!(sign(), ["v1.0.0 unbuilt"]);
+
+    project.build_only(&["--state", "building"]).exits(0);
+    assert_eq!(sign(), ["v1.0.0 voted"]);
+    assert!(project.is_approved(&commit));
 }
 
 #[test]
