@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::io::{self, Write};
 
-use quorate_clients::registry::{Access, MAX_BLOBS_IN_PROGRESS, Registry};
+use quorate_clients::registry::{Access, MAX_BLOBS_IN_PROGRESS, Registry, is_registry_limit_error};
 use quorate_image::ImageStore;
 use quorate_image::decompress::{CompressionFormat, Decompressor};
 use quorate_image::hashing::HashingWriter;
@@ -356,7 +356,19 @@ async fn check_layer(
             HashingWriter::new(LayerScanner { head: Vec::new(), programs }),
         ))
     };
-    let Some(streamed) = images::stream_blob_into(registry, store, layer, new_writer).await? else {
+    let wrong_size = |length: u64| {
+        differs(
+            BuildMismatchCode::LayerMalformed,
+            format!("has {length} bytes, its descriptor states {}", layer.size),
+        )
+    };
+    let streamed = match images::stream_blob_into(registry, store, layer, new_writer).await {
+        Err(error) if is_registry_limit_error(&error) => {
+            return Box::pin(measure_blob(registry, store, layer)).await?.map_or(Err(error), wrong_size);
+        }
+        streamed => streamed?,
+    };
+    let Some(streamed) = streamed else {
         return differs(BuildMismatchCode::LayerAbsent, "is absent".to_owned());
     };
 
@@ -371,10 +383,7 @@ async fn check_layer(
         .hint("do not trust this registry or proxy until the cause is known"));
     }
     if length != layer.size {
-        return differs(
-            BuildMismatchCode::LayerMalformed,
-            format!("has {length} bytes, its descriptor states {}", layer.size),
-        );
+        return wrong_size(length);
     }
 
     match streamed.writer.and_then(Decompressor::finish) {
@@ -401,6 +410,20 @@ async fn check_layer(
             }
         }
     }
+}
+
+/// The real size of a blob that exceeds its descriptor. `None` if the store returns other bytes, which is no fault of the image.
+/// Only the time limit of the run ends this download, because any other limit would let a forged layer avoid a dissent.
+async fn measure_blob(
+    registry: &Registry,
+    store: &ImageStore,
+    layer: &Descriptor,
+) -> Result<Option<u64>, Error> {
+    let of_any_size = Descriptor { size: u64::MAX, ..layer.clone() };
+    let streamed = images::stream_blob_into(registry, store, &of_any_size, || Ok(io::sink())).await?;
+    let size = streamed.filter(|blob| blob.hash.digest() == layer.digest).map(|blob| blob.hash.length());
+    // If the size is right now, the first response had other bytes.
+    Ok(size.filter(|size| *size != layer.size))
 }
 
 /// Keeps the first bytes of a layer, and looks for programs if that is wanted. A malformed archive does not stop the hashing.

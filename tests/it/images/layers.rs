@@ -1,7 +1,7 @@
 //! A builder that did not push an image compares every layer with its own configuration before it signs.
 
 use quorate_bed::image::{self, Image};
-use quorate_bed::{Fault, FaultAction, client};
+use quorate_bed::{CannedResponse, Fault, FaultAction, client};
 use quorate_support::{AMD64, TestEnv};
 use serde_json::Value;
 
@@ -107,6 +107,39 @@ fn other_layers_under_the_same_configuration_are_refused() {
     assert_refused(&env, &reference, &image, "layer-malformed");
 
     let reference = push_changed(&env, &gzip, &gzip.layer, |_| {});
+    attest(&env, &reference, &image).exits(0);
+}
+
+#[test]
+fn a_wrong_size_gets_a_dissent_and_other_bytes_of_a_registry_get_none() {
+    let env = TestEnv::start();
+    let image = quorate_support::build_image("amd64", "hello").gzip(6);
+    let forged = quorate_support::build_image("amd64", "forged").gzip(6).layer;
+    let dissent = |reference: &str| {
+        env.bed.registry.clear_requests();
+        env.attest_as(reference, "github", AMD64.1, &image.config_digest, &["--record-dissent"])
+    };
+
+    for size in [forged.len() + 1, forged.len() - 1, 1] {
+        let reference = push_changed(&env, &image, &forged, |m| m["layers"][0]["size"] = size.into());
+        assert_refused(&env, &reference, &image, "layer-malformed");
+        assert!(dissent(&reference).exits(0).stdout.starts_with("✓ dissent recorded"), "{size}");
+    }
+
+    let reference = push_changed(&env, &image, &image.layer, |_| {});
+    let longer = [&image.layer[..], &[0]].concat();
+    for (bytes, times, cause) in [
+        (&longer[..], 2, "registry-too-large"),
+        (&longer[..], 1, "registry-too-large"),
+        (&image.layer[1..], 1, "returned other content"),
+    ] {
+        let response = CannedResponse::status(200).body("application/octet-stream", bytes);
+        let fault = Fault::new(FaultAction::Status(response)).method("GET").path(&image.layer_digest);
+        env.bed.registry.add_fault(fault.times(times));
+        dissent(&reference).exits(3).fails_with(cause);
+        assert!(env.bed.registry.writes().is_empty());
+        env.bed.registry.clear_faults();
+    }
     attest(&env, &reference, &image).exits(0);
 }
 
