@@ -246,7 +246,11 @@ impl MonitorArgs {
 fn to_monitor_error(round: &MonitorReport, unread_hint: &str) -> Option<Error> {
     let totals = round.describe_totals();
     if round.count_findings() > 0 {
-        return Some(Error::refusal(totals).hint("`quorate explain CODE` has the fix of each finding"));
+        let first_step = round.advise_login().map(|advice| format!("{advice}. ")).unwrap_or_default();
+        return Some(
+            Error::refusal(totals)
+                .hint(format!("{first_step}`quorate explain CODE` has the fix of each finding")),
+        );
     }
 
     let logs_without_state: Vec<&str> = round.logs_without_state().map(|log| log.log.as_str()).collect();

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use quorate_types::error::Error;
-use quorate_types::oci::Digest;
+use quorate_types::oci::{Digest, Repository};
 use quorate_types::reason::FindingCode;
 use quorate_types::text::to_printable_line;
 use quorate_verify::monitor::state::OpenSignatureStatus;
@@ -44,6 +44,9 @@ pub struct MonitorReport {
     pub accounted: usize,
     /// Errors of registries and other services.
     pub trouble: Vec<Error>,
+    /// The repositories in `names` that have denied access. A signature that was not found may be there.
+    #[doc(hidden)]
+    pub denied_repositories: Vec<Repository>,
 }
 
 /// The result for one log.
@@ -186,6 +189,16 @@ impl MonitorReport {
         text
     }
 
+    /// The first step for a signature that was not found, if a repository has denied access.
+    #[doc(hidden)]
+    pub fn advise_login(&self) -> Option<String> {
+        let names: Vec<String> = self.denied_repositories.iter().map(|name| format!("`{name}`")).collect();
+        let is_needed =
+            !names.is_empty() && self.signatures_with(OpenSignatureStatus::Unknown).next().is_some();
+        is_needed
+            .then(|| format!("first give `monitor` a login for {}, and run it again", names.join(" and ")))
+    }
+
     fn format_signer(&self, open: &OpenSignature) -> String {
         let operator = self.operators.get(&open.builder).map_or("", String::as_str);
         let builder = to_printable_line(&open.builder);
@@ -194,9 +207,18 @@ impl MonitorReport {
     }
 }
 
-fn describe_open_signature(standing: OpenSignatureStatus, open: &OpenSignature) -> String {
+fn describe_open_signature(
+    report: &MonitorReport,
+    standing: OpenSignatureStatus,
+    open: &OpenSignature,
+) -> String {
     match (standing, &open.image) {
-        (OpenSignatureStatus::Unknown, _) => "signed something that is not attached to any image".to_owned(),
+        (OpenSignatureStatus::Unknown, _) => match report.advise_login() {
+            Some(advice) => format!(
+                "signed something that was not found, but a repository in `names` denies access: {advice}"
+            ),
+            None => "signed something that is not attached to any image".to_owned(),
+        },
         (_, Some(image)) => format!("signed a vote or dissent for {image}, but no other operator agrees"),
         (_, None) => "signed something, and not all repositories could be searched for it".to_owned(),
     }
@@ -204,6 +226,9 @@ fn describe_open_signature(standing: OpenSignatureStatus, open: &OpenSignature) 
 
 /// What to do about a finding.
 const FINDING_ADVICE: &str = "Ask the owner of the key. If the signature is right, add the digest to a `--signature-list`. If not, revoke the key.";
+/// The text before [`FINDING_ADVICE`], if a login may end a finding.
+const LASTING_FINDING_CONDITION: &str =
+    "If the finding stays, or the repository is gone, the key may be stolen. ";
 
 /// The result as text: the logs, the findings and the totals.
 pub fn render_monitor_text(report: &MonitorReport, style: TextStyle) -> String {
@@ -235,11 +260,12 @@ pub fn render_monitor_text(report: &MonitorReport, style: TextStyle) -> String {
     for (status, signature) in report.findings() {
         let heading = format!("✗ {}: {}", status.as_str(), report.format_signer(signature));
         let _ = writeln!(text, "\n{}", style.paint(ResultTone::Bad, &heading));
-        render_finding_details(&mut text, status, signature);
+        render_finding_details(&mut text, report, status, signature);
     }
     if report.findings().next().is_some() {
         text.push('\n');
-        push_wrapped_line(&mut text, "", 0, FINDING_ADVICE);
+        let condition = if report.advise_login().is_some() { LASTING_FINDING_CONDITION } else { "" };
+        push_wrapped_line(&mut text, "", 0, &format!("{condition}{FINDING_ADVICE}"));
     }
 
     if report.left_out > 0 {
@@ -276,8 +302,13 @@ fn describe_log_scan(log: &LogScanReport, style: TextStyle) -> String {
     }
 }
 
-fn render_finding_details(text: &mut String, standing: OpenSignatureStatus, open: &OpenSignature) {
-    let detail = describe_open_signature(standing, open);
+fn render_finding_details(
+    text: &mut String,
+    report: &MonitorReport,
+    standing: OpenSignatureStatus,
+    open: &OpenSignature,
+) {
+    let detail = describe_open_signature(report, standing, open);
     push_wrapped_line(text, "  ", 2, &shorten_digests(&to_printable_line(&detail)));
     push_wrapped_line(text, "  signed by ", 4, &to_printable_line(&open.signer));
 
@@ -385,7 +416,7 @@ fn to_signature_json<'a>(
         },
         since: open.since.to_string(),
         image: to_optional_string(open.image.as_ref()),
-        detail: describe_open_signature(standing, open),
+        detail: describe_open_signature(report, standing, open),
     }
 }
 
@@ -452,7 +483,7 @@ pub fn render_monitor_markdown(report: &MonitorReport) -> String {
     for (standing, open) in report.findings() {
         let signer = markdown::escape_markdown(&report.format_signer(open));
         let log = markdown::escape_markdown(&open.log);
-        let detail = markdown::escape_markdown(&describe_open_signature(standing, open));
+        let detail = markdown::escape_markdown(&describe_open_signature(report, standing, open));
         let _ = writeln!(text, "| {} | {signer} | {} of {log} | {detail} |", standing.as_str(), open.index);
     }
 

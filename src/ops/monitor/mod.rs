@@ -25,7 +25,7 @@ use quorate_verify::policy::model::builder::Revocation;
 use url::Url;
 
 use self::log_scan::TransparencyLogScan;
-use self::signatures as audit_signatures;
+use self::signatures::{self as audit_signatures, SearchFailures};
 #[doc(hidden)]
 pub use crate::compat::renamed::ops::monitor::*;
 use quorate_judge::context::{JudgingContext, VotePurpose};
@@ -130,7 +130,8 @@ pub async fn monitor_logs(
         logs.extend(skipped_as_v1.into_iter().map(|name| LogScanReport::from_read_error(name, &error)));
     }
 
-    let (accounted, mut errors) = account_for_signatures(context, request, &mut state.open).await;
+    let (accounted, SearchFailures { mut errors, denials }) =
+        account_for_signatures(context, request, &mut state.open).await;
     let now = clock::now();
 
     // The time only advances if every log was read completely and is consistent.
@@ -173,18 +174,19 @@ pub async fn monitor_logs(
         left_out: state.left_out,
         first: request.first,
         accounted,
-        trouble: errors,
+        denied_repositories: denials.keys().cloned().collect(),
+        trouble: errors.into_iter().chain(denials.into_values()).collect(),
     };
     (state, report)
 }
 
-/// Removes the signatures that are accounted for from `signatures`. Returns their number, and the errors of the
+/// Removes the signatures that are accounted for from `signatures`. Returns their number, and the failures of the
 /// search.
 async fn account_for_signatures(
     context: &JudgingContext<'_>,
     request: &MonitorRequest,
     signatures: &mut Vec<OpenSignature>,
-) -> (usize, Vec<Error>) {
+) -> (usize, SearchFailures) {
     let open_count = signatures.len();
     signatures
         .retain(|open| !request.record.contains(open.signed) && !is_signer_revoked(context.policy, open));
@@ -193,27 +195,32 @@ async fn account_for_signatures(
     let is_due = |open: &OpenSignature| {
         open.looked.is_none_or(|looked| now.duration_since(looked) >= SEARCH_AGAIN_AFTER)
     };
-    let mut errors =
+    let mut failures =
         audit_signatures::remove_corroborated_signatures(context, &request.places, signatures, &is_due).await;
 
     let is_newly_missing =
         |open: &OpenSignature| open.image.is_none() && open.looked.is_some_and(|looked| looked >= now);
-    if errors.is_empty() && signatures.iter().any(is_newly_missing) {
+    if failures.errors.is_empty() && signatures.iter().any(is_newly_missing) {
         tokio::time::sleep(request.settle).await;
-        errors = audit_signatures::remove_corroborated_signatures(
+        failures = audit_signatures::remove_corroborated_signatures(
             context,
             &request.places,
             signatures,
             &is_newly_missing,
         )
         .await;
-        if !errors.is_empty() {
+
+        let missing = signatures.iter_mut().filter(|open| is_newly_missing(open));
+        if !failures.errors.is_empty() {
             // A signature only counts as missing after two complete searches.
-            signatures.iter_mut().filter(|open| is_newly_missing(open)).for_each(|open| open.looked = None);
+            missing.for_each(|open| open.looked = None);
+        } else if !failures.denials.is_empty() {
+            // The next run must search again: it may have a login, and the state does not store the denials.
+            missing.for_each(|open| open.looked = Some(now - SEARCH_AGAIN_AFTER));
         }
     }
 
-    (open_count - signatures.len(), errors)
+    (open_count - signatures.len(), failures)
 }
 
 /// Whether a revocation prevents the signature from counting. The signing time of a key is unknown here, so a

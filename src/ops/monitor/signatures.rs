@@ -1,10 +1,10 @@
 //! Matches signatures from transparency logs with the images that they are attached to.
 
 use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::{join_all, try_join_all};
-use quorate_clients::registry::{Access, Registry, UnlistedVotes, VoteSearch, tag_writer};
+use quorate_clients::registry::{Access, Registry, UnlistedVotes, VoteSearch, is_denied, tag_writer};
 use quorate_judge::context::JudgingContext;
 use quorate_judge::image_parts::{AnyAttestation, verify_any_bundle};
 use quorate_system::clock;
@@ -14,7 +14,7 @@ use quorate_types::oci::{Digest, ImageIndex, Repository, Tag, TagOrDigest, media
 use quorate_verify::attestation::envelope::pre_auth_encoding;
 use quorate_verify::attestation::{Bundle, Provenance, RawBundle};
 use quorate_verify::monitor::repositories::{
-    find_judged_repository, list_policy_repositories, require_searchable_rules,
+    find_judged_repository, is_only_in_names, list_policy_repositories, require_searchable_rules,
 };
 use quorate_verify::monitor::{OpenSignature, SignedDigest};
 use quorate_verify::policy::consent::{AnyStatement, is_confirmed_by_other_operator};
@@ -24,16 +24,34 @@ const MAX_CONCURRENT_TAGS: usize = 16;
 /// After this many errors, the search stops: the registry is at fault.
 const MAX_SEARCH_ERRORS: usize = 20;
 
+/// The reads that have failed in a search for signatures.
+#[derive(Default)]
+pub(super) struct SearchFailures {
+    /// After one of these errors, a signature that was not found is no finding.
+    pub(super) errors: Vec<Error>,
+    /// The first denial of each repository that is only in `names`. It prevents no finding, or it would hide each stolen key.
+    pub(super) denials: BTreeMap<Repository, Error>,
+}
+
+impl SearchFailures {
+    fn add(&mut self, policy: &Policy, repository: &Repository, error: Error) {
+        if is_denied(&error) && is_only_in_names(policy, repository) {
+            self.denials.entry(repository.clone()).or_insert(error);
+        } else {
+            self.errors.push(error);
+        }
+    }
+}
+
 /// Removes the signatures that votes of other operators corroborate, and notes the image of each of the rest.
-/// A signature without a known image is searched for in all listed repositories if it is `is_due`. Returns the
-/// errors.
+/// A signature without a known image is searched for in all listed repositories if it is `is_due`.
 pub(super) async fn remove_corroborated_signatures(
     context: &JudgingContext<'_>,
     repositories: &[Repository],
     signatures: &mut Vec<OpenSignature>,
     is_due: &dyn Fn(&OpenSignature) -> bool,
-) -> Vec<Error> {
-    let mut errors = Vec::new();
+) -> SearchFailures {
+    let mut failures = SearchFailures::default();
     let known_images: BTreeSet<_> = signatures.iter().filter_map(|open| open.image.clone()).collect();
     for image in known_images {
         let TagOrDigest::Digest(digest) = image.target else { continue };
@@ -45,24 +63,24 @@ pub(super) async fn remove_corroborated_signatures(
                 Ok(bundles) => {
                     match_signatures_to_bundles(signatures, context, &image.repository, digest, &bundles);
                 }
-                Err(error) => errors.push(error),
+                Err(error) => failures.add(context.policy, &image.repository, error),
             }
         }
     }
 
     let has_missing = |open: &[OpenSignature]| open.iter().any(|open| open.image.is_none() && is_due(open));
     if !has_missing(signatures) {
-        return errors;
+        return failures;
     }
 
     let rules_check = require_searchable_rules(context.policy, repositories);
     let repositories: BTreeSet<Repository> =
         list_policy_repositories(context.policy).into_iter().chain(repositories.iter().cloned()).collect();
 
-    let mut read_errors = Vec::new();
+    let mut search = SearchFailures::default();
     // Few votes are stored but not listed, and finding them costs a request for each builder.
     for include_unlisted in [false, true] {
-        if include_unlisted && !read_errors.is_empty() {
+        if include_unlisted && !search.errors.is_empty() {
             break;
         }
         for repository in &repositories {
@@ -72,38 +90,37 @@ pub(super) async fn remove_corroborated_signatures(
                 include_unlisted,
                 signatures,
                 &has_missing,
-                &mut read_errors,
+                &mut search,
             )
             .await;
             if let Err(error) = searched {
-                read_errors.push(error);
+                search.add(context.policy, repository, error);
             }
         }
     }
-    if let Err(error) = rules_check {
-        read_errors.push(error);
-    }
+    search.errors.extend(rules_check.err());
 
-    // Errors do not matter if every signature was found.
+    // Failures do not matter if every signature was found.
     if has_missing(signatures) {
-        errors.append(&mut read_errors);
+        failures.errors.append(&mut search.errors);
+        failures.denials.append(&mut search.denials);
     }
-    if errors.is_empty() {
+    if failures.errors.is_empty() {
         let now = clock::now();
         let missing = signatures.iter_mut().filter(|open| open.image.is_none() && is_due(open));
         missing.for_each(|open| open.looked = Some(now));
     }
-    errors
+    failures
 }
 
-/// Searches the images of a repository until no signature is missing. Adds errors to `read_errors` and goes on.
+/// Searches the images of a repository until no signature is missing. Adds errors to `failures` and goes on.
 async fn search_repository(
     context: &JudgingContext<'_>,
     repository: &Repository,
     include_unlisted: bool,
     signatures: &mut Vec<OpenSignature>,
     has_missing: &dyn Fn(&[OpenSignature]) -> bool,
-    read_errors: &mut Vec<Error>,
+    failures: &mut SearchFailures,
 ) -> Result<(), Error> {
     context.registry.announce_access(repository, Access::Pull)?;
     let tags = context.registry.list_tags(repository).await?.unwrap_or_default();
@@ -112,7 +129,7 @@ async fn search_repository(
 
     let mut seen = BTreeSet::new();
     for tags in tags.chunks(MAX_CONCURRENT_TAGS) {
-        if !has_missing(signatures) || read_errors.len() > MAX_SEARCH_ERRORS {
+        if !has_missing(signatures) || failures.errors.len() > MAX_SEARCH_ERRORS {
             break;
         }
 
@@ -122,7 +139,7 @@ async fn search_repository(
         {
             match named {
                 Ok(images) => new_images.extend(images.into_iter().filter(|digest| seen.insert(*digest))),
-                Err(error) => read_errors.push(error),
+                Err(error) => failures.add(context.policy, repository, error),
             }
         }
 
@@ -135,7 +152,7 @@ async fn search_repository(
         for (digest, found) in new_images.into_iter().zip(found) {
             match found {
                 Ok(bundles) => match_signatures_to_bundles(signatures, context, repository, digest, &bundles),
-                Err(error) => read_errors.push(error),
+                Err(error) => failures.add(context.policy, repository, error),
             }
         }
     }

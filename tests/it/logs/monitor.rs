@@ -17,7 +17,7 @@ use quorate_bed::{
     RekorV2, client, image, keyless_root,
 };
 use quorate_support::waiting::poll_until;
-use quorate_support::{AMD64, ProgramOutput, TestEnv, clean_command};
+use quorate_support::{AMD64, ProgramOutput, Release, TestEnv, clean_command};
 use quorate_types::oci::media_type;
 use serde_json::{Value, json};
 
@@ -846,6 +846,85 @@ fn a_release_that_waits_for_its_copy_is_explained() {
 
     env.attest(&release, "github", AMD64.1, &[]).exits(0);
     assert_eq!(monitor(&env, &with_public_policy).exits(0).json()["totals"]["accounted"], 2);
+}
+
+/// After a first run, `garnix` has voted in `acme/app`. The policy has a rule for `acme/public`, with `acme/app` in `names`.
+fn start_with_vote_in_names() -> (TestEnv, Release) {
+    let env = start_monitored_env();
+    let own = format!("repository = \"{}\"", env.repository());
+    let public = format!("repository = \"{}/acme/public\"\nnames = [\"{}\"]", env.host(), env.repository());
+    env.write("public.toml", env.read_policy().replace(&own, &public));
+
+    let release = env.assemble_candidate("git-1", "1");
+    env.attest(&release, "garnix", AMD64.1, &[]).exits(0);
+    (env, release)
+}
+
+#[test]
+fn a_denial_in_names_hides_no_vote_and_a_login_ends_the_finding() {
+    let (env, release) = start_with_vote_in_names();
+    let registry = &env.bed.registry;
+    env.write("tell", "#!/bin/sh\ncat >>told\n");
+    fs::set_permissions(env.path("tell"), fs::Permissions::from_mode(0o755)).unwrap();
+    let run = || monitor(&env, &["--policy=public.toml", "--notify-program=./tell"]);
+
+    // Neither an outage nor a denial in the repository of a rule shows that the vote is missing.
+    for faults in [
+        &[(501, "/acme/app/")][..],
+        &[(403, "/acme/public/")],
+        &[(403, "/acme/app/"), (501, "/acme/public/")],
+    ] {
+        for (status, path) in faults {
+            registry.add_fault(Fault::status(*status).path(path));
+        }
+        registry.add_fault(Fault::status(404).path("/acme/app/tags/"));
+        assert_eq!(list_findings(&run().exits(3).json()), [], "{faults:?}");
+        registry.clear_faults();
+    }
+    assert!(!env.path("told").exists());
+
+    registry.add_fault(Fault::status(403).path("/acme/app/"));
+    let advice = format!("first give `monitor` a login for `{}`, and run it again", env.repository());
+    for _ in 0..2 {
+        let found = run().exits(1).fails_with(&advice).json();
+        // A second notification would append a second document.
+        let told: Value = serde_json::from_slice(&fs::read(env.path("told")).unwrap()).unwrap();
+        for document in [found, told] {
+            assert_eq!(list_findings(&document), [("unknown", "garnix")]);
+            assert!(document["findings"][0]["detail"].as_str().unwrap().ends_with(&advice), "{document}");
+        }
+    }
+    let log = format!("--log-url={}={}/api/v2", env.bed.log.origin(), env.bed.log.url());
+    let as_text =
+        env.quorate(&["monitor", "--policy=public.toml", "--state=state.json", "--settle=1ms", &log]);
+    let text = as_text.exits(1).stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+    let (before_advice, after_advice) = text.split_once(&advice).unwrap();
+    assert!(
+        before_advice.contains("✗ unknown: garnix (Garnix)") && !before_advice.contains("revoke"),
+        "{text}"
+    );
+    assert!(after_advice.contains("If the finding stays, or the repository is gone"), "{text}");
+
+    env.bed.registry.clear_faults();
+    assert_eq!(run().exits(0).json()["totals"]["waiting"], 1);
+    env.attest(&release, "github", AMD64.1, &[]).exits(0);
+    assert_eq!(run().exits(0).json()["totals"]["accounted"], 2);
+}
+
+#[test]
+fn a_waiting_vote_in_a_denied_repository_hides_no_theft() {
+    let (env, release) = start_with_vote_in_names();
+    let run = || monitor(&env, &["--policy=public.toml"]);
+    assert_eq!(run().exits(0).json()["totals"]["waiting"], 1);
+
+    let stolen = ["--sequence", "1763700001", "--no-attach", "--vote-out", "bundle.json"];
+    env.attest(&release, "basement", AMD64.1, &stolen).exits(0);
+    env.bed.registry.add_fault(Fault::status(403).path("/acme/app/"));
+    assert_eq!(list_findings(&run().exits(1).json()), [("unknown", "basement")]);
+
+    env.bed.registry.clear_faults();
+    let found = run().exits(1).json();
+    assert_eq!(found["findings"][0]["detail"], "signed something that is not attached to any image");
 }
 
 #[test]

@@ -19,6 +19,13 @@ pub fn list_policy_repositories(policy: &Policy) -> BTreeSet<Repository> {
     repositories
 }
 
+/// Whether the policy only lists a repository in `names`. It may be gone or private, so a denial there can last for ever.
+pub fn is_only_in_names(policy: &Policy, repository: &Repository) -> bool {
+    let rules = policy.image_rules();
+    rules.iter().any(|rule| rule.accepted_names().contains(repository))
+        && !rules.iter().any(|rule| rule.repository().parse().is_ok_and(|own: Repository| own == *repository))
+}
+
 /// The repository whose rule judges the votes in `repository`. A repository without a rule is judged as its copy.
 pub fn find_judged_repository(policy: &Policy, repository: &Repository) -> Repository {
     let has_rule = !policy.rules_for_repository(repository).is_empty();

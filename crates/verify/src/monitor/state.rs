@@ -83,7 +83,8 @@ pub struct OpenSignature {
     pub signed: SignedDigest,
     /// The start of the certificate's validity. For a key, the time when the entry was read.
     pub since: Timestamp,
-    /// When all repositories were last searched for the signature.
+    /// When all repositories were last searched for the signature. If one of them denied access, the time is set back, so that
+    /// the next run searches again.
     pub looked: Option<Timestamp>,
     /// The image that the signature is attached to.
     #[serde(with = "image", default, skip_serializing_if = "Option::is_none")]
