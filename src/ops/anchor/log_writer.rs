@@ -149,8 +149,10 @@ impl<'a> ReleaseLogWriter<'a> {
 
         if is_copy {
             let note = format!("the log `{}` was absent, so this run continues from its copy", anchor.key());
-            if !self.notes.contains(&note) {
-                self.notes.push(note);
+            self.add_note(note);
+            // A run that has failed before a witness answered leaves a copy too, with a release that no log has had.
+            if let Some(last) = log.releases().last().filter(|last| Some(*last) != release) {
+                self.note_release_of_other_run(last);
             }
         }
 
@@ -235,15 +237,25 @@ impl<'a> ReleaseLogWriter<'a> {
             cosigned => cosigned?,
         }
 
-        let others = longer.releases().iter().skip(size).filter(|added| Some(*added) != release);
-        self.notes.extend(others.map(|other| {
-            format!(
-                "the log `{}` now has {} from another run; if that run has ended, promote or withdraw this release",
-                anchor.key(),
-                other.index_digest()
-            )
-        }));
+        for other in longer.releases().iter().skip(size).filter(|added| Some(*added) != release) {
+            self.note_release_of_other_run(other);
+        }
         Ok(longer)
+    }
+
+    fn note_release_of_other_run(&mut self, release: &ReleaseRecord) {
+        self.add_note(format!(
+            "the log `{}` now has {} from another run; if that run has ended, promote or withdraw this release",
+            self.anchor.key(),
+            release.index_digest()
+        ));
+    }
+
+    /// Each attempt of a run can come to the same note.
+    fn add_note(&mut self, note: String) {
+        if !self.notes.contains(&note) {
+            self.notes.push(note);
+        }
     }
 
     /// Signs the whole log, and gets enough witnesses to sign it.

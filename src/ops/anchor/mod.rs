@@ -495,11 +495,13 @@ pub async fn fetch_release_log_status(registry: &Registry, policy: &Policy) -> R
             Ok(log) => logs.push(summarize_release_log(policy, anchor, &log)),
             Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
             Err(ReleaseLogProblem::Refused(refusal)) => {
-                return Err(Error::new(ErrorKind::No, format!("{} ({})", refusal.detail, refusal.reason))
-                    .hint(match refusal.reason {
-                        Reason::AnchorMissing => MISSING_LOG_HINT,
-                        _ => "the log was tampered with, or is signed with another key than the policy names",
-                    }));
+                let error = Error::new(ErrorKind::No, format!("{} ({})", refusal.detail, refusal.reason));
+                return Err(match refusal.reason {
+                    Reason::AnchorMissing => error.hint(format!(
+                        "if the tag of the log was deleted, `quorate anchor renew` restores it. Otherwise, {MISSING_LOG_HINT}"
+                    )),
+                    _ => error.hint("the log was tampered with, or is signed with another key than the policy names"),
+                });
             }
         }
     }

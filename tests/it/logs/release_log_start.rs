@@ -81,11 +81,31 @@ fn a_writer_continues_from_the_copy_of_an_absent_log_and_a_check_does_not() {
 }
 
 #[test]
+fn the_release_of_a_failed_first_entry_is_named_when_it_enters_the_log() {
+    for (failed, is_named) in [("1.4.2", true), ("1.4.1", false)] {
+        let (log_env, _) = start_with_unlogged_releases();
+        for witness in &log_env.witnesses {
+            witness.add_fault(Fault::status(404));
+        }
+        submit(&log_env, failed, &[]).exits(3);
+        for witness in &log_env.witnesses {
+            witness.clear_faults();
+        }
+
+        let run = submit(&log_env, "1.4.1", &[]).exits(0).notes("continues from its copy");
+        let digest = log_env.env.tag_digest(failed).unwrap();
+        let note = format!("now has {digest} from another run; if that run has ended, promote or withdraw");
+        assert_eq!(run.stderr.contains(&note), is_named, "{}", run.stderr);
+    }
+}
+
+#[test]
 fn a_renewal_restores_a_deleted_log() {
     let (log_env, _) = start_with_unlogged_releases();
     submit(&log_env, "1.4.2", &[]).exits(0);
     delete_tag(&log_env, "log");
     assert_eq!(log_env.refusal_reason("latest"), "anchor-missing");
+    log_env.env.quorate(&["anchor", "status"]).exits(1).fails_with("`quorate anchor renew` restores it");
 
     log_env.env.quorate(&["anchor", "renew", "--key", "releases.key"]).exits(0);
     assert_eq!(log_env.verify("latest")["verdict"], "met");
