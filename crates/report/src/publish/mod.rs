@@ -159,7 +159,9 @@ impl PublishReport {
     /// first. Then a refusal is more severe than a failed read, because another run does not end it.
     pub fn to_error(&self) -> Option<Error> {
         if self.is_interrupted {
-            return Some(Error::interrupted("the run was interrupted").hint("run the same command again"));
+            return Some(Error::interrupted("the run was interrupted").hint(
+                "run the same command again. If that run reports a tag as `behind`, run the `promote` that it prints",
+            ));
         }
 
         let wrap = |message: String, error: &Error| wrap_error(Error::new(error.kind(), message), error);

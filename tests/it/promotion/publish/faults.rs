@@ -1,7 +1,11 @@
 //! Failed reads, outages, and runs that end between two tags.
 
-use quorate_bed::Fault;
+use std::process::Stdio;
+
+use quorate_bed::{Fault, Gate};
 use quorate_support::paused_job::{FailedRequests, PausedJob};
+use quorate_support::waiting::{wait_for_message, wait_until};
+use quorate_support::{ProgramOutput, clean_command};
 
 use super::project::{PUBLIC_PATH, Project, VERSION_RULES, find_remedy, list_marks, list_offers};
 
@@ -62,9 +66,7 @@ fn a_run_outlasts_an_outage_between_two_tags() {
                 .count()
         };
         let is_new_run = || project.registry.requests().iter().any(|one| one.path.ends_with("/1.0.1"));
-        quorate_support::waiting::wait_until("the restored tag", || {
-            run.is_finished() || is_new_run() && count_writes() >= 2
-        });
+        wait_until("the restored tag", || run.is_finished() || is_new_run() && count_writes() >= 2);
         project.registry.clear_faults();
         run.join().unwrap().exits(0).notes("waiting: ");
     });
@@ -97,6 +99,34 @@ fn the_next_run_completes_or_reports_an_interrupted_one() {
     project.follow(find_remedy(&report, "promote"));
     project.publish_nothing(0, &[]);
     project.assert_public(&[("1.2", Some(&next)), ("latest", Some(&next))]);
+}
+
+#[test]
+fn a_signal_between_two_tags_gets_a_hint_that_leads_to_the_remedy() {
+    let project = Project::start(VERSION_RULES);
+    project.release("1.0.0");
+    project.publish(0, &[]);
+    let next = project.release("1.1.0");
+
+    let gate = Gate::default();
+    project.registry.add_fault(gate.fault().method("PUT").path("/manifests/1.1.0"));
+    let arguments = ["publish", &project.env.repository(), "--to", &project.public, "--source", "source"];
+    let mut command = project.env.command(&arguments);
+    command.env("QUORATE_POLICY", "public.toml").stdout(Stdio::piped()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    wait_until("the write of the version", || gate.is_reached());
+    assert!(
+        clean_command("sh").args(["-c", &format!("kill -s TERM {}", child.id())]).status().unwrap().success()
+    );
+    wait_for_message(&mut child, "stopping safely; interrupt again to exit at once\n");
+    gate.open();
+    ProgramOutput::wait_for(child)
+        .notes("If that run reports a tag as `behind`, run the `promote` that it prints");
+
+    let report = project.publish(1, &[]);
+    assert_eq!(list_marks(&report), ["latest behind"]);
+    project.follow(find_remedy(&report, "promote"));
+    project.assert_public(&[("1.1", Some(&next)), ("latest", Some(&next))]);
 }
 
 fn disturb_new_version(failed: FailedRequests) {
