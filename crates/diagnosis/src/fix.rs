@@ -61,7 +61,7 @@ actions! {
     AddToGradle = "add-to-gradle", "with Gradle, add to build.gradle";
     ChangeCommand = "change-command", "change the command to";
     RunBeforeBuild = "run-before-build", "run before each build";
-    CheckOutWith = "check-out-with", "check out on both machines with";
+    CheckOutWith = "check-out-with", "for `git describe`, check out on both machines with";
     BuildWith = "build-with", "build on both machines with";
     SetInNixImage = "set-in-nix-image", "in the arguments of the image, set";
     AddToDerivation = "add-to-derivation", "add to the derivation that writes these files";

@@ -155,8 +155,8 @@ causes! {
         meaning: "Go compiled the program with different flags, variables or git states. A Makefile or a script may set them.",
         fix: "set the flags and variables in the build, and add `-trimpath -buildvcs=false`, so that git tags do not change the program";
     VersionStamp = "version-stamp", Metadata,
-        meaning: "A label has another version. The output of `git describe` depends on the tags and the depth of the checkout.",
-        fix: "use a shallow checkout with only the released ref on both machines",
+        meaning: "A label has another version or commit. First check that both builds have the same commit and the same build arguments. The output of `git describe` also depends on the tags and the depth of the checkout.",
+        fix: "build the same commit with the same build arguments on both machines. If `git describe` sets the label, also use a shallow checkout with only the released ref",
         lines: [(CheckOutWith, "git clone --depth 1 --no-tags --branch REF URL")];
     BuildTool = "build-tool", Metadata,
         meaning: "Different tools, or versions of a tool, wrote the images. A push that converts Docker's format to OCI has the same effect.",

@@ -251,3 +251,32 @@ fn an_archive_whose_layer_has_other_content_is_never_equal() {
             .fails_with("the image in `changed.tar` cannot be used");
     }
 }
+
+#[test]
+fn another_revision_label_is_first_blamed_on_the_build_arguments() {
+    let env = TestEnv::start();
+    for (file, revision) in [("ci.tar", "unknown"), ("local.tar", COMMIT)] {
+        let image = build_image("amd64", "hello");
+        let mut config: Value = serde_json::from_slice(&image.config).unwrap();
+        config["config"]["Labels"] = json!({ "org.opencontainers.image.revision": revision });
+        env.write(file, image.with_config(config.to_string().into_bytes()).docker_archive());
+    }
+    env.quorate(&["compare", "ci.tar", "local.tar"]).shows(snapbox::str![[r#"
+--- stdout
+≠ linux/amd64  split-fields: Fields of the configuration or the manifest differ.
+  ≠ version-stamp  1 field
+      A label has another version or commit. First check that both builds have
+      the same commit and the same build arguments. The output of `git describe`
+      also depends on the tags and the depth of the checkout.
+      - config/config/Labels/org.opencontainers.image.revision
+          one   "unknown"
+          other "5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392"
+      for `git describe`, check out on both machines with: git clone --depth 1 --no-tags --branch REF URL
+--- stderr
+error: the images differ
+
+hint: remove the causes, and compare again; `quorate explain CODE` describes a cause
+--- exit code 1
+
+"#]]);
+}
