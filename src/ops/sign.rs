@@ -151,7 +151,7 @@ impl SigningContext<'_> {
                 (Err((reason, detail)), _) if is_from_earlier_run => {
                     last_failure = describe_failed_verification(reason, &detail);
                 }
-                // The certificate expired before the services responded.
+                // The certificate expired before the services responded, or their clocks differ.
                 (Err((Reason::CertificateTime, detail)), SigningKey::Certified(certified)) => {
                     last_failure = describe_failed_verification(Reason::CertificateTime, &detail);
                     expired_key = Some(certified);
@@ -160,8 +160,13 @@ impl SigningContext<'_> {
             }
         }
 
-        Err(Error::undecided(last_failure)
-            .hint("ask the operator of the signing services; then run the same command again"))
+        let hint = if expired_key.is_some() {
+            "the clock of the timestamp authority or the log may differ from the clock of Fulcio, or a service is too slow. Ask \
+             their operator; then run the same command again"
+        } else {
+            "ask the operator of the signing services; then run the same command again"
+        };
+        Err(Error::undecided(last_failure).hint(hint))
     }
 
     /// The bundle around an envelope, with timestamps and without log entries.

@@ -618,6 +618,19 @@ fn a_certificate_that_expires_during_the_run_is_replaced() {
 }
 
 #[test]
+fn a_timestamp_from_before_the_certificate_is_blamed_on_the_clocks() {
+    let keyless = KeylessEnv::new(RegistryOptions::default());
+    keyless.trust_keyless_builders(1);
+    let release = keyless.env.assemble_candidate("git-1", "hello");
+    let attest = || keyless.attest(LogVersion::V2, &release, "own", &keyless.own_token(), &[]);
+
+    keyless.env.bed.tsa.set_time(Some(SystemTime::now() - Duration::from_secs(600)));
+    attest().exits(3).fails_with("(certificate-time)").fails_with("the clock of the timestamp authority");
+    keyless.env.bed.tsa.set_time(None);
+    attest().exits(0);
+}
+
+#[test]
 fn an_equal_statement_is_signed_again_only_with_the_option() {
     let keyless = KeylessEnv::new(RegistryOptions::default());
     let release = keyless.env.assemble_candidate("git-1", "hello");
