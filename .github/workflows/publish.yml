@@ -109,7 +109,7 @@ jobs:
           name: dist-${{ matrix.name }}
           path: dist
           if-no-files-found: error
-          retention-days: 1
+          retention-days: 7
 
   # Runs no code of dependencies. It starts after all jobs that run such code, because they could replace its artifact.
   packages:

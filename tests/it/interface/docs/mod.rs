@@ -2,6 +2,7 @@
 
 mod guides;
 mod later_days;
+mod own_copy;
 mod pages;
 mod project_life;
 mod reader;
