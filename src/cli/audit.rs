@@ -33,7 +33,6 @@ use quorate_verify::policy::{Policy, VerdictPurpose};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, POLICY_REQUIRED_HELP};
-use super::option_files::format_path;
 use super::policy_args::ApprovalArgs;
 use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
@@ -166,7 +165,9 @@ impl CliCommand for AuditArgs {
         };
         let input = match &pods {
             Some(pods) => AuditInput::RunningPods { context: pods.context.clone() },
-            None => AuditInput::Manifests(self.files.iter().map(|path| format_path(path)).collect()),
+            None => AuditInput::Manifests(
+                self.files.iter().map(|path| manifests::format_manifest_path(path)).collect(),
+            ),
         };
         // These outputs have no line for an input that the command does not name (invariant 24).
         if pods.is_some() && (self.exempt || session.options.output == OutputFormat::Json) {
@@ -281,7 +282,7 @@ impl AuditArgs {
     ) -> Result<Option<ParsedManifestFile>, Error> {
         // With `--pin`, a byte-order mark stays in the file.
         let bytes = if self.pin { bytes } else { decode_byte_order_mark(bytes) };
-        let name = format_path(&path);
+        let name = manifests::format_manifest_path(&path);
         let skip_file = || {
             session.print_note(&format!("skipping `{name}`: it has no Kubernetes object"));
             Ok(None)
@@ -436,9 +437,12 @@ fn pin_approved_images(
         }
 
         let text = pins.apply_to(&file.text).map_err(|error| {
-            Error::invalid_request(format!("cannot add digests to `{}`", format_path(&file.path)))
-                .caused_by(error)
-                .hint("add the digest by hand, or write the image as one string")
+            Error::invalid_request(format!(
+                "cannot add digests to `{}`",
+                manifests::format_manifest_path(&file.path)
+            ))
+            .caused_by(error)
+            .hint("add the digest by hand, or write the image as one string")
         })?;
         pinned_files.push((&file.path, text, pins.len()));
     }
@@ -451,10 +455,11 @@ fn pin_approved_images(
             notes.extend(report::describe_blocked_images(audit));
         } else if count > 0 {
             files::write_file(path, text.as_bytes()).map_err(|error| {
-                Error::undecided(format!("cannot write `{}`", format_path(path))).caused_by(error)
+                Error::undecided(format!("cannot write `{}`", manifests::format_manifest_path(path)))
+                    .caused_by(error)
             })?;
             let digests = if count == 1 { "digest" } else { "digests" };
-            notes.push(format!("added {count} {digests} to `{}`", format_path(path)));
+            notes.push(format!("added {count} {digests} to `{}`", manifests::format_manifest_path(path)));
         }
     }
 

@@ -831,3 +831,25 @@ fn leave_out_only_skips_the_manifests_that_state_this_namespace() {
     audit_stdin(&env, &system, &[]).exits(1);
     audit_stdin(&env, &system, &["--leave-out", "kube-*"]).exits(2);
 }
+
+#[test]
+fn the_name_of_a_file_cannot_imitate_a_line() {
+    let env = TestEnv::start();
+    let name = "a\u{1b}[2J\nwarning: b";
+    let account = r#"{"apiVersion":"v1","kind":"ServiceAccount","metadata":{"name":"web"}}"#;
+    let write = |folder: &str, file: &str, content: &str| {
+        fs::create_dir_all(env.path(folder)).unwrap();
+        env.write(&format!("{folder}/{file}"), content);
+    };
+    write("skipped", "account.json", account);
+    write("skipped", "plain é.yaml", "a: b");
+    write("skipped", &format!("{name}.yaml"), "a: b");
+    write("broken", &format!("{name}.yaml"), "kind: [");
+    write(&format!("chart/{name}"), "Chart.yaml", "");
+
+    for (folder, code) in [("skipped", 0), ("broken", 2), ("chart", 2)] {
+        let run = env.quorate(&["audit", folder]).exits(code).notes(&format!("`{folder}/a[2J warning: b"));
+        assert!(!run.stderr.contains('\u{1b}') && !run.stderr.contains("\nwarning:"), "{}", run.stderr);
+    }
+    env.quorate(&["audit", "skipped"]).notes("skipping `skipped/plain é.yaml`");
+}

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use quorate_types::error::Error;
 use quorate_types::printed_command::{PrintedCommand, quote_for_shell};
+use quorate_types::text::to_printable_line;
 
 /// The most bytes of all manifests together: 256 MiB, enough for the Pods of several thousand nodes.
 const MAX_TOTAL_BYTES: u64 = 256 << 20;
@@ -36,8 +37,11 @@ pub fn read_kubernetes_manifests(paths: &[PathBuf]) -> Result<Vec<KubernetesMani
         if path.is_dir() {
             let found = find_manifest_files(path)?;
             if found.is_empty() {
-                return Err(Error::invalid_request(format!("`{}` has no manifest", path.display()))
-                    .hint("manifests are files whose names end in `.yaml`, `.yml` or `.json`"));
+                return Err(Error::invalid_request(format!(
+                    "`{}` has no manifest",
+                    format_manifest_path(path)
+                ))
+                .hint("manifests are files whose names end in `.yaml`, `.yml` or `.json`"));
             }
             files.extend(found.into_iter().map(|path| (path, false)));
         } else {
@@ -89,7 +93,7 @@ fn find_manifest_files(root: &Path) -> Result<Vec<PathBuf>, Error> {
         }
 
         if files.len() > MAX_FILES {
-            let shown = root.display();
+            let shown = format_manifest_path(root);
             return Err(Error::invalid_request(format!("`{shown}` has more than {MAX_FILES} manifests"))
                 .hint("name only the folders that are applied"));
         }
@@ -107,14 +111,19 @@ fn refuse_generator_file(folder: &Path, name: &str) -> Result<(), Error> {
         _ => return Ok(()),
     };
 
-    let shown = folder.display();
-    let pipe = format!("{generator} {} | ", quote_for_shell(&shown.to_string()));
+    let shown = format_manifest_path(folder);
+    let pipe = format!("{generator} {} | ", quote_for_shell(&shown));
     Err(Error::invalid_request(format!(
         "`{shown}` has a `{name}`: `{generator}` creates the objects that reach the cluster"
     ))
     .hint_with_command(&pipe, PrintedCommand::new("audit", "-")))
 }
 
+/// The name of a file or folder for a message. It can come from a pull request, so it must not imitate a line of the output.
+pub fn format_manifest_path(path: &Path) -> String {
+    to_printable_line(&path.to_string_lossy())
+}
+
 fn unreadable_error(path: &Path, error: std::io::Error) -> Error {
-    Error::invalid_request(format!("cannot read `{}`", path.display())).caused_by(error)
+    Error::invalid_request(format!("cannot read `{}`", format_manifest_path(path))).caused_by(error)
 }
