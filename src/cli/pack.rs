@@ -106,7 +106,7 @@ impl CliCommand for PackArgs {
             }
         };
 
-        let note = |note: VerdictNoteCode| session.print_note(note.text());
+        let note = |note: VerdictNoteCode| session.warn(note.text());
         let report = Box::pin(pack_image(
             &registry,
             &policy,

@@ -96,6 +96,18 @@ fn a_mirror_with_a_quorum_approves_only_if_its_origin_is_down() {
     assert_eq!(node, 0);
 }
 
+#[test]
+fn a_quiet_pack_warns_about_an_unread_origin() {
+    let mirrored = MirroredRelease::new();
+    let image = format!("{}:1.0.0", mirrored.repository());
+    let pack = || mirrored.run(&["pack", &image, "--out", "app.pack.json", "--quiet"]).exits(0).stderr;
+    assert_eq!(pack(), "");
+
+    mirrored.env.bed.registry.add_fault(Fault::new(FaultAction::Reset));
+    let stderr = pack();
+    assert!(stderr.starts_with("warning: ") && stderr.contains("may have a dissent"), "{stderr}");
+}
+
 fn is_origin_unread(verified: &ProgramOutput) -> bool {
     verified.json()["notes"][0]["code"] == "origin-unread"
 }
