@@ -575,7 +575,7 @@ quorate promote server1.example/acme/app:git-10 --adopt sha256:bbbbbbbbbbbbbbbbb
 "#]]);
     promote_by_hand(&env, &first, &["--adopt", "latest"]).shows(str![[r#"
 --- stderr
-error: invalid value 'latest' for '--adopt <OLD_DIGEST>': `latest` is not a digest: it must be `sha256:` and 64 lower-case hex digits; `quorate resolve IMAGE:TAG` prints the digest of a tag
+error: invalid value 'latest' for '--adopt <OLD_IMAGE>': `latest` is not a digest: it must be `sha256:` and 64 lower-case hex digits; write `previous`, or the digest that `quorate resolve IMAGE:TAG` prints
 
 For more information, try '--help'.
 --- exit code 2

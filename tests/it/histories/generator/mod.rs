@@ -310,7 +310,7 @@ impl Generator {
         promotion.options.insert(PromoteOption::ExpectCommit);
         promotion.options.extend(self.random.has_chance(50).then_some(PromoteOption::ByDigest));
         // The workflow of each commit may have this value, or not.
-        promotion.options.extend((build.commit.0 % 3 > 0).then_some(PromoteOption::AdoptPrevious));
+        promotion.options.extend((!build.commit.0.is_multiple_of(3)).then_some(PromoteOption::AdoptPrevious));
         // Copies of earlier actions name no version.
         promotion.git_ref = self.random.has_chance(90).then_some(build.git_ref);
 
