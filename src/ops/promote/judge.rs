@@ -188,6 +188,9 @@ impl PromotionRun<'_> {
             unvoted_version: verdict
                 .approval()
                 .and_then(|approval| self.request.find_unvoted_version(approval)),
+            malformed_version_tag: verdict
+                .approval()
+                .and_then(|approval| approval.find_malformed_version_tag(self.request.git_ref.as_deref())),
             copied,
             attachments,
             remarks,

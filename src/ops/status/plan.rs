@@ -46,6 +46,7 @@ impl StatusRun<'_> {
             is_refused: report.outcome() == PromotionOutcome::Refused || log_refusal.is_some(),
             log_refusal,
             release_tags: report.to_release_tags(),
+            malformed_version_tag: report.malformed_version_tag.clone(),
             command: None,
             completing_command: None,
             rollback_command: None,

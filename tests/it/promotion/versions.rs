@@ -100,6 +100,80 @@ fn a_candidate_of_a_version_fails_if_its_votes_name_a_branch() {
 }
 
 #[test]
+fn a_version_followed_by_other_text_fails_if_it_gets_no_tag() {
+    const POST: &str = "refs/tags/v1.4.0.post1";
+    let env = TestEnv::start().with_one_platform().with_rules(LINE_RULES);
+    let broken = env.release_version("1.4.0", "10");
+    let fix = env.approved_ref(POST, "20");
+
+    promote_without_effect(&env, &fix, &[]).shows(str![[r#"
+--- stdout
+✗ not promoted: no tag can name this release  server1.example/acme/app
+  commit f5ca38f748a1, sequence 20
+  sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
+
+platform     votes         github     garnix     basement
+linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
+
+= latest  stays on 1.4.0: `latest` names 1.4.0, and this is a release of
+    sequence 20 without a version (tag-not-newest)
+--- stderr
+note: using the policy `quorate.toml`
+error: no tag moved: the git tag of the votes is no version (version-missing)
+
+hint: the git tag `v1.4.0.post1` has other text after its numbers, so it is no version. For a fix, create a git tag with up to four numbers, such as `v1.4.0.1`, and have each builder vote for it
+--- exit code 1
+
+"#]]);
+    for options in [["--ref", POST], ["--tag", "latest"]] {
+        env.promote(&fix, &options).exits(1).notes("version-missing").notes("`v1.4.0.1`");
+    }
+    env.quorate(&["status"]).shows(str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit   age  votes         state     tags
+-        f5ca38f  -    2 (2 needed)  refused   git-20
+  its git tag `v1.4.0.post1` is no version; a form such as `v1.4.0.1` is one
+1.4.0    4a44dc1  -    2 (2 needed)  released  latest, 1.4, 1.4.0, 1
+--- exit code 0
+
+"#]]);
+
+    // The job of a branch has the same commit.
+    env.approve(&fix, "refs/heads/main", "20");
+    env.promote(&fix, &["--ref", "refs/heads/main"]).exits(0);
+    for (git_tag, sequence) in [("nightly", "21"), ("data-1.5.0", "22"), ("20260316", "23")] {
+        env.promote(&env.approved_ref(&format!("refs/tags/{git_tag}"), sequence), &[]).exits(0);
+    }
+    env.promote(&broken, &[]).exits(0);
+    assert_eq!(env.tag_digest("latest"), Some(broken.digest));
+
+    env.approve(&fix, "refs/tags/v1.4.0.1", "20");
+    env.promote(&fix, &[]).exits(0);
+    assert_eq!(
+        ["1.4.0.1", "1.4", "latest"].map(|tag| env.tag_digest(tag).unwrap()),
+        [fix.digest.as_str(); 3]
+    );
+    env.promote(&fix, &["--ref", POST]).exits(0);
+}
+
+#[test]
+fn a_version_followed_by_other_text_keeps_the_tags_that_it_can_get() {
+    let env = TestEnv::start().with_one_platform();
+    let first = env.approved_ref("refs/tags/v2.0.0.post1", "10");
+    for _ in 0..2 {
+        env.promote(&first, &[]).exits(0).notes("`v2.0.0.1`");
+        assert_eq!(env.tag_digest("latest").as_ref(), Some(&first.digest));
+    }
+
+    env.release_version("2.0.1", "20");
+    let fix = env.approved_ref("refs/tags/v2.0.1.post1", "30");
+    for _ in 0..2 {
+        env.promote(&fix, &["--tag", "2.0.1.post1,latest"]).exits(0);
+    }
+}
+
+#[test]
 #[expect(clippy::too_many_lines, reason = "most lines are snapshots")]
 fn a_rollback_prints_the_withdrawal_that_makes_it_last() {
     let env = TestEnv::start().with_rules(LINE_RULES);

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_types::reason::Reason;
-use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::model::version::{MalformedVersionTag, ReleaseVersion};
 use quorate_verify::policy::plan::moves::TagMove;
 use quorate_verify::policy::plan::release_tags::{ReleaseTag, ReleaseTags, TagChange};
 use quorate_verify::policy::{TagKind, Verdict};
@@ -56,6 +56,9 @@ pub struct PromoteReport {
     pub are_tags_named: bool,
     /// The version in a candidate tag such as `git-v1.4.2`, if the caller names no tags and the votes no git tag.
     pub unvoted_version: Option<ReleaseVersion>,
+    /// The git tag of the votes, if other text after its version keeps the release from having one.
+    #[doc(hidden)]
+    pub malformed_version_tag: Option<MalformedVersionTag>,
     /// Whether this was a dry run.
     pub dry_run: bool,
     /// What was copied from another repository.
@@ -319,6 +322,7 @@ impl PromoteReport {
             tags: Vec::new(),
             are_tags_named: false,
             unvoted_version: None,
+            malformed_version_tag: None,
             dry_run,
             copied: None,
             attachments: Vec::new(),
@@ -425,11 +429,12 @@ impl PromoteReport {
             && !self.tags.iter().any(|tag| tag.points_to_release() || tag.has_left_withdrawn_release)
     }
 
-    /// Whether the candidate of a version gets no tag, because its votes do not state the version.
+    /// Whether the candidate of a version gets no tag, because its votes do not state the version, or not in a known form.
     pub fn has_missed_its_version(&self) -> bool {
         let stays_on_version =
             |tag: &TagReport| tag.action == TagAction::Skipped && tag.before_version.is_some();
-        self.unvoted_version.is_some() && self.tags.iter().all(stays_on_version)
+        (self.unvoted_version.is_some() || self.malformed_version_tag.is_some())
+            && self.tags.iter().all(stays_on_version)
     }
 
     /// The tags of the request that name the release now.

@@ -8,7 +8,7 @@ use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::TagKind;
-use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::model::version::{MalformedVersionTag, ReleaseVersion};
 
 use super::{PromoteReport, PromotionOutcome, TagAction, TagRemoval, TagReport, UntagReport};
 use crate::attachments;
@@ -160,6 +160,13 @@ impl PromoteReport {
 
     /// The next step if the votes lack the version of the candidate, or if a tag only stays because they have no version.
     pub fn advise_on_missing_version(&self) -> Option<String> {
+        if let Some(MalformedVersionTag { git_tag, suggestion }) = &self.malformed_version_tag {
+            return Some(format!(
+                "the git tag `{git_tag}` has other text after its numbers, so it is no version. For a fix, create a git tag \
+                 with up to four numbers, such as `{suggestion}`, and have each builder vote for it"
+            ));
+        }
+
         let is_outranked = |tag: &TagReport| {
             matches!(tag.refusal, Some((Reason::TagNotNewest, _))) && tag.before_version.is_some()
         };

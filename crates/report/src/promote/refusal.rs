@@ -36,10 +36,11 @@ impl PromoteReport {
 /// Why an approved release has no tag.
 fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
     if report.has_missed_its_version() {
-        let error = Error::refusal(format!(
-            "no tag moved: the votes lack the version of the candidate ({})",
-            Reason::VersionMissing
-        ));
+        let problem = match report.malformed_version_tag {
+            Some(_) => "the git tag of the votes is no version",
+            None => "the votes lack the version of the candidate",
+        };
+        let error = Error::refusal(format!("no tag moved: {problem} ({})", Reason::VersionMissing));
         return Some(error.hint(report.advise_on_missing_version().unwrap_or_default()));
     }
 

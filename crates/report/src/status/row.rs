@@ -11,7 +11,7 @@ use quorate_verify::policy::alarms::{CheckedTag, Excuse};
 use quorate_verify::policy::decision::ended_disputes::EndedDispute;
 use quorate_verify::policy::decision::outlook::VoteOutlook;
 use quorate_verify::policy::decision::withdrawn_images::ReleaseImages;
-use quorate_verify::policy::model::version::ReleaseVersion;
+use quorate_verify::policy::model::version::{MalformedVersionTag, ReleaseVersion};
 use quorate_verify::policy::plan::release_tags::ReleaseTags;
 use quorate_verify::policy::plan::scheduled_job::JobStep;
 use quorate_verify::policy::{PlatformRow, Refusal, TagKind, Verdict, VerdictOutcome};
@@ -116,6 +116,7 @@ pub struct Promotion {
     pub is_refused: bool,
     /// Why a release log does not take the release.
     pub log_refusal: Option<Refusal>,
+    pub malformed_version_tag: Option<MalformedVersionTag>,
     /// A command that writes a tag. If the plan is refused, it has options that get past the blocking tags.
     pub command: Option<PrintedCommand>,
     /// Replaces `command` if tags are behind the release, because it may undo a rollback.
@@ -297,9 +298,18 @@ impl Promotion {
         let of_log = self.log_refusal.clone().map(|Refusal { reason, detail }| (reason, detail));
         let (reason, detail) = match of_log.or_else(|| self.find_blocking_tag()?.refusal.clone()) {
             Some((reason, detail)) => (Some(reason), format!("{reason}: {detail}")),
-            None => (None, "its candidate tag has a version, but its votes name no git tag".to_owned()),
+            None => (None, self.describe_missed_version()),
         };
         RefusalSummary { reason, detail, lacks_votes: false, repairs: String::new() }
+    }
+
+    fn describe_missed_version(&self) -> String {
+        match &self.malformed_version_tag {
+            Some(MalformedVersionTag { git_tag, suggestion }) => {
+                format!("its git tag `{git_tag}` is no version; a form such as `{suggestion}` is one")
+            }
+            None => "its candidate tag has a version, but its votes name no git tag".to_owned(),
+        }
     }
 }
 

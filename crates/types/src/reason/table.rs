@@ -269,9 +269,10 @@ codes! {
                 cause: "built from another branch or tag, or attested without `--ref`",
                 fix: "attest with the git ref that was built";
             VersionMissing = "version-missing",
-                meaning: "The vote does not name the git tag that other votes name.",
-                cause: "the builder voted for a branch, or without `--ref`",
-                fix: "check out the git tag, build, and run `attest` again";
+                meaning: "The vote does not name the git tag that other votes name, or that git tag is no version.",
+                cause: "the builder voted for a branch, or without `--ref`; or the git tag has other text after its numbers, \
+                    as in `v1.4.0.post1`",
+                fix: "check out the git tag, build, and run `attest` again; for `v1.4.0.post1`, create the git tag `v1.4.0.1`";
             FieldMissing = "field-missing",
                 meaning: "The vote lacks a field that the policy requires.",
                 cause: "attested without the option for this field",

@@ -14,7 +14,7 @@ use crate::policy::model::names::{NameGuess, is_final_version_tag};
 use crate::policy::model::tag::{
     ReleaseOrder, RequiredQuorum, TagKind, TagMismatch, TagPattern, TagRule, derive_version_tags,
 };
-use crate::policy::model::version::{GitTagTemplate, ReleaseVersion};
+use crate::policy::model::version::{GitTagTemplate, MalformedVersionTag, ReleaseVersion};
 
 /// Permission to move the tags of the policy to one digest. Only [`decide`](crate::policy::decide()) creates it.
 ///
@@ -357,6 +357,18 @@ impl Approval {
     pub fn is_frozen_line_tag(&self, tag: &Tag) -> bool {
         let is_default = self.rule_for_tag(tag).is_some_and(|rule| rule.tags == TagPattern::Version);
         is_default && ReleaseVersion::from_tag(tag).is_some_and(|version| version.is_release_line())
+    }
+
+    /// Such a git tag of the quorum, if the release has no version. The job of another git ref of the commit passes that ref.
+    #[doc(hidden)]
+    pub fn find_malformed_version_tag(&self, requested_ref: Option<&str>) -> Option<MalformedVersionTag> {
+        let form = &self.release.confirmed.by_rule.first()?.rule.feed.git_tags;
+        let is_meant = |git_ref: &&String| requested_ref.is_none_or(|requested| requested == *git_ref);
+
+        self.confirmed_refs.iter().filter(is_meant).filter(|_| self.version().is_none()).find_map(|git_ref| {
+            let suggestion = form.suggest_versioned_tag(git_ref)?;
+            Some(MalformedVersionTag { git_tag: git_ref.strip_prefix("refs/tags/")?.to_owned(), suggestion })
+        })
     }
 
     /// The `git_tags` line that the policy needs, if the quorum states a git tag that no version is read

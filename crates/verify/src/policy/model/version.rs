@@ -309,6 +309,15 @@ pub(super) fn find_end_of_numbers(name: &str) -> usize {
     name.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(name.len())
 }
 
+/// A git tag that is a version followed by other text, so that its release has no version.
+#[derive(Debug, Clone)]
+pub struct MalformedVersionTag {
+    /// Such as `v1.4.0.post1`.
+    pub git_tag: String,
+    /// A form that has a version, such as `v1.4.0.1`.
+    pub suggestion: String,
+}
+
 /// How an image's git tags contain the version.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GitTagTemplate(Option<(String, String)>);
@@ -384,6 +393,30 @@ impl GitTagTemplate {
         let version = self.parse_version(&format!("refs/tags/{}", name.replace('*', "1")));
         let is_tag = version.is_some_and(|version| !version.is_python_prerelease());
         is_tag && !name.starts_with('*') || Glob::new(name).matches(&format!("{before}1.0.0{after}"))
+    }
+
+    /// If a git tag is a version followed by other text, such as `v1.4.0.post1`: a later git tag that has a version.
+    pub(crate) fn suggest_versioned_tag(&self, git_ref: &str) -> Option<String> {
+        if self.parse_version(git_ref).is_some() {
+            return None;
+        }
+
+        let tag = git_ref.strip_prefix("refs/tags/")?;
+        let usual_prefix = if tag.starts_with('v') { "v" } else { "" };
+        let (before, after) = self.0.as_ref().map_or((usual_prefix, ""), |(before, after)| (before, after));
+        let text = tag.strip_prefix(before)?.strip_suffix(after)?;
+
+        let parts = text[..find_end_of_numbers(text)].split('.').take(ReleaseVersion::MAX_NUMBERS);
+        let mut numbers: Vec<_> = parts.map_while(ReleaseVersion::parse_number).collect();
+        // A single number also begins a commit hash.
+        if numbers.len() < 2 {
+            return None;
+        }
+
+        numbers.resize(ReleaseVersion::MAX_NUMBERS, (0, "0".to_owned()));
+        let (last, _) = numbers.pop()?;
+        let first: Vec<_> = numbers.into_iter().map(|(_, text)| text).collect();
+        Some(format!("{before}{}.{}{after}", first.join("."), last.saturating_add(1)))
     }
 
     /// The `git_tags` line that would read a version from this ref.
@@ -828,6 +861,33 @@ mod tests {
         }
         for (tag, other) in [("1.4.2", "1.4.3"), ("1.4", "1.5.0"), ("2026.03", "2025.11"), ("1.4.2", "1.4")] {
             assert!(!covers(tag, other), "{tag} {other}");
+        }
+    }
+
+    #[test]
+    fn a_version_followed_by_other_text_gets_a_form_with_four_numbers() {
+        for (form, git_tag, expected) in [
+            ("", "v1.4.0.post1", Some("v1.4.0.1")),
+            ("", "1.1.1c", Some("1.1.1.1")),
+            ("", "v2026.03_fix", Some("v2026.03.0.1")),
+            ("", "v1.2.3.4.5", Some("v1.2.3.5")),
+            ("web-v{version}", "web-v1.4.0.post1", Some("web-v1.4.0.1")),
+            ("{version}/web", "1.4.0.post1/web", Some("1.4.0.1/web")),
+            ("", "v1.4.0", None),
+            ("", "v1.5.0rc1", None),
+            ("", "nightly", None),
+            ("", "5f1c2d9", None),
+            ("", "2026-03-16", None),
+            ("", "web-v1.4.0.post1", None),
+            ("web-v{version}", "v1.4.0.post1", None),
+            ("{version}/web", "1.4.0/api", None),
+        ] {
+            let template = GitTagTemplate::parse(form).unwrap_or_default();
+            let suggested = template.suggest_versioned_tag(&format!("refs/tags/{git_tag}"));
+            assert_eq!(suggested.as_deref(), expected, "{git_tag}");
+            assert!(
+                suggested.is_none_or(|tag| template.parse_version(&format!("refs/tags/{tag}")).is_some())
+            );
         }
     }
 }
