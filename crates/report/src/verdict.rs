@@ -151,7 +151,7 @@ pub fn describe_missing_votes(verdict: &Verdict) -> String {
 
 /// Why a candidate cannot get its version tag, whichever votes it gets.
 pub fn describe_taken_version(tag: &Tag) -> String {
-    format!("the immutable tag `{tag}` already points to another release, so this image needs a new version")
+    format!("the immutable tag `{tag}` already points to another image, so this image needs a new version")
 }
 
 /// Why a release is not approved, in one line.

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use quorate_judge::context::JudgingContext;
-use quorate_judge::tagged_release::TagReader;
 use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::policy::Verdict;
 use quorate_verify::policy::decision::outlook::QuorumObstacle;
@@ -41,8 +40,8 @@ impl PromotionRun<'_> {
     }
 }
 
-/// The first of these tags that points to an approved or withdrawn image other than `candidate`. The result is only advice,
-/// so the report makes no statement about a tag that cannot be read.
+/// The first of these immutable tags that points to another image than `candidate`. The plan refuses such a tag, whatever
+/// its image is. The result is only advice, so the report makes no statement about a tag that cannot be read.
 pub(crate) async fn find_taken_tag(
     context: &JudgingContext<'_>,
     repository: &Repository,
@@ -52,9 +51,6 @@ pub(crate) async fn find_taken_tag(
     for tag in tags {
         if let Ok(Some(digest)) = context.registry.fetch_current_digest(&repository.at_tag(tag.clone())).await
             && digest != candidate
-            && let Ok(Some(image)) = context.registry.fetch_manifest(&repository.at_digest(digest)).await
-            && let Ok(verdict) = (TagReader { context, repository, tag }).check_votes(image).await
-            && (verdict.approval().is_some() || verdict.is_withdrawn() || verdict.has_expired_quorum())
         {
             return Some(tag.clone());
         }

@@ -7,6 +7,7 @@ use quorate_report::status::{ReleaseRow, ReleaseState, Remedy, RepositoryStatus,
 use quorate_report::style::join_with_conjunction;
 use quorate_report::verdict::describe_taken_version;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
+use quorate_types::reason::Reason;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::decision::outlook::QuorumObstacle;
 use quorate_verify::policy::decision::withdrawn_images::{ReleaseImages, SafeWithdrawal};
@@ -21,9 +22,8 @@ impl StatusRun<'_> {
             return None;
         }
 
-        let wanted = repositories.iter().flat_map(|status| {
-            status.rows.iter().filter(move |row| !is_version_sought_by_later_commit(status, row))
-        });
+        let wanted = (repositories.iter())
+            .flat_map(|status| status.rows.iter().filter(move |row| !is_version_contested(status, row)));
         let mut plans = wanted.flat_map(|row| &row.promotion);
         if let Some(command) = plans.find_map(|promotion| promotion.command.clone()) {
             return Some(command);
@@ -36,15 +36,15 @@ impl StatusRun<'_> {
         )
     }
 
-    /// Marks the candidates whose version another release has. `listed` has all tags of the repository.
+    /// Marks the candidates whose version another image has. `listed` has all tags of the repository.
     pub(super) async fn mark_taken_versions(&self, status: &mut RepositoryStatus, listed: &BTreeSet<Tag>) {
         for row in &mut status.rows {
             let ReleaseRow { digest: Some(digest), outlook: Some(outlook), refusal: Some(refusal), .. } = row
             else {
                 continue;
             };
-            // One builder can state a released version.
-            if outlook.stated_versions.len() > 1 && !outlook.is_version_named {
+            // One builder can state a released version beside the right one.
+            if outlook.stated_versions.iter().flatten().count() > 1 && !outlook.is_version_named {
                 continue;
             }
 
@@ -74,8 +74,23 @@ impl StatusRun<'_> {
         let is_order_known =
             !status.rows.iter().any(|row| row.sequence.is_none() && has_lost_votes_by_revocation(row));
 
-        let mut newest = status.rows.iter().take_while(|row| !is_released(row));
-        newest.find_map(|row| match row.state {
+        let newest = status.rows.iter().take_while(|row| !is_released(row));
+        let is_due = |row: &&ReleaseRow| {
+            row.state != ReleaseState::Waiting
+                || is_order_known && (row.version.is_none() || row.version.as_ref() > undecided_version)
+        };
+        newest
+            .filter(|row| is_due(row) && !is_version_contested(status, row))
+            .find_map(|row| self.advise_on_open_candidate(status, row))
+    }
+
+    /// The command for a candidate that is disputed, or only lacks votes.
+    fn advise_on_open_candidate(
+        &self,
+        status: &RepositoryStatus,
+        row: &ReleaseRow,
+    ) -> Option<PrintedCommand> {
+        match row.state {
             ReleaseState::Disputed => {
                 let candidate = row.candidate_tag()?;
                 let tag = find_tag_to_explain(row).unwrap_or(candidate);
@@ -83,41 +98,73 @@ impl StatusRun<'_> {
             }
             ReleaseState::Waiting
                 if row.commit.is_some()
-                    && is_order_known
                     && row.outlook.as_ref().is_some_and(|outlook| outlook.obstacle.is_none())
                     && row.commit_released_as.is_none()
-                    && (row.version.is_none() || row.version.as_ref() > undecided_version) =>
+                    && !has_only_votes_for_refused_refs(row) =>
             {
                 Some(self.advisor(&status.repository).advise_wait(to_awaited_promotion(status, row)?))
             }
             _ => None,
-        })
+        }
+    }
+
+    /// One builder can state a version for any commit, so the reader still gets the command for each commit.
+    fn offer_contested_commit(&self, status: &RepositoryStatus, row: &ReleaseRow) -> Option<Remedy> {
+        let is_settled = |other: &ReleaseRow| {
+            other.version == row.version
+                && other.state == ReleaseState::Ready
+                && !is_version_contested(status, other)
+        };
+        if !is_version_contested(status, row) || status.rows.iter().any(is_settled) {
+            return None;
+        }
+
+        let commit = row.commit.as_ref()?.as_str();
+        let planned = row.promotion.as_ref().and_then(|promotion| promotion.command.clone());
+        let (step, command) = match planned {
+            Some(command) => ("release that commit", command),
+            None if row.state == ReleaseState::Disputed => (
+                "examine its dissent",
+                self.user_options.complete(self.advise_on_open_candidate(status, row)?),
+            ),
+            None => ("release that commit after its last vote", self.advise_on_open_candidate(status, row)?),
+        };
+
+        let detail = format!(
+            "several commits have votes for {}. Only if its git tag points to {commit:.7}, {step}",
+            name_release(row)
+        );
+        Some(Remedy::new(detail, command.to_string()))
     }
 }
 
-/// After a git tag was moved, the promotion of its former commit would take the immutable tag from the new commit.
-fn is_version_sought_by_later_commit(status: &RepositoryStatus, row: &ReleaseRow) -> bool {
-    let is_rival = |other: &ReleaseRow| {
-        other.state == ReleaseState::Waiting
-            && other.version == row.version
-            && other.sequence > row.sequence
-            && other.outlook.as_ref().is_some_and(|outlook| outlook.obstacle.is_none())
+/// Whether another commit may have the git tag of this unreleased version. The promotion of the wrong commit would take the
+/// immutable tag for good. Only an approved commit outranks another one, and only an older one without a quorum.
+fn is_version_contested(status: &RepositoryStatus, row: &ReleaseRow) -> bool {
+    let same_version = || status.rows.iter().filter(|other| other.version == row.version);
+    let is_released = |other: &ReleaseRow| {
+        other.state == ReleaseState::Released
+            || other.tags.iter().any(|tag| tag.is_version_tag() && tag.version == row.version)
     };
-    row.state == ReleaseState::Ready
-        && row.version.is_some()
-        && !row.tags.iter().any(RowTag::is_version_tag)
-        && status.rows.iter().any(is_rival)
+    if row.version.is_none() || row.state == ReleaseState::Withdrawn || same_version().any(is_released) {
+        return false;
+    }
+
+    let outranks = |one: &ReleaseRow, other: &ReleaseRow| {
+        let lacks_quorum =
+            other.promotion.is_none() && other.votes.iter().any(|votes| votes.have < votes.need);
+        one.state == ReleaseState::Ready && other.sequence < one.sequence && lacks_quorum
+    };
+    same_version().any(|other| {
+        other.commit != row.commit && other.state != ReleaseState::Withdrawn && !outranks(row, other)
+    })
 }
 
-/// One builder can state a version for any commit, so the reader still gets the command for the approved commit.
-fn offer_earlier_commit(status: &RepositoryStatus, row: &ReleaseRow) -> Option<Remedy> {
-    let command = row.promotion.as_ref()?.command.as_ref()?;
-    let commit = row.commit.as_ref().filter(|_| is_version_sought_by_later_commit(status, row))?.as_str();
-    let detail = format!(
-        "a later commit has votes for {} too. Only if its git tag still points to {commit:.7}, release that commit",
-        name_release(row)
-    );
-    Some(Remedy::new(detail, command.to_string()))
+/// Further builders would state the same git ref.
+fn has_only_votes_for_refused_refs(row: &ReleaseRow) -> bool {
+    let mut cells = row.votes.iter().flat_map(|votes| &votes.cells);
+    row.votes.iter().all(|votes| votes.have == 0)
+        && cells.any(|cell| cell.reason == Some(Reason::RefNotAllowed))
 }
 
 /// Such a release is no longer approved, but it has still replaced the older candidates.
@@ -136,10 +183,16 @@ fn to_awaited_promotion(status: &RepositoryStatus, row: &ReleaseRow) -> Option<P
     })
 }
 
-/// The command that explains why a release tag is refused. It would have nothing to add about missing votes.
+/// The command that explains why a release tag is refused. It would have nothing to add about missing votes, or to the remedy
+/// for a missing entry in a release log.
 fn explain_refused_tag(status: &RepositoryStatus) -> Option<PrintedCommand> {
-    let mut rows =
-        status.rows.iter().filter(|row| !matches!(row.state, ReleaseState::Withdrawn | ReleaseState::Other));
+    let lacks_log_entry = |tag: &RowTag| {
+        tag.refusal.as_ref().is_some_and(|refusal| refusal.reason == Some(Reason::AnchorMissing))
+    };
+    let mut rows = status.rows.iter().filter(|row| {
+        !matches!(row.state, ReleaseState::Withdrawn | ReleaseState::Other)
+            && !row.release_tags().all(lacks_log_entry)
+    });
     rows.find_map(|row| {
         Some(to_verify_command(&status.repository.at_tag(find_tag_to_explain(row)?.clone()), row))
     })
@@ -178,7 +231,7 @@ impl StatusRun<'_> {
                     row.promotion.as_ref().and_then(|promotion| promotion.completing_command.clone());
                 remedies.extend(self.list_choices(&behind, &status.repository, row, approved, command));
             } else if build.is_none() {
-                remedies.extend(offer_earlier_commit(status, row));
+                remedies.extend(self.offer_contested_commit(status, row));
             }
         }
 

@@ -44,6 +44,8 @@ fn status_advises_submitting_the_releases_that_the_log_lacks_and_no_move_back() 
     let commands: Vec<_> = remedies.iter().map(|remedy| remedy["command"].as_str().unwrap()).collect();
     let [first, second] = ["1.4.1", "1.4.2"].map(|tag| env.reference(tag));
     assert_eq!(commands, [format!("quorate anchor submit {first} {second} --key KEY_FILE")]);
+    let text = env.quorate(&["status"]).stdout;
+    assert!(status["next"].is_null() && text.trim_end().ends_with("--key KEY_FILE"), "{text}");
 
     let refused = log_env.env.quorate(&["promote", &env.reference("1.4.0"), "--dry-run"]).exits(1);
     assert!(

@@ -3,10 +3,12 @@
 use std::process::Stdio;
 use std::time::Duration;
 
-use quorate_support::TestEnv;
 use quorate_support::waiting::wait_for_message;
+use quorate_support::{Release, TestEnv};
 use serde_json::Value;
 use snapbox::str;
+
+use super::steps::tag_result;
 
 const GIT_TAG: &str = "refs/tags/v1.0.0";
 
@@ -144,7 +146,7 @@ fn no_command_waits_for_a_vote_that_cannot_help() {
 
 #[test]
 fn a_taken_version_is_reported_before_the_wait() {
-    const TAKEN: &str = "the immutable tag `1.0.0` already points to another release";
+    const TAKEN: &str = "the immutable tag `1.0.0` already points to another image";
     let env = start("");
     let first = env.release_version("1.0.0", "10");
     let moved = env.candidate_with_one_vote(GIT_TAG, "20");
@@ -165,7 +167,7 @@ linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
 
 `latest` stays on 1.0.0
 --- stderr
-error: the immutable tag `1.0.0` already points to another release, so this image needs a new version; 1 vote is missing on linux/amd64
+error: the immutable tag `1.0.0` already points to another image, so this image needs a new version; 1 vote is missing on linux/amd64
 
 hint: create a git tag with a new version; more votes do not move an immutable tag
 --- exit code 1
@@ -176,8 +178,8 @@ hint: create a git tag with a new version; more votes do not move an immutable t
 server1.example/acme/app
 version  commit   age  votes         state     tags
 1.0.0    f5ca38f  -    1 (2 needed)  waiting   git-20
-  the immutable tag `1.0.0` already points to another release, so this image
-    needs a new version
+  the immutable tag `1.0.0` already points to another image, so this image needs
+    a new version
 1.0.0    4a44dc1  -    2 (2 needed)  released  latest, 1.0.0
 --- exit code 0
 
@@ -189,11 +191,39 @@ version  commit   age  votes         state     tags
 
     env.withdraw(&first);
     env.quorate(&promote[..4]).exits(1).fails_with(TAKEN);
+}
 
-    // Anyone with push access can create such a tag, and the maintainers would remove it.
-    env.assemble_commit("30");
-    env.move_tag_by_hand("1.0.0", "git-30");
-    env.quorate(&promote[..4]).exits(1).fails_with("have these builders attest");
+#[test]
+fn each_other_image_takes_a_version_in_the_advice_and_in_the_plan() {
+    type Holder = fn(&TestEnv) -> Release;
+    let holders: [Holder; 4] = [
+        |env| env.assemble_commit("10"),
+        |env| env.candidate_with_one_vote(GIT_TAG, "10"),
+        |env| env.approved_ref(GIT_TAG, "10"),
+        |env| {
+            let disputed = env.approved_ref(GIT_TAG, "10");
+            env.dissent(&disputed, "basement", GIT_TAG, "10");
+            disputed
+        },
+    ];
+
+    for holder in holders {
+        let env = start("");
+        let holder = holder(&env);
+        let moved = env.candidate_with_one_vote(GIT_TAG, "20");
+        env.vote(&moved, "github", "refs/heads/main", "20");
+        let promote = || env.promote(&moved, &["--ref", GIT_TAG]).exits(1).json();
+        assert_eq!(promote()["pending"], true);
+
+        env.move_tag_by_hand("1.0.0", &holder.digest);
+        assert_eq!(promote()["pending"], false);
+        let status = read_status(&env).to_string();
+        assert!(status.contains("`1.0.0` already points to another image"), "{status}");
+        assert!(!status.contains(&format!("promote {}", moved.reference)), "{status}");
+
+        env.vote(&moved, "garnix", GIT_TAG, "20");
+        assert_eq!(tag_result(&promote(), "1.0.0")["reason"], "tag-immutable");
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The plan of `promote` in each row, and the commands that advance or restore a release.
 
 use quorate_bed::Fault;
-use quorate_support::TestEnv;
+use quorate_support::{Release, TestEnv};
 use serde_json::{Value, json};
 
 use super::steps::{
@@ -254,24 +254,81 @@ quorate attest server1.example/acme/app:1.5.0 --votes FILE
     assert_eq!(["latest", "1"].map(|tag| env.tag_digest(tag).unwrap()), [good.digest.as_str(); 2]);
 }
 
+/// How far the votes for a commit have come.
+#[derive(Clone, Copy, Debug)]
+enum Votes {
+    One,
+    Quorum,
+    OneAndDissent,
+    QuorumAndDissent,
+}
+
+fn vote_for_version_2(env: &TestEnv, sequence: &str, votes: Votes) -> Release {
+    const GIT_TAG: &str = "refs/tags/v2.0.0";
+    let candidate = env.candidate_with_one_vote(GIT_TAG, sequence);
+    if matches!(votes, Votes::Quorum | Votes::QuorumAndDissent) {
+        env.vote(&candidate, "garnix", GIT_TAG, sequence);
+    }
+    if matches!(votes, Votes::OneAndDissent | Votes::QuorumAndDissent) {
+        env.dissent(&candidate, "basement", GIT_TAG, sequence);
+    }
+    candidate
+}
+
+/// The next step, and then the remedies that have the condition. Each is a command and the tag of its image.
+fn list_advice(env: &TestEnv) -> (Option<String>, Vec<String>) {
+    let shorten = |command: &str| {
+        let words: Vec<_> = command.split(' ').collect();
+        format!("{} {}", words[1], words[2].rsplit(':').next().unwrap())
+    };
+    let report = run_status(env, 0, &[]);
+    let remedies = report["repositories"][0]["remedies"].as_array().unwrap().iter();
+    let with_condition = remedies
+        .filter(|remedy| remedy["detail"].as_str().unwrap().contains("Only if its git tag points to"));
+    (
+        report["next"].as_str().map(shorten),
+        with_condition.map(|remedy| shorten(remedy["command"].as_str().unwrap())).collect(),
+    )
+}
+
 #[test]
-fn the_former_commit_of_a_moved_git_tag_is_not_the_next_step() {
+fn a_version_of_two_commits_is_only_the_next_step_if_the_older_one_lacks_its_quorum() {
+    use Votes::{One, OneAndDissent, Quorum, QuorumAndDissent};
+    const BOTH: &[&str] = &["promote git-30", "promote git-20"];
+
+    for (older, newer, next, with_condition) in [
+        (One, Quorum, Some("promote git-30"), &[][..]),
+        (OneAndDissent, Quorum, Some("promote git-30"), &[]),
+        (QuorumAndDissent, Quorum, None, &["promote git-30", "verify git-20"]),
+        (Quorum, Quorum, None, BOTH),
+        (Quorum, One, None, BOTH),
+        (One, One, None, BOTH),
+        (Quorum, OneAndDissent, None, &["verify git-30", "promote git-20"]),
+    ] {
+        let env = start_with_line_tags();
+        env.release_version("1.0.0", "10");
+        vote_for_version_2(&env, "20", older);
+        vote_for_version_2(&env, "30", newer);
+
+        let (found_next, found) = list_advice(&env);
+        assert_eq!(found_next.as_deref(), next, "{older:?}, then {newer:?}");
+        assert_eq!(found, with_condition, "{older:?}, then {newer:?}");
+    }
+}
+
+#[test]
+fn another_version_or_a_withdrawn_commit_does_not_hold_back_the_next_step() {
     let env = start_with_line_tags();
     env.release_version("1.0.0", "10");
-    env.approved_version("2.0.0", "20");
-    let read_next = || run_status(&env, 0, &[])["next"].as_str().unwrap().to_owned();
+    let approved = vote_for_version_2(&env, "20", Votes::Quorum);
     env.candidate_with_one_vote("refs/tags/v2.1.0", "25");
-    assert!(read_next().contains(":git-20"), "{}", read_next());
+    assert_eq!(list_advice(&env), (Some("promote git-20".to_owned()), vec![]));
 
-    let fix = env.candidate_with_one_vote("refs/tags/v2.0.0", "30");
-    assert!(read_next().contains(":git-30 "), "{}", read_next());
-    let report = run_status(&env, 0, &[]);
-    let remedy = &report["repositories"][0]["remedies"][0];
-    assert!(remedy["command"].as_str().unwrap().contains(":git-20"), "{report:#}");
-
-    env.vote(&fix, "garnix", "refs/tags/v2.0.0", "30");
+    let abandoned = vote_for_version_2(&env, "30", Votes::Quorum);
+    assert_eq!(list_advice(&env).1, ["promote git-30", "promote git-20"]);
+    env.withdraw(&abandoned);
     run_next_command(&env).exits(0);
-    assert_eq!(env.tag_digest("2.0.0"), Some(fix.digest));
+    assert_eq!(env.tag_digest("2.0.0"), Some(approved.digest));
 }
 
 #[test]

@@ -42,7 +42,7 @@ pub enum QuorumObstacle {
     /// The build is below `min_sequence`.
     LowSequence,
     FutureEpoch,
-    /// This immutable tag points to another release. The decision reads no tags, so its caller adds this obstacle.
+    /// This immutable tag points to another image. The decision reads no tags, so its caller adds this obstacle.
     TakenVersion(Tag),
 }
 
