@@ -454,6 +454,25 @@ fn a_project_without_a_flake_names_its_build_command() {
         .fails_with("one line");
 }
 
+/// A child pipeline does not read `.gitlab-ci.yml`, so each file needs the line.
+#[test]
+fn no_job_that_signs_on_gitlab_has_the_tag_of_a_build_runner() {
+    let checkout = Checkout::with_origin("https://gitlab.com/acme/app");
+    for (package, file) in
+        [("app-image", ".gitlab/release-images.yml"), ("web-image", ".gitlab/release-images-web-image.yml")]
+    {
+        let image = format!("registry.gitlab.com/acme/app/{package}");
+        let run =
+            checkout.run(&["init", "--package", package, "--image", &image, "--job-image", "a.example/b:1"]);
+        let advice = run.exits(0).stderr;
+        assert!(!advice.contains("tags: []"), "{advice}");
+
+        let jobs = checkout.read(file);
+        assert!(jobs.contains("\nquorate:image:\n  tags: [] #"), "{jobs}");
+        assert_eq!(jobs.matches("  tags:").count(), 1, "the build keeps its runners: {jobs}");
+    }
+}
+
 /// A workflow as it is common for projects with a Dockerfile.
 const DOCKER_WORKFLOW: &str = "\
 on: push

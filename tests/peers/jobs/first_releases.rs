@@ -20,9 +20,7 @@ use quorate_support::{
 use serde_json::json;
 
 use super::actions::{Checkout, files_below, pinned_actions, run_workflow_parser};
-use super::forge_project::assert_contains;
 use super::gitlab::GitLab;
-use super::manual::read_printed_block;
 use super::untidy_project::{GITLAB_JOBS, add_dockerfile, add_earlier_job};
 
 /// The old workflow of a project, which pushes `latest`.
@@ -445,28 +443,21 @@ fn move_signing_job([node, modules]: [&Path; 2]) {
     project.checkout.env.write("repository/.gitlab-ci.yml", INCLUDE);
     let options =
         ["--build=make", "--public-key=../github.key.pub", "--job-image=a.example/ci:1", "--offline"];
-    let line = read_printed_block("guides/other-ci.md", "tags: []");
-    assert_contains(&project.init(quorate_program(), &options), line.trim());
+    project.init(quorate_program(), &options);
     project.commit("use quorate");
 
     let gitlab = GitLab::new(&project.checkout, [node, modules]);
-    let list_tagged_jobs = |lines: &str| {
-        let pipeline = gitlab.create_pipeline(&project.checkout);
-        let jobs = format!("{INCLUDE}{lines}");
-        let merged = pipeline.write_jobs(&jobs).run(&["--preview"]).assert_passed();
-        let (mut job, mut tagged) = ("", Vec::new());
-        for line in merged.lines() {
-            if !line.is_empty() && !line.starts_with(' ') {
-                job = line;
-            } else if line == "  tags:" {
-                tagged.push(job.to_owned());
-            }
+    let pipeline = gitlab.create_pipeline(&project.checkout);
+    let merged = pipeline.write_jobs(INCLUDE).run(&["--preview"]).assert_passed();
+    let (mut job, mut tagged) = ("", Vec::new());
+    for line in merged.lines() {
+        if !line.is_empty() && !line.starts_with(' ') {
+            job = line;
+        } else if line == "  tags:" {
+            tagged.push(job);
         }
-        tagged.sort();
-        tagged
-    };
-    assert_eq!(list_tagged_jobs(""), ["quorate:build:", "quorate:image:"]);
-    assert_eq!(list_tagged_jobs(&line), ["quorate:build:"]);
+    }
+    assert_eq!(tagged, ["quorate:build:"]);
 }
 
 /// The job image has no `quorate`, so each pipeline compiles it from the repository that `init` was installed from.

@@ -234,8 +234,8 @@ impl InitAdvice<'_> {
 
     /// GitHub has hosted runners.
     fn describe_runners(&self) -> Option<AdviceParagraph> {
-        const GITLAB_SIGNING_RUNNER: &str = "The release jobs need a runner for untagged jobs, which should build nothing. If \
-                                             your build runners are reused, sign there too: add `quorate:image: { tags: [] }`";
+        const GITLAB_SIGNING_RUNNER: &str =
+            "The jobs that sign and release need another runner, the only one that accepts untagged jobs";
 
         let project = self.project;
         let labels = project.systems().iter().map(|system| format!("`{}`", project.runner_label(*system)));
