@@ -249,6 +249,36 @@ fn the_arguments_are_those_of_the_build_that_pushes_a_release() {
 }
 
 #[test]
+fn a_push_after_several_builds_belongs_to_the_build_that_has_named_its_image() {
+    const IMAGE: &str = "ghcr.io/acme/app:$GITHUB_REF_NAME";
+    let build =
+        |channel: &str, name: &str| format!("- run: docker build --build-arg CHANNEL={channel} -t {name} .");
+    let action = |channel: &str, name: &str| {
+        format!(
+            "- {{ uses: docker/build-push-action@v6, with: {{ load: true, build-args: CHANNEL={channel}, tags: '{name}' }} }}"
+        )
+    };
+    let push = format!("- run: docker push {IMAGE}");
+    let tag_and_push = format!("- run: docker tag app:latest {IMAGE} && docker push {IMAGE}");
+    let push_all = "- run: docker push --all-tags ghcr.io/acme/app".to_owned();
+
+    for steps in [
+        [build("stable", IMAGE), build("test", "app:test"), push.clone()],
+        [build("test", "app:test"), build("stable", IMAGE), push.clone()],
+        [action("stable", IMAGE), action("test", "app:test"), push.clone()],
+        [action("test", "app:test"), action("stable", IMAGE), push.clone()],
+        [build("stable", "app"), build("test", "app:test"), tag_and_push.clone()],
+        [build("test", "app:test"), build("stable", "app"), tag_and_push],
+        [build("stable", IMAGE), build("test", "app:test"), push_all],
+        [build("stable", IMAGE), push, build("test", "app:test")],
+    ] {
+        let checkout = project(&workflow_with(&steps.join("\n")));
+        checkout.run(&["init"]).exits(0).notes("builds it too, with other values of CHANNEL");
+        assert!(checkout.read("build-image").contains("build-arg:CHANNEL=stable"), "{steps:#?}");
+    }
+}
+
+#[test]
 fn a_build_follows_the_folder_of_its_step() {
     const BUILD: &str = "docker build --push --build-arg A=1 -t ghcr.io/acme/app:$GITHUB_REF_NAME .";
     for (steps, context) in [
@@ -258,6 +288,13 @@ fn a_build_follows_the_folder_of_its_step() {
         ("- run: cd server && make && cd .. && BUILD", "."),
         ("- run: |\n    (cd server && make)\n    BUILD", "."),
         ("- run: cd server\n- run: BUILD", "."),
+        ("- run: pushd server; make; popd >/dev/null; BUILD", "."),
+        ("- run: cd server; make; cd -; BUILD", "."),
+        ("- run: cd server; make; cd $GITHUB_WORKSPACE; BUILD", "."),
+        ("- run: cd ui; cd \"$GITHUB_WORKSPACE/server\"; BUILD", "server"),
+        ("- { working-directory: server, run: 'pushd ui; make; popd; BUILD' }", "server"),
+        ("- { working-directory: server, run: 'cd ui; make; cd -; BUILD' }", "server"),
+        ("- run: cd server; pushd ui; pushd /tmp; popd; popd; BUILD", "server"),
     ] {
         let checkout = project(&workflow_with(&steps.replace("BUILD", BUILD)));
         checkout.write("server/Dockerfile", "FROM scratch\n");
@@ -272,6 +309,25 @@ fn a_build_follows_the_folder_of_its_step() {
 
     let run = project(&workflow_with(&format!("- run: cd $(cat folder) && {BUILD}"))).run(&["init"]).exits(0);
     assert!(list_guesses(&run.notes("the option `--build-arg A`")).contains(&"build"));
+}
+
+#[test]
+fn a_build_after_a_change_of_folder_that_is_not_followed_is_a_guess() {
+    const BUILD: &str = "docker build --push -t ghcr.io/acme/app:$GITHUB_REF_NAME .";
+    for (script, is_guess) in [
+        ("popd; BUILD", true),
+        ("cd; BUILD", true),
+        ("cd -P server; BUILD", true),
+        ("cd $(cat folder); cd ..; BUILD", true),
+        ("cd server; pushd ..; pushd; BUILD", true),
+        ("cd server; ( cd ..; make ); BUILD", true),
+        ("cd server; if test -d ui; then cd ..; fi; BUILD", true),
+        ("if test -d ui; then make; fi; BUILD", false),
+    ] {
+        let checkout = project(&workflow_with(&format!("- run: {}", script.replace("BUILD", BUILD))));
+        let run = checkout.run(&["init"]).exits(0);
+        assert_eq!(list_guesses(&run).contains(&"build"), is_guess, "{script}: {}", run.stderr);
+    }
 }
 
 #[test]

@@ -71,7 +71,7 @@ impl PushedBuild<'_> {
     /// Why the paths of the build may be wrong. `init` evaluates no conditions, so it can follow the wrong `cd`.
     pub(super) fn doubt_folder(&self) -> Option<String> {
         (self.job.builds_in_folders.contains(self.line))
-            .then(|| format!("{} builds in another folder than the top of the checkout", self.line))
+            .then(|| format!("{} builds after a change of folder", self.line))
     }
 
     /// Why the arguments may be wrong: another build of the same Dockerfile, for the same tags or for none, has others.
@@ -121,8 +121,8 @@ impl PushedBuild<'_> {
 }
 
 impl CiImageJob {
-    /// If a job has several builds, a push belongs to the last build before it. docker/metadata-action names the tags of
-    /// the build that pushes its output, or else of the next build.
+    /// If a job has several builds, a push belongs to the build that has named its image, or else to a build before it.
+    /// docker/metadata-action names the tags of the build that pushes its output, or else of the next build.
     pub(super) fn list_pushed_builds(&self) -> impl Iterator<Item = PushedBuild<'_>> {
         let lines = || self.builds.iter().map(|(line, _)| line);
         let find_build = move |push: &ImagePush| {
@@ -131,15 +131,36 @@ impl CiImageJob {
             let user = if push.precedes_build { self.pushes.iter().find(pushes_output) } else { None };
             let push = user.unwrap_or(push);
 
-            let earlier = lines().filter(|line| **line <= push.line).max();
-            let later = lines().filter(|line| **line > push.line).min();
-            if push.precedes_build { later.or(earlier) } else { earlier.or(later) }
+            let named = lines().find(|line| push.build_line.as_ref() == Some(line));
+            let earlier = || self.guess_build_before(&push.line);
+            let later = || lines().filter(|line| **line > push.line).min();
+            named.or_else(|| {
+                if push.precedes_build { later().or_else(earlier) } else { earlier().or_else(later) }
+            })
         };
+        let owners: Vec<_> = self.pushes.iter().map(|push| (push, find_build(push))).collect();
 
         self.builds.iter().map(move |(line, build)| {
-            let pushes = self.pushes.iter().filter(|push| find_build(push) == Some(line)).collect();
+            let pushes =
+                owners.iter().filter(|(_, owner)| *owner == Some(line)).map(|(push, _)| *push).collect();
             PushedBuild { line, build, pushes, job: self }
         })
+    }
+
+    /// The last build before a push. If its Dockerfile was built several times without a push between, nothing shows that
+    /// the last image is the release, and the first one is taken.
+    fn guess_build_before(&self, push_line: &FileLine) -> Option<&FileLine> {
+        let earlier = self.builds.iter().filter(|(line, _)| line <= push_line);
+        let (last_line, last) = earlier.clone().max_by_key(|(line, _)| line)?;
+        let ExistingBuild::Dockerfile(last) = last else { return Some(last_line) };
+
+        let real_pushes = self.pushes.iter().filter(|push| !push.precedes_build);
+        let last_push = real_pushes.map(|push| &push.line).filter(|line| *line < last_line).max();
+        let alike = earlier.filter(|(line, build)| {
+            Some(line) > last_push
+                && matches!(build, ExistingBuild::Dockerfile(other) if other.to_option_value() == last.to_option_value())
+        });
+        alike.map(|(line, _)| line).min()
     }
 
     /// A step that may build an image in a way that `init` cannot repeat, with its description.

@@ -50,6 +50,7 @@ impl CiJobReader<'_> {
                 let tags = collect_input_lines(&inputs, &["tags"]);
                 let outputs = collect_input_lines(&inputs, &["outputs"]);
                 self.add_dockerfile_builds(line, &read_build_inputs(&inputs, "file"), &platforms);
+                self.name_last_build(&tags);
                 self.add_buildkit_pushes(line, has_push, &tags, &outputs);
             }
             "bake-action" => {
@@ -156,6 +157,7 @@ impl CiJobReader<'_> {
                     tag: tag.clone(),
                     precedes_build: true,
                     metadata_line: Some(line),
+                    build_line: None,
                 };
                 self.planned_pushes.push(push);
             }

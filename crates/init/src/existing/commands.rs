@@ -6,7 +6,8 @@ use quorate_diagnosis::shell::{COMMAND_PREFIX_WORDS, ShellWord, split_commands, 
 use quorate_types::nix::SYSTEM_PLACEHOLDER;
 use quorate_types::oci::NixSystem;
 
-use super::job::{CiJobReader, DockerfileOptions, TOP_FOLDER};
+use super::folder::WorkingFolder;
+use super::job::{CiJobReader, DockerfileOptions};
 use super::old_build::ExistingBuild;
 use super::step::is_replaced_option;
 use super::tool_arguments::ToolArguments;
@@ -16,6 +17,7 @@ use crate::FlakeOutputs;
 
 /// Programs whose arguments are only text.
 const TEXT_PROGRAMS: [&str; 7] = ["echo", "printf", "grep", "sed", "cat", "[", "[["];
+const FOLDER_COMMANDS: [&str; 3] = ["cd", "pushd", "popd"];
 /// Programs that run the project's own code.
 const TASK_RUNNERS: [&str; 14] = [
     "make", "just", "task", "mage", "mise", "bash", "sh", "bazel", "bazelisk", "earthly", "dagger", "sbt",
@@ -41,7 +43,8 @@ impl<'a> CiJobReader<'a> {
             .zip(script.lines())
             .filter_map(|(number, text)| has_subshell(text).then_some(number))
             .collect();
-        let mut outer_folder: Option<(usize, String)> = None;
+        let mut outer_folder: Option<(usize, WorkingFolder)> = None;
+        let has_branches = has_branches_or_subshells(script);
 
         for command in split_commands(script, line) {
             let number = command.first().map_or(line, |word| word.line);
@@ -68,6 +71,9 @@ impl<'a> CiJobReader<'a> {
             }
 
             self.read_command(words, step_id, title);
+            let changes_folder =
+                words.first().is_some_and(|word| FOLDER_COMMANDS.contains(&word.text.as_str()));
+            self.folder.has_uncertain_change |= changes_folder && has_branches;
         }
 
         if let Some((_, folder)) = outer_folder {
@@ -88,7 +94,7 @@ impl<'a> CiJobReader<'a> {
     fn read_command(&mut self, words: &[ShellWord], step_id: &str, title: &str) {
         let build_count = self.job.builds.len();
         let push_count = self.job.pushes.len();
-        self.read_program(words, step_id, title);
+        self.read_with_own_pushes(|reader| reader.read_program(words, step_id, title));
 
         let arguments = ToolArguments::parse(words);
         if self.job.builds.len() > build_count {
@@ -128,8 +134,16 @@ impl<'a> CiJobReader<'a> {
             ["for", name, "in", ref members @ ..] => {
                 self.variables.set(name, self.variables.expand_list(&members.join(" ")));
             }
-            ["cd", "-"] | ["popd", ..] => TOP_FOLDER.clone_into(&mut self.folder),
-            ["cd" | "pushd", folder, ..] => self.enter_folder(folder),
+            ["cd", "-", ..] => self.folder.change_back(),
+            ["cd", folder, ..] => self.enter_folder(folder),
+            ["pushd", folder, ..] if !folder.starts_with(['-', '+']) && !folder.contains('>') => {
+                self.folder.push_current();
+                self.enter_folder(folder);
+            }
+            ["popd", ref options @ ..] if !options.iter().any(|word| word.starts_with(['-', '+'])) => {
+                self.folder.pop();
+            }
+            [program, ..] if FOLDER_COMMANDS.contains(&program) => self.folder.forget(),
             ["echo", assignment, ref redirection @ ..] => {
                 self.read_exported_variable(assignment, &redirection.concat(), step_id);
             }
@@ -189,6 +203,10 @@ impl<'a> CiJobReader<'a> {
         } else if arguments.take_subcommand(&["push", "image push"]) {
             let has_all_tags = arguments.has_switch(&["-a", "--all-tags"]);
             self.add_push_of_last_operand(&arguments, if has_all_tags { ":\u{fffd}" } else { "" });
+        } else if arguments.take_subcommand(&["tag", "image tag"]) {
+            if let [source, name] = &arguments.operands[..] {
+                self.add_image_name(&source.text, &name.text);
+            }
         } else if arguments.take_subcommand(&["manifest push"]) {
             self.record_index_creation(line);
             self.add_push_of_last_operand(&arguments, "");
@@ -223,6 +241,7 @@ impl<'a> CiJobReader<'a> {
         self.add_dockerfile_builds(line, &options, &platforms);
 
         let tags = arguments.option_values(&["-t", "--tag"]);
+        self.name_last_build(&tags);
         let outputs = arguments.option_values(&["-o", "--output"]);
         self.add_buildkit_pushes(line, arguments.has_switch(&["--push"]), &tags, &outputs);
     }
@@ -419,6 +438,12 @@ impl<'a> CiJobReader<'a> {
             }
         }
     }
+}
+
+/// Whether a command of the script may be skipped or repeated, or may run in a subshell or a function.
+fn has_branches_or_subshells(script: &str) -> bool {
+    let mut words = script.split(|c: char| c.is_whitespace() || c == ';');
+    words.any(|word| matches!(word, "then" | "do" | "esac")) || script.replace("$(", "").contains('(')
 }
 
 /// The build of `FLAKE#ATTRIBUTE`.

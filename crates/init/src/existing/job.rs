@@ -1,10 +1,13 @@
 //! What one CI job builds and pushes.
 
+use std::collections::BTreeMap;
+
 use quorate_diagnosis::shell::ShellWord;
 use quorate_types::oci::{NixSystem, Platform, Repository, Tag};
 
 use super::description::find_description;
 use super::file_line::FileLine;
+use super::folder::{WorkingFolder, normalize_relative_path};
 use super::old_build::{DockerfileBuild, ExistingBuild};
 use super::step::OldStep;
 use super::trigger::JobTrigger;
@@ -18,7 +21,8 @@ use super::yaml::{YamlNode, contains_any_ignoring_case};
 pub(super) const METADATA_ACTION_TAG: &str = "from-metadata";
 /// Further pushes, builds and platforms of a job are ignored.
 pub(super) const MAX_FINDINGS: usize = 200;
-pub(super) const TOP_FOLDER: &str = ".";
+/// Parts of the variables that have the absolute path of the checkout. Their value is `.`, for the paths of a build.
+const CHECKOUT_VARIABLES: [&str; 3] = ["GITHUB_WORKSPACE", "github.workspace", "CI_PROJECT_DIR"];
 
 /// The images that a job builds and pushes.
 #[derive(Debug, Clone, Default)]
@@ -30,7 +34,7 @@ pub(crate) struct CiImageJob {
     pub(crate) awaited_jobs: Vec<(FileLine, String)>,
     pub(crate) pushes: Vec<ImagePush>,
     pub(crate) builds: Vec<(FileLine, ExistingBuild)>,
-    /// The builds that run in another folder than the top of the checkout.
+    /// The builds that may run in another folder than the top of the checkout.
     pub(crate) builds_in_folders: Vec<FileLine>,
     /// The platforms of the builds. `None` is a value that cannot be read.
     pub(crate) platforms: Vec<(FileLine, Option<Platform>)>,
@@ -76,6 +80,8 @@ pub(crate) struct ImagePush {
     pub(crate) precedes_build: bool,
     /// The line of the docker/metadata-action that names this tag, or whose output this line pushes.
     pub(crate) metadata_line: Option<usize>,
+    /// The build of the image, if that build pushes it, or has given it this name.
+    pub(crate) build_line: Option<FileLine>,
 }
 
 /// The kind of a tag that a job pushes.
@@ -150,8 +156,7 @@ pub(super) struct DockerfileOptions {
 pub(super) struct CiJobReader<'a> {
     pub(super) path: &'a str,
     pub(super) variables: JobVariables,
-    /// The folder in which the next command runs, from the top of the checkout.
-    pub(super) folder: String,
+    pub(super) folder: WorkingFolder,
     /// The labels of the runner.
     pub(super) runner_labels: Vec<ShellWord>,
     /// Whether the job has a login of a registry.
@@ -162,6 +167,8 @@ pub(super) struct CiJobReader<'a> {
     pub(super) publishing_step: Option<usize>,
     /// The tags of docker/metadata-action. They only count if a job of the workflow pushes.
     pub(super) planned_pushes: Vec<ImagePush>,
+    /// The names that builds have given their images, each with the line of its build.
+    built_images: BTreeMap<String, FileLine>,
     /// The step that is being read.
     pub(super) step: OldStep,
     pub(super) job: CiImageJob,
@@ -173,12 +180,13 @@ impl<'a> CiJobReader<'a> {
         Self {
             path,
             variables,
-            folder: TOP_FOLDER.to_owned(),
+            folder: WorkingFolder::default(),
             runner_labels: Vec::new(),
             has_login: false,
             lists_platforms: false,
             publishing_step: None,
             planned_pushes: Vec::new(),
+            built_images: BTreeMap::new(),
             step: OldStep::default(),
             job,
         }
@@ -190,15 +198,14 @@ impl<'a> CiJobReader<'a> {
 
     /// Follows `cd` or `working-directory`.
     pub(super) fn enter_folder(&mut self, written: &str) {
-        self.folder = match &self.variables.expand(written)[..] {
-            [path] if is_plain_constant(path) && !path.starts_with('/') => self.resolve_path(path),
-            _ => UNKNOWN_TEXT.to_owned(),
+        let is_from_top = CHECKOUT_VARIABLES.iter().any(|name| written.contains(name));
+        let folder = match &self.variables.expand(written)[..] {
+            [path] if !is_plain_constant(path) || path.starts_with(['/', '~', '-', '+']) => None,
+            [path] if is_from_top => Some(normalize_relative_path(path)),
+            [path] => Some(self.folder.resolve(path)),
+            _ => None,
         };
-    }
-
-    /// A path of a command, from the top of the checkout.
-    fn resolve_path(&self, path: &str) -> String {
-        normalize_relative_path(&format!("{}/{path}", self.folder))
+        self.folder.change_to(folder);
     }
 
     /// Records the step that was just read. On GitLab, `node` is one script of the job.
@@ -246,7 +253,46 @@ impl<'a> CiJobReader<'a> {
                     metadata_line: name
                         .rsplit_once(METADATA_ACTION_TAG)
                         .and_then(|(_, line)| line.parse().ok()),
+                    build_line: self.built_images.get(&add_default_tag(image)).cloned(),
                 });
+            }
+        }
+    }
+
+    /// Records the names that the last build gives its image.
+    pub(super) fn name_last_build(&mut self, names: &[ShellWord]) {
+        let Some((line, _)) = self.job.builds.last().cloned() else { return };
+        for names in names {
+            self.name_built_image(&names.text, &line);
+        }
+    }
+
+    /// Follows `docker tag`.
+    pub(super) fn add_image_name(&mut self, source: &str, name: &str) {
+        let sources = self.variables.expand(source);
+        let line = sources.iter().find_map(|source| self.built_images.get(&add_default_tag(source)));
+        if let Some(line) = line.cloned() {
+            self.name_built_image(name, &line);
+        }
+    }
+
+    /// Two names that are partly unknown may differ, so they identify no build.
+    fn name_built_image(&mut self, names: &str, build_line: &FileLine) {
+        for name in self.variables.expand_list(names) {
+            if !name.contains(UNKNOWN_TEXT) && self.built_images.len() < MAX_FINDINGS {
+                self.built_images.insert(add_default_tag(&name), build_line.clone());
+            }
+        }
+    }
+
+    /// Reads a command or an action. If it builds and pushes, it pushes its own build.
+    pub(super) fn read_with_own_pushes(&mut self, read: impl FnOnce(&mut Self)) {
+        let (build_count, push_count) = (self.job.builds.len(), self.job.pushes.len());
+        read(self);
+
+        if let Some((line, _)) = self.job.builds.get(build_count) {
+            for push in self.job.pushes.iter_mut().skip(push_count) {
+                push.build_line = Some(line.clone());
             }
         }
     }
@@ -261,7 +307,7 @@ impl<'a> CiJobReader<'a> {
         self.lists_platforms |= !platforms.is_empty();
         self.step.builds.push(build.clone());
         self.job.builds.push((self.file_line(line), build));
-        if self.folder != TOP_FOLDER {
+        if !self.folder.is_certainly_top() {
             self.job.builds_in_folders.push(self.file_line(line));
         }
         self.add_platforms(platforms);
@@ -320,7 +366,7 @@ impl<'a> CiJobReader<'a> {
 
         // If two options vary, it is not known which of their values belong together.
         let varying = values.iter().flatten().filter(|values| values.len() > 1).count();
-        let is_folder_known = is_plain_constant(&self.folder);
+        let is_folder_known = is_plain_constant(self.folder.path());
         let ([Some(contexts), Some(files), Some(targets)], 0 | 1, true) = (values, varying, is_folder_known)
         else {
             for argument in &options.build_arguments {
@@ -342,7 +388,7 @@ impl<'a> CiJobReader<'a> {
             for file in &files {
                 for target in &targets {
                     let file = if file.is_empty() { format!("{context}/Dockerfile") } else { file.clone() };
-                    let [context, file] = [context, &file].map(|path| self.resolve_path(path));
+                    let [context, file] = [context, &file].map(|path| self.folder.resolve(path));
                     let target = Some(target.clone()).filter(|target| !target.is_empty());
                     let build = DockerfileBuild { context, file, target, ..arguments.clone() };
                     self.add_build(line, ExistingBuild::Dockerfile(build), platforms);
@@ -352,17 +398,9 @@ impl<'a> CiJobReader<'a> {
     }
 }
 
-/// Removes `./`, `FOLDER/..` and a final `/` from a path.
-fn normalize_relative_path(path: &str) -> String {
-    let mut parts: Vec<&str> = Vec::new();
-    for part in path.split('/').filter(|part| !["", "."].contains(part)) {
-        if part == ".." && parts.last().is_some_and(|last| *last != "..") {
-            parts.pop();
-        } else {
-            parts.push(part);
-        }
-    }
-    if parts.is_empty() { TOP_FOLDER.to_owned() } else { parts.join("/") }
+fn add_default_tag(image: &str) -> String {
+    let has_tag = image.rsplit('/').next().is_some_and(|name| name.contains(':'));
+    if has_tag { image.to_owned() } else { format!("{image}:latest") }
 }
 
 /// Parses a repository as docker does: `acme/app` is on Docker Hub.

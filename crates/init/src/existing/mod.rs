@@ -9,6 +9,7 @@ mod checkout;
 mod commands;
 mod description;
 mod file_line;
+mod folder;
 mod job;
 mod old_build;
 mod step;

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_diagnosis::shell::ShellWord;
 
 use super::file_line::FileLine;
-use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind, TOP_FOLDER};
+use super::folder::WorkingFolder;
+use super::job::{CiImageJob, CiJobReader, ImagePush, PushedTagKind};
 use super::trigger::JobTrigger;
 use super::variables::{JobVariables, SAMPLE_COMMIT, SAMPLE_DATE, SAMPLE_VERSION, UNKNOWN_TEXT};
 use super::yaml::YamlNode;
@@ -317,9 +318,9 @@ fn read_steps(reader: &mut CiJobReader<'_>, name: &str, job: &YamlNode, workflow
             }
 
             reader.read_script(script.text(), script.line, step.get("id").text(), &title);
-            TOP_FOLDER.clone_into(&mut reader.folder);
+            reader.folder = WorkingFolder::default();
         } else {
-            reader.read_action(step);
+            reader.read_with_own_pushes(|reader| reader.read_action(step));
         }
 
         for condition in [&job_condition, &step.get("if")].into_iter().filter(|condition| condition.exists())
