@@ -82,3 +82,54 @@ fn a_list_can_have_spaces_and_line_ends() {
         resolve(&format!("a.example{separator}{},", env.host())).exits(3);
     }
 }
+
+#[test]
+fn policy_check_names_the_setting_for_certificates_that_lack_a_claim() {
+    const WORKFLOW: &str = "claims = \"workflow\"";
+    const OWNER: &str = "require = { source_repository_owner_identifier = \"1\" }";
+    const BUILDKITE: [&str; 2] = ["https://agent.buildkite.com", "https://buildkite.com/acme/app"];
+    const CIRCLECI: [&str; 2] = ["https://oidc.circleci.com/org/1", "https://circleci.com/api/v2/projects/1"];
+    const GITHUB: [&str; 2] = [
+        "https://token.actions.githubusercontent.com",
+        "https://github.com/acme/app/.github/workflows/build.yml@refs/heads/main",
+    ];
+    let never_counts = |claims: &str, remedy: &str| {
+        vec![format!(
+            "never-matches: ci: none of its votes or dissents counts, because its certificates have no {claims}; {remedy}"
+        )]
+    };
+    let set_workflow = format!("set `{WORKFLOW}`");
+    let no_id = || {
+        let advice = "if the repository's owner is renamed, the next owner of the name can sign; add an id to `require`";
+        vec![format!("no-owner-id: ci: {advice}")]
+    };
+
+    let env = TestEnv::start();
+    for ([issuer, san], lines, expected) in [
+        (BUILDKITE, "", never_counts("`source_repository_uri` or `source_repository_ref`", &set_workflow)),
+        (CIRCLECI, "", never_counts("`source_repository_digest`", &set_workflow)),
+        (
+            BUILDKITE,
+            &format!("{WORKFLOW}\n{OWNER}"),
+            never_counts("`source_repository_owner_identifier`", "remove that from `require`"),
+        ),
+        (BUILDKITE, WORKFLOW, vec![]),
+        (CIRCLECI, WORKFLOW, vec![]),
+        (["https://accounts.google.com", "joe@acme.example"], WORKFLOW, vec![]),
+        (GITHUB, OWNER, vec![]),
+        (GITHUB, "", no_id()),
+        (["https://agent.buildkite.com.example", GITHUB[1]], "", no_id()),
+    ] {
+        env.reset_policy();
+        env.append_to_policy(&format!(
+            "[[builder]]\nname = \"ci\"\noperator = \"CI\"\nissuer = \"{issuer}\"\nsan = \"{san}\"\n{lines}\n"
+        ));
+        let checked = env.quorate(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
+        let spots = checked["images"][0]["weak"].as_array().unwrap().iter();
+        let found: Vec<_> = spots
+            .filter(|spot| spot["code"] == "never-matches" || spot["code"] == "no-owner-id")
+            .map(|spot| format!("{}: {}", spot["code"].as_str().unwrap(), spot["detail"].as_str().unwrap()))
+            .collect();
+        assert_eq!(found, expected, "{issuer} with {lines}");
+    }
+}

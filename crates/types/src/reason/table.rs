@@ -232,8 +232,8 @@ codes! {
             CertificateSource = "certificate-source",
                 meaning: "The certificate was issued for another repository, commit or ref than the vote names.",
                 cause: "the job checked out another commit or ref, or was given `--commit`, `--source-uri` or `--ref`",
-                fix: "attest the commit for which the job was started; for a workflow that builds other repositories, set \
-                    `claims = \"workflow\"`";
+                fix: "attest the commit for which the job was started; for a workflow that builds other repositories, and \
+                    for Buildkite or CircleCI, set `claims = \"workflow\"`";
             Waived = "waived",
                 meaning: "The policy waives the vote or dissent, so it counts neither for nor against the release.",
                 cause: "a `[[waive]]` in the policy",
@@ -719,7 +719,8 @@ codes! {
                     run by its digest.",
                 fix: "set `refs` in `[[image]]`";
             NeverMatches = "never-matches",
-                meaning: "A value of `sources`, `targets` or `refs` has a form that no vote has.",
+                meaning: "A value of `sources`, `targets` or `refs` has a form that no vote has, or a builder's \
+                    certificates never have a claim that the policy requires.",
                 fix: "correct the value as `quorate policy check` describes";
             OneDomain = "one-domain",
                 meaning: "All builders have one organisation, jurisdiction, infrastructure or issuer.",

@@ -9,7 +9,24 @@ use unicode_security::skeleton;
 use super::model::builder::{Builder, CommitClaimSource, IndependenceDomain};
 use super::model::git_refs::expand_short_ref;
 use super::model::{ImageRule, Policy};
+use crate::attestation::CertificateClaim::{
+    SourceRepositoryDigest, SourceRepositoryIdentifier, SourceRepositoryOwnerIdentifier, SourceRepositoryRef,
+    SourceRepositoryUri,
+};
 use crate::attestation::{AcceptedSigner, CertificateClaim, CertificateMatcher, TransparencyRequirement};
+
+/// The claims that `claims = "source"` compares with a vote.
+const SOURCE_CLAIMS: [CertificateClaim; 3] =
+    [SourceRepositoryUri, SourceRepositoryDigest, SourceRepositoryRef];
+/// The claims that survive a rename. Unlike a name, an id is never given to another owner.
+const ID_CLAIMS: [CertificateClaim; 2] = [SourceRepositoryOwnerIdentifier, SourceRepositoryIdentifier];
+/// The CI services whose certificates have no id, each with the source claims that they lack too
+/// (<https://github.com/sigstore/fulcio/blob/main/config/identity/config.yaml>).
+const LIMITED_ISSUERS: [(&str, &[CertificateClaim]); 3] = [
+    ("https://agent.buildkite.com", &[SourceRepositoryUri, SourceRepositoryRef]),
+    ("https://oidc.circleci.com", &[SourceRepositoryDigest]),
+    ("https://oidc.codefresh.io", &[SourceRepositoryDigest]),
+];
 
 /// Something that a policy allows, but that its owner may not intend.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -38,6 +55,7 @@ pub fn find_weak_spots(policy: &Policy, rule: &ImageRule) -> Vec<WeakSpot> {
     report_unrestricted_votes(rule, &mut report);
     report_dependent_builders(rule, &builders, &mut report);
     for builder in builders {
+        report_unstated_claims(builder, &mut report);
         report_loose_certificates(rule, builder, &mut report);
         report_monitoring_gaps(policy, builder, &mut report);
     }
@@ -147,6 +165,44 @@ fn report_dependent_builders(
     }
 }
 
+/// Finds the identities of a builder whose certificates never have a claim that the policy requires.
+fn report_unstated_claims(builder: &Builder, report: &mut impl FnMut(WeakSpotCode, String)) {
+    for credential in &builder.credentials {
+        let AcceptedSigner::Certificate(matcher) = &credential.may_sign else { continue };
+        let unstated = list_unstated_claims(matcher);
+        let mut report_claims = |required: &[CertificateClaim], remedy: &str| {
+            let names: Vec<_> = required
+                .iter()
+                .filter(|claim| unstated.contains(claim))
+                .map(|claim| format!("`{}`", claim.as_str()))
+                .collect();
+            if !names.is_empty() {
+                let detail = format!(
+                    "{}: none of its votes or dissents counts, because its certificates have no {}; {remedy}",
+                    builder.name,
+                    names.join(" or ")
+                );
+                report(WeakSpotCode::NeverMatches, detail);
+            }
+        };
+
+        if credential.claims == CommitClaimSource::Source {
+            report_claims(&SOURCE_CLAIMS, "set `claims = \"workflow\"`");
+        }
+        report_claims(&Vec::from_iter(matcher.claims.keys().copied()), "remove that from `require`");
+    }
+}
+
+/// The source claims and ids that the certificates of an identity are known to lack.
+fn list_unstated_claims(matcher: &CertificateMatcher) -> Vec<CertificateClaim> {
+    // CircleCI has an issuer for each organisation, below its own.
+    let is_issuer = |issuer: &str| {
+        matcher.issuer.strip_prefix(issuer).is_some_and(|path| path.is_empty() || path.starts_with('/'))
+    };
+    let limited = LIMITED_ISSUERS.iter().find(|(issuer, _)| is_issuer(issuer));
+    limited.map(|(_, claims)| [*claims, &ID_CLAIMS].concat()).unwrap_or_default()
+}
+
 /// Finds the identities of a builder that accept the certificates of other owners or refs.
 fn report_loose_certificates(
     rule: &ImageRule,
@@ -157,7 +213,7 @@ fn report_loose_certificates(
     for credential in &builder.credentials {
         let AcceptedSigner::Certificate(matcher) = &credential.may_sign else { continue };
 
-        if matcher.san.is_uri() && !requires_stable_id(matcher) {
+        if lacks_stable_id(matcher) {
             report(
                 WeakSpotCode::NoOwnerId,
                 format!(
@@ -338,11 +394,11 @@ fn is_ed25519(signer: &AcceptedSigner) -> bool {
     matches!(signer, AcceptedSigner::Key(key) if key.algorithm() == KeyAlgorithm::Ed25519)
 }
 
-/// Whether `require` contains an id. Unlike a name, an id is never given to another owner.
-fn requires_stable_id(matcher: &CertificateMatcher) -> bool {
-    [CertificateClaim::SourceRepositoryOwnerIdentifier, CertificateClaim::SourceRepositoryIdentifier]
-        .iter()
-        .any(|claim| matcher.claims.contains_key(claim))
+/// Whether the certificates can have an id, and `require` contains none.
+fn lacks_stable_id(matcher: &CertificateMatcher) -> bool {
+    let unstated = list_unstated_claims(matcher);
+    matcher.san.is_uri()
+        && ID_CLAIMS.iter().all(|claim| !matcher.claims.contains_key(claim) && !unstated.contains(claim))
 }
 
 /// Whether any git ref is accepted: `san` has none after its `@`, and `require` has none.
@@ -353,7 +409,7 @@ fn accepts_any_ref(matcher: &CertificateMatcher) -> bool {
 }
 
 fn requires_ref(matcher: &CertificateMatcher) -> bool {
-    matcher.claims.contains_key(&CertificateClaim::SourceRepositoryRef)
+    matcher.claims.contains_key(&SourceRepositoryRef)
 }
 
 /// Whether the workflow in `san` belongs to one of the sources, if the rule has any. For a reusable workflow,
