@@ -91,14 +91,14 @@ impl FromStr for ImageLocation {
         if text.starts_with(LAYOUT_SCHEME) {
             return Ok(Self::Layout(text.parse()?));
         }
-        if ArchiveFormat::from_scheme_prefix(text).is_some() {
+
+        let reference = text.parse::<Reference>();
+        let is_named_like_archive = [".tar", ".tar.gz", ".tgz"].iter().any(|ending| text.ends_with(ending));
+        if ArchiveFormat::from_scheme_prefix(text).is_some() || is_named_like_archive && reference.is_err() {
             return Err("an image in an archive must be pushed first, with `quorate push`; if the archive has several \
                         platforms, push each with `--platform`".to_owned());
         }
-
-        text.parse()
-            .map(Self::Registry)
-            .map_err(|error: quorate_types::oci::reference::ReferenceError| error.to_string())
+        reference.map(Self::Registry).map_err(|error| error.to_string())
     }
 }
 

@@ -81,9 +81,9 @@ impl PromotionRun<'_> {
             RepositoryTagList::Unsupported if request.scope == TagSearchScope::HigherVersions => {
                 return Ok(None);
             }
-            RepositoryTagList::Unsupported => return Err(unlisted_tags_error(promoted, tag)),
+            RepositoryTagList::Unsupported => return Err(unlisted_tags_error(promoted, tag, None)),
             RepositoryTagList::Failed(error) => {
-                return Err(unlisted_tags_error(promoted, tag).caused_by(error.clone()));
+                return Err(unlisted_tags_error(promoted, tag, Some(error)).caused_by(error.clone()));
             }
         };
 
@@ -176,10 +176,15 @@ impl PromotionRun<'_> {
     }
 }
 
-fn unlisted_tags_error(promoted: &Approval, tag: &Tag) -> Error {
+fn unlisted_tags_error(promoted: &Approval, tag: &Tag, failure: Option<&Error>) -> Error {
     let repository = promoted.repository();
+    let remedy = if failure.is_some_and(is_registry_limit_error) {
+        "delete tags that you no longer need, and run the same command again"
+    } else {
+        "run the same command again, with a login that can list tags"
+    };
     Error::undecided(format!("`{tag}` stays: the tags of `{repository}` cannot be listed")).hint(format!(
-        "run the same command again, with a login that can list tags; if this release is the newest, \
+        "{remedy}; if this release is the newest, \
          `--tag {tag} --allow-rollback` moves the tag without the list"
     ))
 }

@@ -7,6 +7,7 @@ mod fetch_policy;
 mod followed_policy;
 mod former_release;
 mod git_host;
+mod hints;
 mod interrupt;
 mod journal;
 mod latest_tag;

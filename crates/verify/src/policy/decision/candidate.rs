@@ -55,13 +55,15 @@ pub(crate) struct PlatformImage {
     pub config_digest: Digest,
 }
 
+const BUILDKIT_ATTESTATION_NOTE: &str = ": an attestation of BuildKit, which `quorate assemble` leaves out";
+
 /// Explains the platform that BuildKit gives to its attestations.
 pub(super) fn buildkit_attestation_note(platform: &Platform) -> &'static str {
-    if platform.to_string() == "unknown/unknown" {
-        ": an attestation of BuildKit, which `quorate assemble` leaves out"
-    } else {
-        ""
-    }
+    if platform.to_string() == "unknown/unknown" { BUILDKIT_ATTESTATION_NOTE } else { "" }
+}
+
+pub(in crate::policy) fn is_for_buildkit_attestation(refusal: &Refusal) -> bool {
+    refusal.detail.contains(BUILDKIT_ATTESTATION_NOTE)
 }
 
 fn refuse_with<T>(reason: Reason, detail: impl Into<String>) -> Result<T, Refusal> {

@@ -6,7 +6,7 @@ use quorate_types::oci::Platform;
 use quorate_types::reason::Reason;
 use serde_json::Value;
 
-use super::candidate::PlatformImage;
+use super::candidate::{PlatformImage, is_for_buildkit_attestation};
 use super::vote::VoteGroup;
 use crate::attestation::TransparencyRequirement;
 use crate::policy::model::ImageRule;
@@ -78,6 +78,9 @@ impl RepairFinder<'_> {
 
     fn keep_dropped_platforms(&self) -> Option<PolicyRepair> {
         self.sequence_with_quorum(Reason::PlatformExtra)?;
+        if self.verdict.refusals.iter().any(is_for_buildkit_attestation) {
+            return None;
+        }
         let ImageRule { required, optional, since, .. } = self.rule;
 
         let mut platforms: BTreeSet<_> = optional.keys().chain(self.images.keys()).collect();

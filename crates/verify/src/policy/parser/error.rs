@@ -118,7 +118,9 @@ pub fn check_text(table: &str, field: &str, text: &str, max_bytes: usize) -> Res
     if text.trim() != text || text.is_empty() || text.len() > max_bytes || text.chars().any(is_hidden_char) {
         return Err(table_error(
             table,
-            format!("`{field}` must have 1 to {max_bytes} printable characters, without spaces at the ends"),
+            format!(
+                "`{field}` must have 1 to {max_bytes} printable characters, without line breaks, and without spaces at the ends"
+            ),
         ));
     }
     Ok(())

@@ -6,7 +6,7 @@ use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
 use crate::attestation::{BuildPredicate, CommitHash};
-use crate::policy::decision::candidate::Candidate;
+use crate::policy::decision::candidate::{Candidate, is_for_buildkit_attestation};
 use crate::policy::decision::ownership::{IndexOwnership, list_builder_statements};
 use crate::policy::decision::release_votes::ReleaseVotes;
 use crate::policy::decision::verdict::{Verdict, VerdictOutcome};
@@ -146,6 +146,11 @@ pub fn suggest_repair(verdict: &Verdict) -> Option<&'static str> {
         VerdictOutcome::Refused if verdict.is_withdrawal_disputed => {
             return Some(
                 "waive the vote for the withdrawn commit if it is false, or else withdraw this image too",
+            );
+        }
+        VerdictOutcome::Refused if verdict.refusals.iter().any(is_for_buildkit_attestation) => {
+            return Some(
+                "use the index of `quorate assemble`, which leaves out the attestations of BuildKit",
             );
         }
         VerdictOutcome::Refused => verdict.refusals.iter().map(|refusal| refusal.reason).collect(),
