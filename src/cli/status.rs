@@ -115,7 +115,7 @@ impl CliCommand for StatusArgs {
         let statuses = run.read_repositories(&repositories).await;
 
         let report = StatusReport {
-            next_command: run.suggest_next_step(&statuses),
+            next_step: run.suggest_next_step(&statuses),
             shows_history: self.all,
             repositories: statuses,
             policy: policy.digest(),

@@ -58,11 +58,6 @@ impl PromotionAdvisor<'_> {
         self.complete(promote).with_switch("--dry-run")
     }
 
-    /// The command that waits for the missing votes of a candidate.
-    pub(crate) fn advise_wait(&self, promote: PrintedCommand) -> PrintedCommand {
-        self.complete(promote.with_option("--wait", "1h"))
-    }
-
     /// A release that is in the log can need a further entry, for another quorum or git ref. Without the key, `promote`
     /// would move its tags all the same, and the log would not protect them.
     pub(crate) fn complete(&self, promote: PrintedCommand) -> PrintedCommand {

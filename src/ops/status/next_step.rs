@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_report::printed_command::PrintedCommand;
-use quorate_report::status::{ReleaseRow, ReleaseState, Remedy, RepositoryStatus, RowTag};
+use quorate_report::status::{NextStep, ReleaseRow, ReleaseState, Remedy, RepositoryStatus, RowTag};
 use quorate_report::style::join_with_conjunction;
 use quorate_report::verdict::describe_taken_version;
 use quorate_types::oci::{Digest, Reference, Repository, Tag};
@@ -17,7 +17,7 @@ use crate::ops::promote::find_taken_tag;
 
 impl StatusRun<'_> {
     /// The most urgent command for these repositories. A preview has none, and the plan of the scheduled job replaces it.
-    pub(crate) fn suggest_next_step(&self, repositories: &[RepositoryStatus]) -> Option<PrintedCommand> {
+    pub(crate) fn suggest_next_step(&self, repositories: &[RepositoryStatus]) -> Option<NextStep> {
         if self.new_context.is_some() || self.job.is_some() {
             return None;
         }
@@ -26,14 +26,13 @@ impl StatusRun<'_> {
             .flat_map(|status| status.rows.iter().filter(move |row| !is_version_contested(status, row)));
         let mut plans = wanted.flat_map(|row| &row.promotion);
         if let Some(command) = plans.find_map(|promotion| promotion.command.clone()) {
-            return Some(command);
+            return Some(NextStep { command, awaits_votes: false });
         }
 
-        let command = repositories.iter().find_map(|status| self.follow_open_candidate(status));
-        Some(
-            self.user_options
-                .complete(command.or_else(|| repositories.iter().find_map(explain_refused_tag))?),
-        )
+        repositories.iter().find_map(|status| self.follow_open_candidate(status)).or_else(|| {
+            let command = repositories.iter().find_map(explain_refused_tag)?;
+            Some(NextStep { command: self.user_options.complete(command), awaits_votes: false })
+        })
     }
 
     /// Marks the candidates whose version another image has. `listed` has all tags of the repository.
@@ -60,7 +59,7 @@ impl StatusRun<'_> {
     }
 
     /// The command for a candidate that is newer than all releases.
-    fn follow_open_candidate(&self, status: &RepositoryStatus) -> Option<PrintedCommand> {
+    fn follow_open_candidate(&self, status: &RepositoryStatus) -> Option<NextStep> {
         // The promotion of a lower version would move these tags to the release that they are behind.
         let behind = status.rows.iter().filter(|row| !row.list_tags_behind().is_empty());
         let undecided_version = behind.filter_map(|row| row.version.as_ref()).max();
@@ -79,9 +78,10 @@ impl StatusRun<'_> {
             row.state != ReleaseState::Waiting
                 || is_order_known && (row.version.is_none() || row.version.as_ref() > undecided_version)
         };
-        newest
-            .filter(|row| is_due(row) && !is_version_contested(status, row))
-            .find_map(|row| self.advise_on_open_candidate(status, row))
+        newest.filter(|row| is_due(row) && !is_version_contested(status, row)).find_map(|row| {
+            let command = self.advise_on_open_candidate(status, row)?;
+            Some(NextStep { command, awaits_votes: row.state == ReleaseState::Waiting })
+        })
     }
 
     /// The command for a candidate that is disputed, or only lacks votes.
@@ -94,7 +94,8 @@ impl StatusRun<'_> {
             ReleaseState::Disputed => {
                 let candidate = row.candidate_tag()?;
                 let tag = find_tag_to_explain(row).unwrap_or(candidate);
-                Some(to_verify_command(&status.repository.at_tag(tag.clone()), row))
+                let command = to_verify_command(&status.repository.at_tag(tag.clone()), row);
+                Some(self.user_options.complete(command))
             }
             ReleaseState::Waiting
                 if row.commit.is_some()
@@ -102,7 +103,8 @@ impl StatusRun<'_> {
                     && row.commit_released_as.is_none()
                     && !has_only_votes_for_refused_refs(row) =>
             {
-                Some(self.advisor(&status.repository).advise_wait(to_awaited_promotion(status, row)?))
+                // With `--wait`, a command that reads its policy once would miss a withdrawal.
+                Some(self.advisor(&status.repository).complete(to_awaited_promotion(status, row)?))
             }
             _ => None,
         }
@@ -123,10 +125,9 @@ impl StatusRun<'_> {
         let planned = row.promotion.as_ref().and_then(|promotion| promotion.command.clone());
         let (step, command) = match planned {
             Some(command) => ("release that commit", command),
-            None if row.state == ReleaseState::Disputed => (
-                "examine its dissent",
-                self.user_options.complete(self.advise_on_open_candidate(status, row)?),
-            ),
+            None if row.state == ReleaseState::Disputed => {
+                ("examine its dissent", self.advise_on_open_candidate(status, row)?)
+            }
             None => ("release that commit after its last vote", self.advise_on_open_candidate(status, row)?),
         };
 
@@ -175,7 +176,7 @@ fn has_lost_votes_by_revocation(row: &ReleaseRow) -> bool {
 
 fn to_awaited_promotion(status: &RepositoryStatus, row: &ReleaseRow) -> Option<PrintedCommand> {
     Some(match (&row.promotion, &row.environment) {
-        // Without the option, the quorum of the lower environment would end the wait.
+        // Without the option, the quorum of the lower environment would be enough.
         (Some(promotion), Some(environment)) => {
             PrintedCommand::new("promote", &promotion.image).with_option("--environment", environment)
         }

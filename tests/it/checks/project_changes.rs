@@ -232,7 +232,7 @@ fn after_a_revocation_only_a_newer_candidate_is_awaited() {
     assert_eq!(next(), Value::Null);
 
     let newer = env.candidate_with_one_vote("refs/tags/v1.2.0", "3");
-    assert_eq!(next(), format!("quorate promote {} --wait 1h", newer.reference));
+    assert_eq!(next(), format!("quorate promote {}", newer.reference));
 
     env.add_builder_fields("github", "revoked = 'compromised'");
     assert_eq!(next(), Value::Null);

@@ -58,8 +58,8 @@ version  commit   age  votes         state    tags
 1.4.2    5f1c2d9  -    1 (2 needed)  waiting  git-5f1c2d9
   1 vote is missing on each platform: garnix or basement
 
-Next:
-quorate promote server1.example/acme/app:git-5f1c2d9 --wait 1h \
+Next, after the missing votes:
+quorate promote server1.example/acme/app:git-5f1c2d9 \
   --policy quorate.toml
 --- stderr
 note: using the policy `quorate.toml`

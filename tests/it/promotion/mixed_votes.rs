@@ -103,8 +103,8 @@ version     commit   age  votes         state       tags
 quorate promote server1.example/acme/app:git-10 --tag latest --allow-rollback \
   --dry-run
 
-Next:
-quorate promote server1.example/acme/app:git-20 --wait 1h
+Next, after the missing votes:
+quorate promote server1.example/acme/app:git-20
 --- exit code 0
 
 "#]]);

@@ -138,7 +138,7 @@ pub(super) fn render_status_json(report: &StatusReport) -> Value {
         policy: report.policy.into(),
         new_policy: report.new_policy.map(Into::into),
         repositories,
-        next: to_optional_string(report.next_command.as_ref()),
+        next: to_optional_string(report.next_step.as_ref().map(|next| &next.command)),
     };
     to_json_document(MEDIA_TYPE, body)
 }

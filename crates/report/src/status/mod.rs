@@ -30,8 +30,15 @@ pub struct StatusReport {
     pub new_policy: Option<Digest>,
     /// Whether the releases from before a raised quorum keep their rows in the text.
     pub shows_history: bool,
-    pub next_command: Option<PrintedCommand>,
+    pub next_step: Option<NextStep>,
     pub now: Timestamp,
+}
+
+/// The most urgent command.
+pub struct NextStep {
+    pub command: PrintedCommand,
+    /// Whether the command only works after the votes that its row names as missing.
+    pub awaits_votes: bool,
 }
 
 pub struct RepositoryStatus {

@@ -168,10 +168,11 @@ fn list_closing_steps(report: &StatusReport) -> Vec<Remedy> {
         .cloned()
         .collect();
 
-    if let Some(next) = report.next_command.as_ref().map(ToString::to_string)
-        && steps.iter().all(|step| step.command != next)
+    if let Some(next) = &report.next_step
+        && steps.iter().all(|step| step.command != next.command.to_string())
     {
-        steps.push(Remedy::new("Next".to_owned(), next));
+        let lead = if next.awaits_votes { "Next, after the missing votes" } else { "Next" };
+        steps.push(Remedy::new(lead.to_owned(), next.command.to_string()));
     }
     steps.sort_by_key(|step| step.rank);
     steps
@@ -179,7 +180,7 @@ fn list_closing_steps(report: &StatusReport) -> Vec<Remedy> {
 
 fn is_closing_step(report: &StatusReport, remedy: &Remedy) -> bool {
     remedy.rank == RemedyRank::Urgent
-        || report.next_command.as_ref().is_some_and(|next| next.to_string() == remedy.command)
+        || report.next_step.as_ref().is_some_and(|next| next.command.to_string() == remedy.command)
 }
 
 fn list_cells(row: &ReleaseRow, now: Timestamp) -> [TableCell; HEADER.len()] {

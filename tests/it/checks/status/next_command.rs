@@ -96,7 +96,7 @@ fn a_release_is_followed_through_its_environments() {
     assert_eq!(list_states(&report), json!([["1.0.0", "waiting"]]));
     assert!(!read_text(&env).contains('✗'));
     let wait: Vec<&str> = report["next"].as_str().unwrap().split(' ').skip(1).collect();
-    assert!(wait.ends_with(&["--environment", "production", "--wait", "1h"]), "{wait:?}");
+    assert!(wait.ends_with(&["--environment", "production"]), "{wait:?}");
 
     env.vote(&build, "garnix", "refs/tags/v1.0.0", "10");
     let report = run_status(&env, 0, &[]);
@@ -200,7 +200,7 @@ fn a_further_version_of_a_released_commit_gets_no_command() {
 
         env.candidate_with_one_vote("refs/tags/v1.5.0", "20");
         let next = run_status(&env, 0, &[])["next"].to_string();
-        assert!(next.contains(":git-20 --wait"), "{next}");
+        assert!(next.ends_with(":git-20"), "{next}");
     }
 }
 

@@ -36,8 +36,7 @@ impl Player<'_> {
     }
 
     fn run_advice(&mut self, advice: &Advice) {
-        // No vote would arrive during the wait.
-        let command = advice.command.replace("KEY_FILE", "releases.key").replace(" --wait 1h", "");
+        let command = advice.command.replace("KEY_FILE", "releases.key");
         let arguments = split_arguments(command.strip_prefix("quorate ").unwrap(), &[]);
         let before = self.read_model();
         let outcome = self.run(&arguments, None);

@@ -18,6 +18,8 @@ pub struct Advice {
     pub plan: ShownPlan,
     /// Whether a fault may have hidden something from the command that printed it.
     is_disturbed: bool,
+    /// Whether the command is for after the votes that a candidate lacks, so that it has no plan yet.
+    awaits_votes: bool,
 }
 
 /// The plan in the report that has a printed command.
@@ -48,8 +50,26 @@ impl Advice {
             .filter_map(|(at, _)| text[at..].split(['\n', '`', '"', '\\']).next())
             .collect();
         let is_disturbed = outcome.fault.is_some();
-        commands.into_iter().map(|command| Self { command: command.to_owned(), plan, is_disturbed }).collect()
+        let to_advice = |command: &str| Self {
+            command: command.to_owned(),
+            plan,
+            is_disturbed,
+            awaits_votes: is_for_waiting_candidate(command, &report["repositories"][0]),
+        };
+        commands.into_iter().map(to_advice).collect()
     }
+}
+
+fn is_for_waiting_candidate(command: &str, repository: &Value) -> bool {
+    let image = command.split(' ').nth(2).unwrap();
+    let rows = || repository["releases"].as_array().into_iter().flatten();
+    let names_image = |row: &Value| {
+        let tags = row["tags"].as_array().into_iter().flatten().map(|tag| &tag["name"]);
+        let mut names = tags.chain([&row["digest"]]).filter_map(Value::as_str);
+        names.any(|name| image.ends_with(&format!(":{name}")) || image.ends_with(&format!("@{name}")))
+    };
+    rows().all(|row| row["promotion"]["command"] != command)
+        && rows().any(|row| row["state"] == "waiting" && names_image(row))
 }
 
 pub fn check_advice(
@@ -58,7 +78,7 @@ pub fn check_advice(
     request: &Request<'_>,
     outcome: &Outcome,
 ) -> CheckResult {
-    let Advice { command, plan, is_disturbed } = advice;
+    let Advice { command, plan, is_disturbed, awaits_votes } = advice;
     require!(
         command.contains("--release-log-key") == before.policy.setup.has_release_log,
         OnlyPlansAdvise,
@@ -69,11 +89,8 @@ pub fn check_advice(
         OnlyPlansAdvise,
         "`{command}` writes tags, and its report has no plan"
     );
-    if *plan == ShownPlan::None
-        || *is_disturbed
-        || command.contains("--dry-run")
-        || command.contains("--wait")
-    {
+    require!(!command.contains("--wait") || *plan == ShownPlan::None, OnlyPlansAdvise, "`{command}` waits");
+    if *plan == ShownPlan::None || *is_disturbed || *awaits_votes || command.contains("--dry-run") {
         return Ok(());
     }
 
