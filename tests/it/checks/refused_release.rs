@@ -59,8 +59,7 @@ version  commit   age  votes         state    tags
   1 vote is missing on each platform: garnix or basement
 
 Next, after the missing votes:
-quorate promote server1.example/acme/app:git-5f1c2d9 \
-  --policy quorate.toml
+quorate promote server1.example/acme/app:git-5f1c2d9 --policy quorate.toml
 --- stderr
 note: using the policy `quorate.toml`
 --- exit code 0

@@ -414,8 +414,8 @@ fn the_hints_lead_from_a_moved_latest_to_a_clean_status() {
 
         // Only the candidate is left, which waits for its second vote.
         let status = user.run("quorate status APP").exits(0);
-        let [wait] = list_printed_commands(&status).try_into().unwrap();
-        assert!(!status.stdout.contains('✗') && wait.contains("--wait"), "{}", status.stdout);
+        let [promote] = list_printed_commands(&status).try_into().unwrap();
+        assert!(!status.stdout.contains('✗') && promote.contains(":git-v1.5.0"), "{}", status.stdout);
         assert_eq!(user.env.tag_digest("latest"), user.env.tag_digest("1.4.3"));
     }
 }

@@ -199,8 +199,8 @@ fn a_further_version_of_a_released_commit_gets_no_command() {
         assert_eq!([env.tag_digest("latest"), env.tag_digest(version)], [Some(fix.digest), None]);
 
         env.candidate_with_one_vote("refs/tags/v1.5.0", "20");
-        let next = run_status(&env, 0, &[])["next"].to_string();
-        assert!(next.ends_with(":git-20"), "{next}");
+        let next = run_status(&env, 0, &[])["next"].clone();
+        assert!(next.as_str().unwrap().ends_with(":git-20"), "{next}");
     }
 }
 
