@@ -9,6 +9,7 @@ mod secrets;
 mod source;
 
 use std::path::{Path, PathBuf};
+use std::sync::Once;
 use std::time::Duration;
 
 use clap::Args;
@@ -58,6 +59,9 @@ use crate::ops::rebuild::{
 };
 use crate::ops::sign::slot_for_builder;
 
+const UNCHECKED_SOURCE_WARNING: &str = "this builder checks no source, so a stolen token that can push a git tag also gets \
+    this vote. Add `--signed-by FILE`, `--on-branch BRANCH`, or both";
+
 /// Be a second builder: build each release again, and vote
 ///
 /// Finds the branches and tags whose candidate, `git-COMMIT` or `git-TAG`, has a vote of another builder. Builds each
@@ -70,11 +74,14 @@ use crate::ops::sign::slot_for_builder;
 #[command(after_help = "\
 Examples:
   quorate rebuild --check --network
-  quorate rebuild --policy quorate.toml --key ../basement.key --every 10m
-  quorate rebuild --policy quorate.toml --key ../basement.key --network \\
-      --build 'sh ./build-image'
-  quorate rebuild --policy quorate.toml --builder basement --build-only builds
-  quorate rebuild --policy quorate.toml --builder basement --sign-only builds
+  quorate rebuild --policy quorate.toml --key ../basement.key --platform all \\
+      --signed-by allowed_signers --on-branch main --every 10m
+  quorate rebuild --policy quorate.toml --key ../basement.key --platform all \\
+      --signed-by allowed_signers --network --build 'sh ./build-image'
+  quorate rebuild --policy quorate.toml --builder basement --on-branch main \\
+      --build-only builds
+  quorate rebuild --policy quorate.toml --builder basement --on-branch main \\
+      --sign-only builds
 
 Exit codes: 1 if a build differs or its source is refused, 3 if a build or a service failed.")]
 #[expect(clippy::struct_excessive_bools, reason = "each is an option")]
@@ -194,11 +201,13 @@ impl CliCommand for RebuildArgs {
         // A service only retries in its first run.
         let mut retry = self.retry;
         let known_manifests = self.service.every.map(|_| ContentStore::for_service());
+        let source_warning = Once::new();
         let run_once = async || {
             let run = Box::pin(self.run_once(
                 &mut folder,
                 std::mem::take(&mut retry),
                 known_manifests.as_ref(),
+                &source_warning,
                 session,
             ));
             // A service ends its build at the first signal.
@@ -277,6 +286,7 @@ impl RebuildArgs {
         folder: &mut StateFolder,
         retry: bool,
         known_manifests: Option<&ContentStore>,
+        source_warning: &Once,
         session: &CommandSession,
     ) -> Result<(CommandOutput, String), Error> {
         let policy = self.read_policy(session)?;
@@ -298,6 +308,9 @@ impl RebuildArgs {
             session.warn(&warning);
         }
         let machine = self.create_machine(policy, &scope.projects, folder.path(), registry, session).await?;
+        if !self.dry_run && self.source_checks.admits_unchecked_git_tags(&scope.projects, policy) {
+            source_warning.call_once(|| session.warn(UNCHECKED_SOURCE_WARNING));
+        }
 
         let trusts = match policy {
             Some(policy) => Some(self.rules.trust.load_policy_trusts(policy, registry, session).await?),

@@ -9,13 +9,14 @@ use jiff::tz::Offset;
 use jiff::{SignedDuration, Timestamp};
 use quorate_rebuild::job::RebuildJob;
 use quorate_types::error::Error;
+use quorate_types::oci::platform::PlatformError;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::source::{is_same_source, to_source_uri};
 use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
 use quorate_verify::policy::rebuild::is_copy_of_other_repository;
-use quorate_verify::policy::{Builder, Glob, Policy};
+use quorate_verify::policy::{Builder, Glob, ImageRule, Policy};
 
 use crate::cli::value_parsers::{
     NAME_SEPARATORS, SeparatedList, flatten_lists, list_parser, normalize_image_name, parse_any_duration,
@@ -36,9 +37,11 @@ pub(super) struct RebuildScopeArgs {
     /// Build only this target [default: all of the policy]
     #[arg(long, value_name = "NAME", env = "QUORATE_TARGET")]
     target: Option<String>,
-    /// Platforms to build [default: of this machine]
-    #[arg(long = "platform", value_name = "PLATFORM", value_parser = list_parser(NAME_SEPARATORS, NixSystem::from_any_name), env = "QUORATE_BUILD_PLATFORM")]
-    system: Vec<SeparatedList<NixSystem>>,
+    /// Platforms to build, or `all` [default: of this machine]
+    ///
+    /// `all` means the platforms of each image in the policy, as far as this builder may vote for them.
+    #[arg(long = "platform", value_name = "PLATFORM", value_parser = list_parser(NAME_SEPARATORS, parse_platform_choice), env = "QUORATE_BUILD_PLATFORM")]
+    system: Vec<SeparatedList<PlatformChoice>>,
     /// Build only these branches and tags, such as `v*`
     ///
     /// May be repeated. The default is `refs` of the policy. Short forms are read as in a policy: `v*` matches git tags, and `main` is a branch.
@@ -62,6 +65,21 @@ pub(super) struct RebuildScopeArgs {
     /// Digits of the commit in the tag of a candidate, at least 7 [default: all]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(7..=64), env = "QUORATE_COMMIT_LENGTH")]
     commit_length: Option<u8>,
+}
+
+/// A value of `--platform`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PlatformChoice {
+    AllOfPolicy,
+    One(NixSystem),
+}
+
+fn parse_platform_choice(text: &str) -> Result<PlatformChoice, PlatformError> {
+    if text == "all" {
+        Ok(PlatformChoice::AllOfPolicy)
+    } else {
+        NixSystem::from_any_name(text).map(PlatformChoice::One)
+    }
 }
 
 fn parse_repository_or_candidate(text: &str) -> Result<(Repository, Option<Reference>), ReferenceError> {
@@ -149,6 +167,7 @@ impl RebuildScopeArgs {
                     url,
                     source_uri,
                     refs: self.expand_ref_patterns(policy, &repository)?,
+                    systems: self.select_systems(builder, &rules)?,
                 });
             }
         }
@@ -164,7 +183,6 @@ impl RebuildScopeArgs {
 
         Ok(RebuildScope {
             projects,
-            systems: self.select_systems(builder)?,
             target: self.target.clone(),
             since: self.since,
             max_refs: self.newest,
@@ -174,10 +192,12 @@ impl RebuildScopeArgs {
         })
     }
 
-    /// The jobs of `--work` for this machine. Without `--platform`, these are all jobs.
+    /// The jobs of `--work` for this machine. Unless `--platform` names platforms, these are all jobs.
     pub(super) fn select_jobs(&self, mut jobs: Vec<RebuildJob>) -> Vec<RebuildJob> {
-        let systems = flatten_lists(&self.system);
-        jobs.retain(|job| systems.is_empty() || systems.contains(&job.system));
+        let choices = flatten_lists(&self.system);
+        if !choices.is_empty() && !choices.contains(&PlatformChoice::AllOfPolicy) {
+            jobs.retain(|job| choices.contains(&PlatformChoice::One(job.system)));
+        }
         jobs
     }
 
@@ -261,9 +281,31 @@ impl RebuildScopeArgs {
         Ok(vec![(to_git_url(url), listed.map(|listed| (*listed).clone()).or(uri))])
     }
 
-    pub(super) fn select_systems(&self, builder: Option<&Builder>) -> Result<Vec<NixSystem>, Error> {
-        let mut systems: BTreeSet<NixSystem> = flatten_lists(&self.system).into_iter().collect();
-        if systems.is_empty() {
+    /// The systems to build for the image of `rules`. Without a policy, there is no `builder`.
+    pub(super) fn select_systems(
+        &self,
+        builder: Option<&Builder>,
+        rules: &[&ImageRule],
+    ) -> Result<Vec<NixSystem>, Error> {
+        let mut systems = BTreeSet::new();
+        for choice in flatten_lists(&self.system) {
+            match (choice, builder) {
+                (PlatformChoice::One(system), _) => systems.extend([system]),
+                (PlatformChoice::AllOfPolicy, Some(builder)) => {
+                    let listed =
+                        rules.iter().flat_map(|rule| rule.required.values().chain(rule.optional.values()));
+                    systems.extend(listed.copied().filter(|system| builder.can_vote_for(*system)));
+                }
+                (PlatformChoice::AllOfPolicy, None) => {
+                    return Err(Error::invalid_request(
+                        "`--platform all` needs a policy, and this run reads none",
+                    )
+                    .hint("name the platform, as in `--platform amd64`"));
+                }
+            }
+        }
+
+        if self.system.is_empty() {
             let own_system = NixSystem::from_any_name(std::env::consts::ARCH);
             systems.insert(own_system.map_err(|_| {
                 Error::invalid_request("the platform of this machine is not known").hint("add `--platform`")

@@ -7,7 +7,7 @@ use quorate_rebuild::signer_keys::SignerKeys;
 use quorate_rebuild::source_check::SourceRequirements;
 use quorate_types::error::Error;
 use quorate_verify::branch_pattern::BranchPattern;
-use quorate_verify::policy::Policy;
+use quorate_verify::policy::{Glob, Policy};
 
 use crate::cli::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_path};
 use crate::ops::rebuild::RebuildProject;
@@ -47,6 +47,22 @@ impl SourceCheckArgs {
         Ok(SourceRequirements { signers, branches })
     }
 
+    /// Whether each git tag that the policy and `--ref` allow can get this builder's vote.
+    pub(super) fn admits_unchecked_git_tags(
+        &self,
+        projects: &[RebuildProject],
+        policy: Option<&Policy>,
+    ) -> bool {
+        let builds_git_tags = |project: &RebuildProject| {
+            let rules = policy.map(|policy| policy.rules_for_repository(&project.repository));
+            allows_git_tags(project.refs.iter().map(Glob::as_str))
+                && rules.is_none_or(|rules| {
+                    rules.iter().any(|rule| allows_git_tags(rule.refs.iter().map(String::as_str)))
+                })
+        };
+        self.signed_by.is_empty() && self.on_branch.is_empty() && projects.iter().any(builds_git_tags)
+    }
+
     /// A policy keeps the former name of a git repository in `sources`, and a stranger may own that name now. So the
     /// branches of only one source count.
     pub(super) fn require_one_source(
@@ -75,4 +91,15 @@ impl SourceCheckArgs {
         }
         Ok(())
     }
+}
+
+/// Whether a git tag can match these patterns, as it can match `refs/tags/v*` or `refs/*`. An empty list allows each ref.
+fn allows_git_tags<'a>(mut patterns: impl ExactSizeIterator<Item = &'a str>) -> bool {
+    const GIT_TAGS: &str = "refs/tags/";
+
+    patterns.len() == 0
+        || patterns.any(|pattern| {
+            pattern.starts_with(GIT_TAGS)
+                || pattern.split_once('*').is_some_and(|(start, _)| GIT_TAGS.starts_with(start))
+        })
 }

@@ -262,7 +262,7 @@ impl RebuildRun<'_> {
             "the git tag has moved, but `{tag}` is already released from commit {:.12}; release this commit under a new version",
             released.as_str()
         );
-        let rows = self.scope.systems.iter().map(|system| new_report_row(project, git_ref, Some(*system)));
+        let rows = project.systems.iter().map(|system| new_report_row(project, git_ref, Some(*system)));
         Some(rows.map(|row| RebuildTask::Report(row.with_status(RebuildStatus::Waiting, &detail))).collect())
     }
 
@@ -340,25 +340,12 @@ impl RebuildRun<'_> {
                 tasks.extend(plan(image, std::slice::from_ref(git_ref)).await?);
             } else {
                 let tried: Vec<&str> = shared_tags.iter().chain(&own_tag).map(Tag::as_str).collect();
-                let detail = format!(
-                    "waiting for its candidate; looked for {}. {}",
-                    tried.join(", "),
-                    if self.has_several_images() {
-                        "An image has none for the git tags from before it was added, which `--since` leaves out"
-                    } else {
-                        "If its CI job has failed for good, delete the git tag"
-                    }
-                );
+                let detail = format!("waiting for its candidate; looked for {}", tried.join(", "));
                 let row = new_report_row(project, git_ref, None).with_status(RebuildStatus::Waiting, detail);
                 tasks.push(RebuildTask::Report(row));
             }
         }
         Ok(tasks)
-    }
-
-    /// Whether a git tag without a candidate may have released another image of the policy.
-    fn has_several_images(&self) -> bool {
-        self.context.as_ref().is_some_and(|context| context.policy.image_rules().len() > 1)
     }
 
     /// The tasks for refs of one commit whose candidate is `image`.
@@ -399,7 +386,7 @@ impl RebuildRun<'_> {
         let policy = self.context.as_ref().map(|context| context.policy);
 
         let mut tasks = Vec::new();
-        for &system in &self.scope.systems {
+        for &system in &project.systems {
             let target = self.scope.target.clone();
             let work = if let (Some(policy), Some(GatheredImage { candidate, evidence, .. })) =
                 (policy, votes)

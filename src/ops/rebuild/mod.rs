@@ -51,12 +51,12 @@ pub(crate) struct RebuildProject {
     pub(crate) source_uri: Option<String>,
     /// The full patterns of `--ref`. Empty: all branches and tags that the policy allows.
     pub(crate) refs: Vec<Glob>,
+    pub(crate) systems: Vec<NixSystem>,
 }
 
 /// The part of the work that this machine does.
 pub(crate) struct RebuildScope {
     pub(crate) projects: Vec<RebuildProject>,
-    pub(crate) systems: Vec<NixSystem>,
     pub(crate) target: Option<String>,
     pub(crate) since: TagTimeLimit,
     /// The most tags, and the most branches, of one project.
@@ -169,17 +169,18 @@ impl RebuildRun<'_> {
     fn note_unbuilt_systems(&self) {
         let Some(JudgingContext { policy, .. }) = &self.context else { return };
         let builder = policy.builders().iter().find(|builder| builder.name == self.voter.name);
-        let rules =
-            self.scope.projects.iter().flat_map(|project| policy.rules_for_repository(&project.repository));
-        let others: BTreeSet<&str> = rules
-            .flat_map(|rule| {
+
+        let mut others = BTreeSet::new();
+        for project in &self.scope.projects {
+            for rule in policy.rules_for_repository(&project.repository) {
                 let required_since = rule.since.keys().filter_map(|platform| rule.optional.get(platform));
-                rule.required.values().chain(required_since)
-            })
-            .filter(|system| !self.scope.systems.contains(system))
-            .filter(|system| builder.is_some_and(|builder| builder.can_vote_for(**system)))
-            .map(NixSystem::tag_suffix)
-            .collect();
+                let unbuilt = rule.required.values().chain(required_since).filter(|system| {
+                    !project.systems.contains(system)
+                        && builder.is_some_and(|builder| builder.can_vote_for(**system))
+                });
+                others.extend(unbuilt.map(NixSystem::tag_suffix));
+            }
+        }
 
         if !others.is_empty() {
             let others = Vec::from_iter(others).join(",");

@@ -18,6 +18,7 @@ mod rebuild;
 mod rebuild_access;
 mod rebuild_layers;
 mod rebuild_named_image;
+mod rebuild_options;
 mod rebuild_search;
 mod rebuild_state;
 mod rebuild_submodules;

@@ -30,7 +30,7 @@ fn a_candidate_is_found_by_its_git_tag() {
         let commit = publish_and_vote(&project, git_tag);
         let detail = first_build_detail(&project.rebuild(&OTHER_PREFIX).exits(0));
         assert!(detail.contains(&format!("ci-{commit}, ")), "{detail}");
-        assert!(detail.contains(&format!("{candidate}. If its CI job has failed")), "{detail}");
+        assert!(detail.ends_with(candidate), "{detail}");
 
         publish_as(&project, git_tag, IMAGE, candidate);
         assert_eq!(list_build_statuses(&project.rebuild(&OTHER_PREFIX).exits(0)), ["v1.4.2 voted"]);
@@ -123,6 +123,7 @@ fn a_candidate_beyond_the_age_limit_gets_a_note() {
 --- stdout
 nothing to build: no branch or recent tag has a candidate for this platform
 --- stderr
+warning: this builder checks no source, so a stolen token that can push a git tag also gets this vote. Add `--signed-by FILE`, `--on-branch BRANCH`, or both
 note: the age limit leaves out 1 git tag; `--since any` lifts it
 --- exit code 0
 

@@ -49,6 +49,7 @@ server1.example/acme/app
     or certificate identity as compromised.
 0 new votes, 0 earlier, 1 open
 --- stderr
+warning: this builder checks no source, so a stolen token that can push a git tag also gets this vote. Add `--signed-by FILE`, `--on-branch BRANCH`, or both
 warning: the policy has revoked this builder's key (key-compromised): use a new `--key`
 --- exit code 0
 
@@ -118,14 +119,24 @@ fn a_renewal_that_differs_is_notified_and_gets_no_dissent() {
 fn a_run_warns_if_it_signs_without_the_policy() {
     let project = new_project();
     publish_and_vote(&project, "v1.0.0");
-    let options = [&project.env.repository(), "--source", SOURCE, "--target", "app", "-o", "text"];
+    let options = [
+        &project.env.repository(),
+        "--source",
+        SOURCE,
+        "--target",
+        "app",
+        "--on-branch",
+        "main",
+        "-o",
+        "text",
+    ];
     let mut rebuild = project.rebuild_command(&options);
     rebuild.env_remove("QUORATE_POLICY").env("QUORATE_POLICY_REF", "origin/main");
 
     remove_root_warning(ProgramOutput::from_command(&mut rebuild)).shows(snapbox::str![[r#"
 --- stdout
 server1.example/acme/app
-✓ v1.0.0  linux/amd64  identical, voted
+✓ v1.0.0  linux/amd64  identical, voted; on the branch main
 1 new vote, 0 earlier, 0 open
 --- stderr
 warning: `rebuild` ignores QUORATE_POLICY_REF, and only reads the file of `--policy`

@@ -275,7 +275,8 @@ fn faulty_machines(account: TestAccount) {
 
     let chown = format!("chown 42 .; {COPY}");
     let failed = run(&hide("newuidmap"), &chown).exits(3).notes("`apt-get install uidmap`");
-    assert!(failed.stderr.starts_with("warning: builds get no subordinate IDs"), "{}", failed.stderr);
+    let (before_build, _) = failed.stderr.split_once("\nbuilding ").unwrap();
+    assert!(before_build.contains("warning: builds get no subordinate IDs"), "{}", failed.stderr);
     run("set -- --no-new-privs \"$@\"", &chown).exits(3).notes("remove `NoNewPrivileges=`");
 
     project.install_script("compiler", "true");

@@ -9,7 +9,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::Command;
 
-use crate::upstream::{ROOT_WARNING, UpstreamProject};
+use crate::upstream::{ROOT_WARNING, SOURCE_WARNING, UpstreamProject};
 use crate::{AMD64, ARM64, ProgramOutput, clean_command};
 
 /// The architecture and the Nix system of this machine.
@@ -118,6 +118,7 @@ impl FlakeProject {
         let warnings = run.stderr.lines().filter(|line| line.contains("warning"));
         warnings
             .filter(|line| !line.contains("outside the sandbox of Nix") && *line != ROOT_WARNING)
+            .filter(|line| !line.starts_with(SOURCE_WARNING))
             .collect()
     }
 

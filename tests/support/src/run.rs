@@ -108,7 +108,13 @@ impl ProgramOutput {
     /// Asserts that stderr begins with `error:` and contains `text`.
     #[track_caller]
     pub fn fails_with(self, text: &str) -> Self {
-        assert!(self.stderr.starts_with("error: "), "no `error:` first: {}", self.stderr);
+        // Most builders of the tests check no source.
+        let first_line = self.stderr.lines().find(|line| !line.starts_with(crate::upstream::SOURCE_WARNING));
+        assert!(
+            first_line.is_some_and(|line| line.starts_with("error: ")),
+            "no `error:` first: {}",
+            self.stderr
+        );
         assert!(self.stderr.contains(text), "{text:?} is not in: {}", self.stderr);
         self
     }

@@ -170,6 +170,9 @@ pub fn first_build_detail(run: &ProgramOutput) -> String {
 /// The warning before the first build of a flake, if root runs the tests.
 pub const ROOT_WARNING: &str = "warning: Nix runs as root, so a flake may take over this machine. Run `rebuild` in an account of its own";
 
+/// The start of the warning of a builder without `--signed-by` and `--on-branch`.
+pub const SOURCE_WARNING: &str = "warning: this builder checks no source";
+
 /// The output that each account gets.
 pub fn remove_root_warning(run: ProgramOutput) -> ProgramOutput {
     ProgramOutput { stderr: run.stderr.replace(&format!("{ROOT_WARNING}\n"), ""), ..run }
