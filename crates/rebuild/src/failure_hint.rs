@@ -22,7 +22,7 @@ const CAUSES: [(&[&str], &str); 3] = [
     ),
 ];
 /// Parts of Nix's messages in lower case, and the hint for their cause.
-const NIX_CAUSES: [(&[&str], &str); 6] = [
+const NIX_CAUSES: [(&[&str], &str); 7] = [
     (
         &["is required to build", "required system", "exec format error"],
         "a step for another platform needs an emulator: install QEMU (Debian: `qemu-user-static`) and add the system to `extra-platforms` in nix.conf, or build only this machine's `--platform`",
@@ -32,13 +32,11 @@ const NIX_CAUSES: [(&[&str], &str); 6] = [
         "check `--package` and `--platform` against the outputs that `nix flake show` lists. `--package` also takes an output such as `.#images.app`",
     ),
     (
-        &[
-            "http error 401",
-            "http error 403",
-            "http error 404",
-            "could not read username",
-            "permission denied (publickey",
-        ],
+        &["could not read username"],
+        "if this input is private, add a login that can only read it to `~/.netrc` of this user",
+    ),
+    (
+        &["http error 401", "http error 403", "http error 404", "permission denied (publickey"],
         "if this input is private, give this user a login that can read it: `netrc-file` or `access-tokens` in nix.conf, or a login of git",
     ),
     (
@@ -167,6 +165,18 @@ mod tests {
         let offline = ["Temporary failure resolving 'deb.debian.org'".to_owned()];
         assert!(find_sandbox_hint(&offline, false, &[]).unwrap().contains("--network"));
         assert_eq!(find_sandbox_hint(&offline, true, &[]), None);
+    }
+
+    /// Nix fetches such an input with git, which reads no login from nix.conf.
+    #[test]
+    fn a_private_git_input_gets_the_login_of_git() {
+        let log =
+            ["fatal: could not read Username for 'https://git.example': terminal prompts disabled"
+                .to_owned()];
+        assert_eq!(
+            find_nix_hint(&log),
+            Some("if this input is private, add a login that can only read it to `~/.netrc` of this user")
+        );
     }
 
     #[test]

@@ -839,8 +839,9 @@ codes! {
             Unstable = "unstable",
                 meaning: "Two builds of one commit on this machine gave different images, or a derivation had two \
                     different outputs.",
-                fix: "run the printed `quorate compare` or read the log, and make the build reproducible; `--retry` builds \
-                    again";
+                fix: "run the printed `quorate compare` or read the log. The project makes the build reproducible for a new \
+                    release. Withdrawing this candidate ends the failure",
+                see: "reference/rebuild.md#give-up-a-version";
             Contradiction = "contradiction",
                 meaning: "A vote names a source, tag, sequence or target that git or the policy does not confirm.",
                 fix: "if the git repository was renamed, add its new URL to `sources` in the policy. Otherwise, ask the \
@@ -849,15 +850,17 @@ codes! {
             SourceUnsigned = "source-unsigned",
                 meaning: "The git tag, or the commit of a branch, has no signature by a valid key of `--signed-by`. Or the \
                     tag was signed under another name.",
-                fix: "ask the project who pushed it; delete a stranger's tag, and sign a real release with `git tag -s`. \
+                fix: "ask the project who pushed it. A maintainer releases again, with a new version and `git tag -s`. \
                     An SSH key needs the git settings `gpg.format=ssh` and `user.signingKey`. \
                     If a maintainer has a new key, get it from that maintainer, and add it to `--signed-by`. \
-                    `--since` leaves out the releases from before the project signed its git tags";
+                    `--since` leaves out the releases from before the project signed its git tags",
+                see: "reference/rebuild.md#give-up-a-version";
             SourceOffBranch = "source-off-branch",
                 meaning: "No branch of `--on-branch` contains the commit.",
-                fix: "ask the project who pushed it, and delete a stranger's tag. For a real release, push or merge its \
+                fix: "ask the project who pushed it. For a real release, push or merge its \
                     commit to an allowed branch. For a backport, first protect its branch on the forge, and then add the \
-                    branch to `--on-branch`";
+                    branch to `--on-branch`",
+                see: "reference/rebuild.md#give-up-a-version";
             Invalid = "invalid",
                 meaning: "The policy or an option does not allow the vote.",
                 fix: "correct the setting that the report names";
