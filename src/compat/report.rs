@@ -95,6 +95,7 @@ pub mod init {
             other_builds: &[],
             settings: &[],
             old_jobs: &ExistingCiJobs::default(),
+            default_branch: None,
             linked_sources: &SubmodulesAndLfsFiles::default(),
             has_new_script: false,
             latest: LatestTagState::Absent,

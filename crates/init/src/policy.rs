@@ -109,24 +109,20 @@ refs = {refs:?} # votes that name another branch or git tag do not count
             "https://gitlab.com"
         };
         let names = self.list_certificate_names();
-        let mut lines = if let [name] = &names[..] {
-            format!("issuer = \"{issuer}\"\nsan = \"{name}\"\n")
-        } else {
-            let identities: Vec<String> = names
-                .iter()
-                .map(|name| format!("  {{ issuer = \"{issuer}\", san = \"{name}\" }},\n"))
-                .collect();
-            format!("identities = [\n{}]\n", identities.concat())
-        };
+        // An upgrade or a further image adds an identity, so even one identity is a list.
+        let identities: Vec<String> =
+            names.iter().map(|name| format!("  {{ issuer = \"{issuer}\", san = \"{name}\" }},\n")).collect();
+        let mut lines = format!("identities = [\n{}]\n", identities.concat());
 
         if names.iter().any(|name| name.contains('*')) {
             lines.push_str(MONITOR_COMMENT);
         }
-        if self.forge == Forge::GitHub && names.len() == 1 {
+        if self.forge == Forge::GitHub {
             let owner = self.repository.path().split('/').next().unwrap_or_default();
             let _ = writeln!(
                 lines,
-                "# Account names can change owners. To pin the account, use the `id` of https://api.github.com/users/{owner}:"
+                "# Account names can change owners. To pin the account, add this field inside each identity, with the `id` of\n\
+                 # https://api.github.com/users/{owner}:"
             );
             lines.push_str("# require = { source_repository_owner_identifier = \"ID\" }\n");
         }

@@ -260,10 +260,10 @@ impl EarlierSetup {
         let rebuild = start_rebuild_command(project).with_options("--build", project.build_command());
         if let Some(target) = &self.sibling_target {
             steps.push(format!(
-                "a second builder now needs one run for each variant: add `--target {target}` to its command, and also run `{rebuild} …`"
+                "a second builder now needs one run for each variant: add `--target {target}` to its command, and also run `{rebuild} …` with the same checks of the source"
             ));
         } else if project.build_command().is_some() {
-            steps.push(format!("a second builder now needs one run for each image, such as `{rebuild} …`"));
+            steps.push(format!("a second builder now needs one run for each image, such as `{rebuild} …` with the same checks of the source"));
         }
 
         steps

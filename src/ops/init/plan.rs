@@ -190,6 +190,7 @@ impl InitPlan {
             project,
             settings: &self.setting_rows,
             old_jobs: &detected.old_jobs,
+            default_branch: detected.default_branch.as_ref(),
             linked_sources: &detected.linked_sources,
             has_new_script: matches!(settings.build.value, BuildMethod::Dockerfile(_)),
             latest: settings.latest,

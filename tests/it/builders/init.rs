@@ -925,6 +925,37 @@ fn an_old_build_can_stay() {
 }
 
 #[test]
+fn the_step_of_an_upgrade_fits_the_policy() {
+    let checkout = Checkout::with_origin("git@github.com:acme/app.git");
+    checkout.run(&INIT).exits(0);
+    let (_, old_commit) = PIECES.split_once('@').unwrap();
+    let new_commit = "7".repeat(old_commit.len());
+
+    let page = include_str!("../../../docs/runbooks/upgrade.md");
+    let page = page.replace("OLD_COMMIT", old_commit).replace("NEW_COMMIT", &new_commit);
+    let [old, new] =
+        [old_commit, &new_commit].map(|commit| page.lines().find(|line| line.contains(commit)).unwrap());
+    checkout.write("quorate.toml", &checkout.read("quorate.toml").replace(old, &format!("{old}\n{new}")));
+
+    let policy = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
+    let certificates = policy["builders"][0]["certificates"].as_array().unwrap().iter();
+    let commits = certificates.map(|one| one["san"].as_str().unwrap().rsplit('@').next().unwrap());
+    assert_eq!(Vec::from_iter(commits), [old_commit, &new_commit]);
+}
+
+#[test]
+fn the_second_builder_checks_the_branches_that_have_the_releases() {
+    let checkout = Checkout::with_origin("git@github.com:acme/app.git");
+    run_git(&checkout.root(), &["symbolic-ref", "refs/remotes/origin/HEAD", "refs/remotes/origin/trunk"]);
+    for (options, branches) in
+        [(&[][..], "trunk"), (&["--branch", "trunk"], "trunk"), (&["--branch", "stable"], "stable")]
+    {
+        let preview = checkout.run(&[&INIT[..], &["--dry-run"], options].concat()).exits(0);
+        preview.notes(&format!("--platform all --on-branch {branches} --every 10m\n"));
+    }
+}
+
+#[test]
 fn copies_download_the_program_that_wrote_them() {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap();
     let (program, source) = (folder.path().join("bin/quorate"), folder.path().join("source"));

@@ -292,7 +292,7 @@ fn the_build_is_the_build_of_the_old_jobs() {
     ];
     assert_eq!(list_script_settings(&value), settings);
     assert_eq!(source, format!("from {WORKFLOW}:6"));
-    assert!(doubt.unwrap().contains("labels: N. Copy"));
+    assert!(doubt.unwrap().contains("labels: N"));
 
     // Text of a workflow never becomes code in the script.
     for hostile in ["-f '$(id)/Dockerfile' .", "--target 'a;id' .", "'`id`'"] {

@@ -48,7 +48,7 @@ fn the_build_job_keeps_its_attestations_and_gets_the_settings_of_the_script() {
     let run = run.notes("old.yml:\n      line 14: the option `build-contexts`\nNext steps:");
     run.notes("See docs/guides/merge-job.md")
         .notes(" sh ./build-image --settings\n")
-        .notes("second builder: see docs/guides/rebuilder.md");
+        .notes("second builder, and then make a release: see docs/guides/rebuilder.md");
 }
 
 #[test]

@@ -348,7 +348,7 @@ fn each_argument_that_the_script_lacks_is_named_without_its_value() {
     let checkout = project(&workflow_with(step).replacen("push:", events, 1));
 
     let run = checkout.run(&["init", "--only", "build-image"]).exits(0);
-    let run = run.notes("these arguments and labels: A, B, C, D, E. Copy each value");
+    let run = run.notes("these arguments and labels: A, B, C, D, E");
     let texts = run.stderr + &checkout.read("build-image");
     assert!(
         texts.contains("CHANNEL=stable") && !texts.contains("hidden-default") && !texts.contains("trial")
@@ -380,8 +380,13 @@ fn other_work_is_listed_also_in_the_step_that_builds() {
         project(&workflow_with(steps))
             .run(words)
             .exits(0)
-            .notes(&format!("{list}{of_job}  - the secret PULL_SECRET"));
+            .notes(&format!("{list}{of_job}  - the secret PULL_SECRET"))
+            .notes("quorate rebuild --check --network --pass-env PULL_SECRET\n");
     }
+    project(&workflow_with(steps))
+        .run(&["init", "--dry-run"])
+        .exits(0)
+        .notes("--every 10m --network --pass-env PULL_SECRET --build 'sh ./build-image'\n");
 
     let pipeline = "a:\n  script:\n    - cachix use acme\n    - nix build --impure .#image\n    - docker push acme/app\n";
     let run = project_with(&[(".gitlab-ci.yml", pipeline)]).run(&["init"]).exits(0);

@@ -80,7 +80,7 @@ fn release_on_gitea([gitea, modules, runner, node, bwrap, buildkit, cosign, skop
     project.verify_record(cosign);
 
     project.let_second_builder_push();
-    project.git(&["checkout", "--quiet", "-b", "hotfix", "v1.0.0"]);
+    project.start_hotfix_branch();
     // The jobs of the hotfix must count the votes of 1.1.0, too.
     project.git(&["checkout", "--quiet", "main", "--", WORKFLOW]);
     let hotfix = project.push_version("1.0.1");
@@ -227,7 +227,7 @@ fn follow_later_steps([gitea, modules, runner, node, bwrap, buildkit, ..]: [&Pat
     project.push_changes("Require two builders");
 
     // The jobs of a backport only count the second vote if its branch names the repository too.
-    project.git(&["checkout", "--quiet", "-b", "hotfix", "v1.0.0"]);
+    project.start_hotfix_branch();
     let [blind, fixed] = [("1.0.1", false), ("1.0.2", true)].map(|(version, names_repository)| {
         project.git(&["checkout", "--quiet", "hotfix"]);
         if names_repository {
@@ -268,7 +268,7 @@ impl<'a> ForgeProject<'a> {
     }
 
     /// Follows "Add a platform" for the policy, the jobs and the second builder.
-    fn add_arm64(&mut self) {
+    fn add_arm64(&self) {
         let time = self.git(&["log", "-1", "--format=%ct"]);
         self.write("quorate.toml", &require_arm64(&self.read("quorate.toml"), &time));
 
@@ -280,8 +280,12 @@ impl<'a> ForgeProject<'a> {
         self.edit(WORKFLOW, "--arch amd64", "--arch amd64,arm64");
         // The second builder now votes while the job waits.
         self.edit(WORKFLOW, "--wait 1s", "--wait 2h");
+    }
 
-        self.advice = replace_printed(&self.advice, "--platform amd64", "--platform amd64,arm64");
+    /// Creates the branch `hotfix` at 1.0.0. The owner of the second builder adds it to the check of the source.
+    fn start_hotfix_branch(&mut self) {
+        self.git(&["checkout", "--quiet", "-b", "hotfix", "v1.0.0"]);
+        self.advice = replace_printed(&self.advice, "--on-branch main", "--on-branch main,hotfix");
     }
 
     /// Pushes a git tag that starts no workflow, and runs the line that `init` printed for the bot.

@@ -311,12 +311,8 @@ fn repeat_old_build(
     let is_known = |package: &FlakePackage| flake_images.iter().any(|image| image.package == *package);
     let (method, doubt) = match old.build {
         ExistingBuild::Dockerfile(build) if has_file(&build.file) => {
-            let doubt = join_distinct(build.unread_names.iter().map(String::as_str)).map(|names| {
-                format!(
-                    "the script lacks or guesses these arguments and labels: {names}. Copy each value into it, unless it is \
-                     a secret or differs between runs"
-                )
-            });
+            let doubt = join_distinct(build.unread_names.iter().map(String::as_str))
+                .map(|names| format!("the script lacks or guesses these arguments and labels: {names}"));
             (BuildMethod::Dockerfile(build.clone()), doubt)
         }
         ExistingBuild::Flake(name) => {

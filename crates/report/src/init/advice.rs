@@ -5,7 +5,7 @@ use std::path::Path;
 
 use quorate_init::{
     BUILDKIT_VERSION, BuildChoice, CiSecret, ExistingCiJobs, Forge, GeneratedFile, LatestTagState,
-    ProjectSettings, SIGNING_RUNNER_LABEL, SubmodulesAndLfsFiles, list_required_secrets,
+    ProjectSettings, ReleaseBranch, SIGNING_RUNNER_LABEL, SubmodulesAndLfsFiles, list_required_secrets,
 };
 use quorate_verify::policy::forge_patterns::ProtectedRefs;
 
@@ -32,6 +32,8 @@ pub struct InitAdvice<'a> {
     pub other_builds: &'a [BuildChoice],
     pub settings: &'a [DerivedSettingRow],
     pub old_jobs: &'a ExistingCiJobs,
+    /// `None` if the checkout does not know the default branch of its remote.
+    pub default_branch: Option<&'a ReleaseBranch>,
     pub linked_sources: &'a SubmodulesAndLfsFiles,
     /// Whether `init` writes the script that runs BuildKit.
     pub has_new_script: bool,

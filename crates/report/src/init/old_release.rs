@@ -62,7 +62,7 @@ impl InitAdvice<'_> {
         )))
     }
 
-    fn select_old_jobs(&self) -> ExistingReleaseJobs<'_> {
+    pub(super) fn select_old_jobs(&self) -> ExistingReleaseJobs<'_> {
         self.old_jobs.select_release_jobs(Some(self.project.image())).with_variant(self.project.variant())
     }
 
@@ -171,7 +171,7 @@ impl InitAdvice<'_> {
         let variant = tags.iter().find_map(|tag| ImageVariant::in_suffixed_tag(tag));
         let variant = variant.as_ref().map_or("NAME", ImageVariant::as_str);
         Some(AdviceParagraph::new(format!(
-            "old jobs still move `{}` without votes. A tag of this image needs an `[[image.tag]]`, and another image \
+            "old jobs still move `{}` without votes. If such a tag belongs to another image, run \
              `init --variant {variant}` with its `--build` or `--package`",
             tags.join("`, `")
         )))

@@ -17,23 +17,29 @@ pub(super) fn list_other_steps(
     let mut paragraphs: Vec<_> =
         files.filter_map(|steps| describe_file(steps, build, kept_options)).collect();
 
-    let mut options = steps.iter().flat_map(|step| step.list_other_options(build));
     let hint = match build {
         BuildMethod::Flake(_) if steps.iter().any(|step| step.uses_nix_cache) => Some(
             "for a Nix cache that no other builder uses, set the input `cachix-name` or `attic-endpoint`",
         ),
-        BuildMethod::Dockerfile(_)
-            if options.any(|(_, name)| name.contains("secret") || name.ends_with("ssh")) =>
-        {
-            Some(
-                "the secret PULL_SECRET becomes the build secret `pull`. Use that name in the Dockerfile and in a build job \
-                 that you keep, and give `rebuild` the option `--pass-env PULL_SECRET`",
-            )
-        }
+        _ if find_secret_variable(jobs, build).is_some() => Some(
+            "the secret PULL_SECRET becomes the build secret `pull`. Use that name in the Dockerfile and in a build job \
+             that you keep. `rebuild` reads it from the variable PULL_SECRET",
+        ),
         _ => None,
     };
     paragraphs.extend(hint.map(AdviceParagraph::new));
     paragraphs
+}
+
+/// The variable for `--pass-env`, if the old jobs give their Dockerfile a secret.
+pub(super) fn find_secret_variable(
+    jobs: &ExistingReleaseJobs<'_>,
+    build: &BuildMethod,
+) -> Option<&'static str> {
+    let steps = jobs.list_steps();
+    let mut options = steps.iter().flat_map(|step| step.list_other_options(build));
+    let has_secret = options.any(|(_, name)| name.contains("secret") || name.ends_with("ssh"));
+    (has_secret && matches!(build, BuildMethod::Dockerfile(_))).then_some("PULL_SECRET")
 }
 
 fn describe_file(steps: &[&OldStep], build: &BuildMethod, kept_options: &[&str]) -> Option<AdviceParagraph> {

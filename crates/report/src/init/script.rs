@@ -2,9 +2,10 @@
 
 use quorate_init::{BUILD_SCRIPT_COMMAND, ExistingReleaseJobs, FileLine, SubmodulesAndLfsFiles};
 
-use super::old_steps::list_other_steps;
+use super::old_steps::{find_secret_variable, list_other_steps};
 use super::paragraph::{AdviceParagraph, cite_page, render_next_steps, write_sections};
 use super::{DerivedSettingRow, InitRun};
+use crate::printed_command::PrintedCommand;
 
 /// The inputs and options that stay in the build job, and do not change the image that the builders compare.
 const JOB_OPTIONS: [&str; 10] = [
@@ -31,11 +32,15 @@ pub fn render_script_advice(
     let mut text = run.render_settings("settings of the script", settings, false, columns);
 
     let lacking = list_other_steps(jobs, run.build, &JOB_OPTIONS);
-    write_sections(&mut text, &[("Not in the script, so they must not change the image", lacking)], columns);
+    write_sections(&mut text, &[("Not in the script", lacking)], columns);
 
+    let check = PrintedCommand::without_arguments("rebuild")
+        .with_switch("--check")
+        .with_switch("--network")
+        .with_options("--pass-env", find_secret_variable(jobs, run.build));
     let other_steps = [
         AdviceParagraph::new("commit the script, and build twice:")
-            .with_lines(["quorate rebuild --check --network".to_owned()]),
+            .with_lines([check.to_string()]),
         AdviceParagraph::new(format!(
             "in your build job, build with docker/build-push-action, and give it the output of this command. See \
              {}:",
@@ -43,7 +48,7 @@ pub fn render_script_advice(
         ))
         .with_lines([format!("{BUILD_SCRIPT_COMMAND} --settings")]),
         AdviceParagraph::new(format!(
-            "make a release, and add the second builder: see {}",
+            "add the second builder, and then make a release: see {}",
             cite_page("docs/guides/rebuilder.md")
         )),
     ];

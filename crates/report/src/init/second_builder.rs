@@ -4,10 +4,10 @@ use quorate_init::{
     BUILD_SCRIPT_COMMAND, BUILDKIT_VERSION, FlakeOutputs, Forge, POLICY_PATH, ProjectSettings,
     SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH,
 };
-use quorate_types::oci::NixSystem;
 use quorate_verify::policy::TransparencyLevel;
 
 use super::advice::InitAdvice;
+use super::old_steps::find_secret_variable;
 use super::paragraph::{AdviceParagraph, cite_page};
 use crate::printed_command::PrintedCommand;
 
@@ -26,7 +26,7 @@ impl InitAdvice<'_> {
             }
         } else {
             let build = self.project.build_command().filter(|build| !needs_docker(build))?;
-            command = self.add_git_hosts(command).with_switch("--network");
+            command = self.add_script_options(command);
             if build != BUILD_SCRIPT_COMMAND {
                 command = command.with_option("--build", build);
             }
@@ -60,6 +60,7 @@ impl InitAdvice<'_> {
         if project.forge() == Forge::GitHub {
             start.push_str(": give its account no such access, and its token no scope `repo`");
         }
+        start.push_str(". Protect each branch of `--on-branch`");
         if project.build_command().is_some_and(needs_docker) {
             start.push_str(". COMMAND must build the same image as the CI jobs, without a Docker daemon");
         } else if self.has_new_script && project.systems().len() > 1 {
@@ -141,6 +142,21 @@ impl InitAdvice<'_> {
         rebuild.with_options("--git-host", self.linked_sources.other_hosts.iter())
     }
 
+    /// Adds the options that a build command needs in the sandbox.
+    fn add_script_options(&self, rebuild: PrintedCommand) -> PrintedCommand {
+        let secret = self.run.and_then(|run| find_secret_variable(&self.select_old_jobs(), run.build));
+        self.add_git_hosts(rebuild).with_switch("--network").with_options("--pass-env", secret)
+    }
+
+    /// The branches that have the released commits. Unlike `--signed-by`, this check also fits the git tags of a bot.
+    fn list_source_branches(&self) -> String {
+        let default_branch = self.default_branch.map_or("main".to_owned(), ToString::to_string);
+        let mut branches = Vec::from_iter(self.project.releases_git_tags().then_some(default_branch));
+        branches.extend(self.project.branch().map(ToString::to_string));
+        branches.dedup();
+        branches.join(",")
+    }
+
     /// Adds the options that name the outputs of a flake.
     fn add_package(&self, rebuild: PrintedCommand, outputs: &FlakeOutputs) -> PrintedCommand {
         let rebuild = if outputs.has_submodules() { self.add_git_hosts(rebuild) } else { rebuild };
@@ -156,11 +172,11 @@ impl InitAdvice<'_> {
 
     fn compose_rebuild(&self) -> PrintedCommand {
         let project = self.project;
-        let systems: Vec<&str> = project.systems().iter().map(NixSystem::tag_suffix).collect();
         let mut command = start_rebuild_command(project)
             .with_option("--policy", POLICY_PATH)
             .with_option("--key", "../basement.key")
-            .with_option("--platform", systems.join(","))
+            .with_option("--platform", "all")
+            .with_option("--on-branch", self.list_source_branches())
             .with_option("--every", "10m")
             .with_options("--trusted-root", self.trusted_root_path())
             .with_options("--transparency", project.transparency().map(TransparencyLevel::as_str))
@@ -168,7 +184,7 @@ impl InitAdvice<'_> {
 
         if let Some(build) = project.build_command() {
             let build = if needs_docker(build) { "COMMAND" } else { build };
-            command = self.add_git_hosts(command).with_switch("--network").with_option("--build", build);
+            command = self.add_script_options(command).with_option("--build", build);
         }
         if let Some(outputs) = project.flake_outputs().filter(|_| project.has_own_installables()) {
             command = self.add_package(command, outputs);
