@@ -1,6 +1,6 @@
 # The container `build` has no secret. The container `sign` starts after it has ended.
 #
-#   kubectl create configmap rebuild-policy --from-file=quorate.toml   # and each key file that it names
+#   kubectl create configmap rebuild-policy --from-file=quorate.toml --from-file=allowed_signers   # and each key file of the policy
 #   kubectl create secret generic rebuild --from-file=basement.key --from-file=auth.json
 apiVersion: batch/v1
 kind: CronJob
@@ -28,7 +28,7 @@ spec:
               # After a failed build (exit code 3) or a finding (1), the other builds still get their votes. The
               # container `sign` then fails the Job.
               args:
-                - quorate rebuild --policy policy/quorate.toml --builder basement --ref 'refs/tags/*' --build-only builds --build 'sh ./build' || { test $? != 2 && touch outcome/failed; }
+                - quorate rebuild --policy policy/quorate.toml --builder basement --ref 'refs/tags/*' --signed-by policy/allowed_signers --on-branch main --build-only builds --build 'sh ./build' || { test $? != 2 && touch outcome/failed; }
               securityContext: &restricted
                 allowPrivilegeEscalation: false
                 capabilities: { drop: [ALL] }
@@ -42,7 +42,7 @@ spec:
               workingDir: /
               command: [sh, -c]
               args:
-                - quorate rebuild --policy policy/quorate.toml --builder basement --ref 'refs/tags/*' --sign-only builds --key secrets/basement.key && test ! -e outcome/failed
+                - quorate rebuild --policy policy/quorate.toml --builder basement --ref 'refs/tags/*' --signed-by policy/allowed_signers --on-branch main --sign-only builds --key secrets/basement.key && test ! -e outcome/failed
               env:
                 - { name: REGISTRY_AUTH_FILE, value: /secrets/auth.json }
               securityContext: *restricted

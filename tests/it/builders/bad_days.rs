@@ -117,12 +117,12 @@ impl Project {
         self.run_round().exits(0);
 
         self.run(
-            "git init --quiet maintainer
+            "git init --quiet --initial-branch=main maintainer
             cp quorate.toml root.json maintainer
             cd maintainer
             git add quorate.toml
             git -c user.name=a -c user.email=a@r.example commit --quiet --allow-empty --message policy
-            git update-ref refs/remotes/origin/main HEAD
+            git config remote.origin.url \"$PWD\"
             echo '# an edit' >> quorate.toml",
         )
         .exits(0);
@@ -160,10 +160,12 @@ fn release_a_fix_while_the_builder_is_down(project: &mut Project) {
     assert!(explanation.contains("spare"), "{explanation}");
 
     // Signed git tags need ssh-keygen, which only the tests with peers have.
-    let page = OPERATIONS_PAGE.replace("\\\n", "").replace("--signed-by allowed_signers", "");
-    for start in ["quorate key generate", "quorate policy add-builder", "quorate rebuild"] {
-        let step = find_line(&page, start).replace("../", "");
-        project.run(&step.replace("1.6.1", "1.0.1").replace("amd64,arm64", "amd64")).exits(0);
+    let script = BUILDER_PAGE.split("```sh\n").find(|block| block.contains("--package image")).unwrap();
+    let (script, _) = script.split_once("```").unwrap();
+    let script = script.replace("--signed-by allowed_signers", "").replace("2026-12-30T09:41:07Z", "2d");
+    project.upstream.env.write("run", script.replace("ghcr.io/acme/app", &project.upstream.env.repository()));
+    for start in ["quorate key generate", "quorate policy add-builder", "sh run"] {
+        project.run(&find_line(OPERATIONS_PAGE, start).replace("../", "").replace("1.6.1", "1.0.1")).exits(0);
     }
     project.promote("1.0.1").exits(0);
 
@@ -254,6 +256,6 @@ fn a_second_image_stops_no_vote_and_costs_no_git_tag() {
     let rebuild = "quorate rebuild --key basement.key --policy quorate.toml --state basement -o json";
     project.run(&format!("{rebuild} --package image")).exits(2).notes("leave out these options");
     let round = project.run(rebuild).exits(0).stdout;
-    assert!(round.contains("from before it was added") && !round.contains("delete the git tag"), "{round}");
+    assert!(round.contains("waiting for its candidate") && !round.contains("delete"), "{round}");
     project.promote("1.1.0").exits(0);
 }

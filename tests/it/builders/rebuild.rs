@@ -784,7 +784,8 @@ fn the_two_halves_in_the_examples_give_a_vote() {
         let text = fs::read_to_string(
             Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/rebuilder").join(example),
         );
-        let text = text.unwrap();
+        // Signed git tags need ssh-keygen, which only the tests with peers have.
+        let text = text.unwrap().replace("\\\n", "").replace("--signed-by policy/allowed_signers", "");
         let halves = text.lines().filter(|line| line.contains("-only builds"));
         let lines: Vec<&str> =
             halves.filter_map(|line| line.get(line.find("quorate rebuild --")?..)).collect();

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use super::actions::Checkout;
 use super::gitea::{Gitea, use_stand_ins};
 use super::gitlab::GitLab;
-use super::manual::{read_printed_block, replace_printed};
+use super::manual::{read_code_span, read_printed_block, replace_printed};
 
 /// The build of the project. It fails if it gets a secret.
 const BUILD_SCRIPT: &str = "if env | grep -E '^(LOGIN|VOTES_LOGIN|BUILDER_KEY|SIGSTORE_ID_TOKEN|GITEA_TOKEN)='; then exit 1; fi\n\
@@ -400,9 +400,8 @@ fn vote_for_cross_flake(act: &Path, nix: &Path) {
         checkout.env.write("repository/quorate.toml", project.read("quorate.toml") + second_image);
         Round::run_with_act(checkout, file).ends(NOT_PLANNED).logs("describe one image");
 
-        let printed = read_printed_block("guides/ci-builder.md", "./quorate rebuild");
-        let (command, _) = printed.split_once(" --").unwrap();
-        let command = replace_printed(command, "ghcr.io/acme/api", &project.env.repository());
+        let command = read_code_span("guides/ci-builder.md", "./quorate rebuild ");
+        let command = replace_printed(&command, "ghcr.io/acme/api", &project.env.repository());
         fs::write(file, replace_printed(&fs::read_to_string(file).unwrap(), "./quorate rebuild", &command))
             .unwrap();
         Round::run_with_act(checkout, file).ends(VOTED);

@@ -19,9 +19,9 @@ pub(super) struct FirstMonth<'a, 'b> {
     pub(super) wait: &'static str,
     /// The commands that create the git tag `v1.4.2`.
     pub(super) create_git_tag: String,
-    /// The folder of the second builder, with its copy of the policy.
+    /// The folder of the second builder, with its copy of the policy, and its script `run`.
     pub(super) builder_folder: &'static str,
-    /// The command of the second builder, with `--every 10m` and `--on-branch main`.
+    /// The command that starts that script, with `--every 10m`.
     pub(super) rebuild: String,
     /// The files that the page copies to the branch of an older line, in addition to the workflow.
     pub(super) files_of_backport: &'static [&'static str],
@@ -45,7 +45,10 @@ impl FirstMonth<'_, '_> {
             checkout.git(&["checkout", "main", "--", file]);
         }
         let branches = read_code_span(self.page, "--on-branch '");
-        self.rebuild = replace_printed(&self.rebuild, "--on-branch main", &branches);
+        let script = format!("repository/{}/run", self.builder_folder);
+        checkout
+            .env
+            .write(&script, replace_printed(&self.project.read(&script), "--on-branch main", &branches));
 
         self.release_with_second_vote("1.3.1", "", 0);
         self.verify("1.3.1", 0, "version 1.3.1");

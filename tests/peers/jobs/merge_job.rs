@@ -30,12 +30,12 @@ const BUILDER_PAGE: &str = "guides/rebuilder.md";
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     use Peer::{
         Act, Buildkit, Buildx, Bwrap, Cosign, DockerRegistry, ForgeModules, GiteaRunner, Nix, Nix2container,
-        Node, RekorServer, TimestampServer,
+        Node, RekorServer, SshKeygen, TimestampServer,
     };
     let mut trials = vec![
         peers.trial(
             "merge_job::a_dockerfile_gets_its_second_vote_from_a_server",
-            [Act, DockerRegistry, Buildx, Buildkit, RekorServer, TimestampServer, Cosign, Bwrap],
+            [Act, DockerRegistry, Buildx, Buildkit, RekorServer, TimestampServer, Cosign, Bwrap, SshKeygen],
             follow_guide_with_dockerfile,
         ),
         peers.trial(
@@ -65,7 +65,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     trials
 }
 
-fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]: [&Path; 8]) {
+fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _, _]: [&Path; 9]) {
     let services = SigstoreServices::start(rekor, tsa, cosign);
     let mut project = MergeProject::new(programs);
     project.checkout.environment =
@@ -74,13 +74,15 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
     let workflow = release_twice_with_one_vote(&mut project, &read_block("imagetools create"));
 
     let workflow = take_settings_from_script(&project, &workflow);
-    project.release(&workflow, "v1.5.0").exits(0);
-
     add_second_builder(&mut project, &workflow);
-    let since = project.run_script(&read_printed_block(BUILDER_PAGE, "git log")).exits(0).stdout;
-    let command =
-        replace_printed(&read_printed_block(BUILDER_PAGE, "--since"), "2026-12-30T09:41:07Z", since.trim());
+    project.create_signing_key("second");
+    let script = read_printed_block(BUILDER_PAGE, "--build 'sh ./build-image'");
+    project.write_builder_script("second", &script, &project.read_time(BUILDER_PAGE));
+    let command = read_printed_block(BUILDER_PAGE, "--every");
     let rebuild = format!("cd ../second\nexec {command}");
+    assert_contains(&run_one_round(&project, &rebuild), "nothing to build");
+
+    release_signed_git_tag(&mut project, &workflow, "v1.5.0");
     let (server, first_round) = ServerProcess::start(
         &mut project.shell(&replace_printed(&rebuild, "10m", "5s")),
         &project.checkout.path("second/log"),
@@ -95,7 +97,7 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
         [true, true, false],
         "{preview}"
     );
-    project.release(&workflow, "v1.5.1").exits(0);
+    release_signed_git_tag(&mut project, &workflow, "v1.5.1");
     drop(server);
 
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.5.1"));
@@ -110,12 +112,30 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _]
         page: PAGE,
         workflow,
         wait: "--wait 1h",
-        create_git_tag: "git tag v1.4.2".to_owned(),
+        create_git_tag: replace_printed(&read_block("gpg.format"), "v1.5.0", "v1.4.2"),
         builder_folder: "../second",
-        rebuild: format!("{} --on-branch main", command.trim_end()),
+        rebuild: command,
         files_of_backport: &["build-image"],
     }
     .live();
+}
+
+fn release_signed_git_tag(project: &mut MergeProject<'_>, workflow: &str, git_tag: &str) {
+    project.commit(workflow, git_tag);
+    project.run_script(&replace_printed(&read_block("gpg.format"), "v1.5.0", git_tag)).exits(0);
+    project.run_workflow_for(&format!("refs/tags/{git_tag}")).exits(0);
+}
+
+/// Writes the script of the guide that contains `text`, for a project that cannot sign its git tags. It leaves out the git tags before
+/// `git_tag`. Returns the lines that start it.
+fn write_script_for_unsigned_tags(project: &MergeProject<'_>, text: &str, git_tag: &str) -> String {
+    let script = replace_printed(&read_printed_block(BUILDER_PAGE, text), "--signed-by allowed_signers ", "");
+    project.write_builder_script(
+        "second",
+        &script,
+        &project.checkout.git(&["log", "-1", "--format=%cI", git_tag]),
+    );
+    format!("cd ../second\n{}", read_printed_block(BUILDER_PAGE, "--every"))
 }
 
 fn follow_guide_with_flake(
@@ -157,10 +177,7 @@ fn follow_guide_with_flake(
     assert_nothing_needs_attention(|script| project.shell(&with_votes(script)), &["1.5.0", "1.4.3", "1.4.2"]);
 
     // The command for a server gets the same images.
-    let rebuild = format!(
-        "cd ../second\n{} --newest 1",
-        read_printed_block(BUILDER_PAGE, "--package image").trim_end()
-    );
+    let rebuild = write_script_for_unsigned_tags(&project, "--package image", "v1.5.0");
     assert_contains(&run_one_round(&project, &rebuild), "2 new votes");
 }
 

@@ -11,7 +11,7 @@ use quorate_support::{ProgramOutput, clean_command};
 use serde_json::json;
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
-use super::manual::replace_printed;
+use super::manual::{read_code_span, replace_printed};
 use crate::builds::nix::nix_variables;
 
 pub(super) const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
@@ -180,6 +180,29 @@ impl<'a> MergeProject<'a> {
         shell.env("HOME", self.checkout.path("home")).env("PATH", self.checkout.search_path());
         shell.envs(self.checkout.environment.iter().cloned());
         shell
+    }
+
+    /// Saves a printed script of the second builder as `run` in a folder next to the checkout, with `since` as its time.
+    pub(super) fn write_builder_script(&self, folder: &str, script: &str, since: &str) {
+        let script = replace_printed(script, "2026-12-30T09:41:07Z", since);
+        self.checkout.env.write(&format!("{folder}/run"), self.fill_in_registry(&script));
+    }
+
+    /// Gives the maintainer an SSH key, and lists it in `allowed_signers` in a folder next to the checkout.
+    pub(super) fn create_signing_key(&self, folder: &str) {
+        let script = format!(
+            "git config user.name a
+            git config user.email a@r.example
+            mkdir ~/.ssh
+            ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
+            cp ~/.ssh/id_ed25519.pub ../{folder}/allowed_signers"
+        );
+        self.run_script(&script).exits(0);
+    }
+
+    /// The current time, from the command that a page prints.
+    pub(super) fn read_time(&self, page: &str) -> String {
+        self.run_script(&read_code_span(page, "date ")).exits(0).stdout.trim().to_owned()
     }
 
     pub(super) fn tag_digest(&self, tag: &str) -> String {

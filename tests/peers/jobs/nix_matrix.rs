@@ -49,7 +49,7 @@ fn release_with_copy_to(project: &mut MergeProject<'_>, workflow: &str) {
     let rebuild = format!("cd ../app\nexec {}", replace_printed(&read_block("--every"), "10m", "5s"));
     let (server, ()) =
         ServerProcess::start(&mut project.shell(&rebuild), &project.checkout.path("app/log"), |log| {
-            log.contains(" open\n").then_some(())
+            log.contains("nothing to build").then_some(())
         });
 
     let run = release(project, &replace_printed(workflow, "--wait 1h", "--wait 5m"), "v1.4.2");
@@ -151,14 +151,11 @@ fn set_up_both_builders(project: &mut MergeProject<'_>) -> String {
     project.run_script(&format!("cd ..\n{}", read_block("generate ../basement.key"))).exits(0);
 
     project.checkout.env.write("repository/quorate.toml", project.fill_in_registry(&read_block("[[image]]")));
-    let exchange_files = "cp ../basement.key.pub .
-        cp quorate.toml *.pub ../app
-        git config user.name a
-        git config user.email a@r.example
-        mkdir ~/.ssh
-        ssh-keygen -q -t ed25519 -N '' -f ~/.ssh/id_ed25519
-        cp ~/.ssh/id_ed25519.pub ../app/allowed_signers";
-    project.run_script(exchange_files).exits(0);
+    project.run_script("cp ../basement.key.pub .; cp quorate.toml *.pub ../app").exits(0);
+    project.create_signing_key("app");
+    project.write_builder_script("app", &read_block("exec quorate rebuild"), &project.read_time(PAGE));
+    let first_round = format!("cd ../app\n{}", replace_printed(&read_block("--every"), " --every 10m", ""));
+    project.run_script(&first_round).exits(0).notes("`--since` leaves out 1 git tag");
 
     project.run_script(&read_block("policy check --strict")).exits(0);
     read_block("jobs:")

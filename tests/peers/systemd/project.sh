@@ -112,6 +112,10 @@ start_project() {
     start_sigstore
     write_policy
     git init --quiet --initial-branch=main /srv/app
+    git -C /srv/app config user.name Acme
+    git -C /srv/app config user.email dev@acme.example
+    ssh-keygen -q -t ed25519 -N '' -f /srv/maintainer
+    cp /srv/maintainer.pub $FILES/allowed_signers
 }
 
 # Runs `quorate` as the project's CI does.
@@ -119,10 +123,11 @@ run_in_ci() {
     QUORATE_POLICY=$FILES/quorate.toml /srv/quorate "$@"
 }
 
-# Commits a new image, pushes it as the candidate, and adds the first vote: push_candidate VERSION [STEP-OF-THE-BUILD]
+# Commits a new image, pushes it as the candidate, and adds the first vote:
+# [IMAGE=…] push_candidate VERSION [STEP-OF-THE-BUILD]
 push_candidate() (
     cd /srv/app || exit
-    local candidate=$BUILD:git-v$1 system
+    local candidate=${IMAGE-$BUILD}:git-v$1 system
     # In the sandbox, `chown` only works with subordinate IDs.
     printf '%s\n' 'set -e' "${2-}" 'touch /tmp/file' 'chown 1000 /tmp/file' "cp -r \$SYSTEM \"\$RESULT\"" >build-image
     echo "$1" >version
@@ -134,8 +139,8 @@ push_candidate() (
         umoci insert --image "${system%:*}:app" version /version
     done
     git add .
-    git -c user.name=Acme -c user.email=dev@acme.example commit --quiet --message "$1"
-    git tag "v$1"
+    git commit --quiet --message "$1"
+    git -c gpg.format=ssh tag --local-user=/srv/maintainer --message "$1" "v$1"
     git push --quiet /srv/git/acme/app main "v$1"
     git -C /srv/git/acme/app update-server-info
 

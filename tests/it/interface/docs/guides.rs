@@ -7,6 +7,7 @@ use quorate_support::source_tree::list_files_below;
 
 use super::pages::{README, blocks, list_blocks, list_pages, path, read, split_before};
 use super::reader::Reader;
+use crate::builders::checkout::Checkout;
 
 const DOCKER_GUIDE: &str = "docs/guides/merge-job.md";
 const NIX_GUIDE: &str = "docs/guides/nix2container.md";
@@ -127,18 +128,52 @@ fn each_command_of_a_merge_job_has_the_switch() {
     }
 }
 
-/// A spare without one of the checks would complete the quorum for a git tag that the second builder refuses.
+/// The commands in a text that start a builder with its key or as one of two halves, each on one line.
+fn list_builder_commands(text: &str) -> Vec<String> {
+    let text = text.replace("\\\n", " ");
+    let starts = text.match_indices("quorate rebuild ").map(|(start, _)| &text[start..]);
+    let commands = starts.filter_map(|rest| rest.split(['\n', '`']).next());
+    let votes = |command: &&str| {
+        ["--policy", "--key", "--source", "--every", "-only "].iter().any(|option| command.contains(option))
+    };
+    commands.filter(votes).map(str::to_owned).collect()
+}
+
+/// Without a check, one stolen token gets both votes. Either check is enough, because a release bot may be unable to sign.
 #[test]
-fn no_printed_builder_checks_only_the_branch() {
-    let jobs = list_printed_jobs().into_iter().map(|(file, job)| (file, job.replace("\\\n", " ")));
+fn each_printed_builder_checks_the_source() {
+    let mut texts: Vec<(String, String)> =
+        list_pages().into_iter().map(|page| (page.clone(), read(&page))).collect();
+    let examples = list_files_below(&path("examples")).into_iter();
+    texts.extend(examples.map(|file| (file.display().to_string(), fs::read_to_string(file).unwrap())));
+    for build in [["--package", "image"], ["--build", "sh ./build"]] {
+        let checkout = Checkout::with_origin("git@github.com:acme/app.git");
+        let init = checkout.run(&[&["init", "--dry-run"][..], &build].concat()).exits(0);
+        assert_eq!(list_builder_commands(&init.stderr).len(), 2, "{}", init.stderr);
+        texts.push((format!("init {build:?}"), init.stderr));
+    }
+
+    let has_check = |text: &str| text.contains("--signed-by") || text.contains("--on-branch");
     let mut builders = 0;
-    for (file, job) in jobs {
-        for line in
-            job.lines().filter(|line| line.contains("quorate rebuild ") && line.contains("--on-branch"))
-        {
-            assert!(line.contains("--signed-by"), "{file}: {line}");
+    for (file, text) in texts {
+        // The script of the timers gets its variables from this file.
+        let settings = if file.ends_with("rebuilder/rebuild") {
+            read("examples/rebuilder/rebuild.env")
+        } else {
+            text.clone()
+        };
+        let has_variable = settings.lines().any(|line| {
+            ["QUORATE_SIGNED_BY", "QUORATE_ON_BRANCH"].iter().any(|name| line.trim().starts_with(name))
+        });
+
+        // `quorate-rebuild.service` and the NixOS module take further options from these settings.
+        let options = text.lines().filter(|line| line.contains("OPTIONS=") || line.contains("extraArgs = "));
+        let commands =
+            list_builder_commands(&text).into_iter().filter(|command| !command.ends_with("$OPTIONS"));
+        for command in commands.chain(options.map(str::to_owned)) {
+            assert!(has_variable || has_check(&command), "{file}: {command}");
             builders += 1;
         }
     }
-    assert!(builders >= 3, "only {builders} builders check their source");
+    assert!(builders >= 40, "only {builders} commands start a builder");
 }

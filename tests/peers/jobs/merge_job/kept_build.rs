@@ -8,10 +8,10 @@ use quorate_support::peers::{Peer, Peers};
 use serde_json::Value;
 
 use super::{
-    BUILDER_PAGE, add_policy_and_merge_job, add_second_builder, assert_shown, read_block, replace_line,
-    set_build_inputs, take_settings_from_script,
+    add_policy_and_merge_job, add_second_builder, assert_shown, read_block, replace_line, set_build_inputs,
+    take_settings_from_script, write_script_for_unsigned_tags,
 };
-use crate::jobs::manual::{read_printed_block, replace_printed};
+use crate::jobs::manual::replace_printed;
 use crate::jobs::merge_project::{MergeProject, STUBS};
 use crate::jobs::untidy_project::add_ignored_file;
 
@@ -198,12 +198,10 @@ fn refuse_moving_frontend(project: &mut MergeProject<'_>, workflow: &str) {
 /// Runs the command of "Add a second builder" for one round. Asserts the status of `git_tag` on both platforms.
 #[track_caller]
 fn run_second_builder(project: &MergeProject<'_>, git_tag: &str, status: &str) {
-    let since = project.checkout.git(&["log", "-1", "--format=%cI", git_tag]);
-    let rebuild =
-        replace_printed(&read_printed_block(BUILDER_PAGE, "--since"), "2026-12-30T09:41:07Z", &since);
+    let rebuild = write_script_for_unsigned_tags(project, "--build 'sh ./build-image'", git_tag);
     let rebuild = replace_printed(&rebuild, "--every 10m", "--output json");
 
-    let round = project.run_script(&format!("cp quorate.toml ../second\ncd ../second\n{rebuild}"));
+    let round = project.run_script(&format!("cp quorate.toml ../second\n{rebuild}"));
     let report = round.json();
     let git_ref = format!("refs/tags/{git_tag}");
     let builds = report["builds"].as_array().unwrap().iter().filter(|build| build["ref"] == git_ref);
