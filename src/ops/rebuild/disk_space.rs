@@ -11,7 +11,9 @@ use quorate_system::files;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 
-use super::run::{FIRST_BUILD, SECOND_BUILD};
+/// The numbers of the two builds of a job.
+pub(super) const FIRST_BUILD: usize = 1;
+pub(super) const SECOND_BUILD: usize = 2;
 
 /// The files that earlier builds have left.
 pub(crate) struct KeptBuilds<'a> {

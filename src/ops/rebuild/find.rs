@@ -41,6 +41,16 @@ struct FoundImage {
     votes: Option<GatheredImage>,
 }
 
+/// The result of the search among the version tags of one commit's refs.
+struct ReleaseSearch<'m> {
+    release: Option<FoundImage>,
+    /// The refs without the git tags that have moved. If `1.4.2` was released from another commit, `v1.4.2` is not here.
+    open_refs: Vec<&'m GitRef>,
+    /// The rows of the git tags that have moved.
+    tasks: Vec<RebuildTask>,
+    absent_tags: Vec<Tag>,
+}
+
 impl RebuildRun<'_> {
     /// The tasks for one repository and source, newest first.
     pub(super) async fn find_tasks(
@@ -154,7 +164,7 @@ impl RebuildRun<'_> {
     }
 
     /// The first refs that pass the checks of the source, and as many that do not. Anyone who can push can create refs of
-    /// the second kind, with any date, so they must not displace a release.
+    /// the second kind, with any date. With one limit for both, 200 unsigned git tags dated tomorrow would hide the signed `v1.4.2`.
     async fn take_newest<'m>(
         &self,
         mut refs: Vec<&'m GitRef>,
@@ -195,7 +205,7 @@ impl RebuildRun<'_> {
         format!("{}{}", self.scope.commit_prefix, to_tag_characters(name)).parse().ok()
     }
 
-    /// If a clean-up has removed the tag of a candidate, these tags point to the same index.
+    /// The tags of a released version, such as `1.4.2` for `v1.4.2`. They keep its index after a clean-up has removed `git-COMMIT`.
     fn list_version_tags(&self, repository: &Repository, git_ref: &GitRef) -> Vec<Tag> {
         let Some(context) = &self.context else { return Vec::new() };
         list_version_tags_of_ref(context.policy, repository, &git_ref.name).into_iter().collect()
@@ -245,7 +255,8 @@ impl RebuildRun<'_> {
         Ok(FoundImage { tag, manifest, votes: Some(votes) })
     }
 
-    /// The rows of a git tag whose version is taken, if `image` is the release of an earlier commit of that git tag.
+    /// The rows of a git tag whose version is taken, if `image` is the release of an earlier commit of that git tag. For example,
+    /// `v1.4.2` was released, and then moved to a fix. `1.4.2` cannot move, so a build of the fix would be in vain.
     fn report_moved_git_tag(
         &self,
         project: &RebuildProject,
@@ -266,8 +277,8 @@ impl RebuildRun<'_> {
         Some(rows.map(|row| RebuildTask::Report(row.with_status(RebuildStatus::Waiting, &detail))).collect())
     }
 
-    /// The image of a ref, if the candidate of its commit is the build of another ref. Images that contain their version differ
-    /// for each ref, so the jobs of `init` also write the tag `git-<commit>-<ref>`.
+    /// The image of a ref, if the candidate of its commit is the build of another ref. For example, `git-COMMIT` is the build of
+    /// `v1.4.2-rc.1`, and contains that version. So the jobs of `init` also tag the build of `v1.4.2` as `git-COMMIT-v1.4.2`.
     async fn fetch_image_of_ref(
         &self,
         repository: &Repository,
@@ -296,6 +307,9 @@ impl RebuildRun<'_> {
     }
 
     /// The tasks for the refs of one commit. `all_ref_names` has all its refs, also those that are not rebuilt.
+    ///
+    /// For the git tag `v1.4.2`, the searches try `git-COMMIT`, then `1.4.2`, and then `git-v1.4.2`. The image of the first two may
+    /// be the build of another ref of the commit, so [`Self::fetch_image_of_ref`] then also tries `git-COMMIT-v1.4.2`.
     async fn find_commit_tasks(
         &self,
         project: &RebuildProject,
@@ -303,49 +317,71 @@ impl RebuildRun<'_> {
         refs: &[&GitRef],
         all_ref_names: &[&str],
     ) -> Result<Vec<RebuildTask>, Error> {
-        let repository = &project.repository;
         let plan = async |image: FoundImage, refs: &[&GitRef]| {
             Box::pin(self.plan_image_tasks(project, &image, refs, all_ref_names)).await
         };
-        if let Some(candidate) = &project.candidate {
-            let manifest = fetch_required_manifest(&self.step_registry(), candidate).await?;
-            return plan(self.fetch_votes(repository, None, manifest).await?, refs).await;
-        }
-
-        let mut shared_tags = vec![self.candidate_tag(commit)?];
-        if let Some(image) = self.fetch_first_image(repository, shared_tags.clone()).await? {
+        if let Some(image) = self.fetch_named_image(project).await? {
             return plan(image, refs).await;
         }
 
-        let mut tasks = Vec::new();
-        let mut open_refs = refs.to_vec();
-        for git_ref in refs {
-            let version_tags = self.list_version_tags(repository, git_ref);
-            let Some(image) = self.fetch_first_image(repository, version_tags.clone()).await? else {
-                shared_tags.extend(version_tags);
-                continue;
-            };
-            let Some(rows) = self.report_moved_git_tag(project, git_ref, &image) else {
-                tasks.extend(plan(image, &open_refs).await?);
-                return Ok(tasks);
-            };
-            tasks.extend(rows);
-            open_refs.retain(|open| open.name != git_ref.name);
+        let commit_tag = self.candidate_tag(commit)?;
+        if let Some(image) = self.fetch_first_image(&project.repository, [commit_tag.clone()]).await? {
+            return plan(image, refs).await;
+        }
+
+        let ReleaseSearch { release, open_refs, mut tasks, absent_tags } =
+            self.search_version_tags(project, refs).await?;
+        if let Some(image) = release {
+            tasks.extend(plan(image, &open_refs).await?);
+            return Ok(tasks);
         }
 
         // Most branches never get a candidate, so they get no row.
         for git_ref in open_refs.iter().filter(|git_ref| git_ref.is_tag()) {
-            let own_tag = self.candidate_tag_of_git_tag(git_ref);
-            if let Some(image) = self.fetch_first_image(repository, own_tag.clone()).await? {
+            let merge_job_tag = self.candidate_tag_of_git_tag(git_ref);
+            if let Some(image) = self.fetch_first_image(&project.repository, merge_job_tag.clone()).await? {
                 tasks.extend(plan(image, std::slice::from_ref(git_ref)).await?);
             } else {
-                let tried: Vec<&str> = shared_tags.iter().chain(&own_tag).map(Tag::as_str).collect();
-                let detail = format!("waiting for its candidate; looked for {}", tried.join(", "));
-                let row = new_report_row(project, git_ref, None).with_status(RebuildStatus::Waiting, detail);
-                tasks.push(RebuildTask::Report(row));
+                let tried = [&commit_tag].into_iter().chain(&absent_tags).chain(&merge_job_tag);
+                tasks.push(report_missing_candidate(project, git_ref, tried));
             }
         }
         Ok(tasks)
+    }
+
+    /// The image that the user has passed as an argument, such as `ghcr.io/acme/app:1.4.2`.
+    async fn fetch_named_image(&self, project: &RebuildProject) -> Result<Option<FoundImage>, Error> {
+        let Some(candidate) = &project.candidate else { return Ok(None) };
+        let manifest = fetch_required_manifest(&self.step_registry(), candidate).await?;
+        self.fetch_votes(&project.repository, None, manifest).await.map(Some)
+    }
+
+    /// Looks for a release of one of these refs, such as `1.4.2` for `v1.4.2`.
+    async fn search_version_tags<'m>(
+        &self,
+        project: &RebuildProject,
+        refs: &[&'m GitRef],
+    ) -> Result<ReleaseSearch<'m>, Error> {
+        let mut search = ReleaseSearch {
+            release: None,
+            open_refs: refs.to_vec(),
+            tasks: Vec::new(),
+            absent_tags: Vec::new(),
+        };
+        for git_ref in refs {
+            let version_tags = self.list_version_tags(&project.repository, git_ref);
+            let Some(image) = self.fetch_first_image(&project.repository, version_tags.clone()).await? else {
+                search.absent_tags.extend(version_tags);
+                continue;
+            };
+            let Some(rows) = self.report_moved_git_tag(project, git_ref, &image) else {
+                search.release = Some(image);
+                break;
+            };
+            search.tasks.extend(rows);
+            search.open_refs.retain(|open| open.name != git_ref.name);
+        }
+        Ok(search)
     }
 
     /// The tasks for refs of one commit whose candidate is `image`.
@@ -448,16 +484,20 @@ impl RebuildRun<'_> {
         work: RebuildAction,
     ) -> RebuildTask {
         let row = new_report_row(project, git_ref, Some(system));
-        RebuildTask::Report(match work {
+        let row = match work {
+            RebuildAction::Build(order) => return self.to_build_task(project, git_ref, system, *order),
             RebuildAction::Wait => row.waiting(&[]),
             RebuildAction::Voted => row.with_status(RebuildStatus::Already, "voted before"),
             RebuildAction::Expired(reason) => row.with_status(
                 RebuildStatus::Already,
-                format!("voted before; the vote has expired ({reason}), and is renewed if another builder votes again"),
+                format!(
+                    "voted before; the vote has expired ({reason}), and is renewed if another builder \
+                     votes again"
+                ),
             ),
-            RebuildAction::Dissented(manifest) => {
-                row.with_manifest(manifest).with_status(RebuildStatus::Dissented, "differs, and the dissent is signed")
-            }
+            RebuildAction::Dissented(manifest) => row
+                .with_manifest(manifest)
+                .with_status(RebuildStatus::Dissented, "differs, and the dissent is signed"),
             RebuildAction::Contradiction(detail) => row.with_status(RebuildStatus::Contradiction, detail),
             RebuildAction::UnlistedTarget(target) => row.with_error(
                 &Error::invalid_request(format!(
@@ -468,33 +508,53 @@ impl RebuildRun<'_> {
                      `--target NAME`"
                 )),
             ),
-            RebuildAction::Build(order) => {
-                if let Some((reason, detail)) = order.missing_proof.as_ref().filter(|_| !self.retry) {
-                    return RebuildTask::Report(row.with_missing_proof(*reason, detail));
-                }
+        };
+        RebuildTask::Report(row)
+    }
 
-                let nar_hashes = if self.agreement(&project.repository, order.target.as_deref()) == AgreementLevel::Build {
-                    order.other_results.iter().map(|result| result.nar_hash).collect()
-                } else {
-                    Vec::new()
-                };
-                return RebuildTask::Run(RebuildJob {
-                    repository: project.repository.clone(),
-                    source_uri: project.source_uri.clone(),
-                    git_ref: git_ref.name.clone(),
-                    commit: git_ref.commit.clone(),
-                    committer_time: git_ref.committer_time,
-                    system,
-                    target: order.target,
-                    manifest: order.manifest,
-                    config_digest: order.config_digest,
-                    nar_hashes,
-                    may_dissent: order.is_build_of_ref,
-                    renews_vote: order.renews_vote,
-                });
-            }
+    fn to_build_task(
+        &self,
+        project: &RebuildProject,
+        git_ref: &GitRef,
+        system: NixSystem,
+        order: RebuildOrder,
+    ) -> RebuildTask {
+        if let Some((reason, detail)) = order.missing_proof.as_ref().filter(|_| !self.retry) {
+            let row = new_report_row(project, git_ref, Some(system));
+            return RebuildTask::Report(row.with_missing_proof(*reason, detail));
+        }
+
+        let nar_hashes =
+            if self.agreement(&project.repository, order.target.as_deref()) == AgreementLevel::Build {
+                order.other_results.iter().map(|result| result.nar_hash).collect()
+            } else {
+                Vec::new()
+            };
+        RebuildTask::Run(RebuildJob {
+            repository: project.repository.clone(),
+            source_uri: project.source_uri.clone(),
+            git_ref: git_ref.name.clone(),
+            commit: git_ref.commit.clone(),
+            committer_time: git_ref.committer_time,
+            system,
+            target: order.target,
+            manifest: order.manifest,
+            config_digest: order.config_digest,
+            nar_hashes,
+            may_dissent: order.is_build_of_ref,
+            renews_vote: order.renews_vote,
         })
     }
+}
+
+fn report_missing_candidate<'t>(
+    project: &RebuildProject,
+    git_ref: &GitRef,
+    tried: impl Iterator<Item = &'t Tag>,
+) -> RebuildTask {
+    let tried: Vec<&str> = tried.map(Tag::as_str).collect();
+    let detail = format!("waiting for its candidate; looked for {}", tried.join(", "));
+    RebuildTask::Report(new_report_row(project, git_ref, None).with_status(RebuildStatus::Waiting, detail))
 }
 
 /// Replaces each byte that an image tag cannot contain by `-`.

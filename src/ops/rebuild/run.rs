@@ -15,11 +15,7 @@ use quorate_types::error::{Error, ErrorKind};
 use quorate_verify::attestation::BuildContent;
 
 use super::RebuildRun;
-use super::disk_space::{KeptBuilds, list_build_folders};
-
-/// The numbers of the two builds of a job.
-pub(super) const FIRST_BUILD: usize = 1;
-pub(super) const SECOND_BUILD: usize = 2;
+use super::disk_space::{FIRST_BUILD, KeptBuilds, SECOND_BUILD, list_build_folders};
 
 /// Why a job has no result.
 enum JobFailure {
