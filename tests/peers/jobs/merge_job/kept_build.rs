@@ -104,7 +104,12 @@ fn follow_guide([programs @ .., buildkit, _]: [&Path; 5], former: &str, prepare_
     let former = set_build_inputs(&former, USUAL_INPUTS);
     project.release(&former, "v1.4.1").exits(0);
 
-    let one_vote = add_policy_and_merge_job(&mut project, &prepare_build(&former));
+    let mut one_vote = add_policy_and_merge_job(&mut project, &prepare_build(&former));
+    // The former workflow with one job gives `latest` no version tag.
+    if former.contains("tags: ghcr.io/acme/app:latest") {
+        let adopt = format!("--adopt previous,{}", project.tag_digest("latest"));
+        one_vote = replace_printed(&one_vote, "--adopt previous", &adopt);
+    }
     let annotation = read_block("QUORATE_ANNOTATION");
     let one_vote = replace_printed(&one_vote, "      CANDIDATE:", &format!("{annotation}      CANDIDATE:"));
     project.release(&one_vote, "v1.4.2").exits(0);
