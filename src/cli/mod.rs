@@ -48,7 +48,6 @@ pub(crate) mod timeouts;
 mod trust;
 mod typed_command;
 mod unnamed_policy;
-mod unstated_git_tag;
 mod usage_tips;
 mod value_parsers;
 mod verify;

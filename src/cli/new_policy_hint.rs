@@ -4,7 +4,6 @@ use std::path::{Path, PathBuf};
 
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::style::quote_for_shell;
-use quorate_report::vote_command::name_key_file;
 use quorate_types::oci::Repository;
 
 use super::option_files::format_path;
@@ -44,7 +43,7 @@ pub(super) fn format_public_key_commands(file: &Path) -> Option<String> {
 
 /// The private key of a builder: `NAME.key` if the current folder has this key, or else that name outside of the checkout.
 pub(super) fn find_key_file(builder: &str) -> PathBuf {
-    let here = PathBuf::from(name_key_file(builder));
+    let here = PathBuf::from(format!("{builder}.key"));
     if here.exists() || here.with_extension("key.pub").exists() { here } else { move_out_of_checkout(&here) }
 }
 

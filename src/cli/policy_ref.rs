@@ -61,12 +61,7 @@ impl PolicyRefArg {
         refuse_policy_url(path, &session.typed)?;
         let Some(selected) = self.select_commit(session).await? else { return session.read_policy(path) };
 
-        let policy = Box::pin(selected.read_and_announce_policy(path, session)).await?;
-        // Printed commands keep `--fetch-policy`, which takes no hash.
-        if !self.fetch_policy {
-            session.typed.set_policy_commit(selected.hash().clone());
-        }
-        Ok(policy)
+        Box::pin(selected.read_and_announce_policy(path, session)).await
     }
 
     /// Reads the policy with its files, and prints nothing. `None` without these options.

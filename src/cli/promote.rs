@@ -13,7 +13,6 @@ use quorate_clients::registry::Access;
 use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_report::printed_command::KEY_PLACEHOLDER;
 use quorate_report::promote::{self as report, PromoteReport, PromotionOutcome, complete_adopt_hint};
-use quorate_report::vote_command::NextVote;
 use quorate_system::ci::git;
 use quorate_system::interrupt::Interrupt;
 use quorate_terminal::Printer;
@@ -38,7 +37,6 @@ use super::release_records::{RecordServices, ReleaseRecordArgs};
 use super::session::CommandSession;
 use super::signing::SigningArgs;
 use super::timeouts;
-use super::unstated_git_tag::find_unstated_git_tag;
 use super::value_parsers::{
     NO_REQUIREMENT, SeparatedList, flatten_lists, parse_duration, parse_image_name, parse_page_url,
 };
@@ -272,15 +270,6 @@ impl PromoteArgs {
             && let Some(text) = services.as_ref().and_then(|services| services.token_warning.as_ref())
         {
             session.warn(text);
-        }
-        if NextVote::find(&report.verdict, &policy).is_some()
-            && let Some(warning) = self.approval.rules.name_policy_for_votes(&policy, session).await
-        {
-            session.warn(&warning);
-        }
-        session.adapt_vote_commands(&mut report.vote_commands);
-        if self.git_ref.is_none() {
-            report.vote_commands.unstated_git_tag = find_unstated_git_tag(&report.verdict, &policy).await;
         }
         let links_page = report.is_released() && !self.dry_run;
         report.page_url = if links_page { self.page_url.clone().map(String::from) } else { None };

@@ -12,7 +12,6 @@ use quorate_clients::registry::{Access, Registry};
 use quorate_report::printed_command::PrintedCommand;
 use quorate_report::style::TextStyle;
 use quorate_report::style::quote_for_shell;
-use quorate_report::vote_command::VoteCommandSettings;
 use quorate_system::interrupt::Interrupt;
 use quorate_system::messages::{MessageLevel, Messages};
 use quorate_system::sync::lock;
@@ -25,7 +24,7 @@ use quorate_verify::policy::Policy;
 use quorate_verify::policy::advice::list_load_warnings;
 
 use super::former_names::is_variable_set;
-use super::new_policy_hint::{find_key_file, format_new_policy_commands};
+use super::new_policy_hint::format_new_policy_commands;
 use super::option_files::format_path;
 use super::policy_url::refuse_policy_url;
 use super::selected_commit::SelectedCommit;
@@ -155,15 +154,6 @@ impl CommandSession {
     /// A command for a hint, with the user's options for the connection and the policy.
     pub(super) fn format_command(&self, command: PrintedCommand) -> String {
         self.typed.to_user_options().format(command)
-    }
-
-    /// Gives the `attest` commands of a report the user's options, and the keys that this machine has.
-    pub(super) fn adapt_vote_commands(&self, settings: &mut VoteCommandSettings) {
-        settings.user_options = self.typed.to_user_options();
-        for (builder, signing) in &mut settings.signing {
-            signing.key_file =
-                Some(find_key_file(builder)).filter(|file| file.exists()).as_deref().map(format_path);
-        }
     }
 
     /// Reads a policy, and prints its warnings.

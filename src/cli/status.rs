@@ -19,7 +19,7 @@ use quorate_types::error::Error;
 use quorate_types::oci::pattern::RepositoryPattern;
 use quorate_types::oci::{Repository, Tag};
 use quorate_types::reason::Reason;
-use quorate_verify::policy::alarms::{Excuse, RemedyRank, is_revocation};
+use quorate_verify::policy::alarms::{Excuse, is_revocation};
 use quorate_verify::policy::{ImageRule, Policy};
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
@@ -27,7 +27,7 @@ use super::help::HelpPage;
 use super::option_files::format_path;
 use super::outdated_policy::warn_of_outdated_policy;
 use super::policy_args::PolicySourceArgs;
-use super::policy_commit::{PolicyCommit, find_policy_commit};
+use super::policy_commit::{PolicyCommit, find_other_policy_commit};
 use super::scheduled_job::ScheduledJobArgs;
 use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
@@ -78,7 +78,6 @@ impl CliCommand for StatusArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let policy = self.rules.load_given_or_local_policy(session).await?;
         warn_of_outdated_policy(self.rules.is_policy_named(), session).await;
-        let uncommitted_warning = self.rules.name_policy_for_votes(&policy, session).await;
         let new_policy = self.new_policy.as_deref().map(|path| session.read_policy(path)).transpose()?;
         let policies: Vec<&Policy> = std::iter::once(&policy).chain(&new_policy).collect();
         let repositories = self.select_repositories(&policies, session)?;
@@ -125,13 +124,8 @@ impl CliCommand for StatusArgs {
         let error = find_lost_approvals(&report)
             .or_else(|| find_failed_read(&report, run.reads_all))
             .or_else(|| new_policy.as_ref().and_then(|_| self.find_unjudged_releases(&report, &policy)));
-        let mut remedies = report.repositories.iter().flat_map(|status| &status.remedies);
-        let advises_vote = remedies.any(|remedy| remedy.rank == RemedyRank::Urgent);
-        let warnings = [
-            uncommitted_warning.filter(|_| advises_vote),
-            self.describe_preview_of_itself(&policy, session).await,
-            describe_ended_disputes(&report),
-        ];
+        let warnings =
+            [self.describe_preview_of_itself(&policy, session).await, describe_ended_disputes(&report)];
         for warning in warnings.into_iter().flatten() {
             session.warn(&warning);
         }
@@ -222,7 +216,7 @@ impl StatusArgs {
             return None;
         }
 
-        let earlier = match Box::pin(find_policy_commit(current, |digest| digest != policy.digest())).await {
+        let earlier = match Box::pin(find_other_policy_commit(current, policy.digest())).await {
             PolicyCommit::Found(commit) => commit,
             PolicyCommit::NotFound => {
                 return Some(format!(

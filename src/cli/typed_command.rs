@@ -11,7 +11,6 @@ use quorate_report::printed_command::{CommandOption, UserOptions};
 use quorate_report::style::quote_for_shell;
 use quorate_system::files;
 use quorate_types::oci::Reference;
-use quorate_verify::attestation::CommitHash;
 
 use super::Cli;
 use super::former_names::is_variable_set;
@@ -46,8 +45,6 @@ pub(super) struct TypedCommand {
     words: Vec<String>,
     /// The value of `--policy-ref` for the current policy, if the policy in the current folder is outdated.
     current_policy: OnceLock<String>,
-    /// A commit with the policy that this command has read.
-    policy_commit: OnceLock<CommitHash>,
 }
 
 impl TypedCommand {
@@ -58,17 +55,12 @@ impl TypedCommand {
     }
 
     fn from_words(words: Vec<String>) -> Self {
-        Self { words, current_policy: OnceLock::new(), policy_commit: OnceLock::new() }
+        Self { words, current_policy: OnceLock::new() }
     }
 
-    /// From now on, printed checks and votes get this `--policy-ref` instead of the policy in the current folder.
+    /// From now on, printed checks get this `--policy-ref` instead of the policy in the current folder.
     pub(super) fn replace_local_policy(&self, policy_ref: &str) {
         let _ = self.current_policy.set(policy_ref.to_owned());
-    }
-
-    /// From now on, printed votes name this commit, unless its policy is outdated.
-    pub(super) fn set_policy_commit(&self, commit: CommitHash) {
-        let _ = self.policy_commit.set(commit);
     }
 
     pub(super) fn is_local_policy_replaced(&self) -> bool {
@@ -88,12 +80,7 @@ impl TypedCommand {
         let switches = SHARED_SWITCHES.into_iter().filter(|name| self.has_switch(name));
         options.extend(switches.map(|name| CommandOption { name, value: None }));
 
-        let commit = self
-            .current_policy
-            .get()
-            .cloned()
-            .or_else(|| self.policy_commit.get().map(CommitHash::to_string));
-        let options = UserOptions::new(options, has_option).with_policy_commit_for_votes(commit);
+        let options = UserOptions::new(options, has_option);
         self.add_log_keys(self.add_options_for_checks(options))
     }
 

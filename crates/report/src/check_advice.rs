@@ -10,14 +10,13 @@ use quorate_verify::policy::{BuilderCell, Verdict, VerdictOutcome, VoteStatus};
 use crate::missing_votes::has_revoked_vote;
 use crate::split::{advise_on_own_layers, advise_on_unread_images};
 use crate::verdict::{
-    VerifiedImage, advise_maintainers, has_vote_from_future, may_need_waiver, to_error_with_hint,
+    VOTES_ELSEWHERE_ADVICE, VerifiedImage, advise_maintainers, has_vote_from_future, may_need_waiver,
+    to_error_with_hint,
 };
 
 const DISSENT_ADVICE: &str =
     "do not use this image until its maintainers have found the cause, and their current policy approves it";
 const DO_NOT_USE: &str = "do not use this image unless the project's current policy approves it";
-const OTHER_REPOSITORY_ADVICE: &str = "If the project names a further repository for votes, or you use a mirror that lacks \
-    them, add `--votes-from REPOSITORY`";
 
 impl VerifiedImage {
     /// The error if the image is not approved, with advice for a reader who cannot vote.
@@ -83,7 +82,7 @@ fn advise_on_missing_votes(verdict: &Verdict, notes: &[VerdictNoteCode]) -> Stri
         } else {
             "a builder of the policy has no vote here"
         };
-        format!("{cause}. {OTHER_REPOSITORY_ADVICE}. Otherwise, {DO_NOT_USE}")
+        format!("{cause}. {VOTES_ELSEWHERE_ADVICE}. Otherwise, {DO_NOT_USE}")
     } else {
         DO_NOT_USE.to_owned()
     };

@@ -1,17 +1,18 @@
 //! A verdict for people, in no particular format. `text`, `markdown` and `html` only lay it out and escape it.
 
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Platform, Reference, Tag};
+use quorate_types::oci::{Digest, Platform, Reference, Repository, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::BuildContent;
 use quorate_verify::policy::decision::verdict::OtherDissent;
 use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 
 use crate::anchor::describe_log_entry;
+use crate::missing_votes::describe_vote_terms;
+use crate::printed_command::UserOptions;
 use crate::split::{PlatformDifferences, list_disputing_builders};
 use crate::style::{ReportHeadline, ResultTone, format_commit, join_with_conjunction};
 use crate::verdict::{VerifiedImage, format_vote_count, to_refusal_error_at, verdict_headline};
-use crate::vote_command::{VoteAdvice, VoteCommandSettings, VoteCommands};
 
 /// Everything that a report shows about a verdict. All text in it is untrusted.
 pub(crate) struct VerdictDocument<'a> {
@@ -32,7 +33,6 @@ pub(crate) struct VerdictDocument<'a> {
     pub votes: ReportTable,
     /// The votes and statements that the table does not explain.
     pub remarks: Vec<VoteRemark>,
-    pub vote_advice: Option<VoteAdvice>,
     pub splits: &'a [PlatformDifferences],
     /// Release logs, and limits of the check.
     pub notes: Vec<String>,
@@ -73,18 +73,13 @@ pub(crate) struct BuildDisagreement {
 
 impl<'a> VerdictDocument<'a> {
     pub(crate) fn from_verdict(verdict: &Verdict) -> Self {
-        let settings = &VoteCommandSettings::default();
-        Self::with_vote_commands(
-            verdict,
-            &VoteCommands { repository: &verdict.repository, tag: None, settings },
-        )
+        Self::for_source(verdict, &verdict.repository, &UserOptions::default())
     }
 
-    pub(crate) fn with_vote_commands(verdict: &Verdict, commands: &VoteCommands) -> Self {
+    /// The document of an image that is in `source`, as before the copy of `promote --to`.
+    pub(crate) fn for_source(verdict: &Verdict, source: &Repository, options: &UserOptions) -> Self {
         Self {
-            problem: to_refusal_error_at(verdict, commands.repository)
-                .map(|error| error.with_user_options(&commands.settings.user_options)),
-            vote_advice: commands.advise(verdict),
+            problem: to_refusal_error_at(verdict, source).map(|error| error.with_user_options(options)),
             ..Self::without_advice(verdict)
         }
     }
@@ -101,13 +96,12 @@ impl<'a> VerdictDocument<'a> {
             refusals: verdict.refusals.iter().map(|one| format!("{}: {}", one.reason, one.detail)).collect(),
             votes: build_vote_table(verdict),
             remarks: collect_vote_remarks(verdict),
-            vote_advice: None,
             splits: &[],
             notes: Vec::new(),
         }
     }
 
-    /// The document of a check. Its reader may be unable to vote, so it has no `attest` commands.
+    /// The document of a check, with advice for a reader who only uses the image.
     pub(crate) fn from_verified(verified: &'a VerifiedImage) -> Self {
         let splits = verified.split.as_deref();
         let mut notes = Vec::new();
@@ -222,7 +216,9 @@ fn describe_build(verdict: &Verdict) -> Vec<String> {
     if let Some(group) = &verdict.group {
         let version = verdict.version.as_ref().map(|version| format!("version {version}, "));
         lines.push(version.unwrap_or_default() + &format_commit(&group.commit, group.sequence));
-        match (&group.source, &group.target) {
+        // While votes are missing, a rejected vote or a tie can have chosen the target of the group.
+        let target = verdict.vote_outlook().map_or(&group.target, |outlook| &outlook.terms.target);
+        match (&group.source, target) {
             (Some(source), Some(target)) => lines.push(format!("source {source}, target {target}")),
             (Some(source), None) => lines.push(format!("source {source}")),
             (None, Some(target)) => lines.push(format!("target {target}")),
@@ -296,7 +292,9 @@ fn collect_vote_remarks(verdict: &Verdict) -> Vec<VoteRemark> {
     let ignored =
         verdict.ignored.iter().map(|one| format!("ignored {}: {}: {}", one.bundle, one.reason, one.detail));
     let dissents = verdict.other_dissents.iter().map(describe_other_dissent);
-    remarks.extend(dissents.chain(waived).chain(ignored).map(|text| VoteRemark { text, disagreement: None }));
+    let needed = describe_vote_terms(verdict).map(|terms| format!("votes are needed for {terms}"));
+    let texts = dissents.chain(waived).chain(ignored).chain(needed);
+    remarks.extend(texts.map(|text| VoteRemark { text, disagreement: None }));
 
     remarks
 }

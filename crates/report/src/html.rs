@@ -189,12 +189,6 @@ impl HtmlWriter {
         ]);
 
         self.add_votes(document);
-        if let Some(advice) = &document.vote_advice {
-            self.add_markup("<h2>To add a vote</h2>\n").add_paragraph(&advice.lead);
-            for command in advice.commands.iter().flatten() {
-                self.add_preformatted(command);
-            }
-        }
 
         for split in document.splits {
             self.add_image_differences(split);

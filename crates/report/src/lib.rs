@@ -50,7 +50,6 @@ pub mod text;
 pub mod transaction;
 pub mod verdict;
 pub mod verify;
-pub mod vote_command;
 pub mod waivers;
 pub mod webhook;
 

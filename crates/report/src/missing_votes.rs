@@ -1,20 +1,39 @@
-//! What a platform still needs for its quorum, in words.
+//! What a release still needs for its quorum, in words.
+//!
+//! These are only facts. A report cannot know how another builder builds, signs and checks the source, so it prints no
+//! command for that builder.
 
 use std::fmt::Write as _;
 
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::alarms::is_revocation;
-use quorate_verify::policy::decision::outlook::PlatformGap;
+use quorate_verify::policy::decision::outlook::{PlatformGap, VoteTerms};
 use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict, VoteStatus};
 
-use crate::style::join_with_conjunction;
+use crate::style::{SHORT_HASH_DIGITS, join_with_conjunction};
 
 /// What a platform still needs. The name of the platform goes between both parts.
 #[derive(PartialEq, Eq)]
 pub(crate) struct MissingVotesText {
     pub(crate) before_platform: String,
     pub(crate) after_platform: String,
+}
+
+/// The build that further votes are for, such as "git ref refs/tags/v1.4.2, commit 5f1c2d9e8b7a, target app". `None` if
+/// nothing is known about it, or if votes do not help.
+pub(crate) fn describe_vote_terms(verdict: &Verdict) -> Option<String> {
+    let outlook = verdict.vote_outlook().filter(|outlook| outlook.obstacle.is_none())?;
+    let VoteTerms { git_ref, version, commit, target } = &outlook.terms;
+
+    let for_version = || version.as_ref().map(|version| format!("the git tag of {version}"));
+    let facts = [
+        git_ref.as_ref().map(|git_ref| format!("git ref {git_ref}")).or_else(for_version),
+        commit.as_ref().map(|commit| format!("commit {:.SHORT_HASH_DIGITS$}", commit.as_str())),
+        target.as_ref().map(|target| format!("target {target}")),
+    ];
+    let facts: Vec<String> = facts.into_iter().flatten().collect();
+    (!facts.is_empty()).then(|| to_printable_line(&facts.join(", ")))
 }
 
 /// What a platform still needs, if the release only lacks votes.

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use quorate_diagnosis::CauseGroup;
 use quorate_diagnosis::difference::{BuildDifference, DifferenceCauseCode};
-use quorate_types::oci::{Digest, Platform};
+use quorate_types::oci::{Digest, NixSystem, Platform};
 use quorate_types::text::to_printable_line;
 use quorate_verify::policy::{PlatformRow, Verdict, VoteStatus};
 
@@ -13,7 +13,6 @@ use crate::causes::{CauseJson, describe_causes, format_differing_values, list_ca
 use crate::json::json_types;
 use crate::printed_command::{PrintedCommand, UserOptions};
 use crate::style::{push_wrapped_line, shorten_digests};
-use crate::vote_command::name_result_file;
 
 /// The place of a difference between the layers of the judged image and its own configuration.
 pub const OWN_LAYERS: &str = "layers of this image";
@@ -171,4 +170,9 @@ pub fn to_split_json(split: &PlatformDifferences) -> SplitJson<'_> {
         differences: differences.collect(),
         causes: list_causes(&split.causes),
     }
+}
+
+/// The usual name of the build result for a platform.
+pub fn name_result_file(system: NixSystem) -> String {
+    format!("result-{}", system.tag_suffix())
 }

@@ -136,17 +136,6 @@ fn render_details(document: &VerdictDocument, style: TextStyle) -> String {
         render_remarks(&mut text, remarks);
     }
 
-    if let Some(advice) = &document.vote_advice {
-        // With a further empty line, the refusal for a revoked key would not fit a screen.
-        if document.remarks.is_empty() {
-            text.push('\n');
-        }
-        push_wrapped_line(&mut text, "", 0, &advice.lead);
-        for command in advice.commands.iter().filter_map(|all| all.first()) {
-            let _ = writeln!(text, "{command}");
-        }
-    }
-
     text.push_str(&split::render_splits_text(document.splits));
     for note in &document.notes {
         let _ = writeln!(text, "{}", to_printable_line(note));

@@ -15,7 +15,8 @@ use quorate_verify::policy::decision::repairs::PolicyRepair;
 use quorate_verify::policy::{Candidate, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus};
 
 use crate::missing_votes::{
-    MissingVotesText, find_missing_votes, has_revoked_vote, has_vote_to_fix, list_helpers,
+    MissingVotesText, describe_vote_terms, find_missing_votes, has_revoked_vote, has_vote_to_fix,
+    list_helpers,
 };
 use crate::printed_command::{KEY_PLACEHOLDER, PrintedCommand, UserOptions};
 use crate::split::PlatformDifferences;
@@ -147,6 +148,13 @@ pub fn describe_missing_votes(verdict: &Verdict) -> String {
         sentences.insert(0, describe_taken_version(tag));
     }
     sentences.join("; ")
+}
+
+/// The missing votes with their builders and platforms, and the build that they are for. `None` if votes do not help.
+pub fn describe_needed_votes(verdict: &Verdict) -> Option<String> {
+    verdict.vote_outlook().filter(|outlook| outlook.obstacle.is_none())?;
+    let terms = describe_vote_terms(verdict).map(|terms| format!(". Votes are needed for {terms}"));
+    Some(describe_missing_votes(verdict) + &terms.unwrap_or_default())
 }
 
 /// Why a candidate cannot get its version tag, whichever votes it gets.
@@ -357,7 +365,8 @@ fn obstacle_hint(obstacle: &QuorumObstacle) -> &'static str {
 
 /// A missing vote can be in a repository that the command has not read.
 #[doc(hidden)]
-pub const VOTES_ELSEWHERE_ADVICE: &str = "For votes in another repository, add `--votes-from REPOSITORY`";
+pub const VOTES_ELSEWHERE_ADVICE: &str =
+    "If the votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`";
 
 /// How to get the missing votes.
 fn missing_votes_hint(verdict: &Verdict) -> &'static str {
@@ -371,14 +380,14 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     if verdict.group.is_none() && has_rejected_vote {
         FIX_VOTES_HINT
     } else if verdict.group.is_none() {
-        "no builder of the policy has voted for this image: have the builders attest it. If the registry is a cache or a \
-         mirror, `--votes-from REPOSITORY` reads the votes in the original repository"
+        "no builder of the policy has voted for this image: repeat their jobs, or read the output of their `rebuild`. If the \
+         votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`"
     } else if rows.iter().all(|row| row.have >= row.need) {
-        "the policy requires a vote from every builder: see the output of `rebuild`, or have the missing builders attest"
+        "the policy requires a vote from every builder: repeat the job of each missing builder, or read the output of its `rebuild`"
     } else if reasons.contains(&Reason::VersionMissing) {
-        "these builders must vote for the git tag. `rebuild` does that by itself; other builders must check out the git tag, build, and attest again"
+        "these builders must vote for the git tag: run their jobs for that git tag, or read the output of their `rebuild`"
     } else if to_fix.into_iter().any(has_revoked_vote) {
-        "attest again with the new key and policy"
+        "give the builder its new key and today's policy. Then repeat its job, or read the output of its `rebuild`"
     } else if reasons.contains(&Reason::OtherGroup) {
         "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy or `--source-uri`"
     } else if verdict.has_expired_quorum() {
@@ -386,8 +395,8 @@ fn missing_votes_hint(verdict: &Verdict) -> &'static str {
     } else if !reasons.is_empty() {
         FIX_VOTES_HINT
     } else {
-        "see the output of `rebuild`, or have these builders attest, then try again. For votes in another \
-         repository, add `--votes-from REPOSITORY`"
+        "repeat the job of a missing builder, or read the output of its `rebuild`; `quorate explain missing` has more. If the \
+         votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`"
     }
 }
 

@@ -59,21 +59,12 @@ impl PrintedCommand {
         self.options.push(CommandOption { name, value: None });
         self
     }
-
-    /// The command up to its first option.
-    pub fn format_start(&self) -> String {
-        let arguments = self.arguments.iter().map(|argument| quote_for_shell(argument));
-        arguments.fold(format!("quorate {}", self.subcommand), |start, argument| start + " " + &argument)
-    }
-
-    pub fn options(&self) -> &[CommandOption] {
-        &self.options
-    }
 }
 
 impl Display for PrintedCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.format_start())?;
+        write!(f, "quorate {}", self.subcommand)?;
+        self.arguments.iter().try_for_each(|argument| write!(f, " {}", quote_for_shell(argument)))?;
         self.options.iter().try_for_each(|option| write!(f, " {option}"))
     }
 }
@@ -98,8 +89,6 @@ pub struct UserOptions {
     for_checks: Vec<CommandOption>,
     /// The policy that the running command has found in the current folder, if each command is to name it.
     local_policy: Option<String>,
-    /// The commit from which `attest` reads the policy, because it runs in the checkout of a release.
-    policy_commit_for_votes: Option<String>,
     /// The values of `--release-log-key`, for a repository that has a release log.
     log_keys: Vec<String>,
     /// Whether a subcommand has an option.
@@ -118,7 +107,6 @@ impl UserOptions {
             options,
             for_checks: Vec::new(),
             local_policy: None,
-            policy_commit_for_votes: None,
             log_keys: vec![KEY_PLACEHOLDER.to_owned()],
             is_accepted,
         }
@@ -145,19 +133,10 @@ impl UserOptions {
         Self { local_policy: Some(path), ..self }
     }
 
-    pub fn with_policy_commit_for_votes(self, commit: Option<String>) -> Self {
-        Self { policy_commit_for_votes: commit, ..self }
-    }
-
     /// Adds each option that the subcommand accepts, unless the command has its own value for it.
     pub fn complete(&self, mut command: PrintedCommand) -> PrintedCommand {
-        let mut local_policy =
+        let local_policy =
             self.local_policy.clone().map(|path| CommandOption { name: "--policy", value: Some(path) });
-        if let Some(commit) = self.policy_commit_for_votes.as_ref().filter(|_| command.subcommand == "attest")
-        {
-            command = command.with_option("--policy-ref", commit);
-            local_policy = None;
-        }
 
         let is_missing = |option: &&CommandOption| {
             command.options.iter().all(|own| own.name != option.name)

@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use quorate_clients::sigstore::signer::KeySource;
 use quorate_report::attest::BuildMismatch;
 use quorate_report::printed_command::PrintedCommand;
-use quorate_report::vote_command::{SigningOptions, name_result_file};
+use quorate_report::split::name_result_file;
 use quorate_storage::pushed_config::PUSHED_BUILD_ADVICE;
 use quorate_system::{ci, clock};
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::{NixSystem, Reference, TagOrDigest};
 use quorate_types::reason::{BuildMismatchCode, Reason};
+use quorate_verify::attestation::AcceptedSigner;
 use quorate_verify::policy::{Builder, Policy, TransparencyLevel};
 
 use super::AttestArgs;
@@ -182,8 +183,8 @@ impl AttestArgs {
         }
 
         if self.signing.transparency.is_none() && !self.signing.has_explicit_services() {
-            let signing = policy.zip(builder).map(|(policy, builder)| SigningOptions::of(builder, policy));
-            let level = match signing.and_then(|signing| signing.transparency) {
+            let trust = policy.zip(builder).and_then(|(policy, builder)| policy.trusts().get(&builder.trust));
+            let level = match trust.map(TransparencyLevel::required_by).filter(|level| !level.has_log()) {
                 // The request also works without it, so it is no reason for a new command.
                 Some(level) => Some(level).filter(|_| !options.is_empty()),
                 // A trusted root in a file names no services.
@@ -204,8 +205,9 @@ impl AttestArgs {
     /// The named builder, or else the first builder that can still vote, if it signs with a key.
     fn guess_builder<'p>(&self, policy: &'p Policy) -> Option<&'p Builder> {
         let named = self.build.builder.as_deref();
-        let mut with_key =
-            policy.builders().iter().filter(|builder| SigningOptions::of(builder, policy).has_key);
+        let mut with_key = policy.builders().iter().filter(|builder| {
+            builder.credentials.iter().all(|one| matches!(one.may_sign, AcceptedSigner::Key(_)))
+        });
         with_key.find(|builder| match named {
             Some(name) => builder.has_name_or_id(name),
             None => builder.can_sign_at(clock::now()),

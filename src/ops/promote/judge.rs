@@ -14,12 +14,11 @@ use quorate_judge::version_tags::VersionTags;
 use quorate_report::attachments::AttachmentResult;
 use quorate_report::promote::{CopySummary, PromoteReport};
 use quorate_report::verdict::VerdictNoteCode;
-use quorate_report::vote_command::VoteCommandSettings;
 use quorate_system::clock;
 use quorate_system::files::journal::Journal;
 use quorate_system::sync::lock;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Tag, TagOrDigest};
+use quorate_types::oci::{Digest, Tag};
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::{ReleaseExpectations, Verdict, VerdictPurpose, decide};
 use quorate_verify::unread_votes::{is_valid_without_unread_votes, lacks_votes};
@@ -179,11 +178,7 @@ impl PromotionRun<'_> {
         let are_tags_named = !self.request.tags.is_empty();
         let report = PromoteReport {
             source: source.clone(),
-            source_tag: match &self.request.image.target {
-                TagOrDigest::Tag(tag) => Some(tag.clone()),
-                TagOrDigest::Digest(_) => None,
-            },
-            vote_commands: VoteCommandSettings::for_policy(self.context.policy),
+            user_options: self.request.user_options.clone(),
             are_tags_named,
             unvoted_version: verdict
                 .approval()

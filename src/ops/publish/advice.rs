@@ -7,7 +7,7 @@ use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::PromoteReport;
 use quorate_report::publish::{OfferRefusal, OfferReport, OfferResult, PublicCheck, TagMark};
 use quorate_report::status::{Remedy, RepositoryStatus};
-use quorate_report::vote_command::VoteCommandSettings;
+use quorate_report::verdict::VOTES_ELSEWHERE_ADVICE;
 use quorate_types::error::Error;
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
@@ -18,21 +18,19 @@ use super::PublishRun;
 use super::offer::PendingMove;
 use crate::ops::promote::{BlockedTags, PromotionAdvisor};
 
-const MISSING_VOTES_HINT: &str = "only the project's builders can add votes, and a run after their vote publishes the \
-    release. If they store their votes in another repository, name it with `--votes-from REPOSITORY`";
+const MISSING_VOTES_HINT: &str =
+    "only the project's builders can add votes, and a run after their vote publishes the release";
 
 impl PublishRun<'_> {
-    pub(super) fn describe_refusal(&self, offered: &Tag, mut report: PromoteReport) -> OfferResult {
+    pub(super) fn describe_refusal(&self, offered: &Tag, report: PromoteReport) -> OfferResult {
         let request = self.request;
-        let user_options = request.user_options.clone();
-        report.vote_commands =
-            VoteCommandSettings { user_options, are_omitted: true, ..report.vote_commands };
-
         let verdict = &report.verdict;
         let error = if has_only_votes_for_other_commits(verdict) {
             other_commit_error(offered)
         } else if only_lacks_votes(verdict) {
-            report.to_refusal_error(request.policy).hint(MISSING_VOTES_HINT)
+            report
+                .to_refusal_error(request.policy)
+                .hint(format!("{MISSING_VOTES_HINT}. {VOTES_ELSEWHERE_ADVICE}"))
         } else {
             report.to_refusal_error(request.policy).with_user_options(&request.user_options)
         };

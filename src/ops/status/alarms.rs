@@ -7,8 +7,7 @@ use quorate_report::printed_command::PrintedCommand;
 use quorate_report::promote::TagAction;
 use quorate_report::status::{Promotion, ReleaseRow, ReleaseState, Remedy, RepositoryStatus, RowTag};
 use quorate_report::style::format_count;
-use quorate_report::verdict::VOTES_ELSEWHERE_ADVICE;
-use quorate_report::vote_command::NextVote;
+use quorate_report::verdict::{VOTES_ELSEWHERE_ADVICE, describe_needed_votes};
 use quorate_types::oci::{Repository, Tag};
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::printed_command::KEY_PLACEHOLDER;
@@ -122,7 +121,7 @@ impl RemedyText<'_, '_> {
                 };
                 self.advise_votes(
                     &format!("{subject} {has} no quorum.{elsewhere} If that is a release"),
-                    "run `quorate rebuild --since any`",
+                    "repeat their jobs or their `rebuild`",
                 )
             }
             AlarmRemedy::RenewVotes => {
@@ -133,7 +132,7 @@ impl RemedyText<'_, '_> {
                 &format!(
                     "{subject} {points} to a withdrawn image, but no quorum states that version. If it was a release"
                 ),
-                "attest it",
+                "vote for it",
             ),
             AlarmRemedy::SettleDispute { can_withdraw } => {
                 let otherwise = if can_withdraw {
@@ -213,20 +212,15 @@ impl RemedyText<'_, '_> {
             return self.advise_votes(&format!("{problem}. If that release is in use"), "attest it again");
         }
 
-        let tag = &self.tag.name;
-        let (advice, command) = match &self.row.next_vote {
-            Some(vote) => (
-                format!(
-                    "For each release in use, have its builders check it out, build it, and renew their votes. For `{tag}`"
-                ),
-                vote.command.clone(),
+        let advice = match &self.row.needed_votes {
+            Some(needed) => format!(
+                "For each release in use, have its builders build it again, and renew their votes. For `{}`, {needed}. This \
+                 command shows the votes",
+                self.tag.name
             ),
-            None => (
-                "New votes would not approve that release now. This command shows the cause".to_owned(),
-                to_verify_command(&self.status.repository.at_tag(tag.clone()), self.row),
-            ),
+            None => "New votes would not approve that release now. This command shows the cause".to_owned(),
         };
-        (format!("{problem}. {advice}"), self.run.user_options.format(command))
+        (format!("{problem}. {advice}"), self.format_check_command())
     }
 
     /// An offline bundle would not help, because it has the revoked vote.
@@ -237,8 +231,8 @@ impl RemedyText<'_, '_> {
         }
 
         let revoked = self.tag.check.as_ref().and_then(CheckedTag::revoked_votes);
-        let for_tag = revoked.and_then(|revoked| NextVote::find(&revoked.verdict, self.run.context.policy));
-        let Some(vote) = for_tag.as_ref().or(self.row.next_vote.as_ref()) else {
+        let for_tag = revoked.and_then(|revoked| describe_needed_votes(&revoked.verdict));
+        let Some(needed) = for_tag.as_ref().or(self.row.needed_votes.as_ref()) else {
             let advice = remind_of_changed_policy("Add a new public key to the policy");
             let detail = format!(
                 "{problem}, and no builder can replace it. {advice}, and run `status` again. The builder's owner creates the key"
@@ -246,20 +240,17 @@ impl RemedyText<'_, '_> {
             return (detail, PrintedCommand::new("key generate", "../NEW.key").to_string());
         };
 
-        let key = if vote.needs_new_key { "its new key and " } else { "" };
-        let has_withdrawn = self.alarms.iter().any(|(row, _)| row.state == ReleaseState::Withdrawn);
-        let for_withdrawn = if has_withdrawn {
-            ", and `rebuild IMAGE:VERSION` for a withdrawn release that you know"
-        } else {
-            ""
-        };
         let detail = format!(
-            "{problem}. Vote only for releases that you know, and withdraw the others. A second builder runs `quorate rebuild \
-             --since any`{for_withdrawn}. Otherwise, have {} check out and build each release, first those in use, and vote with {key}today's \
-             policy. For `{}`",
-            vote.builder, self.tag.name
+            "{problem}. Vote only for releases that you know, and withdraw the others. With a valid key, repeat the builder's \
+             job for each release, or its `rebuild`: see `quorate explain missing`. For `{}`, {needed}. This command shows the votes",
+            self.tag.name
         );
-        (detail, self.run.user_options.format(vote.command.clone()))
+        (detail, self.format_check_command())
+    }
+
+    fn format_check_command(&self) -> String {
+        let image = self.status.repository.at_tag(self.tag.name.clone());
+        self.run.user_options.format(to_verify_command(&image, self.row))
     }
 
     fn advise_moving_back(&self) -> String {

@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use quorate_report::promote::TagAction;
 use quorate_report::status::{EndingWaiver, Promotion, RefusalSummary, ReleaseRow, ReleaseState, RowTag};
-use quorate_report::vote_command::NextVote;
+use quorate_report::verdict::describe_needed_votes;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
@@ -75,7 +75,7 @@ fn to_row(
         outlook: verdict.vote_outlook().cloned(),
         has_dissent: verdict.has_any_dispute(),
         ending_waiver: find_ending_waiver(&verdict, policy),
-        next_vote: NextVote::find(&verdict, policy),
+        needed_votes: describe_needed_votes(&verdict),
         images: Some(verdict.images),
         version: verdict.version,
         environment: verdict.environment,

@@ -404,9 +404,7 @@ fn latest_ignores_incomplete_releases_branches_and_older_versions() {
     assert_eq!([env.tag_digest("1.4.3"), env.tag_digest("1.4")], [Some(fix.clone()), Some(fix)]);
     // An incomplete release and a build of a branch get no tags.
     let (_, run) = release("three", "refs/tags/v1.6.0", "3", &both[..1]);
-    run.exits(1)
-        .notes("warning: the policy `quorate.toml` is not committed")
-        .notes("\nerror: 1 vote is missing");
+    run.exits(1).notes("error: 1 vote is missing");
     let (branch, run) = release("four", "refs/heads/main", "4", &both);
     run.exits(1);
     let branch = format!("{}@{branch}", env.repository());

@@ -157,8 +157,9 @@ fn a_builder_without_votes_leads_to_its_repository() {
     env.quorate(&["verify", &release.reference, "--votes-from", &elsewhere]).exits(0);
 
     assert!(env.quorate(&["verify", "-h"]).exits(0).stdout.contains("--votes-from"));
-    let promote = env.quorate(&["promote", &release.reference]).exits(1).notes("have these builders attest");
-    assert!(promote.stdout.contains("quorate attest"), "{}", promote.stdout);
+    let promote =
+        env.quorate(&["promote", &release.reference]).exits(1).notes("repeat the job of a missing builder");
+    assert!(!promote.stdout.contains("quorate attest"), "{}", promote.stdout);
 }
 
 #[test]

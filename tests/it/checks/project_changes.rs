@@ -30,14 +30,16 @@ impl Project {
         self.env.edit_policy("key = \"garnix.key.pub\"", keys);
     }
 
-    /// Checks that the only command of `status` is a vote for this version, and casts it.
+    /// Checks that the only remedy of `status` asks for a vote for this version, and casts it.
     #[track_caller]
     fn follow_vote(&self, release: &Release, version: &str, sequence: usize) {
         let text = self.run("status").exits(0).stdout;
         let git_ref = format!("refs/tags/v{version}");
         let (_, remedy) = text.split_once("\n\n").unwrap();
         assert!(!remedy.contains("\n\n") && text.lines().count() <= 30, "{text}");
-        assert!(remedy.contains(&release.digest) && remedy.contains(&format!("--ref {git_ref} ")), "{text}");
+        let remedy = remedy.split_whitespace().collect::<Vec<_>>().join(" ");
+        let check = format!("quorate verify {}:{version}", self.env.repository());
+        assert!(remedy.contains(&format!("git ref {git_ref},")) && remedy.contains(&check), "{text}");
         self.env.vote(release, "garnix", &git_ref, &sequence.to_string());
     }
 

@@ -343,12 +343,12 @@ hint: attest again with the new key and policy
 "#]])
         .fits_screen();
 
-    // The vote stays last beside the command for a candidate.
+    // The remedy stays last beside the command for a candidate.
     let candidate = env.assemble_candidate("git-v1.5.0", "next");
     let next = ["--ref", "refs/tags/v1.5.0", "--sequence", "20", "--commit", quorate_support::OTHER_COMMIT];
     env.attest_platforms(&candidate, "github", &next).exits(0);
     let text = run(&env, "status").exits(0).stdout;
-    assert!(text.split_once("Next:").is_some_and(|(_, end)| end.contains("--key NEW.key")), "{text}");
+    assert!(text.split_once("Next:").is_some_and(|(_, end)| end.contains("have a revoked vote")), "{text}");
 }
 
 #[test]

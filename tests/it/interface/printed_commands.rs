@@ -14,8 +14,10 @@ fn a_user_who_begins_with_promote_gets_a_release() {
 
     let promote = user.read_printed_commands("quorate promote APP:1.4.2 --quorum 2", "there is no image");
     assert!(promote.ends_with(":git-v1.4.2 --quorum 2 --dry-run"), "{promote}");
-    user.follow(&promote, "2 votes are missing");
-    user.follow(&promote, "1 vote is missing");
+    for (missing, builder) in [("2 votes are missing", "ci"), ("1 vote is missing", "home")] {
+        user.run(&promote).exits(1).notes(missing);
+        user.follow(&format!("quorate attest APP:git-v1.4.2 --key ../{builder}.key"), "`--result`");
+    }
     let status = user.follow("quorate verify APP:1.4.2 --policy quorate.toml", "there is no image");
     assert_eq!(user.env.tag_digest("1.4.2"), None);
     user.run(&list_printed_commands(&status)[0]).exits(0);
@@ -218,7 +220,7 @@ fn a_trusted_root_without_services_leads_to_votes_without_a_log() {
     user.follow(attest, "signing services");
     user.run(&format!("echo '{}' >> quorate.toml", lines.join("\n"))).exits(0);
 
-    let votes = user.read_printed_commands("quorate promote APP:git-v1.4.2", "1 vote is missing");
+    let votes = user.read_printed_commands("quorate attest APP:git-v1.4.2 --key ../home.key", "`--result`");
     assert!(votes.contains("--transparency none"), "{votes}");
     user.run(&format!("{votes}\nquorate promote APP:git-v1.4.2")).exits(0);
     user.assert_released();
@@ -237,6 +239,9 @@ fn a_preview_without_the_rule_of_a_repository_does_not_ask_for_votes() {
     env.write("raised.toml", env.policy_text(3));
     env.quorate(&["status", "--new-policy", "raised.toml"]).exits(1).notes("missing votes");
 }
+
+const HOME_VOTE: &str =
+    "quorate attest APP:git-v1.4.3 --key ../home.key --result result-amd64 --result result-arm64";
 
 /// A project whose checkout of `v1.4.3` has the policy, with the vote of `ci`.
 fn start_with_committed_policy() -> NewUser {
@@ -275,11 +280,8 @@ fn the_hints_lead_from_a_mistaken_dissent_to_a_clean_status() {
     assert_eq!(explained.lines().nth(1), waiver.lines().nth(1));
     user.run(&format!("echo '{waiver}' >> quorate.toml")).exits(0);
 
-    let votes = list_printed_commands(&user.run(promote).exits(1));
-    let [vote] = votes.try_into().unwrap();
-    assert!(vote.contains("result-amd64") && vote.contains("result-arm64"), "{vote}");
-
-    let stop = user.run(&vote).exits(2).notes("a copy outside the checkout").stderr;
+    user.run(promote).exits(1).notes("1 vote is missing on each platform");
+    let stop = user.run(HOME_VOTE).exits(2).notes("a copy outside the checkout").stderr;
     let (_, commands) = stop.split_once("also for `promote`:\n").unwrap();
     user.run(commands).exits(0);
 
@@ -289,7 +291,7 @@ fn the_hints_lead_from_a_mistaken_dissent_to_a_clean_status() {
 }
 
 #[test]
-fn the_printed_vote_reads_a_waiver_from_the_default_branch() {
+fn a_vote_is_led_to_the_waiver_on_the_default_branch() {
     let user = start_with_committed_policy();
     user.env.write("app/other", build_image("amd64", "other").docker_archive());
     user.follow("quorate attest APP:git-v1.4.3 --key ../home.key --result other", "config-differs");
@@ -299,13 +301,12 @@ fn the_printed_vote_reads_a_waiver_from_the_default_branch() {
     let (_, waiver) = explained.split_once("\n[[waive]]").unwrap();
     user.run(&format!("git switch main\necho '[[waive]]{waiver}' >> quorate.toml")).exits(0);
     run_git(&user.env.path("app"), &["commit", "-q", "-a", "-m", "waiver"]);
-    let vote = user.read_printed_commands(promote, "missing");
 
     user.run("git checkout v1.4.3").exits(0);
     let typed = user.run("quorate attest APP:git-v1.4.3 --key ../home.key --result result-amd64");
     typed.exits(1).notes("(equivocation)").notes("To use the current policy, add `--policy-ref ");
 
-    user.run(&format!("{vote}\ngit switch main\n{promote}")).exits(0);
+    user.run(&format!("{HOME_VOTE} --policy-ref main\ngit switch main\n{promote}")).exits(0);
     assert_clean_status(&user, "");
 }
 
@@ -334,30 +335,6 @@ fn a_vote_for_another_commit_than_the_candidate_gets_a_warning() {
 }
 
 #[test]
-fn the_hints_lead_from_a_vote_on_the_branch_to_the_version() {
-    let user = NewUser::start();
-    user.create_policy();
-    user.run("quorate assemble APP:candidate --from-tags 1.4.2").exits(0);
-    user.run("quorate attest APP:candidate --key ../ci.key --result result-amd64 --result result-arm64")
-        .exits(0);
-    user.run("git add quorate.toml").exits(0);
-    run_git(&user.env.path("app"), &["commit", "-q", "-m", "policy"]);
-
-    let for_branch = user.run("quorate promote APP:candidate --ref refs/heads/main").exits(1).stdout;
-    assert!(for_branch.contains("--ref refs/heads/main"), "{for_branch}");
-
-    for builder in ["home", "ci"] {
-        let refusal = user.run("quorate promote APP:candidate").exits(1);
-        let checkout = refusal.stdout.split('`').find(|part| part.starts_with("git checkout")).unwrap();
-        let [vote] = list_printed_commands(&refusal).try_into().unwrap();
-        assert!(vote.contains(&format!("--builder {builder}")), "{vote}");
-        user.run(&format!("{checkout}\n{vote}\ngit checkout main")).exits(0);
-    }
-    user.run("quorate promote APP:candidate").exits(0);
-    assert_eq!(user.env.tag_digest("1.4.2"), user.env.tag_digest("candidate"));
-}
-
-#[test]
 fn the_hints_lead_from_a_stolen_key_to_a_clean_status() {
     let user = start_with_committed_policy();
     user.assemble_and_vote("1.4.3", &["home"]);
@@ -377,12 +354,13 @@ fn the_hints_lead_from_a_stolen_key_to_a_clean_status() {
     // The checkout of the release has the old policy, which lacks the new key.
     let with_policy = "--policy ../revoked.toml";
     let status = user.run(&format!("quorate status APP {with_policy}")).exits(0);
-    let promote = user.run(&format!("quorate promote APP:1.4.3 {with_policy}")).exits(1);
-    for report in [status, promote] {
-        let vote = list_printed_commands(&report).pop().unwrap();
-        let voted = user.run(&vote.replace("NEW.key", "../new.key")).exits(0);
-        assert!(vote.contains(with_policy) && !voted.stderr.contains("warning"), "{vote}\n{}", voted.stderr);
-    }
+    let [check] = list_printed_commands(&status).try_into().unwrap();
+    let refused = user.run(&check).exits(1).stdout;
+    assert!(check.starts_with("quorate verify") && refused.contains("git ref refs/tags/v1.4.3"), "{refused}");
+
+    let voted = user.run(&format!("{} {with_policy}", HOME_VOTE.replace("home.key", "new.key"))).exits(0);
+    assert!(!voted.stderr.contains("warning"), "{}", voted.stderr);
+    user.run(&check).exits(0);
     assert_clean_status(&user, with_policy);
 }
 

@@ -549,46 +549,6 @@ hint: run the command in the folder of `quorate.toml`, after `cd ../../`
 }
 
 #[test]
-fn a_printed_vote_names_the_commit_of_the_current_policy() {
-    const WARNING: &str = "is not committed";
-    let project = Project::start();
-    let release = project.env.assemble_candidate("git-1", "hello");
-    project.env.attest_all(&release, &["github"]);
-    let promote = |options: &str| {
-        project
-            .run(&format!("quorate promote APP:git-1 --tag 1.0.0 --quorum 2 {options} 2>&1"))
-            .exits(1)
-            .stdout
-    };
-    let assert_names = |options: &str, named: &str| {
-        let report = promote(options);
-        let (before, vote) = report.split_once("\nquorate attest").unwrap();
-        let vote = vote.split("\n\n").next().unwrap();
-        assert!(vote.contains(named) && !before.contains(WARNING), "{report}");
-    };
-
-    let pushed = format!("--policy-ref {}", project.main_commit());
-    assert_names("", &pushed);
-    assert_names("--policy-ref origin/main", &pushed);
-    assert_names("--policy ../quorate.toml", "--policy ../quorate.toml");
-    assert!(!promote("--policy ../quorate.toml").contains("--policy-ref"));
-
-    project.run("git switch main; git commit --allow-empty -m unpushed").exits(0);
-    assert_names("", &pushed);
-    assert_names("--policy quorate.toml", &pushed);
-
-    project.run("echo >> garnix.key.pub").exits(0);
-    let report = promote("-q");
-    assert!(report.lines().next().unwrap().contains(WARNING) && !report.contains("--policy-ref"), "{report}");
-
-    let unpushed = project.run("git commit -qam key; git rev-parse HEAD; git checkout -q v1").exits(0).stdout;
-    assert_names("", &format!("--policy-ref {}", unpushed.trim()));
-
-    project.run("git switch --detach main; echo >> quorate.toml; git commit -am release").exits(0);
-    assert!(!promote("").contains("--policy-ref"));
-}
-
-#[test]
 fn the_printed_preview_works_for_each_change() {
     let project = Project::start();
     project.env.approved_candidate("git-1", "1");

@@ -4,7 +4,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use quorate_support::waiting::wait_for_message;
-use quorate_support::{Release, TestEnv};
+use quorate_support::{ProgramOutput, Release, TestEnv};
 use serde_json::Value;
 use snapbox::str;
 
@@ -27,7 +27,7 @@ fn expire_votes(env: &TestEnv, limit: &str) {
 }
 
 #[test]
-fn the_printed_vote_is_from_another_jurisdiction_and_for_an_allowed_branch() {
+fn the_needed_vote_is_from_another_jurisdiction_and_for_the_counted_build() {
     let env = start("distinct_by = 'jurisdiction'\nrefs = ['main']");
     for (builder, jurisdiction) in [("github", "US"), ("garnix", "US"), ("basement", "CH")] {
         env.add_builder_fields(builder, &format!("jurisdiction = '{jurisdiction}'"));
@@ -60,11 +60,8 @@ hint: see the output of `rebuild`, or have these builders attest, then try again
 }
 
 #[test]
-fn a_rejected_build_gets_no_other_name_and_the_command_has_the_required_fields() {
-    let env = start(
-        "refs = ['v*']\ntargets = ['app']\n\
-         required_fields = ['builtAt', 'flakeLockHash', 'closureManifest', 'substituters', 'invocation']",
-    );
+fn a_rejected_build_gets_no_other_name() {
+    let env = start("refs = ['v*']\ntargets = ['app']");
     let release = env.assemble_commit("10");
     let promote = || env.quorate(&["promote", &release.reference, "--ref", GIT_TAG]);
     promote().shows(str![[r#"
@@ -116,6 +113,45 @@ hint: fix the rejected votes; `quorate explain CODE` has the cause and the fix o
 --- exit code 1
 
 "#]]);
+}
+
+#[test]
+fn each_format_states_the_needed_build_and_prints_no_vote() {
+    let env = start("targets = ['app', 'cuda']");
+    let release = env.assemble_commit("10");
+    let vote = |builder, target| {
+        env.attest_platforms(&release, builder, &["--target", target, "--ref", GIT_TAG]).exits(0);
+    };
+    let report_in_each_format = || {
+        ["promote", "verify"].map(|command| {
+            let summary = env.path("summary.md");
+            env.write("summary.md", "");
+            let mut run = env.command(&[command, &release.reference, "--report", "report.html"]);
+            let text = ProgramOutput::from_command(run.env("GITHUB_STEP_SUMMARY", &summary)).exits(1);
+            let read = |path| std::fs::read_to_string(path).unwrap().replace('\\', "");
+            [text.stdout + &text.stderr, read(summary), read(env.path("report.html"))]
+                .map(|report| report.split_whitespace().collect::<Vec<_>>().join(" "))
+        })
+    };
+
+    vote("github", "cuda");
+    for report in report_in_each_format().concat() {
+        let facts = "votes are needed for git ref refs/tags/v1.0.0, commit 5f1c2d9e8b7a, target cuda";
+        assert!(report.contains(facts) && report.contains("linux/amd64: garnix or basement"), "{report}");
+        assert!(!report.contains("quorate attest"), "{report}");
+    }
+
+    // One vote against another is a tie.
+    vote("garnix", "app");
+    for report in report_in_each_format().concat() {
+        assert!(report.contains("votes are needed for git ref refs/tags/v1.0.0, commit"), "{report}");
+        assert!(!report.contains("target cuda") && !report.contains("target app"), "{report}");
+    }
+}
+
+#[test]
+fn explain_has_the_steps_for_a_vote_by_hand() {
+    start("").quorate(&["explain", "missing"]).shows(str![""]);
 }
 
 #[test]
@@ -227,17 +263,13 @@ fn each_other_image_takes_a_version_in_the_advice_and_in_the_plan() {
 }
 
 #[test]
-fn expired_votes_get_a_command_that_renews_them() {
+fn expired_votes_are_renewed_and_choose_no_facts() {
     let env = start("");
     let release = env.approved_version("1.0.0", "10");
     expire_votes(&env, "max_age");
 
     let run = env.quorate(&["promote", &release.reference]).exits(1).fails_with("renew their votes");
-    assert!(
-        run.stdout.contains("check out the git tag of 1.0.0") && run.stdout.contains("--again"),
-        "{}",
-        run.stdout
-    );
+    assert!(!run.stdout.contains("needed for"), "{}", run.stdout);
 }
 
 #[test]

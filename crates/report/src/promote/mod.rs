@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
+use quorate_types::printed_command::UserOptions;
 use quorate_types::reason::Reason;
 use quorate_verify::policy::model::version::{MalformedVersionTag, ReleaseVersion};
 use quorate_verify::policy::plan::moves::TagMove;
@@ -32,7 +33,6 @@ use crate::json::to_json_value;
 use crate::render::{RenderReport, StepOutputs};
 use crate::style::TextStyle;
 use crate::verify::verdict_step_outputs;
-use crate::vote_command::VoteCommandSettings;
 
 /// The media type of the JSON document.
 pub const MEDIA_TYPE: &str = "application/vnd.quorate.promote.v1+json";
@@ -46,12 +46,9 @@ pub struct PromoteReport {
     pub tags: Vec<TagReport>,
     /// The repository of the request. With `--to`, the verdict names the destination.
     pub source: Repository,
-    /// The tag by which the request names the image.
+    /// The options for the commands in hints and notes.
     #[doc(hidden)]
-    pub source_tag: Option<Tag>,
-    /// The options of the commands that add missing votes.
-    #[doc(hidden)]
-    pub vote_commands: VoteCommandSettings,
+    pub user_options: UserOptions,
     /// Whether the caller named the tags.
     pub are_tags_named: bool,
     /// The version in a candidate tag such as `git-v1.4.2`, if the caller names no tags and the votes no git tag.
@@ -316,8 +313,7 @@ impl PromoteReport {
     pub fn new(verdict: Verdict, dry_run: bool) -> Self {
         Self {
             source: verdict.repository.clone(),
-            source_tag: None,
-            vote_commands: VoteCommandSettings::default(),
+            user_options: UserOptions::default(),
             verdict,
             tags: Vec::new(),
             are_tags_named: false,

@@ -221,7 +221,7 @@ impl PromoteReport {
         remind_of_changed_policy(&format!(
             "Releases can share images, so preview that change with `status --all --new-policy`. This command prints \
              the lines for the policy:\n{}",
-            self.vote_commands.user_options.format(withdraw)
+            self.user_options.format(withdraw)
         ))
     }
 }

@@ -19,7 +19,6 @@ use crate::style::{
     ReportHeadline, ResultTone, TextStyle, format_count, format_short_digest, push_wrapped_line,
     shorten_digests,
 };
-use crate::vote_command::VoteCommands;
 use crate::{attachments, markdown, text, verdict};
 
 /// The result as text: the headline, the votes, then the tags.
@@ -185,14 +184,9 @@ impl PromoteReport {
 
     /// The verdict under the headline of the promotion.
     fn to_document(&self) -> VerdictDocument<'_> {
-        let commands = VoteCommands {
-            repository: &self.source,
-            tag: self.source_tag.as_ref(),
-            settings: &self.vote_commands,
-        };
         VerdictDocument {
             headline: self.headline(),
-            ..VerdictDocument::with_vote_commands(&self.verdict, &commands)
+            ..VerdictDocument::for_source(&self.verdict, &self.source, &self.user_options)
         }
     }
 

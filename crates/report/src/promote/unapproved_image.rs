@@ -19,7 +19,7 @@ use crate::style::format_short_digest;
 use crate::verdict::describe_refusal;
 
 /// The repair for a release whose verdict only shows that votes are missing.
-const VOTE_AGAIN: &str = "have the missing builders attest it";
+const VOTE_AGAIN: &str = "have the missing builders vote for it";
 /// Precedes the digests at the end of a hint.
 const ADD_ADOPT_OPTION: &str = "add this option:\n--adopt ";
 
@@ -198,8 +198,7 @@ impl PromoteReport {
         let mut advice = format!("to get {name} approved, {}", image.repair.as_deref().unwrap_or(VOTE_AGAIN));
         if let Some(withdrawal) = image.images.find_safe_withdrawal([&self.verdict.images]) {
             let reference = self.verdict.repository.at_digest(image.digest);
-            let Remedy { command, .. } =
-                Remedy::withdrawal("", withdrawal, &reference, &self.vote_commands.user_options);
+            let Remedy { command, .. } = Remedy::withdrawal("", withdrawal, &reference, &self.user_options);
             advice = format!("{advice}. To give it up, add the output of `{command}` to the policy");
         } else if image.repair.is_none() {
             return advice;

@@ -20,7 +20,6 @@ use super::Remedy;
 use crate::printed_command::PrintedCommand;
 use crate::promote::TagAction;
 use crate::verdict::{describe_refusal, describe_repairs};
-use crate::vote_command::NextVote;
 
 /// One commit of one index.
 #[derive(Default)]
@@ -44,7 +43,8 @@ pub struct ReleaseRow {
     pub has_votes: bool,
     /// Which votes would approve the release, if it only lacks votes.
     pub outlook: Option<VoteOutlook>,
-    pub next_vote: Option<NextVote>,
+    /// The result of `describe_needed_votes`.
+    pub needed_votes: Option<String>,
     /// Whether the manifest is no image, as that of a Helm chart.
     pub is_artifact: bool,
     /// Whether the policy lists the index, or the configuration of every image in it.

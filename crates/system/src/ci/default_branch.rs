@@ -43,15 +43,6 @@ pub struct Branch {
 /// The policy, and the files that it names, in one commit.
 type PolicyFiles = BTreeMap<PathBuf, CommitFile>;
 
-/// Whether no branch is checked out, as after `git checkout v1.4.2`, and the default branch is not at `commit`.
-pub async fn is_detached_from_default_branch(commit: &CommitHash, policy: &Path) -> bool {
-    let Ok(None) = git::find_git_line(&["symbolic-ref", "--quiet", "HEAD"]).await else { return false };
-    let Ok(Some(checkout)) = CheckoutFolders::find().await else { return false };
-
-    let branches = list_default_branches(&checkout, policy).await.unwrap_or_default();
-    branches.iter().all(|branch| branch.commit != *commit)
-}
-
 /// Compares the policy at `path`, and the files that it names, with the default branch. It uses no
 /// network. `None` outside a checkout.
 ///

@@ -144,11 +144,7 @@ pub async fn list_tags_of_head(commit: &CommitHash) -> Vec<String> {
     if find_head_commit().await.as_ref() != Some(commit) {
         return Vec::new();
     }
-    list_tags_of_commit(commit).await
-}
 
-/// The full names of the git tags of `commit`.
-pub async fn list_tags_of_commit(commit: &CommitHash) -> Vec<String> {
     // In an older git, `--points-at` misses a git tag of a git tag.
     let log =
         ["log", "-1", "--format=%D", "--decorate=full", "--decorate-refs=refs/tags/", commit.as_str(), "--"];

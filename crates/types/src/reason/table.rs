@@ -930,7 +930,8 @@ codes! {
             Short = "short",
                 meaning: "The release is refused, because a platform has fewer votes than the quorum.",
                 cause: "builders have not voted yet, or their votes are rejected or deleted",
-                fix: "have the missing builders run `quorate attest`, as `promote` prints it; `quorate status` shows the next step";
+                fix: "repeat the job of a missing builder, or read the output of its `rebuild`. `quorate explain missing` has \
+                    further steps";
             Dissent = "dissent",
                 meaning: "A builder got another result, or signed a rejection. More votes do not approve the release.",
                 cause: "the build is not reproducible, or a builder is compromised",
@@ -948,10 +949,15 @@ codes! {
             Missing = "missing",
                 meaning: "The builder has no vote for this platform.",
                 cause: "the builder is late or down, its votes are in another repository, or a clean-up deleted them",
-                fix: "have the builder attest, or name its repository with `--votes-from`. If it is down, keep the quorum, \
+                fix: "repeat the builder's job, or read the output of its `rebuild`, which may have refused the source. For an \
+                    older release, `rebuild` needs `--since any`, or `IMAGE:VERSION` if it is withdrawn, and another builder's \
+                    valid vote. If the votes are in another repository, name it with `--votes-from`. If the builder is down, keep the quorum, \
                     and let a spare builder vote: run `quorate key generate` on another trusted machine, add the key with \
                     `quorate policy add-builder`, roll out the policy, and run `quorate rebuild` there, with the same \
-                    `--signed-by` and `--on-branch`. With `hear_all`, a spare does not help",
+                    `--signed-by` and `--on-branch`. With `hear_all`, a spare does not help. A vote by hand checks no source, \
+                    so only the builder's owner can decide on it: check out the git tag or the commit in the report, build it as \
+                    the job does, and run `quorate attest IMAGE --result FILE` with the builder's usual signing options, the \
+                    `--target` in the report, and `--fetch-policy`. `--again` renews an expired vote",
                 see: "runbooks/README.md#if-a-builder-is-down";
             Rejected = "rejected",
                 meaning: "The builder has a vote for this platform, but it does not count.",
@@ -960,7 +966,7 @@ codes! {
             Waiting = "waiting",
                 meaning: "A candidate lacks votes.",
                 cause: "builders have not voted yet",
-                fix: "have the missing builders attest; `quorate status` prints the command that waits for their votes";
+                fix: "wait, or see `quorate explain missing`; `quorate status` prints the command that waits for the votes";
             Unapproved = "unapproved",
                 meaning: "A release tag names an image that lacks votes.",
                 cause: "the tag was moved by hand, the votes were deleted, or the policy no longer counts them",

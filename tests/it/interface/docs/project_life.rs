@@ -30,12 +30,12 @@ fn each_runbook_works_twice_for_two_people() {
     // 1.0.0 is out of use, so it stays refused from here on.
     project.revoke_key(BUILDER, "garnix-2");
     project.vote_again("1.1.0", "1.1.0");
-    project.vote_as_printed("quorate status", "1.2.0");
+    project.vote_as_stated("1.2.0");
     project.assert_clean("1.1.0");
 
     project.release("1.3.0");
     project.waive_dissent("1.6.0", |project| {
-        project.vote_as_printed("quorate promote ghcr.io/acme/app:git-v1.6.0", "1.6.0");
+        project.vote_again("1.6.0", "git-v1.6.0");
     });
     project.assert_clean("1.6.0");
 
@@ -45,7 +45,7 @@ fn each_runbook_works_twice_for_two_people() {
     project.revoke_key(BUILDER, "garnix-3");
     project.vote_again("1.6.0", "1.6.0");
     project.vote_again("1.3.0", "1.3.0");
-    project.vote_as_printed("quorate status", "1.7.0");
+    project.vote_as_stated("1.7.0");
     project.assert_clean("1.6.0");
 
     // The CI votes again by repeating its jobs, which only have the policy of their git tag.
@@ -266,24 +266,18 @@ impl Project {
         self.record_new_vote(version);
     }
 
-    /// The maintainer runs `command`, and passes the `attest` that it prints to the builder's owner.
-    fn vote_as_printed(&mut self, command: &str, version: &str) {
-        let output = self.enter(MAINTAINER).run_in_shell(command);
-        let report = (output.stdout + &output.stderr).replace("\\\n", "");
-        let attest = report.lines().find(|line| line.starts_with("quorate attest "));
-        let attest = attest.unwrap_or_else(|| panic!("`{command}` prints no vote:\n{report}"));
+    /// The maintainer asks `status` which release needs a vote, and passes its git tag to the builder's owner.
+    fn vote_as_stated(&mut self, version: &str) {
+        let report = self.enter(MAINTAINER).run_in_shell("quorate status").stdout;
+        let words = report.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(words.contains(&format!("needed for git ref refs/tags/v{version},")), "{report}");
+        assert!(!words.contains("quorate attest"), "{report}");
 
-        let key = format!("../{}.key", self.keys[BUILDER]);
-        let names = [
-            ("garnix.key", key.as_str()),
-            ("NEW.key", &key),
-            ("result-amd64", "result-x86_64-linux"),
-            ("result-arm64", "result-aarch64-linux"),
-        ];
-        let (checkout, _) = self.read_steps_of_vote(version, version);
+        let (checkout, vote) = self.read_steps_of_vote(version, version);
         self.follow(&checkout, BUILDER);
         self.reader.build("result", version);
-        self.reader.prepare(&replace_names(attest, &names));
+        // The release is withdrawn, so the page's last check would refuse it.
+        self.follow(&format!("{}```\n", split_before(&vote, "$ quorate verify").0), BUILDER);
         self.record_new_vote(version);
     }
 

@@ -3,18 +3,15 @@
 use std::collections::BTreeSet;
 
 use super::Decision;
-use super::outlook::VoteTarget;
 use super::verdict::Verdict;
-use crate::policy::model::ImageRule;
 use crate::policy::question::ReleaseExpectations;
 use crate::unread_votes::is_pending;
 
-/// `best` matches its rule best, and `others` are the decisions by the other `rules` of the request. Only a verdict that lacks
+/// `best` matches its rule best, and `others` are the decisions by the other rules of the request. Only a verdict that lacks
 /// votes changes, and only to another such verdict.
 pub(super) fn settle_contested_target(
     best: Decision,
     others: Vec<Decision>,
-    rules: &[&ImageRule],
     expected: &ReleaseExpectations,
 ) -> Decision {
     let Some(commit) =
@@ -39,9 +36,8 @@ pub(super) fn settle_contested_target(
 
     if let Some(outlook) = &mut reported.verdict.outlook {
         outlook.is_reachable = is_reachable;
-        if is_contested && matches!(outlook.terms.target, VoteTarget::Known(_)) {
-            outlook.terms.target =
-                VoteTarget::OneOf(rules.iter().flat_map(|rule| &rule.targets).cloned().collect());
+        if is_contested {
+            outlook.terms.target = None;
         }
         // The version tag of one target can be taken, while the image is for another target.
         if is_contested && expected.named_tags().is_empty() {

@@ -133,7 +133,7 @@ impl DecisionInput<'_> {
                 awaited: None,
             };
         };
-        settle_contested_target(decisions.remove(best), decisions, &rules, expected)
+        settle_contested_target(decisions.remove(best), decisions, expected)
     }
 
     fn decide_by_rule(

@@ -1,11 +1,10 @@
-//! Which further votes would approve a release. Errors, printed commands, `--wait` and `status` all read this answer.
+//! Which further votes would approve a release. Errors, reports, `--wait` and `status` all read this answer.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_types::oci::{Platform, Tag};
 
 use crate::attestation::CommitHash;
-use crate::policy::model::OptionalVoteField;
 use crate::policy::model::version::ReleaseVersion;
 
 /// What further votes can do for a release that lacks some. It is advice, and never changes an outcome.
@@ -58,27 +57,17 @@ pub struct PlatformGap {
     pub(super) helpers: Vec<String>,
 }
 
-/// What a further vote must state. No value is from a rejected vote, or would give a rejected build another name.
+/// The build that a further vote is for. No value is from a rejected vote, or would give a rejected build another name.
 #[derive(Debug, Clone)]
 pub struct VoteTerms {
     /// The git ref of a counted vote, or else of the request.
     pub git_ref: Option<String>,
-    /// The version whose git tag the builder must check out, if `git_ref` is not known.
+    /// The version that a whole quorum must state.
     pub version: Option<ReleaseVersion>,
-    /// The patterns in `refs`. Empty if the rule allows any git ref.
-    pub allowed_refs: Vec<String>,
-    pub allows_git_tags: bool,
-    pub target: VoteTarget,
-    pub required_fields: BTreeSet<OptionalVoteField>,
-}
-
-/// The target that a further vote must state.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum VoteTarget {
-    None,
-    Known(String),
-    /// The builder must state the target that it has built: one of these, or any if the set is empty.
-    OneOf(BTreeSet<String>),
+    /// The commit of a counted vote, or else of the request.
+    pub commit: Option<CommitHash>,
+    /// The target of a counted vote, unless another valid vote contests it. Before any vote, the only target of the rule.
+    pub target: Option<String>,
 }
 
 impl VoteOutlook {

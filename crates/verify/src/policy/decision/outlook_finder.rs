@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use quorate_types::glob::Glob;
 use quorate_types::oci::{NixSystem, Tag};
 use quorate_types::reason::Reason;
 
 use super::collected_votes::CollectedVotes;
 use super::distinct_builders::count_distinct_builders;
-use super::outlook::{PlatformGap, QuorumObstacle, VoteOutlook, VoteTarget, VoteTerms};
+use super::outlook::{PlatformGap, QuorumObstacle, VoteOutlook, VoteTerms};
 use super::platforms::PlatformRules;
 use super::release::Release;
 use super::selection::ReleaseSelector;
@@ -22,7 +21,7 @@ use crate::policy::model::builder::Builder;
 use crate::policy::model::names::list_versions_in_candidate_tag;
 use crate::policy::model::tag::{TagKind, TagRule};
 use crate::policy::model::version::ReleaseVersion;
-use crate::policy::model::{ImageRule, OptionalVoteField, Policy};
+use crate::policy::model::{ImageRule, Policy};
 use crate::policy::question::{CommitHints, ReleaseExpectations, VerdictPurpose};
 
 /// A verdict without an approval, and the steps of the decision that have led to it.
@@ -182,19 +181,20 @@ impl<'a> OutlookFinder<'a> {
     }
 
     fn find_terms(&self) -> VoteTerms {
-        let refs = &self.rule.refs;
-        let git_tags = Glob::new("refs/tags/*");
         let git_ref = self.verdict.git_ref.clone().or_else(|| self.find_requested_ref());
-        let needed = self.find_needed_version();
+        let version = self.find_needed_version();
+
+        // A vote that only lacks the awaited version counts for its commit.
+        let is_counted = |cell: &BuilderCell| {
+            cell.status == VoteStatus::Counted || cell.reason == Some(Reason::VersionMissing)
+        };
+        let counted = self.verdict.group.as_ref().filter(|_| self.list_cells().any(is_counted));
 
         VoteTerms {
-            git_ref: git_ref.filter(|name| needed.is_none() || self.parse_version(Some(name)) == needed),
-            version: needed.or_else(|| self.verdict.version.clone()),
-            // The rule also has each short pattern in its full form.
-            allowed_refs: refs.iter().filter(|name| name.starts_with("refs/")).cloned().collect(),
-            allows_git_tags: refs.is_empty() || refs.iter().any(|name| Glob::new(name).overlaps(&git_tags)),
-            target: self.find_target(),
-            required_fields: self.rule.required_fields.clone(),
+            git_ref: git_ref.filter(|name| version.is_none() || self.parse_version(Some(name)) == version),
+            version,
+            commit: counted.map(|group| &group.commit).or(self.expected.commit.as_ref()).cloned(),
+            target: counted.map_or_else(|| self.find_only_target(), |group| group.target.clone()),
         }
     }
 
@@ -206,24 +206,11 @@ impl<'a> OutlookFinder<'a> {
         (!self.has_any_vote() || self.verdict.version == Some(version)).then(|| git_ref.clone())
     }
 
-    fn find_target(&self) -> VoteTarget {
-        let stated = self.verdict.group.as_ref().and_then(|group| group.target.clone());
-        // A vote that only lacks the awaited version counts for its commit.
-        let is_counted = |cell: &BuilderCell| {
-            cell.status == VoteStatus::Counted || cell.reason == Some(Reason::VersionMissing)
-        };
-        if self.list_cells().any(is_counted) {
-            return stated.map_or(VoteTarget::None, VoteTarget::Known);
-        }
-
+    /// After a rejected vote for `debug`, the target `app` of the rule would only give that build another name.
+    fn find_only_target(&self) -> Option<String> {
         let rules = self.list_possible_rules();
         let allowed: BTreeSet<_> = rules.iter().flat_map(|rule| &rule.targets).cloned().collect();
-        let is_needed = stated.is_some() || self.rule.required_fields.contains(&OptionalVoteField::Target);
-        match allowed.first() {
-            Some(only) if allowed.len() == 1 && !self.has_any_vote() => VoteTarget::Known(only.clone()),
-            None if !is_needed => VoteTarget::None,
-            _ => VoteTarget::OneOf(allowed),
-        }
+        allowed.first().filter(|_| allowed.len() == 1 && !self.has_any_vote()).cloned()
     }
 
     /// The version in the tag of the promoted image, or in the git ref of the job.

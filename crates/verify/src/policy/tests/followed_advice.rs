@@ -20,7 +20,6 @@ use crate::attestation::{
     AcceptedSigner, Attestation, BuildContent, BuildPredicate, BuildRemarks, PublicKey, Statement,
     StatementClaim,
 };
-use crate::policy::decision::outlook::{VoteOutlook, VoteTarget};
 use crate::policy::decision::promotion::{CommitHints, decide_promotion};
 use crate::policy::model::OptionalVoteField;
 use crate::policy::{
@@ -281,23 +280,24 @@ impl<'a> Trial<'a> {
         for &(builder, system) in voters {
             let mut statement = self.state_build(builder, system);
             let build = &mut statement.build;
+            let is_required = |field| self.rule.required_fields.contains(&field);
+            let needs_target = !self.rule.targets.is_empty() || is_required(OptionalVoteField::Target);
+            build.target = build.target.take().filter(|_| needs_target);
             if let Some(group) = &verdict.group {
                 build.commit = group.commit.clone();
                 build.sequence = group.sequence;
                 build.target = group.target.clone().or(build.target.take());
             }
 
-            match &terms.target {
-                VoteTarget::None => build.target = None,
-                VoteTarget::Known(target) => build.target = Some(target.clone()),
-                VoteTarget::OneOf(allowed) => assert_eq!(*allowed, self.rule.targets),
-            }
-            // `attest` states the checkout, and the report only asks for one if the version or the rule needs it.
+            // A builder only states more than the terms if the version or the rule needs it.
             let needs_ref = terms.version.is_some()
-                || !terms.allowed_refs.is_empty()
-                || terms.required_fields.contains(&OptionalVoteField::Ref);
+                || verdict.version.is_some()
+                || !self.rule.refs.is_empty()
+                || is_required(OptionalVoteField::Ref);
             build.git_ref = terms.git_ref.clone().or(build.git_ref.take().filter(|_| needs_ref));
-            build.remarks = state_remarks(verdict.vote_outlook().unwrap());
+            build.commit = terms.commit.as_ref().unwrap_or(&build.commit).clone();
+            build.target = terms.target.clone().or(build.target.take());
+            build.remarks = state_remarks(self.rule);
 
             let key = derive_key(&builder.name, builder.credentials.len() - 1).into();
             evidence.attestations.push(Attestation::unsigned(
@@ -353,9 +353,9 @@ impl<'a> Trial<'a> {
     }
 }
 
-/// Only the optional fields that the advice requires.
-fn state_remarks(outlook: &VoteOutlook) -> BuildRemarks {
-    let is_required = |field| outlook.terms.required_fields.contains(&field);
+/// Only the optional fields that the rule requires.
+fn state_remarks(rule: &ImageRule) -> BuildRemarks {
+    let is_required = |field| rule.required_fields.contains(&field);
     let digest = || Digest::of(b"a file").to_string();
     BuildRemarks {
         built_at: is_required(OptionalVoteField::BuiltAt).then(sample_time),
@@ -421,7 +421,7 @@ fn no_tie_between_variants_steers_the_advice() {
         assert!(is_pending(&verdict) || !stated.iter().any(|one| is_pending(one)), "{context}");
         if stated.len() > 1 {
             contested += 1;
-            assert!(matches!(outlook.terms.target, VoteTarget::OneOf(_)), "{context}");
+            assert_eq!(outlook.terms.target, None, "{context}");
         }
     }
     assert!(contested >= 50, "{contested}");

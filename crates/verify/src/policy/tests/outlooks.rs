@@ -5,7 +5,7 @@ use super::samples::{SampleImage, sample_policy, sample_time};
 use crate::policy::decision::outlook::QuorumObstacle::{
     FutureEpoch, LowSequence, MissingPlatform, SilentBuilder, TooFewKeys,
 };
-use crate::policy::decision::outlook::{VoteOutlook, VoteTarget};
+use crate::policy::decision::outlook::VoteOutlook;
 use crate::policy::decision::promotion::{CommitHints, decide_promotion};
 use crate::policy::{DecisionInput, IndependenceDomain, Policy, ReleaseExpectations, VerdictPurpose};
 
@@ -186,9 +186,20 @@ fn a_git_ref_is_from_a_counted_vote_or_from_the_request() {
     ] {
         let terms = promote(&load(lines), &image(votes), request).terms;
         assert_eq!(terms.git_ref.as_deref(), expected, "{lines}: {votes}");
-        assert_eq!(terms.allows_git_tags, !lines.contains("main"), "{lines}");
     }
-    assert_eq!(promote(&load("refs = ['v*']"), &image(""), "").terms.allowed_refs, ["refs/tags/v*"]);
+}
+
+#[test]
+fn a_rejected_vote_does_not_choose_the_commit() {
+    for (lines, votes, is_stated) in [
+        ("", "a main", true),
+        ("", "", false),
+        ("max_age = '1h'", "a main", false),
+        ("refs = ['v*']", "a main", false),
+    ] {
+        let terms = promote(&load(lines), &image(votes), "").terms;
+        assert_eq!(terms.commit.is_some(), is_stated, "{lines}: {votes}");
+    }
 }
 
 #[test]
@@ -204,23 +215,21 @@ fn the_first_full_vote_must_state_the_version_of_a_provenance() {
 
 #[test]
 fn a_rejected_build_never_gets_the_target_of_the_rule() {
-    let known = |name: &str| VoteTarget::Known(name.to_owned());
-    let one_of = |names: &str| VoteTarget::OneOf(names.split_whitespace().map(str::to_owned).collect());
-
     for (lines, target, request, expected) in [
-        ("", None, "", VoteTarget::None),
-        ("required_fields = ['target']", None, "", one_of("")),
-        ("max_age = '1h'", Some("app"), "", one_of("")),
-        ("targets = ['app']", None, "", known("app")),
-        ("targets = ['app']", Some("debug"), "", one_of("app")),
-        ("targets = ['app']", Some("app"), "git-bbbbbbb", known("app")),
-        (VARIANTS, None, "", one_of("app cuda")),
-        (VARIANTS, None, " 1.4.2-cuda", known("cuda")),
-        (VARIANTS, Some("cuda"), "", known("cuda")),
+        ("", None, "", None),
+        ("required_fields = ['target']", None, "", None),
+        ("max_age = '1h'", Some("app"), "", None),
+        ("targets = ['app']", None, "", Some("app")),
+        ("targets = ['app']", Some("debug"), "", None),
+        ("targets = ['app']", Some("app"), "git-bbbbbbb", Some("app")),
+        (VARIANTS, None, "", None),
+        (VARIANTS, None, " 1.4.2-cuda", Some("cuda")),
+        (VARIANTS, Some("cuda"), "", Some("cuda")),
     ] {
         let image = image(target.map_or("", |_| "a main"))
             .change_statements(|vote| vote.build.target = target.map(str::to_owned));
-        assert_eq!(promote(&load(lines), &image, request).terms.target, expected, "{lines}: {target:?}");
+        let terms = promote(&load(lines), &image, request).terms;
+        assert_eq!(terms.target.as_deref(), expected, "{lines}: {target:?}");
     }
 }
 
@@ -233,22 +242,20 @@ fn image_with_second_target(target: &str) -> SampleImage {
 }
 
 #[test]
-fn a_contested_target_is_only_printed_if_the_request_names_it() {
+fn a_contested_target_is_only_stated_if_the_request_names_it() {
     const TAGS: &str = "tag = [{ name = 'cuda', rule = 'newest', targets = ['cuda'] }]";
-    let cuda = VoteTarget::Known("cuda".to_owned());
-    let both = VoteTarget::OneOf(["app".to_owned(), "cuda".to_owned()].into());
 
     for (lines, second, request, expected) in [
-        (VARIANTS, "app", "git-v1.4.2", &both),
-        (VARIANTS, "app", " 1.4.2-cuda", &cuda),
-        (VARIANTS, "debug", "git-v1.4.2", &cuda),
-        (&format!("targets = ['app', 'cuda']\n{TAGS}"), "app", "git-v1.4.2", &both),
-        (&format!("targets = ['app', 'cuda']\n{TAGS}"), "app", " cuda", &cuda),
-        ("", "app", "", &VoteTarget::OneOf([].into())),
-        ("quorum = 3", "cuda", "", &cuda),
+        (VARIANTS, "app", "git-v1.4.2", None),
+        (VARIANTS, "app", " 1.4.2-cuda", Some("cuda")),
+        (VARIANTS, "debug", "git-v1.4.2", Some("cuda")),
+        (&format!("targets = ['app', 'cuda']\n{TAGS}"), "app", "git-v1.4.2", None),
+        (&format!("targets = ['app', 'cuda']\n{TAGS}"), "app", " cuda", Some("cuda")),
+        ("", "app", "", None),
+        ("quorum = 3", "cuda", "", Some("cuda")),
     ] {
         let outlook = promote(&load(lines), &image_with_second_target(second), request);
-        assert_eq!(&outlook.terms.target, expected, "{lines}: {second}, {request}");
+        assert_eq!(outlook.terms.target.as_deref(), expected, "{lines}: {second}, {request}");
     }
 }
 
