@@ -198,9 +198,9 @@ impl StatusArgs {
             }
 
             let tag = find_unjudged_tag(status)?;
-            Some(fail(format!("neither policy approves `{repository}:{tag}`")).hint_policy_change(
-                "give the preview the options of `verify`, such as `--votes-from` and `--trusted-root`. If \
-                 the release has lost its votes, restore them, or withdraw it",
+            Some(fail(format!("neither policy approves `{repository}:{tag}`")).hint(
+                "a preview cannot show the effect on a release that is already refused. Without `--new-policy`, `status` shows \
+                 the cause",
             ))
         })
     }

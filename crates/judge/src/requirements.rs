@@ -36,7 +36,7 @@ pub fn build_requirements(
                 "`--quorum {requested}` can never be met: the builders in the policy have {operators} \
                  operators"
             ))
-            .hint_policy_change("use a lower quorum, or add builders of other operators to the policy"));
+            .hint_policy_change("this quorum needs further operators with a valid key in the policy"));
         }
     }
 

@@ -187,7 +187,13 @@ pub fn to_refusal_error_at(verdict: &Verdict, source: &Repository) -> Option<Err
 /// The hint for a release that is not approved. If it advises a change of the policy, that change may already be made.
 pub(crate) fn advise_maintainers(verdict: &Verdict) -> Option<String> {
     let (_, hint) = refusal_reason_and_hint(verdict)?;
-    let policy_changes = [AGREE_HINT, ADD_KEY_HINT, SILENT_BUILDER_HINT, Reason::SourceNotAllowed.hint()];
+    let policy_changes = [
+        AGREE_HINT,
+        OPTIONAL_PLATFORM_HINT,
+        ADD_KEY_HINT,
+        SILENT_BUILDER_HINT,
+        Reason::SourceNotAllowed.hint(),
+    ];
 
     Some(match (&verdict.outcome, verdict.refusals.first()) {
         // The repairs follow the hint, and have the reminder.
@@ -324,6 +330,8 @@ const FIX_VOTES_HINT: &str =
 
 const AGREE_HINT: &str = "the images are equal. To ignore narHashes, set this in `[[image]]`:\n\
     agree = \"image\"";
+const OPTIONAL_PLATFORM_HINT: &str = "more votes do not help. If this release cannot have the platform, as a backport, move the \
+    platform from `since` to `optional` in the policy";
 const ADD_KEY_HINT: &str = "too few builders have a key that is valid now, as `quorate policy check` shows: add a key, or a builder with \
     `quorate policy add-builder`, and have it attest";
 const SILENT_BUILDER_HINT: &str = "`hear_all` also requires the vote of a builder that has no valid key now: give it a new key, or delete it from the \
@@ -346,9 +354,7 @@ fn has_vote_for_other_source(verdict: &Verdict) -> bool {
 /// The next step if further votes do not help now.
 fn obstacle_hint(obstacle: &QuorumObstacle) -> &'static str {
     match obstacle {
-        QuorumObstacle::MissingPlatform => {
-            "assemble an index with all platforms of the policy; more votes do not help"
-        }
+        QuorumObstacle::MissingPlatform => OPTIONAL_PLATFORM_HINT,
         QuorumObstacle::TooFewKeys => ADD_KEY_HINT,
         QuorumObstacle::SilentBuilder => SILENT_BUILDER_HINT,
         QuorumObstacle::LowSequence => {

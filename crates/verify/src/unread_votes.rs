@@ -25,7 +25,7 @@ impl UnreadVotes {
         if !failure.is_outage() {
             hint.push_str(
                 "; if the repository is closed for good, remove it from `names`, and get new votes for the release: \
-                 first with `quorate attest`, then also with `quorate rebuild --since any`",
+                 first with `quorate attest`, then also with `rebuild`, whose `--since` must include the release",
             );
         } else if is_out_of_time {
             OUT_OF_TIME_HINT.clone_into(&mut hint);

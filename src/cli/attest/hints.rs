@@ -72,11 +72,7 @@ impl AttestArgs {
     }
 
     /// The refusal of builds that differ. `None` if there are none.
-    pub(super) fn refuse_mismatches(
-        &self,
-        mismatches: &[&BuildMismatch],
-        session: &CommandSession,
-    ) -> Option<Error> {
+    pub(super) fn refuse_mismatches(&self, mismatches: &[&BuildMismatch]) -> Option<Error> {
         // A fault of the pushed image has another remedy than a dissent, so it comes first.
         let is_other_result = |reason: &str| reason == BuildMismatchCode::ConfigDiffers.code();
         let main = mismatches.iter().min_by_key(|mismatch| is_other_result(mismatch.reason))?;
@@ -104,18 +100,18 @@ impl AttestArgs {
         }
 
         let can_dissent = is_other_result(main.reason) && self.votes.is_none();
-        let dissent = session.typed.with_options(&["--record-dissent"]).filter(|_| can_dissent);
-        let hint = append_command(main.hint, dissent);
-
         let has_only_image_id =
             main.built_image.is_none() && !self.build.to_stated_build().build_metadata.is_empty();
         if can_dissent && has_only_image_id {
             return Some(error.hint(format!(
                 "an image ID also differs if it is of an index or another platform, or if the push has converted the image. So \
-                 {PUSHED_BUILD_ADVICE}.\nOtherwise, {hint}"
+                 {PUSHED_BUILD_ADVICE}.\nOtherwise, {}",
+ main.hint
             )));
         }
-        Some(error.hint(hint))
+
+        // No command follows: the usual cause is a wrong build, and a pasted dissent would block a good release.
+        Some(error.hint(main.hint))
     }
 
     /// How to sign a dissent that blocks the release.

@@ -207,7 +207,7 @@ impl CliCommand for AttestArgs {
                 }
             }
         }
-        let error = self.refuse_mismatches(&mismatches, session).or(failure);
+        let error = self.refuse_mismatches(&mismatches).or(failure);
 
         if *vote_repository != self.image.repository && !self.no_attach {
             notes.push(format!(

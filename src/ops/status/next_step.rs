@@ -187,6 +187,9 @@ fn to_awaited_promotion(status: &RepositoryStatus, row: &ReleaseRow) -> Option<P
 /// The command that explains why a release tag is refused. It would have nothing to add about missing votes, or to the remedy
 /// for a missing entry in a release log.
 fn explain_refused_tag(status: &RepositoryStatus) -> Option<PrintedCommand> {
+    // Before the first vote, all images are from before the policy, and it refuses them as expected.
+    status.rows.iter().find(|row| row.has_votes)?;
+
     let lacks_log_entry = |tag: &RowTag| {
         tag.refusal.as_ref().is_some_and(|refusal| refusal.reason == Some(Reason::AnchorMissing))
     };

@@ -160,7 +160,7 @@ fn the_commands_of_status_lead_through_a_release_a_rollback_and_a_dissent() {
     user.build_version("1.4.4");
     user.assemble_and_vote("1.4.4", &["ci"]);
     user.env.write("app/other", build_image("amd64", "other").docker_archive());
-    user.follow("quorate attest APP:git-v1.4.4 --key ../home.key --result other", "config-differs");
+    user.run("quorate attest APP:git-v1.4.4 --key ../home.key --result other --record-dissent").exits(0);
     user.run(&user.ask_status().remove(0)).exits(1).notes("dissent");
 }
 
@@ -170,7 +170,8 @@ fn a_refusal_leads_to_the_differing_file_and_to_the_waiver() {
     user.create_policy();
     user.assemble_and_vote("1.4.2", &["ci"]);
     user.env.write("app/result-amd64", build_image("amd64", "other").docker_archive());
-    user.follow("quorate attest APP:git-v1.4.2 --key ../home.key --result result-amd64", "config-differs");
+    user.run("quorate attest APP:git-v1.4.2 --key ../home.key --result result-amd64 --record-dissent")
+        .exits(0);
 
     let explain = user.read_printed_commands("quorate promote APP:git-v1.4.2", "how to waive");
     let compare = user.read_printed_commands(&explain, "[[waive]]");
@@ -267,7 +268,7 @@ fn assert_clean_status(user: &NewUser, options: &str) {
 fn the_hints_lead_from_a_mistaken_dissent_to_a_clean_status() {
     let user = start_with_committed_policy();
     user.env.write("app/other", build_image("amd64", "other").docker_archive());
-    user.follow("quorate attest APP:git-v1.4.3 --key ../home.key --result other", "config-differs");
+    user.run("quorate attest APP:git-v1.4.3 --key ../home.key --result other --record-dissent").exits(0);
 
     let promote = "quorate promote APP:git-v1.4.3";
     let read_waiver = |refusal: &ProgramOutput| {
@@ -294,7 +295,7 @@ fn the_hints_lead_from_a_mistaken_dissent_to_a_clean_status() {
 fn a_vote_is_led_to_the_waiver_on_the_default_branch() {
     let user = start_with_committed_policy();
     user.env.write("app/other", build_image("amd64", "other").docker_archive());
-    user.follow("quorate attest APP:git-v1.4.3 --key ../home.key --result other", "config-differs");
+    user.run("quorate attest APP:git-v1.4.3 --key ../home.key --result other --record-dissent").exits(0);
 
     let promote = "quorate promote APP:git-v1.4.3";
     let explained = user.run(&user.read_printed_commands(promote, "dissents")).exits(1).stderr;

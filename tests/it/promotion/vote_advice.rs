@@ -155,6 +155,16 @@ fn explain_has_the_steps_for_a_vote_by_hand() {
 }
 
 #[test]
+fn status_has_no_next_command_for_the_images_from_before_the_first_vote() {
+    let env = start("");
+    env.push("0.9.0", "amd64", "old");
+    env.move_tag_by_hand("latest", "0.9.0");
+
+    assert_eq!(read_status(&env)["next"], Value::Null);
+    env.quorate(&["status"]).shows(str![""]);
+}
+
+#[test]
 fn no_command_waits_for_a_vote_that_cannot_help() {
     let env = start("hear_all = true");
     let release = env.candidate_with_one_vote(GIT_TAG, "10");
@@ -164,7 +174,7 @@ fn no_command_waits_for_a_vote_that_cannot_help() {
 
     for (rules, hint) in [
         ("min_sequence = 11", "release a newer commit"),
-        ("since = { 'linux/arm64' = 10 }", "more votes do not help"),
+        ("since = { 'linux/arm64' = 10 }", "from `since` to `optional`"),
         ("hear_all = true", "has no valid key now"),
     ] {
         env.set_rules(rules);
@@ -351,5 +361,5 @@ fn an_environment_that_a_revocation_has_put_out_of_reach_is_no_wrong_option() {
 
     let promote = |option, value| env.quorate(&["promote", &release.reference, option, value]);
     promote("--environment", "production").exits(1).notes("too few builders have a key");
-    promote("--quorum", "4").exits(2).notes("`--quorum 4` can never be met");
+    promote("--quorum", "4").exits(2).notes("`--quorum 4` can never be met").notes("needs further operators");
 }

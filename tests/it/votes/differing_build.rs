@@ -56,14 +56,14 @@ fn assert_blocked(env: &TestEnv, release: &Release) -> Value {
 }
 
 #[test]
-fn the_refusal_shows_the_platform_and_the_file_and_its_command_signs_the_dissent() {
+fn the_refusal_shows_the_platform_and_the_file_and_a_dissent_then_blocks() {
     let (env, release) = start_with_votes(RegistryOptions::default(), &["github"]);
 
     let report = attest(&env, &release, &["-o", "json"]).exits(1).json();
     assert_eq!((&report["reason"], &report["platform"]), (&"config-differs".into(), &"linux/arm64".into()));
     assert_eq!(report["comparison"]["causes"][0]["entries"][0]["path"], "message", "{report:#}");
 
-    let refused = attest(&env, &release, &[]).exits(1).fits_screen().shows(snapbox::str![[r#"
+    attest(&env, &release, &[]).exits(1).fits_screen().shows(snapbox::str![[r#"
 --- stdout
 ✗ config-differs on linux/arm64: pushed sha256:aaaaaaaaaaaa…, built arm64.tar
   ≠ unexplained  layer 1 of 1: message
@@ -81,7 +81,7 @@ quorate attest server1.example/acme/app:git-1 --result amd64.tar --result arm64.
 
 "#]]);
 
-    run_printed_command(&env, &refused).exits(0);
+    dissent(&env, &release, &[]).exits(0);
     assert_eq!(describe_cell(&assert_blocked(&env, &release), "linux/amd64", "basement"), "missing");
 
     // Both platforms lack a vote, but no vote helps.

@@ -373,11 +373,11 @@ codes! {
             TagImmutable = "tag-immutable",
                 meaning: "The tag is immutable and names another image.",
                 cause: "this version was released before",
-                fix: "release under a new version";
+                fix: "release under a new version. To return to the released image, promote its version tag instead";
             TagBackwards = "tag-backwards",
                 meaning: "The tag only moves forward, and names a release that is not older.",
                 cause: "an older release was promoted after a newer one",
-                fix: "if you want this, add `--allow-rollback`";
+                fix: "leave this tag on the newer release. Only for a rollback, add `--allow-rollback`";
             TagUnordered = "tag-unordered",
                 meaning: "The tag only moves forward, but too few votes state the sequence of this release.",
                 cause: "attestations of other types, which have no sequence",

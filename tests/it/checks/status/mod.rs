@@ -171,7 +171,7 @@ fn a_preview_that_cannot_judge_a_release_does_not_pass() {
     let stated = ["--sequence", "20", "--commit", commit, "--ref", "refs/tags/v1.1.0", "--votes-to", &votes];
     env.attest(&second, "garnix", AMD64.1, &stated).exits(0);
     env.promote(&second, &["--votes-from", &votes]).exits(0);
-    preview(3, &[]).notes("neither policy approves");
+    preview(3, &[]).notes("neither policy approves").notes("a release that is already refused");
     preview(0, &["--votes-from", &votes]);
 
     let rule = format!(

@@ -8,7 +8,6 @@ use serde_json::Value;
 
 use super::candidate::{PlatformImage, is_for_buildkit_attestation};
 use super::vote::VoteGroup;
-use crate::attestation::TransparencyRequirement;
 use crate::policy::model::ImageRule;
 use crate::policy::{DecisionInput, Verdict, VerdictOutcome, Waiver};
 
@@ -36,7 +35,7 @@ impl RepairFinder<'_> {
             VerdictOutcome::Dissent | VerdictOutcome::Equivocation => return self.renew_waivers(),
             VerdictOutcome::Refused => vec![self.postpone_new_platforms(), self.keep_dropped_platforms()],
             VerdictOutcome::Short => {
-                vec![self.keep_former_sources(), self.keep_former_names(), self.keep_former_key()]
+                vec![self.keep_former_sources(), self.keep_former_names(), self.keep_former_signer()]
             }
         };
         repairs.into_iter().flatten().collect()
@@ -121,24 +120,13 @@ impl RepairFinder<'_> {
         })
     }
 
-    /// The bundle does not contain the key, and the time of its replacement is not known. So the line has placeholders.
-    fn keep_former_key(&self) -> Option<PolicyRepair> {
-        if !self.has_rejection(Reason::SignerUnknown) {
-            return None;
-        }
-
-        let has_times = self
-            .input
-            .policy
-            .trusts()
-            .values()
-            .any(|trust| trust.transparency != TransparencyRequirement::None);
-        let until = if has_times { ", until = TIME" } else { "" };
-        Some(PolicyRepair {
-            advice: "If the project has added a builder or a key, use its newer policy. If a builder's key \
-                     was replaced, and not stolen, keep it in `[[builder]]`, instead of `key`"
+    /// It has no lines: the signer may be a key or a certificate, and the time of its replacement is not known.
+    fn keep_former_signer(&self) -> Option<PolicyRepair> {
+        self.has_rejection(Reason::SignerUnknown).then(|| PolicyRepair {
+            advice: "If the project has added a builder, a key or an identity, use its newer policy. If a key or identity \
+                     was replaced, and not stolen, keep the old one in the builder's `keys` or `identities`"
                 .to_owned(),
-            lines: vec![format!(r#"keys = [{{ key = "OLD.pub"{until} }}, {{ key = "NEW.pub" }}]"#)],
+            lines: Vec::new(),
         })
     }
 

@@ -85,7 +85,7 @@ fn a_former_source_or_name_is_only_suggested_if_a_quorum_states_it() {
 }
 
 #[test]
-fn a_former_key_gets_an_end_if_signatures_have_a_time() {
+fn an_unknown_signer_gets_advice_without_a_line() {
     let mut image = SampleImage::new("app", &["1 main main"]);
     let vote = &mut image.evidence.attestations[0];
     let former_key = sample_key("former").into();
@@ -96,14 +96,9 @@ fn a_former_key_gets_an_end_if_signatures_have_a_time() {
         vote.bundle_digest(),
     );
 
-    for (transparency, line) in [
-        ("rekor", r#"keys = [{ key = "OLD.pub", until = TIME }, { key = "NEW.pub" }]"#),
-        ("none", r#"keys = [{ key = "OLD.pub" }, { key = "NEW.pub" }]"#),
-    ] {
-        let policy =
-            sample_policy(&format!("quorum = 2\n[trust.default]\ntransparency = {transparency:?}"), "");
-        assert_eq!(suggest_lines(&policy, &image), [line]);
-    }
+    let verdict = image.verdict(&sample_policy("quorum = 2", ""), &ReleaseExpectations::default());
+    let [repair] = verdict.repairs.try_into().unwrap();
+    assert!(repair.advice.contains("`keys` or `identities`") && repair.lines.is_empty(), "{repair:?}");
 }
 
 #[test]
