@@ -8,10 +8,10 @@ use quorate_verify::policy::decision::outlook::QuorumObstacle;
 use quorate_verify::policy::{BuilderCell, Verdict, VerdictOutcome, VoteStatus};
 
 use crate::missing_votes::has_revoked_vote;
+use crate::refusal_advice::has_vote_from_future;
 use crate::split::{advise_on_own_layers, advise_on_unread_images};
 use crate::verdict::{
-    VOTES_ELSEWHERE_ADVICE, VerifiedImage, advise_maintainers, has_vote_from_future, may_need_waiver,
-    to_error_with_hint,
+    VOTES_ELSEWHERE_ADVICE, VerifiedImage, advise_maintainers, may_need_waiver, to_error_with_hint,
 };
 
 const DISSENT_ADVICE: &str =

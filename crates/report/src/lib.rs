@@ -40,6 +40,7 @@ pub mod publish;
 pub mod push;
 pub mod rebuild;
 pub mod rebuild_check;
+mod refusal_advice;
 mod released;
 mod render;
 pub mod resolve;

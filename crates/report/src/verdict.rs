@@ -14,11 +14,10 @@ use quorate_verify::policy::decision::outlook::QuorumObstacle;
 use quorate_verify::policy::decision::repairs::PolicyRepair;
 use quorate_verify::policy::{Candidate, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus};
 
-use crate::missing_votes::{
-    MissingVotesText, describe_vote_terms, find_missing_votes, has_revoked_vote, has_vote_to_fix,
-    list_helpers,
-};
+use crate::missing_votes::{MissingVotesText, describe_vote_terms, find_missing_votes};
 use crate::printed_command::{KEY_PLACEHOLDER, PrintedCommand, UserOptions};
+pub use crate::refusal_advice::VOTES_ELSEWHERE_ADVICE;
+use crate::refusal_advice::{RefusalAdvice, is_only_about_nar_hashes};
 use crate::split::PlatformDifferences;
 use crate::style::{ReportHeadline, ResultTone, join_with_conjunction};
 
@@ -109,11 +108,11 @@ pub(crate) fn format_vote_count(row: &PlatformRow) -> String {
 
 /// The result of the verdict in words.
 pub(crate) fn verdict_headline(verdict: &Verdict) -> ReportHeadline {
-    match (&verdict.outcome, refusal_reason_and_hint(verdict)) {
-        (VerdictOutcome::Short, Some((why, _))) => {
+    match (&verdict.outcome, summarize_outcome(verdict)) {
+        (VerdictOutcome::Short, Some(why)) => {
             ReportHeadline::new(ResultTone::Pending, format!("refused: {why}"))
         }
-        (VerdictOutcome::Dissent | VerdictOutcome::Equivocation, Some((why, _))) => {
+        (VerdictOutcome::Dissent | VerdictOutcome::Equivocation, Some(why)) => {
             ReportHeadline::new(ResultTone::Bad, format!("refused: {why}"))
         }
         (VerdictOutcome::Refused, _) => ReportHeadline::new(ResultTone::Bad, "refused"),
@@ -164,7 +163,7 @@ pub fn describe_taken_version(tag: &Tag) -> String {
 
 /// Why a release is not approved, in one line.
 pub fn describe_refusal(verdict: &Verdict) -> String {
-    let what = refusal_reason_and_hint(verdict).map_or("", |(what, _)| what);
+    let what = summarize_outcome(verdict).unwrap_or_default();
     match (verdict.refusals.first(), &verdict.outcome) {
         (Some(refusal), _) => format!("{}: {}", refusal.reason, refusal.detail),
         (None, VerdictOutcome::Short) => describe_missing_votes(verdict),
@@ -186,27 +185,20 @@ pub fn to_refusal_error_at(verdict: &Verdict, source: &Repository) -> Option<Err
 
 /// The hint for a release that is not approved. If it advises a change of the policy, that change may already be made.
 pub(crate) fn advise_maintainers(verdict: &Verdict) -> Option<String> {
-    let (_, hint) = refusal_reason_and_hint(verdict)?;
-    let policy_changes = [
-        AGREE_HINT,
-        OPTIONAL_PLATFORM_HINT,
-        ADD_KEY_HINT,
-        SILENT_BUILDER_HINT,
-        Reason::SourceNotAllowed.hint(),
-    ];
+    let advice = RefusalAdvice::choose(verdict)?;
 
-    Some(match (&verdict.outcome, verdict.refusals.first()) {
+    Some(match advice {
         // The repairs follow the hint, and have the reminder.
-        _ if !verdict.repairs.is_empty() => hint.to_owned(),
-        (VerdictOutcome::Refused, Some(refusal)) => refusal.reason.to_refusal_hint(),
-        _ if policy_changes.contains(&hint) => remind_of_changed_policy(hint),
-        _ => hint.to_owned(),
+        _ if !verdict.repairs.is_empty() => advice.text().to_owned(),
+        RefusalAdvice::FixRefusal(Some(reason)) => reason.to_refusal_hint(),
+        _ if advice.changes_policy() => remind_of_changed_policy(advice.text()),
+        _ => advice.text().to_owned(),
     })
 }
 
 /// The error of a release that is not approved. The changes of the policy and the next command follow `hint`.
 pub(crate) fn to_error_with_hint(verdict: &Verdict, source: &Repository, hint: &str) -> Option<Error> {
-    let (what, _) = refusal_reason_and_hint(verdict)?;
+    let what = summarize_outcome(verdict)?;
     let message = match (&verdict.outcome, describe_refusal_cause(verdict)) {
         (VerdictOutcome::Short, _) => describe_missing_votes(verdict),
         (_, Some(why)) => format!("{what} ({why})"),
@@ -272,10 +264,6 @@ pub(crate) fn may_need_waiver(verdict: &Verdict) -> bool {
     }
 }
 
-fn is_only_about_nar_hashes(verdict: &Verdict) -> bool {
-    verdict.repairs.is_empty() && verdict.platforms.iter().all(has_only_equal_images)
-}
-
 /// The changes of the policy that may get the release approved, with each field on its own line.
 pub(crate) fn describe_repairs(verdict: &Verdict) -> String {
     let mut text = Vec::new();
@@ -288,122 +276,18 @@ pub(crate) fn describe_repairs(verdict: &Verdict) -> String {
 
 /// Why a release is not approved, and the next step; `None` if it is approved.
 pub fn refusal_reason_and_hint(verdict: &Verdict) -> Option<(&'static str, &'static str)> {
-    const MISSING: &str = "votes are missing";
+    Some((summarize_outcome(verdict)?, RefusalAdvice::choose(verdict)?.text()))
+}
 
+/// The kind of a refusal, for a headline such as "refused: votes are missing". `None` if the release is approved.
+fn summarize_outcome(verdict: &Verdict) -> Option<&'static str> {
     Some(match verdict.outcome {
         VerdictOutcome::Met(_) => return None,
-        VerdictOutcome::Refused => {
-            let reason = verdict.refusals.first().map(|refusal| refusal.reason);
-            ("the image is refused", reason.map_or("", Reason::hint))
-        }
-        VerdictOutcome::Equivocation => (
-            "conflicting votes",
-            "find out why one builder signed two results for one build, before you trust it again. If one is a mistake, add \
-             a waiver (`[[waive]]`) to the policy",
-        ),
-        VerdictOutcome::Dissent if is_only_about_nar_hashes(verdict) => ("a builder dissents", AGREE_HINT),
-        VerdictOutcome::Dissent => ("a builder dissents", DISSENT_HINT),
-        VerdictOutcome::Short if has_vote_from_future(verdict) => (MISSING, SLOW_CLOCK_HINT),
-        VerdictOutcome::Short if verdict.repairs.is_empty() && has_vote_for_other_source(verdict) => {
-            (MISSING, Reason::SourceNotAllowed.hint())
-        }
-        VerdictOutcome::Short => {
-            (MISSING, verdict.quorum_obstacle().map_or_else(|| missing_votes_hint(verdict), obstacle_hint))
-        }
+        VerdictOutcome::Refused => "the image is refused",
+        VerdictOutcome::Equivocation => "conflicting votes",
+        VerdictOutcome::Dissent => "a builder dissents",
+        VerdictOutcome::Short => "votes are missing",
     })
-}
-
-/// Whether all builders that dissent about a platform got the same image as the others.
-fn has_only_equal_images(row: &PlatformRow) -> bool {
-    let configs: BTreeSet<Digest> =
-        row.cells.iter().filter_map(|cell| Some(cell.content?.config_digest)).collect();
-    let nar_hashes: BTreeSet<_> = row.cells.iter().filter_map(|cell| Some(cell.content?.nar_hash)).collect();
-    let mut dissents = row.cells.iter().filter(|cell| cell.status == VoteStatus::Dissent);
-    dissents
-        .all(|cell| cell.reason == Some(Reason::ContentDiffers) && configs.len() == 1 && nar_hashes.len() > 1)
-}
-
-const DISSENT_HINT: &str = "find the cause before you trust either build. If the dissent is a mistake, add a waiver \
-                            (`[[waive]]`) to the policy";
-const FIX_VOTES_HINT: &str =
-    "fix the rejected votes; `quorate explain CODE` has the cause and the fix of each code in the report";
-
-const AGREE_HINT: &str = "the images are equal. To ignore narHashes, set this in `[[image]]`:\n\
-    agree = \"image\"";
-const OPTIONAL_PLATFORM_HINT: &str = "more votes do not help. If this release cannot have the platform, as a backport, move the \
-    platform from `since` to `optional` in the policy";
-const ADD_KEY_HINT: &str = "too few builders have a key that is valid now, as `quorate policy check` shows: add a key, or a builder with \
-    `quorate policy add-builder`, and have it attest";
-const SILENT_BUILDER_HINT: &str = "`hear_all` also requires the vote of a builder that has no valid key now: give it a new key, or delete it from the \
-    policy";
-const SLOW_CLOCK_HINT: &str =
-    "a vote is later than the clock of this machine: check the clock, then try again";
-
-/// Whether a vote is rejected because it is later than the clock. Further votes would be rejected too.
-pub(crate) fn has_vote_from_future(verdict: &Verdict) -> bool {
-    let mut cells = verdict.platforms.iter().flat_map(|row| &row.cells);
-    cells.any(|cell| cell.reason == Some(Reason::TimeInFuture))
-}
-
-/// After a rename of the git repository, the votes of further builders would be rejected too.
-fn has_vote_for_other_source(verdict: &Verdict) -> bool {
-    let short = verdict.platforms.iter().filter(|row| row.have < row.need);
-    short.flat_map(|row| &row.cells).any(|cell| cell.reason == Some(Reason::SourceNotAllowed))
-}
-
-/// The next step if further votes do not help now.
-fn obstacle_hint(obstacle: &QuorumObstacle) -> &'static str {
-    match obstacle {
-        QuorumObstacle::MissingPlatform => OPTIONAL_PLATFORM_HINT,
-        QuorumObstacle::TooFewKeys => ADD_KEY_HINT,
-        QuorumObstacle::SilentBuilder => SILENT_BUILDER_HINT,
-        QuorumObstacle::LowSequence => {
-            "release a newer commit; no vote counts for a build below `min_sequence`"
-        }
-        QuorumObstacle::FutureEpoch => {
-            "the `epoch` of the policy is in the future: correct it, or have the builders attest after that time"
-        }
-        QuorumObstacle::TakenVersion(_) => {
-            "create a git tag with a new version; more votes do not move an immutable tag"
-        }
-    }
-}
-
-/// A missing vote can be in a repository that the command has not read.
-#[doc(hidden)]
-pub const VOTES_ELSEWHERE_ADVICE: &str =
-    "If the votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`";
-
-/// How to get the missing votes.
-fn missing_votes_hint(verdict: &Verdict) -> &'static str {
-    let rows = &verdict.platforms;
-    let helpers = rows.iter().flat_map(|row| list_helpers(verdict, row));
-    let to_fix: Vec<_> = helpers.filter(|cell| has_vote_to_fix(cell)).collect();
-    let reasons: BTreeSet<Reason> = to_fix.iter().filter_map(|cell| cell.reason).collect();
-    let has_rejected_vote =
-        rows.iter().flat_map(|row| &row.cells).any(|cell| cell.status == VoteStatus::Rejected);
-
-    if verdict.group.is_none() && has_rejected_vote {
-        FIX_VOTES_HINT
-    } else if verdict.group.is_none() {
-        "no builder of the policy has voted for this image: repeat their jobs, or read the output of their `rebuild`. If the \
-         votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`"
-    } else if rows.iter().all(|row| row.have >= row.need) {
-        "the policy requires a vote from every builder: repeat the job of each missing builder, or read the output of its `rebuild`"
-    } else if reasons.contains(&Reason::VersionMissing) {
-        "these builders must vote for the git tag: run their jobs for that git tag, or read the output of their `rebuild`"
-    } else if to_fix.into_iter().any(has_revoked_vote) {
-        "give the builder its new key and today's policy. Then repeat its job, or read the output of its `rebuild`"
-    } else if reasons.contains(&Reason::OtherGroup) {
-        "have all builders attest one build, with the same commit, sequence and target. If the repository or source differs, attest again with the policy or `--source-uri`"
-    } else if verdict.has_expired_quorum() {
-        "have these builders build the release again, and renew their votes with `attest --again`"
-    } else if !reasons.is_empty() {
-        FIX_VOTES_HINT
-    } else {
-        "repeat the job of a missing builder, or read the output of its `rebuild`; `quorate explain missing` has more. If the \
-         votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`"
-    }
 }
 
 /// The cause in a word or two: the code of a refusal, or the builders that dissent.
