@@ -135,8 +135,7 @@ struct LogKeyArgs {
         value_name = "FILE|env:NAME",
         required = true,
         value_parser = parse_key_sources,
-        env = "QUORATE_RELEASE_LOG_KEY",
-        hide_env_values = true
+        env = "QUORATE_RELEASE_LOG_KEY"
     )]
     keys: Vec<SeparatedList<KeySource>>,
     /// Environment variable with the passphrase of an encrypted key

@@ -180,10 +180,6 @@ fn set_help_visibility(arg: Arg, short_help_ids: &[&str], is_short: bool) -> Arg
     // Without the long help, `[default: any]` reads as if any quorum were enough.
     let hides_default = is_short && arg.get_default_values() == [NO_REQUIREMENT];
     let arg = if hides_default { arg.hide_default_value(true) } else { arg };
-    // CI services put tokens into URLs, and the help would print the value of the variable.
-    let mut value_names = arg.get_value_names().into_iter().flatten();
-    let takes_url = value_names.any(|name| name.contains("URL") || name.contains("URI"));
-    let arg = if takes_url { arg.hide_env_values(true) } else { arg };
     arg.hide_short_help(!is_shown).hide_env(is_short)
 }
 

@@ -67,7 +67,7 @@ fn repeats_part_of(error: &clap::Error, key: &str) -> bool {
     invalid.len() >= MIN_KEY_PART_LENGTH && key.contains(invalid)
 }
 
-/// Keeps the help from printing the values of variables.
+/// Keeps the help from printing the value of any variable. It may be a key, or a URL into which a CI service has put a token.
 pub(super) fn hide_variable_values(command: Command) -> Command {
     let hide = |arg: Arg| {
         let has_value = arg.get_env().and_then(std::env::var_os).is_some_and(|value| !value.is_empty());

@@ -150,7 +150,8 @@ impl Cli {
 
 /// The whole command line as `--help` describes it, for the manual pages and the command reference.
 pub(crate) fn build_documented_command() -> clap::Command {
-    let mut command = Cli::with_help(false).disable_help_subcommand(true);
+    let mut command =
+        misplaced_secrets::hide_variable_values(Cli::with_help(false)).disable_help_subcommand(true);
     command.build();
     command
 }

@@ -50,7 +50,7 @@ pub(super) struct PublishArgs {
     /// Git repository of the project [default: of the policy]
     ///
     /// Its git tags decide the commit of each version. Without this option, all `sources` of the policy must agree.
-    #[arg(long, value_name = "URL", value_parser = NonEmptyStringValueParser::new(), env = "QUORATE_PUBLISH_SOURCE", hide_env_values = true)]
+    #[arg(long, value_name = "URL", value_parser = NonEmptyStringValueParser::new(), env = "QUORATE_PUBLISH_SOURCE")]
     source: Option<String>,
     #[command(flatten)]
     rules: PolicySourceArgs,

@@ -33,12 +33,7 @@ pub(super) struct ReleaseRecordArgs {
     /// With `--record`: private key that signs the record. It must not be the key of a builder
     ///
     /// A file, `env:NAME`, or `program:PATH` for a signing program. Without a key, the identity of the CI job signs.
-    #[arg(
-        long,
-        value_name = "FILE|env:NAME|program:PATH",
-        env = "QUORATE_PROMOTE_KEY",
-        hide_env_values = true
-    )]
+    #[arg(long, value_name = "FILE|env:NAME|program:PATH", env = "QUORATE_PROMOTE_KEY")]
     key: Option<KeySource>,
     /// Environment variable with the passphrase of an encrypted key
     #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
@@ -48,8 +43,7 @@ pub(super) struct ReleaseRecordArgs {
         long,
         value_name = "FILE|env:NAME",
         value_parser = parse_key_sources,
-        env = "QUORATE_RELEASE_LOG_KEY",
-        hide_env_values = true
+        env = "QUORATE_RELEASE_LOG_KEY"
     )]
     release_log_key: Vec<SeparatedList<KeySource>>,
 }

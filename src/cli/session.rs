@@ -63,13 +63,13 @@ pub(super) struct GlobalArgs {
     ///
     /// The value is `user:password`, or `:TOKEN` for an identity token. With several registries, HOST is required.
     // A password that is given by mistake must not split at its spaces, because errors name each member.
-    #[arg(long, global = true, value_name = "[HOST=]VAR", value_parser = list_parser(PATH_SEPARATORS, str::parse::<String>), env = "QUORATE_CREDS_ENV", hide_env_values = true)]
+    #[arg(long, global = true, value_name = "[HOST=]VAR", value_parser = list_parser(PATH_SEPARATORS, str::parse::<String>), env = "QUORATE_CREDS_ENV")]
     pub(super) creds_env: Vec<SeparatedList<String>>,
     /// Get the registry login from gcloud or 1Password
     ///
     /// Use `gcp` for gcloud, and `op://VAULT/ITEM` or `op://USER,op://PASSWORD` for 1Password. By default, quorate uses
     /// the logins of `docker login` and `podman login`, and `GITHUB_TOKEN` for ghcr.io.
-    #[arg(long, global = true, value_name = "[HOST=]MODE", env = "QUORATE_CREDS", hide_env_values = true)]
+    #[arg(long, global = true, value_name = "[HOST=]MODE", env = "QUORATE_CREDS")]
     pub(super) creds: Vec<CredentialSource>,
     /// Whether to write step outputs, a summary and annotations for the CI job
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", env = "QUORATE_CI")]

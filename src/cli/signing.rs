@@ -40,7 +40,7 @@ pub(super) struct SigningArgs {
     /// Without a key: identity token, as a file or `env:NAME` [default: token of the CI job]
     ///
     /// The jobs of GitHub Actions, Forgejo, GitLab, Buildkite and CircleCI have such a token.
-    #[arg(long, value_name = "FILE|env:NAME", env = "QUORATE_IDENTITY_TOKEN", hide_env_values = true)]
+    #[arg(long, value_name = "FILE|env:NAME", env = "QUORATE_IDENTITY_TOKEN")]
     pub(super) identity_token: Option<KeySource>,
     /// Without a key: audience of the identity token, as Fulcio expects it (`client-id`)
     #[arg(long, value_name = "NAME", env = "QUORATE_TOKEN_AUDIENCE", default_value = DEFAULT_AUDIENCE)]

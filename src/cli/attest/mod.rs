@@ -62,7 +62,7 @@ pub(super) struct AttestArgs {
     /// Private key of the builder
     ///
     /// A file, `env:NAME` for an environment variable, or `program:PATH` for a signing program. The key can be encrypted.
-    #[arg(long, value_name = "FILE|env:NAME|program:PATH", env = "QUORATE_KEY", hide_env_values = true)]
+    #[arg(long, value_name = "FILE|env:NAME|program:PATH", env = "QUORATE_KEY")]
     key: Option<KeySource>,
     /// Environment variable with the passphrase of an encrypted key
     #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]
