@@ -79,7 +79,7 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         name: "builder",
         title: "quorate policy add-builder",
         description: "A builder as the policy has it.",
-        variants: &[schema_with_media_type::<policy::NewBuilderJson>],
+        variants: &[schema_with_media_type::<policy::add_builder::NewBuilderJson>],
     },
     DocumentSchema {
         name: "compare",
@@ -176,13 +176,13 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         name: "policy-check",
         title: "quorate policy check",
         description: "The rules of a policy, and its weak spots.",
-        variants: &[schema_with_media_type::<policy::PolicyJson>, ERROR_SCHEMA],
+        variants: &[schema_with_media_type::<policy::json::PolicyJson>, ERROR_SCHEMA],
     },
     DocumentSchema {
         name: "policy-new",
         title: "quorate policy new",
         description: "A first policy, as TOML.",
-        variants: &[schema_with_media_type::<policy::NewPolicyJson>],
+        variants: &[schema_with_media_type::<policy::new::NewPolicyJson>],
     },
     DocumentSchema {
         name: "promote",
@@ -279,6 +279,6 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         name: "withdraw",
         title: "quorate policy withdraw",
         description: "The configurations that a policy must list to withdraw a release.",
-        variants: &[schema_with_media_type::<policy::WithdrawJson>],
+        variants: &[schema_with_media_type::<policy::withdraw::WithdrawJson>],
     },
 ];

@@ -1,35 +1,27 @@
-//! The results of `policy`.
+//! The result of `policy check` as text.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::num::NonZeroU32;
 
 use jiff::{SignedDuration, Timestamp};
 use quorate_cluster::ClusterSettings;
 use quorate_types::glob::Glob;
-use quorate_types::oci::{Digest, Platform, Repository, Tag};
+use quorate_types::oci::Digest;
 use quorate_types::reason::WeakSpotCode;
 use quorate_types::text::to_printable_line;
-use quorate_verify::attestation::{AcceptedSigner, TransparencyRequirement, WitnessQuorum};
+use quorate_verify::attestation::{AcceptedSigner, TransparencyRequirement};
 use quorate_verify::policy::advice::count_active_operators;
 use quorate_verify::policy::forge_patterns::ProtectedRefs;
 use quorate_verify::policy::model::builder::{BuilderCredential, Revocation};
 use quorate_verify::policy::model::git_refs::expand_short_ref;
 use quorate_verify::policy::model::version::GitTagTemplate;
 use quorate_verify::policy::{
-    AgreementLevel, Builder, ImageRule, IndependenceDomain, Policy, TagKind, TrustRule, TrustedRootSource,
-    WeakSpot, find_weak_spots,
+    AgreementLevel, Builder, ImageRule, Policy, TagKind, TrustRule, TrustedRootSource, WeakSpot,
+    find_weak_spots,
 };
-use serde_json::Value;
 
-use crate::json::{
-    FileDigestJson, ImageJson, NoteJson, json_types, to_json_document, to_optional_string, to_strings,
-};
-use crate::render::RenderReport;
-use crate::style::{SHORT_HASH_DIGITS, TextStyle, format_short_digest, push_wrapped_line, shorten_digests};
-
-/// The media type of `policy check`'s JSON document.
-pub const MEDIA_TYPE: &str = "application/vnd.quorate.policy-check.v1+json";
+use crate::json::to_strings;
+use crate::style::{SHORT_HASH_DIGITS, format_short_digest, push_wrapped_line, shorten_digests};
 
 /// The policy as text: the rule of each image with its weak spots, then the builders.
 pub fn render_policy_text(policy: &Policy, rules: &[&ImageRule], now: Timestamp) -> String {
@@ -318,7 +310,7 @@ fn describe_trust_rule(rule: &TrustRule) -> String {
 }
 
 /// The source of a trusted root.
-fn describe_trust_source(source: &TrustedRootSource) -> String {
+pub(super) fn describe_trust_source(source: &TrustedRootSource) -> String {
     match source {
         TrustedRootSource::Given => "the trusted root that the command is given".to_owned(),
         TrustedRootSource::PublicGood => "public-good Sigstore".to_owned(),
@@ -359,357 +351,4 @@ pub fn render_cluster_text(cluster: &ClusterSettings, spots: &[WeakSpot]) -> Str
 
     render_weak_spots(&mut text, spots);
     text
-}
-
-pub fn to_cluster_json<'a>(cluster: &'a ClusterSettings, spots: &[WeakSpot]) -> ClusterJson<'a> {
-    let exempt = cluster.exemptions().iter().map(|exemption| ExemptionJson {
-        repository: exemption.repository_pattern(),
-        reason: &exemption.reason,
-        until: to_optional_string(exemption.until),
-        digest: to_optional_string(exemption.digest),
-    });
-
-    let weak = spots.iter().map(Into::into).collect();
-    ClusterJson { digest: cluster.digest().to_string(), exempt: exempt.collect(), weak }
-}
-
-/// The result of `policy withdraw`: the lines for the policy that withdraw a release.
-pub struct WithdrawReport {
-    pub repository: Repository,
-    pub digest: Digest,
-    /// The tag that named the release, if it is a version.
-    pub version: Option<Tag>,
-    /// The configuration digest of each image.
-    pub configs: Vec<(Option<Platform>, Digest)>,
-    pub reason: String,
-}
-
-impl RenderReport for WithdrawReport {
-    fn render_text(&self, _: TextStyle) -> String {
-        let Self { repository, digest, version, configs, reason } = self;
-        let mut text = version.as_ref().map(|tag| format!("# {tag}\n")).unwrap_or_default();
-        let _ = writeln!(text, "# {repository}@{digest}\n[[image.withdrawn]]\nconfigs = [");
-        for (platform, config) in configs {
-            let comment = platform.as_ref().map(|platform| format!("  # {platform}")).unwrap_or_default();
-            let _ = writeln!(text, "  \"{config}\",{comment}");
-        }
-
-        // A TOML string is written like a JSON string.
-        let _ = write!(text, "]\nreason = {}", Value::from(to_printable_line(reason)));
-        text
-    }
-
-    fn render_json(&self) -> Value {
-        let configs = to_strings(self.configs.iter().map(|(_, config)| config));
-        let body = WithdrawJson {
-            image: ImageJson::new(&self.repository, self.digest),
-            configs,
-            reason: &self.reason,
-        };
-        to_json_document("application/vnd.quorate.withdraw.v1+json", body)
-    }
-}
-
-/// The result of `policy add-builder`: the fields of a `[[builder]]`, in their order.
-pub struct AddBuilderReport(Vec<(String, String)>);
-
-impl AddBuilderReport {
-    /// `identity_fields` has the fields that identify the builder: its key, or its issuer and identity.
-    pub fn new(name: &str, operator: &str, identity_fields: &[(&str, String)]) -> Self {
-        let fields = [("name", name), ("operator", operator)].into_iter();
-        let fields = fields.chain(identity_fields.iter().map(|(field, value)| (*field, value.as_str())));
-        Self(fields.map(|(field, value)| (field.to_owned(), value.to_owned())).collect())
-    }
-
-    pub fn to_toml(&self) -> String {
-        let mut text = "\n[[builder]]\n".to_owned();
-        for (field, value) in &self.0 {
-            // A TOML string is written like a JSON string.
-            let _ = writeln!(text, "{field} = {}", Value::from(value.as_str()));
-        }
-        text
-    }
-}
-
-impl RenderReport for AddBuilderReport {
-    fn render_text(&self, _: TextStyle) -> String {
-        self.to_toml()
-    }
-
-    fn render_json(&self) -> Value {
-        let field = |name| self.0.iter().find(|(field, _)| field == name).map(|(_, value)| value.as_str());
-        let body = NewBuilderJson {
-            name: field("name").unwrap_or_default(),
-            operator: field("operator").unwrap_or_default(),
-            key: field("key"),
-            issuer: field("issuer"),
-            san: field("san"),
-        };
-        to_json_document("application/vnd.quorate.builder.v1+json", body)
-    }
-}
-
-/// The result of `policy new`: a policy as TOML.
-pub struct NewPolicyReport(pub String);
-
-json_types! {
-    pub(crate) struct NewPolicyJson<'a> { text: &'a str }
-}
-
-impl RenderReport for NewPolicyReport {
-    fn render_text(&self, _: TextStyle) -> String {
-        self.0.clone()
-    }
-
-    fn render_json(&self) -> Value {
-        to_json_document("application/vnd.quorate.policy-new.v1+json", NewPolicyJson { text: &self.0 })
-    }
-}
-
-json_types! {
-    pub(crate) struct PolicyJson<'a> {
-        policy: FileDigestJson,
-        images: Vec<ImageRuleJson<'a>>,
-        builders: Vec<BuilderJson<'a>>,
-        /// The release logs (`[[anchor]]`).
-        anchors: Vec<LogRuleJson<'a>>,
-        trusts: Vec<TrustJson<'a>>,
-        /// With `--cluster`: the exemptions of the cluster file.
-        #[serde(skip_serializing_if = "Option::is_none")]
-        cluster: Option<ClusterJson<'a>>,
-    }
-    struct ImageRuleJson<'a> {
-        repository: String,
-        /// The source repositories that a build may have. If the list is empty, all are allowed.
-        sources: Vec<String> as AddedLater,
-        /// The flake attributes that a build may have. If the list is empty, all are allowed.
-        targets: Vec<String> as AddedLater,
-        platforms: Vec<String> as Platform,
-        optional: Vec<String> as Platform,
-        /// The optional platforms that are required from this sequence on.
-        since: BTreeMap<String, u64>,
-        /// Whether an image without an index is accepted.
-        single: bool,
-        /// The optional fields that a vote must have.
-        required_fields: Vec<&'static str>,
-        /// Predicate types that count in addition to quorate's own. They bind no content.
-        types: Vec<PredicateTypeJson>,
-        /// The tag rules, in their order. The first matching rule applies.
-        tags: Vec<TagRuleJson>,
-        /// How the git tags of the releases are written.
-        git_tags: String as AddedLater,
-        withdrawn: Vec<WithdrawnJson<'a>> as AddedLater,
-        quorum: NonZeroU32,
-        voices: usize,
-        /// How many operators can sign a vote now. Unlike `voices`, this leaves out retired builders.
-        active_operators: usize as AddedLater,
-        /// The properties in which agreeing builders must differ: the operator, and `distinct_by`.
-        distinct_by: Vec<&'static str>
-            as Words(&["operator", "organisation", "jurisdiction", "infrastructure", "issuer"]) and NonEmptySet,
-        environments: &'a BTreeMap<String, NonZeroU32>,
-        weak: Vec<NoteJson>,
-    }
-    struct PredicateTypeJson { r#type: &'static str, unbound: bool as True }
-    struct TagRuleJson {
-        /// A pattern, or `versions`: a digit first, or `v` and a digit.
-        tags: String,
-        rule: &'static str as Words(&["immutable", "forward", "newest"]),
-        quorum: NonZeroU32,
-        targets: Vec<String> as AddedLater,
-        refs: Vec<String>,
-        versions: Option<String>,
-    }
-    struct WithdrawnJson<'a> { configs: Vec<String> as Digest, commit: Option<String>, reason: &'a str }
-    struct BuilderJson<'a> {
-        name: &'a str,
-        operator: &'a str,
-        trust: &'a str,
-        keys: Vec<String> as Digest,
-        certificates: Vec<IdentityJson<'a>>,
-    }
-    struct IdentityJson<'a> { issuer: &'a str, san: &'a str }
-    struct LogRuleJson<'a> {
-        log: &'a str,
-        place: String,
-        images: Vec<String>,
-        /// In seconds.
-        max_age: i64 as Minimum(1),
-        witnesses: Vec<String>,
-    }
-    struct TrustJson<'a> {
-        name: &'a str,
-        /// The origin of the trusted root, in words.
-        root: String,
-        transparency: &'static str as Words(&["rekor", "rekor-v2", "timestamp", "none"]),
-        logs: usize as Maximum(8),
-        /// The required number of log operators, or 0.
-        operators: usize as Maximum(8) and AddedLater,
-        witnesses: WitnessesJson,
-    }
-    struct WitnessesJson {
-        need: usize as Maximum(32),
-        /// The names of the witnesses.
-        known: Vec<String>,
-    }
-    pub struct ClusterJson<'a> { digest: String as Digest, exempt: Vec<ExemptionJson<'a>>, weak: Vec<NoteJson> }
-    struct ExemptionJson<'a> {
-        repository: String,
-        reason: &'a str,
-        until: Option<String>,
-        digest: Option<String> as Digest,
-    }
-
-    pub(crate) struct NewBuilderJson<'a> {
-        name: &'a str,
-        operator: &'a str,
-        /// A public key (PEM).
-        #[serde(skip_serializing_if = "Option::is_none")]
-        key: Option<&'a str>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        issuer: Option<&'a str>,
-        #[serde(skip_serializing_if = "Option::is_none")]
-        san: Option<&'a str>,
-    }
-    pub(crate) struct WithdrawJson<'a> { image: ImageJson, configs: Vec<String> as Digest, reason: &'a str }
-}
-
-/// The JSON document of `policy check`.
-pub fn render_policy_check_json(
-    policy: &Policy,
-    rules: &[&ImageRule],
-    cluster: Option<(&ClusterSettings, &[WeakSpot])>,
-    now: Timestamp,
-) -> Value {
-    let anchors = policy.release_logs().iter().map(|anchor| LogRuleJson {
-        log: anchor.key().name(),
-        place: anchor.reference().to_string(),
-        images: to_strings(anchor.images.to_pattern_strings()),
-        max_age: anchor.max_age.as_secs(),
-        witnesses: to_strings(anchor.log.witnesses().iter().map(|known| &known.witness)),
-    });
-
-    let body = PolicyJson {
-        policy: policy.digest().into(),
-        images: rules.iter().map(|rule| to_image_rule_json(policy, rule, now)).collect(),
-        builders: policy.builders().iter().map(to_builder_json).collect(),
-        anchors: anchors.collect(),
-        trusts: policy.trusts().iter().map(|(name, rule)| to_trust_json(name, rule)).collect(),
-        cluster: cluster.map(|(cluster, spots)| to_cluster_json(cluster, spots)),
-    };
-    to_json_document(MEDIA_TYPE, body)
-}
-
-fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule, now: Timestamp) -> ImageRuleJson<'a> {
-    let tags = rule.tag_rules();
-    let tags = tags.iter().map(|tag| TagRuleJson {
-        tags: tag.tags.to_string(),
-        rule: tag.kind.as_str(),
-        quorum: tag.bar.quorum,
-        targets: to_strings(&tag.feed.targets),
-        refs: to_strings(tag.feed.refs.iter().map(Glob::as_str)),
-        versions: to_optional_string(tag.feed.versions.as_ref()),
-    });
-    let withdrawn = rule.withdrawn.iter().map(|one| WithdrawnJson {
-        configs: to_strings(&one.configs),
-        commit: to_optional_string(one.commit.as_ref()),
-        reason: &one.reason,
-    });
-
-    ImageRuleJson {
-        repository: rule.repository(),
-        sources: to_strings(&rule.sources),
-        targets: to_strings(&rule.targets),
-        platforms: to_strings(rule.required.keys()),
-        optional: to_strings(rule.optional.keys()),
-        since: rule.since.iter().map(|(platform, sequence)| (platform.to_string(), *sequence)).collect(),
-        single: rule.single,
-        required_fields: rule.required_fields.iter().map(|field| field.as_str()).collect(),
-        types: rule.types.iter().map(|kind| PredicateTypeJson { r#type: kind, unbound: true }).collect(),
-        tags: tags.collect(),
-        git_tags: rule.git_tags.to_string(),
-        withdrawn: withdrawn.collect(),
-        quorum: rule.run.quorum,
-        voices: rule.voices,
-        active_operators: count_active_operators(policy, rule, now),
-        distinct_by: rule.distinct_by.iter().map(IndependenceDomain::as_str).collect(),
-        environments: &rule.environments,
-        weak: find_weak_spots(policy, rule).iter().map(Into::into).collect(),
-    }
-}
-
-fn to_builder_json(builder: &Builder) -> BuilderJson<'_> {
-    let mut keys = Vec::new();
-    let mut certificates = Vec::new();
-    for credential in &builder.credentials {
-        match &credential.may_sign {
-            AcceptedSigner::Key(key) => keys.push(key.fingerprint().to_string()),
-            AcceptedSigner::Certificate(matcher) => {
-                certificates.push(IdentityJson { issuer: &matcher.issuer, san: matcher.san.glob().as_str() });
-            }
-        }
-    }
-
-    let Builder { name, operator, trust, .. } = builder;
-    BuilderJson { name, operator, trust, keys, certificates }
-}
-
-fn to_trust_json<'a>(name: &'a str, rule: &TrustRule) -> TrustJson<'a> {
-    let none = &WitnessQuorum::default();
-    let (transparency, logs, witnesses) = match &rule.transparency {
-        TransparencyRequirement::Rekor { logs, witnesses } => {
-            (if rule.only_v2 { "rekor-v2" } else { "rekor" }, logs.get(), witnesses)
-        }
-        TransparencyRequirement::Timestamp => ("timestamp", 0, none),
-        TransparencyRequirement::None => ("none", 0, none),
-    };
-    let witnesses =
-        WitnessesJson { need: witnesses.required_count(), known: to_strings(witnesses.trusted()) };
-
-    TrustJson {
-        name,
-        root: describe_trust_source(&rule.source),
-        transparency,
-        logs,
-        operators: rule.operators.required_count(),
-        witnesses,
-    }
-}
-
-/// The result of `policy check`.
-pub struct PolicyCheckReport {
-    pub policy: Policy,
-    /// The only repository whose rules are shown.
-    pub image: Option<Repository>,
-    /// The cluster file, with its weak spots.
-    pub cluster: Option<(ClusterSettings, Vec<WeakSpot>)>,
-    /// The time at which the keys of the builders must be valid.
-    pub now: Timestamp,
-}
-
-impl PolicyCheckReport {
-    /// The image rules that are shown.
-    pub fn shown_rules(&self) -> Vec<&ImageRule> {
-        match &self.image {
-            None => self.policy.image_rules().iter().collect(),
-            Some(image) => self.policy.rules_for_repository(image),
-        }
-    }
-
-    pub fn count_weak_spots(&self) -> usize {
-        let of_rules: usize =
-            self.shown_rules().iter().map(|rule| find_weak_spots(&self.policy, rule).len()).sum();
-        of_rules + self.cluster.as_ref().map_or(0, |(_, spots)| spots.len())
-    }
-}
-
-impl RenderReport for PolicyCheckReport {
-    fn render_text(&self, _: TextStyle) -> String {
-        let cluster = self.cluster.as_ref().map(|(cluster, spots)| render_cluster_text(cluster, spots));
-        render_policy_text(&self.policy, &self.shown_rules(), self.now) + &cluster.unwrap_or_default()
-    }
-
-    fn render_json(&self) -> Value {
-        let cluster = self.cluster.as_ref().map(|(cluster, spots)| (cluster, spots.as_slice()));
-        render_policy_check_json(&self.policy, &self.shown_rules(), cluster, self.now)
-    }
 }
