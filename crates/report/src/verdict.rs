@@ -82,7 +82,8 @@ impl VerifiedImage {
 /// An image as the user named it, and its result.
 pub type ImageVerifyResult = (Reference, Result<VerifiedImage, Error>);
 
-/// How severe a result is. A refusal is more severe than an error, because trying again does not help.
+/// How severe a result is. A refusal is more severe than an error, because trying again does not help: with one refused
+/// image and one registry that is down, `verify` exits with 1, and not with 3.
 fn result_severity(result: &Result<VerifiedImage, Error>) -> u8 {
     match result {
         Ok(verified) if verified.verdict.approval().is_some() => 0,
@@ -183,7 +184,8 @@ pub fn to_refusal_error_at(verdict: &Verdict, source: &Repository) -> Option<Err
     to_error_with_hint(verdict, source, if may_need_waiver(verdict) { "trust neither build" } else { &hint })
 }
 
-/// The hint for a release that is not approved. If it advises a change of the policy, that change may already be made.
+/// The hint for a release that is not approved. If it advises a change of the policy, it ends with a reminder: a
+/// maintainer may have added the key already, while the job still reads the policy from before that commit.
 pub(crate) fn advise_maintainers(verdict: &Verdict) -> Option<String> {
     let advice = RefusalAdvice::choose(verdict)?;
 
@@ -226,7 +228,7 @@ pub(crate) fn to_error_with_hint(verdict: &Verdict, source: &Repository, hint: &
 /// The command that follows a refusal, with its purpose. A verdict has no plan, so it never advises a promotion.
 fn suggest_command(verdict: &Verdict, source: &Repository) -> Option<(&'static str, PrintedCommand)> {
     if may_need_waiver(verdict) {
-        // Another commit of the image may be approved.
+        // If 1.4.2 and the disputed 1.4.3 have one image, a check without the commit could approve it as 1.4.2.
         let command = PrintedCommand::new("verify", source.at_digest(verdict.digest))
             .with_switch("--explain-dissent")
             .with_options("--expect-commit", verdict.group.as_ref().map(|group| &group.commit));
@@ -255,7 +257,8 @@ fn suggest_command(verdict: &Verdict, source: &Repository) -> Option<(&'static s
     }
 }
 
-/// Whether the release is disputed, and no setting of the policy explains that.
+/// Whether the release is disputed, and no setting of the policy explains that. Equal images with different narHashes, for
+/// example, need `agree = "image"` instead of a waiver.
 pub(crate) fn may_need_waiver(verdict: &Verdict) -> bool {
     match verdict.outcome {
         VerdictOutcome::Dissent => !is_only_about_nar_hashes(verdict),

@@ -77,6 +77,11 @@ impl TagWritePlan {
 
     /// The mutable tags that will point to their targets. A tag that is in place counts too, so that a repeated promotion
     /// completes the release logs. `others` are the verdicts on further commits of the promoted image.
+    ///
+    /// Each tag gets the verdict of the release that it will point to. If 1.4.2 is promoted:
+    /// - a tag that goes to the newer image of 1.5.0 gets the verdict on that image;
+    /// - a tag that follows 1.4.3, a further commit of the same image, gets the verdict on that commit;
+    /// - each other tag gets `promoted`.
     fn list_moving_tags<'a>(&'a self, promoted: &'a Verdict, others: &'a [Verdict]) -> Vec<MovingTag<'a>> {
         let writes = self
             .writes
@@ -287,7 +292,8 @@ impl PromotionRun<'_> {
 
     /// Adds an entry for each release that the promotion names, and the further entries that its moving tags need.
     ///
-    /// Promotions wait for each other at a release log, so the tags are planned again afterwards.
+    /// Promotions wait for each other at a release log, so this step then replaces the plan with a new one. For example,
+    /// the job of 1.5.0 may have moved `latest` while the job of 1.4.3 waited, and the old plan would move it back.
     async fn add_to_release_logs(
         &self,
         PromotionState { release, plan }: &mut PromotionState,

@@ -197,7 +197,8 @@ fn list_rule_settings(rule: &ImageRule, active_operators: usize) -> Vec<(&'stati
     lines.into_iter().filter(|(_, value)| !value.is_empty()).collect()
 }
 
-/// The quorum, and the number of operators that can still vote.
+/// The quorum of `verify`, and the number of operators that can still vote. After the revocation of one of three operators,
+/// this is "2 of 2 operators; 1 more cannot vote now".
 fn describe_quorum(rule: &ImageRule, active_operators: usize) -> String {
     let mut text = format!("{} of {active_operators} operators", rule.run.quorum);
     if let Some(domains) = rule.distinct_by.describe_extra_domains() {
@@ -265,7 +266,8 @@ fn describe_tag_rules(rule: &ImageRule) -> String {
     groups.collect::<Vec<_>>().join("; ")
 }
 
-/// Each key has its own line, which begins with its state. A reader must not take a new key for the stolen one.
+/// Each key has its own line, which begins with its state. If a builder's stolen key and its new key shared a line, a reader
+/// could take `compromised` for the state of the new key.
 fn render_builder(text: &mut String, builder: &Builder) {
     push_wrapped_line(text, "  ", 4, &to_printable_line(&format!("{} ({})", builder.name, builder.operator)));
     for credential in &builder.credentials {

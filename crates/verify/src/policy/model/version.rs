@@ -204,7 +204,8 @@ impl ReleaseVersion {
         self.numbers.len() == 1 && !self.is_prerelease()
     }
 
-    /// Whether a tag of this version may name a release of the `other` one: it is equal, or its line.
+    /// Whether a tag of this version may name a release of the `other` one: it is equal, or its line. `1.4.2`, `1.4` and `1`
+    /// may all name 1.4.2, but `1.4.2` does not name 1.4.
     pub fn equals_or_is_line_of(&self, other: &Self) -> bool {
         self == other || (self.is_release_line() && other.numbers.starts_with(&self.numbers))
     }
@@ -220,7 +221,8 @@ impl ReleaseVersion {
         self == stated && (!self.is_release_line() || self.numbers.len() >= stated.numbers.len())
     }
 
-    /// Whether both are the same version. `2.0` has the order of `2.0.0`, but may only be its line.
+    /// Whether both are the same version. Unlike `==`, this tells 2.0 from 2.0.0: they have the same order, but the git tag
+    /// `v2.0` may move on to 2.0.1.
     #[doc(hidden)]
     pub fn is_same_as(&self, other: &Self) -> bool {
         self.is_whole_name_of(other) && other.is_whole_name_of(self)

@@ -49,6 +49,9 @@ impl GitTagTemplate {
 
     /// Whether a check may refuse a mutable tag because of this version. 0.3.0 ordered releases only by these
     /// versions, and the tags that it wrote stay valid.
+    ///
+    /// For example, `verify` refuses `latest` on 1.5.0-rc.1. It accepts `latest` on `1.5.0rc1`, in which 0.3.0 saw no
+    /// pre-release, although `promote` no longer moves the tag there.
     pub(crate) fn is_binding(&self, version: &ReleaseVersion) -> bool {
         if self.0.is_some() { !version.is_python_prerelease() } else { version.is_semver() }
     }
