@@ -73,6 +73,20 @@ pub(super) struct ScalarNode {
 #[error("{0}")]
 pub struct DocumentError(pub(super) String);
 
+/// Why the objects in a text cannot be read.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum KubernetesObjectError {
+    /// Not YAML or JSON.
+    #[error(transparent)]
+    Document(#[from] DocumentError),
+    /// The document with this number has an object without a `kind`.
+    #[error("document {0} contains an object that has no `kind`")]
+    NoKind(usize),
+    /// The text has too many objects or images.
+    #[error("it has more than {MAX_OBJECTS_OR_IMAGES} objects or images")]
+    TooMany,
+}
+
 /// The keys and values of an object.
 pub(super) type MapEntries = Vec<(String, Rc<DocumentNode>)>;
 

@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use quorate_types::oci::{Digest, Reference, TagOrDigest};
 
+pub use crate::document::KubernetesObjectError;
 use crate::document::{DocumentError, DocumentNode, MAX_OBJECTS_OR_IMAGES, TOO_MANY_OBJECTS};
 use crate::json_with_comments::{JsonAndComments, find_comment_in_json, split_json_and_comments};
 use crate::name::{ImageNameError, expand_image_name};
@@ -117,20 +118,6 @@ pub enum RunningImageId {
     Config(Digest),
     /// By an ID in an unknown format.
     Other(String),
-}
-
-/// Why the objects in a text cannot be read.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum KubernetesObjectError {
-    /// Not YAML or JSON.
-    #[error(transparent)]
-    Document(#[from] DocumentError),
-    /// The document with this number has an object without a `kind`.
-    #[error("document {0} contains an object that has no `kind`")]
-    NoKind(usize),
-    /// The text has too many objects or images.
-    #[error("it has more than {MAX_OBJECTS_OR_IMAGES} objects or images")]
-    TooMany,
 }
 
 impl ImageRole {

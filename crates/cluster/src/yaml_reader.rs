@@ -11,12 +11,12 @@ use granit_parser::{Event, Options, Parser, ScalarStyle, Span, StructureStyle, T
 use quorate_types::limits::{MAX_KUBECONFIG_NODES, MAX_YAML_KEYS};
 
 use crate::document::{
-    DocumentError, DocumentNode, MapEntries, ScalarNode, contains_key, has_too_many_objects, is_parsed_key,
+    DocumentError, DocumentNode, KubernetesObjectError, MapEntries, ScalarNode, contains_key,
+    has_too_many_objects, is_parsed_key,
 };
 use crate::kubectl_syntax::{
     blank_separator_comments, can_word_hide_text, continues_word_with_colon, find_rest_of_tag,
 };
-use crate::object::KubernetesObjectError;
 
 /// The deepest nesting that is read.
 const MAX_DEPTH: usize = 100;

@@ -24,7 +24,8 @@ use super::follow_up_queue::MAX_FOLLOW_UP_READS;
 use super::memory::{
     CacheFreshness, CachedImage, ReadCompleteness, ReadOutcome, RulesGeneration, VoteSource,
 };
-use super::read_turns::{MAX_CONCURRENT_READS, NameKind};
+use super::outage_rule::NameKind;
+use super::read_turns::MAX_CONCURRENT_READS;
 use super::registry_state::is_access_failure;
 use super::{PROBE_TIMEOUT, READ_TIMEOUT, VoteCache};
 use crate::kept_proofs;

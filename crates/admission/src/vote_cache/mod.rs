@@ -38,7 +38,7 @@ use quorate_types::oci::{Digest, Reference, Repository};
 use self::first_import::FirstImport;
 use self::memory::CacheFreshness;
 pub(super) use self::memory::{CachedImage, ReadCompleteness, ReadOutcome, RulesGeneration};
-pub(super) use self::read_turns::NameKind;
+pub(super) use self::outage_rule::NameKind;
 pub(super) use self::registry_state::is_access_failure;
 use self::registry_state::{Outage, RegistryState};
 use super::requester::Requester;

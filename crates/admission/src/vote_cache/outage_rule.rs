@@ -7,7 +7,12 @@ use std::time::Duration;
 
 use quorate_clients::registry::SILENT_AFTER;
 
-use super::read_turns::NameKind;
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum NameKind {
+    /// The registry has returned this tag or digest before, and its votes are kept.
+    Kept,
+    New,
+}
 
 /// What is known about a request and its registry when the time of the request ends.
 #[derive(Debug, Clone, Copy)]

@@ -10,7 +10,7 @@ use quorate_system::clock;
 use quorate_system::sync::lock;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::outage_rule::RegistryReads;
+use super::outage_rule::{NameKind, RegistryReads};
 use crate::namespace_share::ByNamespace;
 use crate::requester::DOWN_AFTER_FOR_GATEKEEPER;
 
@@ -22,13 +22,6 @@ const MAX_NEW_READS: usize = 6;
 const MAX_READS_PER_QUEUE: usize = 2;
 /// No read starts in the background while this many of its kind run. Requests need the other turns.
 const MAX_BACKGROUND_READS: usize = 3;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum NameKind {
-    /// The registry has returned this tag or digest before, and its votes are kept.
-    Kept,
-    New,
-}
 
 pub(super) struct ReadTurns {
     all: Arc<Semaphore>,

@@ -16,8 +16,8 @@ use quorate_types::oci::Repository;
 use quorate_types::oci::image_name::ImageName;
 
 use super::follow_up_queue::FollowUpQueue;
-use super::outage_rule::{OutageScope, WaitFacts, WaitVerdict, judge_wait};
-use super::read_turns::{NameKind, ReadTurns};
+use super::outage_rule::{NameKind, OutageScope, WaitFacts, WaitVerdict, judge_wait};
+use super::read_turns::ReadTurns;
 
 /// The failure of a repository is forgotten if no read and no probe has repeated it for this long.
 const OUTAGE_FORGOTTEN_AFTER: Duration = Duration::from_secs(60);
