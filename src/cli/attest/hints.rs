@@ -106,7 +106,7 @@ impl AttestArgs {
             return Some(error.hint(format!(
                 "an image ID also differs if it is of an index or another platform, or if the push has converted the image. So \
                  {PUSHED_BUILD_ADVICE}.\nOtherwise, {}",
- main.hint
+                main.hint
             )));
         }
 

@@ -94,7 +94,7 @@ pub(super) struct RebuildArgs {
     /// Private key of this builder
     ///
     /// A file, `env:NAME` or `program:PATH`. Without a key, the identity of the CI job signs.
-    #[arg(long, value_name = "KEY", env = "QUORATE_KEY", hide_env_values = true)]
+    #[arg(long, value_name = "KEY", env = "QUORATE_KEY")]
     key: Option<KeySource>,
     /// Environment variable with the passphrase of an encrypted key
     #[arg(long, value_name = "NAME", env = "QUORATE_KEY_PASSPHRASE_ENV", default_value = DEFAULT_PASSPHRASE_VARIABLE)]

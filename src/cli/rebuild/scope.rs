@@ -29,7 +29,7 @@ pub(super) struct RebuildScopeArgs {
     #[arg(value_name = "IMAGE", value_parser = parse_repository_or_candidate)]
     images: Vec<(Repository, Option<Reference>)>,
     /// Git repository to fetch [default: of the policy]
-    #[arg(long, value_name = "URL", env = "QUORATE_REBUILD_SOURCE", hide_env_values = true)]
+    #[arg(long, value_name = "URL", env = "QUORATE_REBUILD_SOURCE")]
     pub(super) source: Option<String>,
     /// Name of the git repository in votes, if `--source` is a mirror
     #[arg(long, value_name = "URI", env = "QUORATE_SOURCE_URI")]

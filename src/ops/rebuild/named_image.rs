@@ -7,6 +7,7 @@ use futures_util::future::try_join_all;
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_rebuild::mirror::{GitMirror, GitRef};
 use quorate_report::rebuild::short_ref_name;
+use quorate_report::verdict::VOTES_ELSEWHERE_ADVICE;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
 use quorate_verify::attestation::CommitHash;
@@ -90,11 +91,12 @@ impl RebuildRun<'_> {
     }
 
     async fn unknown_commit_error(&self, image: &Reference, digest: Digest, refs: Vec<&GitRef>) -> Error {
-        let cause = match self.context {
-            Some(_) => {
-                "no builder of the policy has voted for it here (`--votes-from` reads another repository)"
-            }
-            None => "without `--policy`, no vote is read",
+        let (cause, elsewhere) = match self.context {
+            Some(_) => (
+                "no builder of the policy has voted for it here",
+                format!("{VOTES_ELSEWHERE_ADVICE}. Otherwise, "),
+            ),
+            None => ("without `--policy`, no vote is read", String::new()),
         };
 
         // The search is only for the hint, so a failed read leads to the request that needs no search.
@@ -112,7 +114,7 @@ impl RebuildRun<'_> {
 
         let command = (self.format_request)(image, &request).map(|command| format!(":\n{command}"));
         Error::invalid_request(format!("the commit of `{image}` is not known: {cause}"))
-            .hint(advice + &command.unwrap_or_default())
+            .hint(elsewhere + &advice + &command.unwrap_or_default())
     }
 
     /// Searches the newest refs for one whose candidate or version tag points to the image with this digest.

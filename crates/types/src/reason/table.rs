@@ -966,7 +966,7 @@ codes! {
             Waiting = "waiting",
                 meaning: "A candidate lacks votes.",
                 cause: "builders have not voted yet",
-                fix: "wait, or see `quorate explain missing`; `quorate status` prints the command that waits for the votes";
+                fix: "wait, or see `quorate explain missing`; `quorate status` prints the command for after the votes";
             Unapproved = "unapproved",
                 meaning: "A release tag names an image that lacks votes.",
                 cause: "the tag was moved by hand, the votes were deleted, or the policy no longer counts them",
