@@ -1,5 +1,6 @@
 //! Measures the latency of the webhook: `cargo bench --bench cluster`. With `-- start`, it only measures the start of a
-//! replica, with `-- tenant` only the load of a hostile tenant, and with `-- chart` only the installation of a large chart.
+//! replica, with `-- tenant` only the load of a hostile tenant, with `-- projects` only a cluster with many projects, and with
+//! `-- chart` only the installation of a large chart.
 //!
 //! The measurements with a Kubernetes API server need its path in the file `QUORATE_BED`, as the tests in `tests/peers`
 //! do. The times with and without the webhook are from the same run.
@@ -52,6 +53,11 @@ const HOSTILE_ROUNDS: usize = 50;
 const HOSTILE_CLIENTS: usize = 100;
 /// The new images that an honest tenant starts meanwhile.
 const HONEST_IMAGES: usize = 10;
+const PROJECTS: usize = 50;
+/// Enough images to fill the memory of each project.
+const IMAGES_PER_PROJECT: u32 = 60;
+/// The answers that are timed with one project, and with many.
+const PROJECT_REVIEWS: usize = 2_000;
 
 fn main() {
     // `cargo test --all-targets` also starts benchmarks, but without `--bench`.
@@ -61,6 +67,11 @@ fn main() {
     quorate::init().unwrap();
     if std::env::args().any(|argument| argument == "tenant") {
         measure_hostile_tenant();
+        return;
+    }
+
+    if std::env::args().any(|argument| argument == "projects") {
+        measure_projects();
         return;
     }
 
@@ -104,6 +115,7 @@ fn measure_reviews() {
     drop(env);
     measure_many_images();
     measure_hostile_tenant();
+    measure_projects();
     println!();
 }
 
@@ -255,6 +267,97 @@ fn measure_hostile_tenant() {
         "| {total} hostile reviews, {HOSTILE_CLIENTS} at a time | {admitted} of {HONEST_IMAGES} honest Pods admitted | {} MiB at most |",
         hook.process.peak_memory_mib()
     );
+}
+
+/// Compares the kept answers of a replica with many projects and of a replica with one, by their own histograms. Each project
+/// has its own keys, and loads the same trusted root.
+fn measure_projects() {
+    let env = TestEnv::start();
+    env.quorate(&["webhook", "certificate", "hook"]).exits(0);
+    let systems = ["x86_64-linux".parse().unwrap()];
+
+    let mut tables = Vec::new();
+    let mut projects = Vec::new();
+    for number in 0..PROJECTS {
+        let voters = Voters::new(&format!("{}/team{number}/app", env.host()), BUILDERS.len());
+        fs::create_dir_all(env.path(&format!("projects/p{number}"))).unwrap();
+        env.write(&format!("projects/p{number}/quorate.toml"), voters.policy(&systems));
+        tables.push(format!(
+            "[[project]]\nname = \"p{number}\"\nrepositories = [\"{}/team{number}/*\"]\ntrusted_root = \"root.json\"\n",
+            env.host()
+        ));
+        projects.push(voters);
+    }
+    let start = |name: &str, tables: &[String]| {
+        let file = format!("{name}.toml");
+        env.write(&file, format!("version = 1\nmode = \"enforce\"\n{}", tables.concat()));
+        let mut command = env.command(&["webhook", "serve", "--cluster", &file, "--keep", name]);
+        command.args(["--listen=127.0.0.1:0", "--status=127.0.0.1:0"]);
+        command.args(["--certificate=hook/tls.crt", "--certificate-key=hook/tls.key"]);
+        WebhookReplica::start(&env, "hook", command.env_remove("QUORATE_TRUSTED_ROOT"))
+    };
+    let (one, many) = (start("one", &tables[..1]), start("many", &tables));
+
+    // The first images are those of the project that both replicas have.
+    let mut images = Vec::new();
+    for voters in &projects {
+        env.bed.registry.clear_requests();
+        let options = RegistryClientOptions {
+            deadline: Duration::from_secs(3_600),
+            ..RegistryClientOptions::default()
+        };
+        let registry = Registry::new(options).unwrap();
+        let admit = async |number: u32| {
+            let image =
+                format!("{}@{}", voters.repository, voters.release(&registry, &systems, number, 1).await);
+            assert_eq!(
+                many.client.review("/validate", "shop", &pod_with_image(&image)).await["allowed"],
+                true
+            );
+            image
+        };
+        images.extend(
+            many.block_on(stream::iter(0..IMAGES_PER_PROJECT).map(admit).buffered(8).collect::<Vec<_>>()),
+        );
+    }
+
+    // Both replicas answer for equally many images. With many projects, each image is of another project.
+    let of_one: Vec<_> = images.iter().take(PROJECTS).collect();
+    let of_many: Vec<_> = images.iter().step_by(IMAGES_PER_PROJECT as usize).collect();
+    let samples = [(&one, of_one), (&many, of_many)];
+    let mut times = [Vec::new(), Vec::new()];
+    // The replicas take turns, so that a change of the machine's load affects both.
+    for number in 0..PROJECTS + PROJECT_REVIEWS {
+        for ((replica, images), times) in samples.iter().zip(&mut times) {
+            let before = sum_answer_seconds(replica);
+            assert_eq!(replica.answer(images[number % PROJECTS]), "met");
+            times.push(sum_answer_seconds(replica) - before);
+        }
+    }
+
+    // The first answer for each image is a warm-up, which may read the votes.
+    let [with_one, with_many] = times.map(|mut times| {
+        let mut times = times.split_off(PROJECTS);
+        times.sort_by(f64::total_cmp);
+        times[times.len() / 2] * 1e3
+    });
+    println!(
+        "| a known image, with 1 project | {with_one:.3} ms | {} MiB at most |",
+        one.client.process.peak_memory_mib()
+    );
+    println!(
+        "| the same with {PROJECTS} projects and {} images | {with_many:.3} ms, {:.2} times as long | {} MiB at most |",
+        images.len(),
+        with_many / with_one,
+        many.client.process.peak_memory_mib()
+    );
+}
+
+/// The time that a replica has needed for all its answers.
+fn sum_answer_seconds(replica: &WebhookReplica) -> f64 {
+    let (_, metrics) = replica.block_on(replica.client.get_status_page("/metrics"));
+    let sum = metrics.lines().find_map(|line| line.strip_prefix("quorate_admission_duration_seconds_sum "));
+    sum.unwrap().parse().unwrap()
 }
 
 /// Times `helm install` for a chart whose images are all new to the webhook.

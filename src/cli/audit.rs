@@ -2,17 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_admission::api_store::audit_dissents::store_audit_dissents;
+use quorate_admission::policies::{ClusterFile, ClusterPolicies, FetchedRoots, PolicySettings};
 use quorate_clients::kubernetes::pods::NamespaceFilter;
 use quorate_clients::kubernetes::{KubernetesLogin, check_namespace_name};
-use quorate_clients::registry::Access;
+use quorate_clients::registry::{Access, Registry};
 use quorate_cluster::object::{may_have_kind, parse_objects_and_list_skipped, require_no_skipped_documents};
 use quorate_cluster::pin::ImagePins;
 use quorate_cluster::{
-    AdmissionDecision, ClusterSettings, ImageCoverage, KubernetesObjectError, KubernetesObjects, Workload,
+    AdmissionDecision, ByProject, ImageCoverage, KubernetesObjectError, KubernetesObjects, Workload,
     find_image_coverage,
 };
 use quorate_judge::context::{JudgingContext, VotePurpose};
@@ -20,6 +22,7 @@ use quorate_report::audit::{
     self as report, AuditInput, AuditReport, AuditResult, AuditedImage, ExemptionsReport,
 };
 use quorate_report::style::{format_count, quote_for_shell};
+use quorate_report::verdict::VerifiedImage;
 use quorate_system::files::manifests;
 use quorate_system::files::manifests::KubernetesManifestFile;
 use quorate_system::{clock, files};
@@ -29,16 +32,19 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::printed_command::PrintedCommand;
 use quorate_types::reason::Reason;
 use quorate_types::text::decode_byte_order_mark;
-use quorate_verify::policy::{Policy, VerdictPurpose};
+use quorate_verify::attestation::NamedTrusts;
+use quorate_verify::policy::{ImageRule, Verdict, VerdictPurpose, VoteStatus};
 
+use super::cluster_policies::{print_project_warnings, read_cluster_file, refuse_login_without_host};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, POLICY_REQUIRED_HELP};
+use super::option_files::format_path;
 use super::policy_args::ApprovalArgs;
 use super::session::{CommandSession, OutputFormat};
 use super::timeouts;
 use super::value_parsers::{SeparatedList, flatten_lists};
 use crate::ops::audit::cluster_pods::ClusterPods;
-use crate::ops::audit::{AuditRules, ObjectSource, check_workloads};
+use crate::ops::audit::{ObjectSource, TrustedPolicy, check_workloads};
 use crate::ops::verify::CheckRequest;
 
 /// Check the images of a cluster or of manifests
@@ -127,6 +133,8 @@ impl PodSelectionArgs {
 
 /// From so many repositories of one owner on, `--exempt` prints one exemption for the owner.
 const MIN_REPOSITORIES_FOR_WILDCARD: usize = 5;
+/// The time for the trusted roots of projects. A TUF repository that hangs must leave time for the other projects.
+const PROJECT_ROOTS_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A text and the objects in it.
 struct ParsedManifestFile {
@@ -149,9 +157,8 @@ impl CliCommand for AuditArgs {
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.approval.rules.load_given_policy(session).await?;
-        let cluster =
-            self.cluster.as_deref().map(|path| files::read_cluster_config(path, &policy)).transpose()?;
+        let cluster_file = Box::pin(self.read_cluster_file(session)).await?;
+        let policies = Box::pin(self.read_policies(cluster_file.as_ref(), session)).await?;
 
         let left_out = BTreeSet::from_iter(flatten_lists(&self.leave_out));
         for name in &left_out {
@@ -184,19 +191,21 @@ impl CliCommand for AuditArgs {
         }
 
         if self.exempt {
-            let repositories =
-                group_by_owner(&policy, list_uncovered_repositories(&policy, cluster.as_ref(), &workloads));
-            let exemptions = ExemptionsReport { repositories, is_new_file: cluster.is_none() };
+            let repositories = group_by_owner(&policies, list_uncovered_repositories(&policies, &workloads));
+            let exemptions = ExemptionsReport { repositories, is_new_file: cluster_file.is_none() };
             return Ok(
                 CommandOutput::success(exemptions).with_notes(report::describe_unchecked_kinds(&unchecked))
             );
         }
 
-        let audit =
-            self.judge_workloads(session, &policy, cluster.as_ref(), workloads, pods.as_ref()).await?;
+        let audit = Box::pin(self.judge_workloads(session, &policies, workloads, pods.as_ref())).await?;
         let audit = AuditResult { unchecked, ..audit };
 
-        let error = to_audit_error(&audit, self.to_exempt_command(), session);
+        let format_for_image = |command, repository: &Repository| {
+            let settings = policies.select(repository);
+            session.format_command(self.add_project_options(command, settings, cluster_file.as_ref()))
+        };
+        let error = to_audit_error(&audit, self.to_exempt_command(), format_for_image, session);
         let mut notes = Vec::new();
         if pods.is_some() && !self.leave_out.is_empty() {
             let namespaces = flatten_lists(&self.leave_out).join("`, `");
@@ -231,6 +240,62 @@ impl CliCommand for AuditArgs {
 }
 
 impl AuditArgs {
+    /// The check of a pull request has a copy of the cluster file outside its checkout. No commit has a folder beside that
+    /// copy, so projects then come from the current folder, like the default policy.
+    async fn read_cluster_file(&self, session: &CommandSession) -> Result<Option<ClusterFile>, Error> {
+        let Some(mut file) = read_cluster_file(self.cluster.as_deref())? else { return Ok(None) };
+        let commit = self.approval.rules.policy_ref.select_commit(session).await?;
+        if commit.is_some_and(|commit| !commit.is_in_checkout(&file.path)) {
+            file.use_current_folder();
+        }
+        Ok(Some(file))
+    }
+
+    /// The trusted roots and vote repositories of a single policy follow the options, and are not in the result.
+    async fn read_policies(
+        &self,
+        file: Option<&ClusterFile>,
+        session: &CommandSession,
+    ) -> Result<ClusterPolicies, Error> {
+        let rules = &self.approval.rules;
+        let Some(projects) = rules.find_projects(file, session)? else {
+            let policy = rules.load_given_policy(session).await?;
+            let cluster = file.map(|file| file.parse_for(&policy)).transpose()?;
+            return Ok(PolicySettings {
+                policy,
+                cluster,
+                trust_sources: Vec::new(),
+                evidence_from: Vec::new(),
+            }
+            .into());
+        };
+
+        let policies = match rules.policy_ref.select_commit(session).await? {
+            Some(commit) => projects.read_from_commit(&commit, session).await?,
+            None => projects.read_from_disk(None, session)?,
+        };
+        print_project_warnings(&policies, session);
+        rules.check_pinned_projects(policies)
+    }
+
+    /// Gives a printed command the policy, the trusted root and the vote repositories of a project.
+    fn add_project_options(
+        &self,
+        command: PrintedCommand,
+        settings: &PolicySettings,
+        file: Option<&ClusterFile>,
+    ) -> PrintedCommand {
+        let Some((project, file)) = settings.project().zip(file) else { return command };
+        let locate = |path: &str| format_path(&file.locate(path));
+
+        let mut command = command.with_option("--policy", locate(&project.policy_path()));
+        for (option, value, is_path) in project.list_root_options() {
+            command = command.with_option(option, if is_path { locate(value) } else { value.to_owned() });
+        }
+        let pinned = self.approval.rules.policy_digest.0.map(|_| settings.policy.digest());
+        command.with_options("--votes-from", project.votes_from()).with_options("--policy-digest", pinned)
+    }
+
     /// The command that prints the exemptions for the same files or Pods.
     fn to_exempt_command(&self) -> PrintedCommand {
         PrintedCommand::without_arguments("audit")
@@ -327,8 +392,7 @@ impl AuditArgs {
     async fn judge_workloads(
         &self,
         session: &CommandSession,
-        policy: &Policy,
-        cluster: Option<&ClusterSettings>,
+        policies: &ClusterPolicies,
         workloads: Vec<Workload>,
         pods: Option<&ClusterPods>,
     ) -> Result<AuditResult, Error> {
@@ -337,47 +401,88 @@ impl AuditArgs {
 
         let images =
             workloads.iter().flat_map(|workload| &workload.uses).filter_map(|used| used.image.as_ref().ok());
-        let repositories: BTreeSet<&Repository> = images.map(|image| &image.repository).collect();
-        for repository in repositories {
-            if policy.find_image_rule(repository).is_some() {
-                registry.announce_access(repository, Access::Pull)?;
-            }
+        let mut repositories: BTreeSet<&Repository> = images.map(|image| &image.repository).collect();
+        repositories
+            .retain(|repository| policies.select(repository).policy.find_image_rule(repository).is_some());
+        for repository in &repositories {
+            registry.announce_access(repository, Access::Pull)?;
         }
 
-        let trusts = self.approval.rules.trust.load_policy_trusts(policy, &registry, session).await?;
+        let single;
+        let trusted = if policies.project_list().is_empty() {
+            single = PolicySettings { evidence_from, ..policies.others().clone() };
+            let trusts =
+                self.approval.rules.trust.load_policy_trusts(&single.policy, &registry, session).await?;
+            TrustedPolicy::new(&single, Ok(trusts)).into()
+        } else {
+            refuse_login_without_host(&registry)?;
+            self.load_project_trusts(policies, &repositories, &registry, session).await
+        };
+
         let build_request = |image: &ImageName| {
-            Ok(CheckRequest {
-                further_vote_repositories: evidence_from.clone(),
-                raised_quorum: self.approval.resolve_raised_quorum(
-                    policy,
-                    &image.reference.repository,
-                    &VerdictPurpose::Verify,
-                )?,
-                expected_commit: self.approval.expect_commit.0.clone(),
-                ..CheckRequest::new(image.clone())
-            })
+            let repository = &image.reference.repository;
+            let own = trusted.select(repository);
+            let raised_quorum = self.approval.resolve_raised_quorum(
+                &own.settings.policy,
+                repository,
+                &VerdictPurpose::Verify,
+            )?;
+            let expected_commit = self.approval.expect_commit.0.clone();
+            Ok(CheckRequest { raised_quorum, expected_commit, ..own.to_request(image)? })
         };
 
         let source = if pods.is_some() { ObjectSource::ApiServer } else { ObjectSource::Manifests };
-        let rules = AuditRules { policy, cluster, trusts: &trusts };
+        let rules = trusted.map(TrustedPolicy::to_rules);
         let audit = Box::pin(check_workloads(&registry, rules, workloads, source, build_request)).await;
 
         if let Some(pods) = pods
             && let Some(namespace) = &self.pods.vote_store
         {
-            let context = JudgingContext::new(
-                &registry.with_mirrors(cluster),
-                policy,
-                &trusts,
-                &evidence_from,
-                VotePurpose::Check,
-            );
-            for failure in store_audit_dissents(&context, &pods.client, namespace, &audit).await {
+            let registry = registry.with_mirrors(policies.others().cluster.as_ref());
+            let contexts = trusted.map(|TrustedPolicy { settings, trusts, .. }| {
+                JudgingContext::new(
+                    &registry,
+                    &settings.policy,
+                    trusts,
+                    &settings.evidence_from,
+                    VotePurpose::Check,
+                )
+            });
+            for failure in store_audit_dissents(&contexts, &pods.client, namespace, &audit).await {
                 session.warn(&failure);
             }
         }
 
         Ok(audit)
+    }
+
+    /// Loads the trusts of the projects that have one of the `repositories`. A failure only concerns its project.
+    async fn load_project_trusts<'a>(
+        &self,
+        policies: &'a ClusterPolicies,
+        repositories: &BTreeSet<&Repository>,
+        registry: &Registry,
+        session: &CommandSession,
+    ) -> ByProject<TrustedPolicy<'a>> {
+        let used: BTreeSet<_> =
+            repositories.iter().map(|repository| policies.select(repository).project_name()).collect();
+        let is_used = |settings: &PolicySettings| used.contains(&settings.project_name());
+
+        let time_limit = PROJECT_ROOTS_TIMEOUT.min(registry.time_left() / 2);
+        let loader = self.approval.rules.trust.root_loader(&registry.with_deadline(time_limit));
+        let roots =
+            FetchedRoots::fetch(policies.values().filter(|settings| is_used(settings)), &loader, session)
+                .await;
+
+        let load = async |settings| {
+            let trusts = if is_used(settings) {
+                roots.load_trusts(settings, &loader, session).await
+            } else {
+                Ok(NamedTrusts::default())
+            };
+            TrustedPolicy::new(settings, trusts)
+        };
+        policies.map_async(load).await
     }
 }
 
@@ -466,20 +571,25 @@ fn pin_approved_images(
     Ok(pinned_input)
 }
 
-/// The repositories without a rule or an exemption, with the namespaces that use them.
+/// The repositories without a rule or an exemption, with the namespaces that use them. Those of a project are left out,
+/// because they need a rule in its policy.
 fn list_uncovered_repositories(
-    policy: &Policy,
-    cluster: Option<&ClusterSettings>,
+    policies: &ClusterPolicies,
     workloads: &[Workload],
 ) -> BTreeMap<String, BTreeSet<String>> {
     let mut repositories: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for workload in workloads {
         for image in workload.uses.iter().filter_map(|image_use| image_use.image.as_ref().ok()) {
             let repository = &image.repository;
-            if matches!(
-                find_image_coverage(policy, cluster, repository, None, clock::now()),
-                ImageCoverage::Uncovered
-            ) {
+            let settings = policies.select(repository);
+            let coverage = find_image_coverage(
+                &settings.policy,
+                settings.cluster.as_ref(),
+                repository,
+                None,
+                clock::now(),
+            );
+            if settings.project().is_none() && matches!(coverage, ImageCoverage::Uncovered) {
                 let namespace = workload.namespace.as_deref().unwrap_or("the namespace of the manifest");
                 repositories.entry(repository.to_string()).or_default().insert(namespace.to_owned());
             }
@@ -488,10 +598,10 @@ fn list_uncovered_repositories(
     repositories
 }
 
-/// Groups many repositories of one owner as `host/owner/*`, unless the policy has a rule for an image of this owner: its
+/// Groups many repositories of one owner as `host/owner/*`, unless a rule or a project has an image of this owner: its
 /// next image may need a quorum, too.
 fn group_by_owner(
-    policy: &Policy,
+    policies: &ClusterPolicies,
     repositories: BTreeMap<String, BTreeSet<String>>,
 ) -> BTreeMap<String, BTreeSet<String>> {
     let find_owner = |repository: &str| {
@@ -499,7 +609,12 @@ fn group_by_owner(
         // A whole registry is left to a person.
         owner.filter(|owner| owner.matches('/').count() > 1)
     };
-    let has_rule = |owner: &str| policy.image_rules().iter().any(|rule| rule.repository().starts_with(owner));
+    let has_rule = |owner: &str| {
+        let of_rules = policies.others().policy.image_rules().iter().map(ImageRule::pattern);
+        let of_projects =
+            policies.project_list().as_slice().iter().flat_map(|project| project.repositories());
+        of_rules.chain(of_projects).any(|pattern| pattern.to_string().starts_with(owner))
+    };
 
     let mut counts: BTreeMap<String, usize> = BTreeMap::new();
     for owner in repositories.keys().filter_map(|repository| find_owner(repository)) {
@@ -532,8 +647,13 @@ fn explain_old_replica_sets(audit: &AuditResult) -> Option<String> {
     })
 }
 
-/// The error if an image would not run.
-fn to_audit_error(audit: &AuditResult, exempt: PrintedCommand, session: &CommandSession) -> Option<Error> {
+/// The error if an image would not run. `format_for_image` completes a command about an image of a repository.
+fn to_audit_error(
+    audit: &AuditResult,
+    exempt: PrintedCommand,
+    format_for_image: impl Fn(PrintedCommand, &Repository) -> String,
+    session: &CommandSession,
+) -> Option<Error> {
     let worst = audit.most_severe().filter(|image| !image.answer.is_allowed())?;
     let count = audit.images.iter().filter(|image| !image.answer.is_allowed()).count();
     let message = format!("{count} of {} images did not pass", audit.images.len());
@@ -549,13 +669,23 @@ fn to_audit_error(audit: &AuditResult, exempt: PrintedCommand, session: &Command
     }
 
     let mut steps = Vec::new();
-    if audit.images.iter().any(|image| image.answer == AdmissionDecision::Uncovered) {
+    let uncovered = || audit.images.iter().filter(|image| image.answer == AdmissionDecision::Uncovered);
+    if let Some(project) = uncovered().find_map(|image| image.project.as_ref()) {
+        steps.push(format!(
+            "add a rule to the policy of the project `{project}`, or list fewer `repositories` for it in the cluster file"
+        ));
+    }
+    if uncovered().any(|image| image.project.is_none()) {
         steps.push(format!(
             "with the same input, this command prints an exemption for each repository without a rule:\n{}",
             session.format_command(exempt)
         ));
     }
-    steps.extend(worst.judged_name().map(|image| advise_on_refused_image(audit, worst, &image, session)));
+    steps.extend(
+        worst
+            .judged_name()
+            .map(|image| advise_on_refused_image(audit, worst, &image, format_for_image, session)),
+    );
     Some(Error::refusal(message).hint(steps.join("\n")))
 }
 
@@ -563,6 +693,7 @@ fn advise_on_refused_image(
     audit: &AuditResult,
     refused: &AuditedImage,
     image: &ImageName,
+    format_for_image: impl Fn(PrintedCommand, &Repository) -> String,
     session: &CommandSession,
 ) -> String {
     if let Some(tag) = refused.written_name.as_ref().and_then(|name| name.pinned_tag.as_ref())
@@ -577,9 +708,26 @@ fn advise_on_refused_image(
 
     let commits = session.typed.list_values(&["--expect-commit"]);
     let verify = PrintedCommand::new("verify", image).with_options("--expect-commit", commits);
-    format!(
+    let repository = &image.reference.repository;
+    let commands = format!(
         "these commands show the votes of a refused image, and the next step:\n{}\n{}",
-        session.format_command(verify),
-        session.format_command(PrintedCommand::new("status", &image.reference.repository))
-    )
+        format_for_image(verify, repository),
+        format_for_image(PrintedCommand::new("status", repository), repository)
+    );
+
+    match audit.judged_by_name.get(image) {
+        Some(Ok(VerifiedImage { verdict, .. })) if refused.running.is_some() && has_no_votes(verdict) => {
+            format!(
+                "{commands}\nif this release is older than your first votes, replace it with an approved one. Until then, exempt \
+             it in the cluster file: add `[[exempt]]` with `repository = \"{repository}\"`, `digest = \"{}\"`, `until` and \
+             `reason`",
+                verdict.digest
+            )
+        }
+        _ => commands,
+    }
+}
+
+fn has_no_votes(verdict: &Verdict) -> bool {
+    verdict.platforms.iter().flat_map(|row| &row.cells).all(|cell| cell.status == VoteStatus::Missing)
 }

@@ -5,6 +5,7 @@ mod assemble;
 mod attest;
 mod audit;
 mod build_args;
+mod cluster_policies;
 mod command;
 mod compare;
 mod completions;

@@ -9,23 +9,26 @@ use clap::{Args, Subcommand};
 use jiff::SignedDuration;
 use quorate_admission::admit::{AdmissionGuard, ImageDecision};
 use quorate_admission::containerd::{self, ContainerdHostProbe};
+use quorate_admission::policies::{
+    ClusterFile, ClusterPolicies, PolicySettings, ProjectReader, check_local_roots, hash_policies,
+};
 use quorate_admission::vote_store::VoteFolder;
 use quorate_admission::{rules, syslog};
 use quorate_clients::credentials::Credentials;
 use quorate_clients::registry::Registry;
-use quorate_clients::sigstore::trust::check_local_trusted_roots;
+use quorate_clients::sigstore::trust::TrustedRootLocation;
 use quorate_cluster::containerd::ContainerdConfig;
-use quorate_cluster::{
-    AdmissionDecision, ClusterSettings, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage,
-};
+use quorate_cluster::{AdmissionDecision, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage};
 use quorate_report::node::{NodeCheckReport, NodeVerifyReport, is_pull_allowed};
 use quorate_system::{clock, files};
 use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::Repository;
 use quorate_types::printed_command::PrintedCommand;
 use quorate_types::text::to_printable_line;
-use quorate_verify::policy::Policy;
 
+use super::cluster_policies::{
+    ProjectsFile, print_project_warnings, read_cluster_file, refuse_login_without_host,
+};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, VOTE_OPTIONS};
 use super::option_files::read_option_file;
@@ -59,8 +62,8 @@ enum NodeSubcommand {
 struct NodeSettingsArgs {
     /// Folder with the settings
     ///
-    /// It contains the policy `quorate.toml`, and optionally `cluster.toml`, `trusted_root.json`, `config.json` with logins,
-    /// and `ca.crt`.
+    /// It contains the policy `quorate.toml` or the folder `projects`, and optionally `cluster.toml`, `trusted_root.json`,
+    /// `config.json` with logins, and `ca.crt`.
     #[arg(
         long = "settings",
         value_name = "FOLDER",
@@ -134,9 +137,51 @@ impl CliCommand for NodeArgs {
 }
 
 impl NodeSettingsArgs {
-    fn read_policy(&self, session: &CommandSession) -> Result<Policy, Error> {
+    /// The policy of a node whose cluster file has no projects. Its trusted roots and vote repositories follow the options.
+    fn read_single_policy(
+        &self,
+        file: Option<&ClusterFile>,
+        session: &CommandSession,
+    ) -> Result<PolicySettings, Error> {
         let path = self.rules.policy.clone().unwrap_or_else(|| self.folder.join("quorate.toml"));
-        self.rules.read_pinned_policy(&path, session)
+        let policy = self.rules.read_pinned_policy(&path, session)?;
+        let cluster = file.map(|file| file.parse_for(&policy)).transpose()?;
+        Ok(PolicySettings { policy, cluster, trust_sources: Vec::new(), evidence_from: Vec::new() })
+    }
+
+    fn read_all_projects(
+        &self,
+        projects: &ProjectsFile<'_>,
+        session: &CommandSession,
+    ) -> Result<ClusterPolicies, Error> {
+        self.rules.check_pinned_projects(projects.read_from_disk(self.find_default_root(), session)?)
+    }
+
+    /// Reads only the project of `repository`, so that a broken policy stops no other project. A pinned digest needs all.
+    fn read_project_of(
+        &self,
+        repository: &Repository,
+        projects: &ProjectsFile<'_>,
+        session: &CommandSession,
+    ) -> Result<PolicySettings, Error> {
+        if self.rules.policy_digest.0.is_some() {
+            return Ok(self.read_all_projects(projects, session)?.select(repository).clone());
+        }
+
+        let ProjectsFile { file, cluster } = projects;
+        let Some(project) = cluster.projects().find_owner(repository) else {
+            return PolicySettings::outside_projects(cluster);
+        };
+        let reader = ProjectReader {
+            cluster,
+            default_root: self.find_default_root(),
+            plain_http: &session.plain_http_hosts(),
+        };
+        Ok(reader.read_project(project, |path| file.read_beside(path))?.0)
+    }
+
+    fn find_default_root(&self) -> Option<TrustedRootLocation> {
+        self.find_settings_file("trusted_root.json").map(TrustedRootLocation::File)
     }
 
     fn find_cluster_file(&self) -> Option<PathBuf> {
@@ -168,14 +213,19 @@ impl NodeSettingsArgs {
 
 impl NodeCheckArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
-        let policy = self.settings.read_policy(session)?;
-        let cluster = self
-            .settings
-            .find_cluster_file()
-            .map(|path| files::read_cluster_config(&path, &policy))
-            .transpose()?;
-        check_local_trusted_roots(&policy, self.settings.trust_args().trusted_root.as_deref())?;
-        let registry = self.settings.registry_client(session)?.with_mirrors(cluster.as_ref());
+        let file = read_cluster_file(self.settings.find_cluster_file().as_deref())?;
+        let policies = match self.settings.rules.find_projects(file.as_ref(), session)? {
+            Some(projects) => self.settings.read_all_projects(&projects, session)?,
+            None => self.settings.read_single_policy(file.as_ref(), session)?.into(),
+        };
+        print_project_warnings(&policies, session);
+        check_local_roots(&policies, file.as_ref(), self.settings.trust_args().trusted_root.as_deref())?;
+
+        let cluster = policies.others().cluster.as_ref();
+        let registry = self.settings.registry_client(session)?.with_mirrors(cluster);
+        if !policies.project_list().is_empty() {
+            refuse_login_without_host(&registry)?;
+        }
 
         let mut containerd = self.read_containerd_config()?;
 
@@ -183,12 +233,15 @@ impl NodeCheckArgs {
             .unwrap_or(SignedDuration::MAX);
         containerd
             .check_verifier_folder(containerd::read_verifier_folder(Path::new(&containerd.folder))?, timeout);
-        let sandbox_note = check_sandbox_image(&mut containerd, &policy, cluster.as_ref());
+        let sandbox_note = check_sandbox_image(&mut containerd, &policies);
 
         let probe_timeout = session.timeout_or(timeouts::NODE_SECONDS).saturating_sub(DEADLINE_MARGIN);
-        let hosts =
-            containerd::probe_configured_hosts(&containerd, &policy, &registry.with_deadline(probe_timeout))
-                .await;
+        let hosts = containerd::probe_configured_hosts(
+            &containerd,
+            &policies,
+            &registry.with_deadline(probe_timeout),
+        )
+        .await;
         containerd.problems.extend(hosts.iter().filter_map(ContainerdHostProbe::unreachable_problem));
 
         let error = if containerd.problems.is_empty() {
@@ -199,7 +252,7 @@ impl NodeCheckArgs {
                     .hint("`quorate explain CODE` has the fix of each problem"),
             )
         };
-        let report = NodeCheckReport::new(&containerd, &policy, cluster.as_ref());
+        let report = NodeCheckReport::for_policies(&containerd, hash_policies(&policies), cluster);
         Ok(CommandOutput::new(report, error)
             .with_notes(hosts.iter().filter_map(ContainerdHostProbe::mirror_note).chain(sandbox_note)))
     }
@@ -223,14 +276,15 @@ impl NodeCheckArgs {
 }
 
 /// Adds the problem that the node refuses its pause image. If the node refuses nothing yet, returns a note instead.
-fn check_sandbox_image(
-    containerd: &mut ContainerdConfig,
-    policy: &Policy,
-    cluster: Option<&ClusterSettings>,
-) -> Option<String> {
+fn check_sandbox_image(containerd: &mut ContainerdConfig, policies: &ClusterPolicies) -> Option<String> {
     let is_covered = |image: &Repository| {
-        !matches!(find_image_coverage(policy, cluster, image, None, clock::now()), ImageCoverage::Uncovered)
+        let PolicySettings { policy, cluster, .. } = policies.select(image);
+        !matches!(
+            find_image_coverage(policy, cluster.as_ref(), image, None, clock::now()),
+            ImageCoverage::Uncovered
+        )
     };
+    let cluster = policies.others().cluster.as_ref();
     if cluster.is_some_and(|cluster| cluster.mode_on_nodes() == EnforcementMode::Enforce) {
         containerd.check_sandbox_image(is_covered);
         return None;
@@ -248,8 +302,9 @@ impl NodeVerifyArgs {
     async fn run(&self, session: &CommandSession) -> CommandOutput {
         let cluster = self.settings.find_cluster_file();
         let mode = cluster.as_deref().map_or(Ok(EnforcementMode::default()), files::read_node_mode);
-        let judged = match &mode {
-            Ok(_) => self.judge_image(cluster.as_deref(), session).await,
+        let file = mode.clone().and_then(|_| read_cluster_file(cluster.as_deref()));
+        let judged = match &file {
+            Ok(file) => Box::pin(self.judge_image(file.as_ref(), session)).await,
             Err(error) => Err(error.clone()),
         };
 
@@ -263,8 +318,9 @@ impl NodeVerifyArgs {
             next_step.or_else(|| answer.hint_text(&self.parse_pulled_image().ok()?.to_full_name()));
         // If the cluster file cannot be read, it may require refusals.
         let mode = mode.unwrap_or(EnforcementMode::Enforce);
-        let report =
+        let mut report =
             NodeVerifyReport::with_next_step(&self.image, answer, &reason, uses_kept_votes, mode, next_step);
+        report.project = file.ok().flatten().and_then(|file| self.find_project_name(&file));
         let line = &report.line;
 
         if is_pull_allowed(answer, mode) {
@@ -283,20 +339,24 @@ impl NodeVerifyArgs {
 
     async fn judge_image(
         &self,
-        cluster: Option<&Path>,
+        file: Option<&ClusterFile>,
         session: &CommandSession,
     ) -> Result<ImageDecision, Error> {
         let start = Instant::now();
         let timeout = session.timeout_or(timeouts::NODE_SECONDS);
         let pulled = self.parse_pulled_image()?;
-        let policy = self.settings.read_policy(session)?;
-        let cluster = cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?;
+        let settings = match self.settings.rules.find_projects(file, session)? {
+            Some(projects) => self.settings.read_project_of(&pulled.image.repository, &projects, session)?,
+            None => self.settings.read_single_policy(file, session)?,
+        };
 
         // A new node has no trusted root, and needs its exempt images even while Sigstore is down.
-        if let Some(answer) = ImageDecision::without_votes(&policy, cluster.as_ref(), &pulled.image) {
+        if let Some(answer) =
+            ImageDecision::without_votes(&settings.policy, settings.cluster.as_ref(), &pulled.image)
+        {
             return Ok(answer);
         }
-        let guard = self.prepare_guard(policy, cluster, session).await?;
+        let guard = self.prepare_guard(settings, session).await?;
 
         let time_left = timeout.saturating_sub(start.elapsed() + DEADLINE_MARGIN);
         // The digest that the node has resolved follows the name in the Pod, which may have its own.
@@ -309,19 +369,37 @@ impl NodeVerifyArgs {
         Ok(answer)
     }
 
+    fn find_project_name(&self, file: &ClusterFile) -> Option<String> {
+        let cluster = file.parse_projects().ok()??;
+        Some(
+            cluster
+                .projects()
+                .find_owner(&self.parse_pulled_image().ok()?.image.repository)?
+                .name()
+                .to_owned(),
+        )
+    }
+
     async fn prepare_guard(
         &self,
-        policy: Policy,
-        cluster: Option<ClusterSettings>,
+        settings: PolicySettings,
         session: &CommandSession,
     ) -> Result<Arc<AdmissionGuard>, Error> {
         let registry = self.settings.registry_client(session)?;
+        let root_client = registry.with_deadline(TRUSTED_ROOT_TIMEOUT);
         let trust =
             self.settings.trust_args().with_root_cache(self.keep.join("tuf"), TRUSTED_ROOT_REFRESH_AFTER);
-        let trusts =
-            trust.load_policy_trusts(&policy, &registry.with_deadline(TRUSTED_ROOT_TIMEOUT), session).await?;
-        let evidence_from = self.settings.rules.announce_vote_repositories(&registry)?;
 
+        let (trusts, evidence_from) = if settings.project().is_some() {
+            refuse_login_without_host(&registry)?;
+            let trusts = settings.load_trusts(&trust.root_loader(&root_client), session).await;
+            (trusts.map_err(|error| settings.to_root_error(error))?, settings.evidence_from)
+        } else {
+            let trusts = trust.load_policy_trusts(&settings.policy, &root_client, session).await?;
+            (trusts, self.settings.rules.announce_vote_repositories(&registry)?)
+        };
+
+        let PolicySettings { policy, cluster, .. } = settings;
         let rules = rules::AdmissionRules { policy, cluster, trusts, evidence_from };
         Ok(AdmissionGuard::new(rules, registry, VoteFolder::open(&self.keep.join("heard"))?))
     }

@@ -1,6 +1,7 @@
 //! The commit from which a run reads its policy and its trusted root, with the warnings about later policies.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use quorate_report::style::quote_for_shell;
@@ -55,6 +56,10 @@ impl SelectedCommit {
         &self.named.commit
     }
 
+    pub(super) fn is_in_checkout(&self, path: &Path) -> bool {
+        self.checkout.contains(path)
+    }
+
     pub(super) fn files(&self) -> CommitFiles<'_> {
         match &self.fetched {
             Some(fetched) => self.checkout.at_fetched(fetched),
@@ -68,7 +73,9 @@ impl SelectedCommit {
         session: &CommandSession,
     ) -> Result<Policy, Error> {
         let name = &self.name;
-        Box::pin(self.warn_of_later_branches(path, session)).await;
+        for warning in Box::pin(self.list_later_branches(path, session)).await {
+            session.warn(&warning);
+        }
 
         let PolicyWithFiles { policy, text, .. } = read_committed_policy(self.files(), path).await?;
         if Box::pin(has_uncommitted_policy(&self.checkout, path, &text)).await {
@@ -78,22 +85,44 @@ impl SelectedCommit {
             )));
         }
 
-        let date = match &self.fetched {
-            Some(fetched) => format_commit_date(fetched.committer_time),
-            None => self.named.read_date().await?,
-        };
-        let branch = if self.named.git_ref.is_some() { format!("`{name}`, ") } else { String::new() };
-        session.print_note(&to_printable_line(&format!(
-            "using the policy `{}` of {branch}commit {:.12} from {date}",
-            path.display(),
-            self.hash().as_str()
-        )));
-
+        self.announce(&format!("the policy `{}`", path.display()), session).await?;
         session.print_policy_warnings(&policy);
         Ok(policy)
     }
 
-    async fn warn_of_later_branches(&self, path: &Path, session: &CommandSession) {
+    /// Tells that the projects of a cluster come from this commit. `policies` has the path of each project's policy.
+    pub(super) async fn announce_projects(
+        &self,
+        folder: &Path,
+        policies: &[PathBuf],
+        session: &CommandSession,
+    ) -> Result<(), Error> {
+        let mut warnings = BTreeSet::new();
+        for path in policies {
+            warnings.extend(Box::pin(self.list_later_branches(path, session)).await);
+        }
+        for warning in warnings {
+            session.warn(&warning);
+        }
+        self.announce(&format!("the policies in `{}`", folder.display()), session).await
+    }
+
+    async fn announce(&self, files: &str, session: &CommandSession) -> Result<(), Error> {
+        let date = match &self.fetched {
+            Some(fetched) => format_commit_date(fetched.committer_time),
+            None => self.named.read_date().await?,
+        };
+        let branch = if self.named.git_ref.is_some() { format!("`{}`, ", self.name) } else { String::new() };
+        session.print_note(&to_printable_line(&format!(
+            "using {files} of {branch}commit {:.12} from {date}",
+            self.hash().as_str()
+        )));
+        Ok(())
+    }
+
+    /// A warning for each branch that may have a later policy.
+    async fn list_later_branches(&self, path: &Path, session: &CommandSession) -> Vec<String> {
+        let mut warnings = Vec::new();
         let name = &self.name;
         let upstream = match &self.fetched {
             Some(fetched) => {
@@ -103,7 +132,7 @@ impl SelectedCommit {
             None => self.named.find_later_upstream().await,
         };
         if let Some(upstream) = upstream {
-            session.warn(&to_printable_line(&format!(
+            warnings.push(to_printable_line(&format!(
                 "`{name}` is behind `{upstream}`, so its policy may be outdated. Update the branch, or use `--policy-ref {}`",
                 quote_for_shell(&upstream)
             )));
@@ -111,12 +140,13 @@ impl SelectedCommit {
 
         match Box::pin(find_unpushed_policy(&self.checkout, &self.named, path)).await {
             Ok(None) => {}
-            Ok(Some(local)) => session.warn(&to_printable_line(&format!(
+            Ok(Some(local)) => warnings.push(to_printable_line(&format!(
                 "`{}` has changes to the policy that `{name}` lacks, so they do not apply. Push them, and run the command again",
                 local.short_name
             ))),
             Err(why) => session.print_note(&to_printable_line(&format!("`{name}` is not compared with its local branch: {why}"))),
         }
+        warnings
     }
 
     /// The content of the file in `--trusted-root` or `--tuf-root`, unless it is to be read from the disk.

@@ -93,7 +93,7 @@ impl TrustArgs {
         self.trusted_root.is_some()
     }
 
-    fn names_root(&self) -> bool {
+    pub(super) fn names_root(&self) -> bool {
         self.trust.is_some() || self.trusted_root.is_some() || self.tuf_url.is_some()
     }
 
@@ -102,7 +102,7 @@ impl TrustArgs {
         Self { root_cache: Some((folder, refresh_after)), ..self }
     }
 
-    fn root_loader(&self, registry: &Registry) -> TrustedRootLoader {
+    pub(super) fn root_loader(&self, registry: &Registry) -> TrustedRootLoader {
         let roots = TrustedRootLoader::with_client(registry.http(), self.offline);
         match &self.root_cache {
             Some((folder, refresh_after)) => roots.with_cache(folder, *refresh_after),

@@ -45,6 +45,8 @@ pub(super) struct TypedCommand {
     words: Vec<String>,
     /// The value of `--policy-ref` for the current policy, if the policy in the current folder is outdated.
     current_policy: OnceLock<String>,
+    /// Set if the cluster file has projects.
+    has_projects: OnceLock<()>,
 }
 
 impl TypedCommand {
@@ -55,12 +57,17 @@ impl TypedCommand {
     }
 
     fn from_words(words: Vec<String>) -> Self {
-        Self { words, current_policy: OnceLock::new() }
+        Self { words, current_policy: OnceLock::new(), has_projects: OnceLock::new() }
     }
 
     /// From now on, printed checks get this `--policy-ref` instead of the policy in the current folder.
     pub(super) fn replace_local_policy(&self, policy_ref: &str) {
         let _ = self.current_policy.set(policy_ref.to_owned());
+    }
+
+    /// From now on, printed checks do not get the policy in the current folder.
+    pub(super) fn leave_policy_to_projects(&self) {
+        let _ = self.has_projects.set(());
     }
 
     pub(super) fn is_local_policy_replaced(&self) -> bool {
@@ -89,7 +96,8 @@ impl TypedCommand {
         let has_policy = ["QUORATE_POLICY", "QUORATE_POLICY_REF"].into_iter().any(is_variable_set)
             || !self.list_values(&["--policy", "--policy-ref"]).is_empty()
             || self.has_switch("--fetch-policy")
-            || is_switched_on("QUORATE_FETCH_POLICY");
+            || is_switched_on("QUORATE_FETCH_POLICY")
+            || self.has_projects.get().is_some();
         if let Some(commit) = self.current_policy.get() {
             options = options.with_option_for_checks("--policy-ref", commit.clone());
         } else if !has_policy && let Some(policy) = files::find_default_policy() {

@@ -5,11 +5,12 @@
 # The image of quorate, by digest, such as ghcr.io/acme/quorate@sha256:… Required.
 image: ""
 
-# The content of the policy. Required.
+# The content of the policy. Required, unless the cluster file has projects.
 policy: ""
 # The content of each file that the policy names, by its path: --set-file 'files.github\.pub=github.pub'
+# With projects, each policy is here too: --set-file 'files.projects/shop/quorate\.toml=projects/shop/quorate.toml'
 files: {}
-# The content of the cluster file: modes and exemptions.
+# The content of the cluster file: modes, exemptions and projects.
 cluster: ""
 # With `enforce`, only warn about Deployments and other objects that create Pods. Their Pods are still refused.
 refuseOnlyPods: false
@@ -106,7 +107,7 @@ audit:
   # The namespaces to check. Set them with `namespaceSelector`. Default: all that are not left out.
   namespaces: []
 
-# A CronJob that runs `quorate monitor`.
+# A CronJob that runs `quorate monitor`. It does not work with projects.
 monitor:
   enabled: false
   schedule: "*/10 * * * *"

@@ -16,20 +16,21 @@ use quorate_clients::registry::Registry;
 use quorate_cluster::namespaces::{ModeSet, NamespaceMode};
 use quorate_cluster::review::DecidedImage;
 use quorate_cluster::{
-    AdmissionDecision, ClusterSettings, ImagePull, ImageUse, RepositoryAdmission, Workload,
+    AdmissionDecision, ByProject, ClusterSettings, ImagePull, ImageUse, RepositoryAdmission, Workload,
 };
 use quorate_judge::answer::{answer_from_error, describe_verdict};
 use quorate_judge::log_check::{ReleaseLogCheck, check_release_logs};
 use quorate_system::clock;
 use quorate_system::sync::{lock_for_reading, lock_for_writing};
 use quorate_types::error::{Error, ErrorKind};
-use quorate_types::oci::Reference;
 use quorate_types::oci::image_name::ImageName;
+use quorate_types::oci::{Reference, Repository};
 #[cfg(feature = "anchor-evm")]
 use quorate_verify::policy::ContractRule;
 use quorate_verify::policy::Policy;
 
-use super::log_cache::{ClusterLogSource, ReleaseLogCache};
+use super::cluster_rules::ClusterRules;
+use super::log_cache::ClusterLogSource;
 use super::requester::{Caller, Requester};
 use super::rules::{AdmissionRules, digest_in};
 use super::used_images::UsedImages;
@@ -76,7 +77,7 @@ impl ImageDecision {
 
 /// The answers for the images of one object.
 pub(super) struct WorkloadDecisions<'a> {
-    pub(super) rules: Arc<AdmissionRules>,
+    pub(super) rules: Arc<ClusterRules>,
     pub(super) decisions: Vec<DecidedImage<'a>>,
     /// The undecided images that still waited for a turn, or were being read, when the time ended. They are as written.
     pub(super) unread_images: HashSet<&'a str>,
@@ -84,10 +85,9 @@ pub(super) struct WorkloadDecisions<'a> {
 
 /// Decides for a cluster which images may run.
 pub struct AdmissionGuard {
-    generation: RwLock<Arc<RulesGeneration>>,
+    rules: RwLock<Arc<ClusterRules>>,
     pub(super) votes: Arc<VoteCache>,
     pub(super) used_images: UsedImages,
-    logs: ReleaseLogCache,
     /// Contracts that have counted the votes on an image.
     #[cfg(feature = "anchor-evm")]
     counted_by_contract: Mutex<BTreeSet<(ContractRule, Reference)>>,
@@ -96,23 +96,36 @@ pub struct AdmissionGuard {
 impl AdmissionGuard {
     /// A guard that reads votes from `registry` and keeps them in `folder`.
     pub fn new(rules: AdmissionRules, registry: Registry, folder: VoteFolder) -> Arc<Self> {
+        Self::for_projects(&Arc::new(rules).into(), registry, folder)
+    }
+
+    /// Like [`Self::new`], with the rules of each project.
+    #[doc(hidden)]
+    pub fn for_projects(
+        rules: &ByProject<Arc<AdmissionRules>>,
+        registry: Registry,
+        folder: VoteFolder,
+    ) -> Arc<Self> {
         Arc::new(Self {
-            generation: RwLock::new(RulesGeneration::new(rules)),
+            rules: RwLock::new(ClusterRules::new(rules)),
             votes: VoteCache::new(registry, folder),
             used_images: UsedImages::default(),
-            logs: ReleaseLogCache::default(),
             #[cfg(feature = "anchor-evm")]
             counted_by_contract: Mutex::default(),
         })
     }
 
-    pub(super) fn generation(&self) -> Arc<RulesGeneration> {
-        lock_for_reading(&self.generation).clone()
+    pub(super) fn cluster_rules(&self) -> Arc<ClusterRules> {
+        lock_for_reading(&self.rules).clone()
     }
 
-    /// The current rules.
+    pub(super) fn generation_for(&self, repository: &Repository) -> Arc<RulesGeneration> {
+        lock_for_reading(&self.rules).generation_for(repository).clone()
+    }
+
+    /// The current rules. In a cluster with projects, they are those for all other repositories.
     pub fn rules(&self) -> Arc<AdmissionRules> {
-        self.generation().rules.clone()
+        lock_for_reading(&self.rules).common().clone()
     }
 
     pub(crate) fn vote_folder(&self) -> &VoteFolder {
@@ -126,8 +139,14 @@ impl AdmissionGuard {
 
     /// Replaces the rules from the next request on. All votes are verified again.
     pub fn replace_rules(&self, rules: AdmissionRules) {
-        let mut generation = lock_for_writing(&self.generation);
-        *generation = generation.begin_next(rules);
+        self.replace_project_rules(&Arc::new(rules).into());
+    }
+
+    /// Like [`Self::replace_rules`]. Only the votes of the projects with other rules are verified again.
+    pub(super) fn replace_project_rules(&self, rules: &ByProject<Arc<AdmissionRules>>) {
+        let mut current = lock_for_writing(&self.rules);
+        *current = current.begin_next(rules);
+        self.votes.retain_projects(|name| current.has_project(name));
     }
 
     /// Reloads logins, and forgets the detected features of registries.
@@ -144,7 +163,7 @@ impl AdmissionGuard {
     ) -> (Arc<AdmissionRules>, Vec<DecidedImage<'a>>) {
         let requester = Requester::new(Caller::ApiServer, namespace, time_limit);
         let WorkloadDecisions { rules, decisions, .. } = self.decide_images(workload, requester).await;
-        (rules, decisions)
+        (rules.common().clone(), decisions)
     }
 
     pub(super) async fn decide_images<'a>(
@@ -152,14 +171,14 @@ impl AdmissionGuard {
         workload: &'a Workload,
         requester: Requester<'_>,
     ) -> WorkloadDecisions<'a> {
-        let generation = self.generation();
+        let rules = self.cluster_rules();
 
         let decide_use = async |one: &'a ImageUse| match &one.image {
             Ok(image) => {
                 let requested_name = &ImageName::new(image.clone(), &one.written);
                 let request = ImageAdmissionRequest { image, requested_name, requester };
                 let ImageDecision { decision, reason, uses_kept_votes } =
-                    self.decide_image(&generation, request).await;
+                    self.decide_image(rules.generation_for(&image.repository), request).await;
                 DecidedImage { one, answer: decision, why: reason, late: uses_kept_votes }
             }
             Err(error) => DecidedImage {
@@ -179,13 +198,13 @@ impl AdmissionGuard {
         let results = join_all(workload.uses.iter().map(decide_in_time)).await;
         let unread_images = results.iter().filter_map(|(_, unread)| *unread).collect();
         let decisions = results.into_iter().map(|(decided, _)| decided).collect();
-        WorkloadDecisions { rules: generation.rules.clone(), decisions, unread_images }
+        WorkloadDecisions { rules, decisions, unread_images }
     }
 
     /// Whether the votes that were last read refuse an image, whatever their age is.
     pub(super) fn has_known_refusal(&self, image_use: &ImageUse) -> bool {
         let Ok(image) = &image_use.image else { return false };
-        let generation = self.generation();
+        let generation = self.generation_for(&image.repository);
 
         let find_kept_digest = || Some(self.vote_folder().find_tag_digest(image)?.0);
         let Some(digest) = generation.find_known_digest(image).or_else(find_kept_digest) else {
@@ -215,15 +234,15 @@ impl AdmissionGuard {
         };
 
         let request = ImageAdmissionRequest { image, requested_name, requester };
-        let answer = self.decide_image(&self.generation(), request).await;
+        let answer = self.decide_image(&self.generation_for(&image.repository), request).await;
         self.record_start(requested_name, answer.decision, answer.uses_kept_votes, ModeSet::default()).await;
         answer
     }
 
     /// Records that a Pod starts with these images. They are refreshed from now on, and their tags keep these digests.
     pub(super) async fn record_pod_start(&self, decisions: &[DecidedImage<'_>], namespace: &str) {
-        let generation = self.generation();
-        let mode = NamespaceMode::from(generation.rules.enforcement_mode(namespace));
+        let rules = self.cluster_rules();
+        let mode = NamespaceMode::from(rules.common().enforcement_mode(namespace));
         for DecidedImage { one: image_use, answer, late, .. } in decisions {
             if let Ok(image) = &image_use.image {
                 let name = ImageName::new(image.clone(), &image_use.written);
@@ -231,7 +250,7 @@ impl AdmissionGuard {
 
                 if let (AdmissionDecision::Exempt(Some(digest)), Some(tag)) = (answer, name.resolved_tag()) {
                     self.votes.keep_tag_after_read(
-                        &generation,
+                        rules.generation_for(&image.repository),
                         tag.clone(),
                         image.repository.at_digest(*digest),
                     );
@@ -256,7 +275,9 @@ impl AdmissionGuard {
         if let Some(tag) = name.resolved_tag()
             && !uses_kept_votes
         {
-            self.votes.keep_tag(&self.rules(), tag, &image, clock::now()).await;
+            self.votes
+                .keep_tag(&self.generation_for(&image.repository).rules, tag, &image, clock::now())
+                .await;
             self.used_images.update(name, |used| used.record_answer(Ok(digest)));
         }
         self.used_images.record_use(&ImageName { reference: image, pinned_tag: name.tag().cloned() }, modes);
@@ -294,6 +315,13 @@ impl AdmissionGuard {
         request: ImageAdmissionRequest<'_>,
     ) -> ImageDecision {
         let ImageAdmissionRequest { image, requested_name, requester } = request;
+
+        // A tag is still resolved, because its digest may be exempt (invariant 21).
+        if digest_in(image).is_some()
+            && let Err(error) = generation.rules.check_can_verify(&image.repository)
+        {
+            return ImageDecision::from_error(&error);
+        }
 
         // A version in the tag selects the votes that must be found, also if a node has resolved the tag.
         let pinned_tag = digest_in(image).and(requested_name.tag()).cloned();
@@ -386,6 +414,7 @@ impl AdmissionGuard {
         let uses_kept_votes = votes.access_failure.is_some();
         let policy = &generation.rules.policy;
 
+        generation.rules.check_can_verify(&requested_name.reference.repository)?;
         let verdict = image.judge_as(&generation.rules, requested_name)?;
         if !policy.requires_log_or_contract(&requested_name.reference.repository) {
             return Ok(ReleaseLogCheck::new(verdict));
@@ -399,7 +428,6 @@ impl AdmissionGuard {
         let kept_proofs = uses_kept_votes.then_some(&image.proofs);
         let logs = ClusterLogSource {
             votes: &self.votes,
-            logs: &self.logs,
             #[cfg(feature = "anchor-evm")]
             counted_by_contract: &self.counted_by_contract,
             generation,

@@ -12,7 +12,9 @@ use quorate_clients::registry::Registry;
 use quorate_cluster::containerd::{ContainerdConfig, ImageVerifierFile, describe_unreachable_host};
 use quorate_types::error::Error;
 use quorate_types::oci::Reference;
-use quorate_verify::policy::{Policy, WeakSpot};
+use quorate_verify::policy::WeakSpot;
+
+use super::policies::ClusterPolicies;
 
 /// The entries of the folder; none if the folder does not exist.
 ///
@@ -57,15 +59,18 @@ pub struct ContainerdHostProbe {
     connection_error: Option<String>,
 }
 
-/// Finds the registries of the policy that have settings in containerd, and tries to reach each of them.
+/// Finds the registries of the policies that have settings in containerd, and tries to reach each of them.
 pub async fn probe_configured_hosts(
     containerd: &ContainerdConfig,
-    policy: &Policy,
+    policies: &ClusterPolicies,
     registry: &Registry,
 ) -> Vec<ContainerdHostProbe> {
     // Any response shows that a registry is reachable, so the image need not exist.
-    let images =
-        policy.image_rules().iter().map(|rule| format!("{}:latest", rule.repository().replace('*', "any")));
+    let rules = policies.values().flat_map(|settings| {
+        let rules = settings.policy.image_rules().iter();
+        rules.filter(|rule| settings.project().is_none_or(|project| project.overlaps(rule.pattern())))
+    });
+    let images = rules.map(|rule| format!("{}:latest", rule.repository().replace('*', "any")));
     let images = images.filter_map(|image| image.parse::<Reference>().ok());
     let by_host: BTreeMap<String, Reference> =
         images.map(|image| (image.repository.host().to_owned(), image)).collect();

@@ -5,18 +5,18 @@ use std::path::Path;
 
 use quorate_clients::kubernetes::check_namespace_name;
 use quorate_clients::registry::{Registry, RegistryClientOptions};
-use quorate_clients::sigstore::trust::{check_initial_tuf_root, check_local_trusted_roots};
+use quorate_clients::sigstore::trust::check_initial_tuf_root;
 use quorate_cluster::install::{WebhookInstallation, list_unchecked_namespaces};
 use quorate_cluster::{ClusterSettings, EnforcementMode, ImageCoverage, find_image_coverage};
 use quorate_system::{clock, files};
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository, TagOrDigest};
 use quorate_verify::monitor::repositories::require_searchable_rules;
-use quorate_verify::policy::Policy;
 use quorate_verify::policy::advice::list_load_warnings;
 use url::Url;
 
 use super::certificate::certificate_expiry;
+use super::policies::{ClusterFile, ClusterPolicies, PolicySettings, ProjectReader, check_local_roots};
 use super::read_option_file;
 
 /// The default port of the webhook's Pods.
@@ -29,8 +29,9 @@ const MAX_CONFIG_MAP_BYTES: usize = 1 << 20;
 /// The options of `webhook manifests`.
 pub struct WebhookInstallRequest<'a> {
     pub image: &'a Reference,
-    pub policy: &'a Path,
-    pub cluster: Option<&'a Path>,
+    /// `None` for a cluster file with projects.
+    pub policy: Option<&'a Path>,
+    pub cluster: Option<&'a ClusterFile>,
     pub trusted_root: Option<&'a Path>,
     /// The URL of a TUF repository, and its first root.
     pub tuf: Option<(&'a Url, &'a Path)>,
@@ -65,15 +66,13 @@ pub fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result<Webhoo
     request.check_names()?;
 
     let mut config_map = ConfigMapFiles::default();
-    let policy = files::read_policy_and_files(request.policy, |path, bytes| {
-        config_map.0.insert(path.to_owned(), bytes.to_vec());
-    })?;
-    let cluster = request.cluster.map(|path| files::read_cluster_config(path, &policy)).transpose()?;
+    let (policies, mut warnings) = request.read_policies(&mut config_map)?;
+    let cluster = policies.others().cluster.as_ref();
     let common_options =
         [request.vote_options(&mut config_map)?, request.registry_options(&mut config_map)?].concat();
-    let cluster_option = config_map.add_file_option("--cluster", "cluster.toml", request.cluster)?;
+    let cluster_option = config_map.add_cluster_option(request.cluster)?;
     config_map.check_size()?;
-    check_local_trusted_roots(&policy, request.trusted_root)?;
+    check_local_roots(&policies, request.cluster, request.trusted_root)?;
     if let Some(((url, _), root)) = request.tuf.zip(config_map.0.get(TUF_ROOT_FILE)) {
         check_initial_tuf_root(url.as_str(), root)?;
     }
@@ -112,21 +111,17 @@ pub fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result<Webhoo
         files: config_map.0,
         ca_bundle: request.authority_file.map(read_authority_certificate).transpose()?,
         excluded_namespaces: request.excluded_namespaces,
-        fails_closed: cluster.as_ref().is_some_and(ClusterSettings::enforces_any_namespace),
+        fails_closed: cluster.is_some_and(ClusterSettings::enforces_any_namespace),
         port: request.port,
         webhook_arguments: webhook.concat(),
         monitor_arguments: request.has_monitor.then(|| monitor.concat()),
         audit_arguments: request.has_audit.then(|| audit.concat()),
     };
 
-    let mut warnings = Vec::from_iter(list_load_warnings(&policy));
-    if let Some(cluster) = &cluster
-        && let Some(warning) = describe_refusal_by_nodes(request.image, &policy, cluster)
-    {
-        warnings.push(warning);
-    }
+    warnings.extend(describe_refusal_by_nodes(request.image, policies.select(&request.image.repository)));
     if request.has_monitor
-        && let Err(error) = require_searchable_rules(&policy, request.monitored_repositories)
+        && let Err(error) =
+            require_searchable_rules(&policies.others().policy, request.monitored_repositories)
     {
         warnings.push(format!("{error}: {}", error.hint_text().unwrap_or_default()));
     }
@@ -135,11 +130,8 @@ pub fn plan_webhook_install(request: WebhookInstallRequest<'_>) -> Result<Webhoo
 }
 
 /// The warning that new nodes would not pull the image of the webhook.
-fn describe_refusal_by_nodes(
-    image: &Reference,
-    policy: &Policy,
-    cluster: &ClusterSettings,
-) -> Option<String> {
+fn describe_refusal_by_nodes(image: &Reference, settings: &PolicySettings) -> Option<String> {
+    let (policy, cluster) = (&settings.policy, settings.cluster.as_ref()?);
     let Reference { repository, target: TagOrDigest::Digest(digest) } = image else { return None };
     let coverage = find_image_coverage(policy, Some(cluster), repository, Some(*digest), clock::now());
     if cluster.mode_on_nodes() != EnforcementMode::Enforce || !matches!(coverage, ImageCoverage::Uncovered) {
@@ -173,9 +165,39 @@ impl WebhookInstallRequest<'_> {
         Ok(())
     }
 
+    /// Adds the policies with their files to the `ConfigMap`. Returns them, and their warnings.
+    fn read_policies(
+        &self,
+        config_map: &mut ConfigMapFiles,
+    ) -> Result<(ClusterPolicies, Vec<String>), Error> {
+        if let Some(file) = self.cluster
+            && let Some(cluster) = &file.parse_projects()?
+        {
+            let reader = ProjectReader { cluster, default_root: None, plain_http: self.plain_http_hosts };
+            let (policies, files) = reader.read_all(|path| file.read_beside(path))?;
+            config_map.0.extend(files);
+            let warnings = policies.values().flat_map(PolicySettings::list_project_warnings).collect();
+            return Ok((policies, warnings));
+        }
+
+        let path = self.policy.ok_or_else(|| {
+            Error::invalid_request("the webhook needs a policy")
+                .hint("add `--policy quorate.toml`, or name a cluster file with `[[project]]` in `--cluster`")
+        })?;
+        let policy = files::read_policy_and_files(path, |path, bytes| {
+            config_map.0.insert(path.to_owned(), bytes.to_vec());
+        })?;
+        let cluster = self.cluster.map(|file| file.parse_for(&policy)).transpose()?;
+
+        let warnings = Vec::from_iter(list_load_warnings(&policy));
+        let settings =
+            PolicySettings { policy, cluster, trust_sources: Vec::new(), evidence_from: Vec::new() };
+        Ok((settings.into(), warnings))
+    }
+
     /// The options for finding and judging votes.
     fn vote_options(&self, config_map: &mut ConfigMapFiles) -> Result<Vec<String>, Error> {
-        let mut options = config_map.add_file_option("--policy", "quorate.toml", Some(self.policy))?;
+        let mut options = config_map.add_file_option("--policy", "quorate.toml", self.policy)?;
         options.extend(config_map.add_file_option(
             "--trusted-root",
             "trusted_root.json",
@@ -264,8 +286,21 @@ impl ConfigMapFiles {
         path: Option<&Path>,
     ) -> Result<Vec<String>, Error> {
         let Some(path) = path else { return Ok(Vec::new()) };
-        let bytes = read_option_file(path)?;
+        self.add_content(option, name, path, read_option_file(path)?)
+    }
 
+    fn add_cluster_option(&mut self, file: Option<&ClusterFile>) -> Result<Vec<String>, Error> {
+        let Some(ClusterFile { path, text, .. }) = file else { return Ok(Vec::new()) };
+        self.add_content("--cluster", "cluster.toml", path, text.clone().into_bytes())
+    }
+
+    fn add_content(
+        &mut self,
+        option: &str,
+        name: &str,
+        path: &Path,
+        bytes: Vec<u8>,
+    ) -> Result<Vec<String>, Error> {
         if self.0.get(name).is_some_and(|other| *other != bytes) {
             let message =
                 format!("the policy names a file `{name}`, which differs from `{}`", path.display());

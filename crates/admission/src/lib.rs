@@ -8,12 +8,14 @@
 pub mod admit;
 pub mod api_store;
 pub mod certificate;
+mod cluster_rules;
 pub mod containerd;
 pub mod install;
 mod kept_proofs;
 mod log_cache;
 pub mod metrics;
 mod namespace_share;
+pub mod policies;
 mod refresh;
 #[doc(hidden)]
 pub mod released;
@@ -27,6 +29,7 @@ pub mod serve;
 pub mod server;
 mod shared_read;
 pub mod syslog;
+mod trusted_roots;
 mod tuf_archive;
 pub mod twins;
 mod used_images;
@@ -35,6 +38,7 @@ mod vote_import;
 pub mod vote_store;
 mod votes_to_keep;
 
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -49,8 +53,9 @@ use namespace_share::{ByNamespace, NamespaceShare};
 use quorate_clients::kubernetes::KubernetesClient;
 use quorate_cluster::provider;
 use quorate_cluster::review::DecidedImage;
+use quorate_report::webhook::{describe_reload_failure, describe_root_failure};
 use quorate_system::files;
-use quorate_system::sync::lock_for_writing;
+use quorate_system::sync::{lock_for_reading, lock_for_writing};
 use quorate_types::error::Error;
 use requester::{Caller, Requester};
 use reviews::AdmissionPhase;
@@ -90,6 +95,8 @@ pub struct AdmissionWebhook {
     is_ready: AtomicBool,
     /// Why the changed settings cannot be loaded.
     settings_problem: RwLock<Option<String>>,
+    /// Why the trusted roots of a project cannot be loaded, by its name.
+    project_problems: RwLock<BTreeMap<String, String>>,
     log_review: ReviewLogger,
     /// Identifies this process to other replicas.
     instance_id: u64,
@@ -111,6 +118,7 @@ impl AdmissionWebhook {
             metrics: WebhookMetrics::default(),
             is_ready: AtomicBool::new(true),
             settings_problem: RwLock::default(),
+            project_problems: RwLock::default(),
             log_review,
             instance_id: RandomState::new().hash_one(std::process::id()),
             refuses_only_pods,
@@ -127,8 +135,24 @@ impl AdmissionWebhook {
     /// Sets why the changed settings cannot be loaded. Validation responses have this warning until `None`
     /// clears it.
     pub fn set_settings_problem(&self, problem: Option<String>) {
-        self.metrics.set_rules_current(problem.is_none());
+        self.metrics
+            .set_rules_current(problem.is_none() && lock_for_reading(&self.project_problems).is_empty());
         *lock_for_writing(&self.settings_problem) = problem;
+    }
+
+    /// Sets the failures of trusted roots. Only the objects with an image of a project get its warning.
+    fn set_root_problems(&self, problems: &BTreeMap<Option<String>, Error>) {
+        let describe = |(project, error): (&Option<String>, &Error)| {
+            Some((project.clone()?, describe_root_failure(error)))
+        };
+        let by_project: BTreeMap<_, _> = problems.iter().filter_map(describe).collect();
+
+        let rules = self.guard.cluster_rules();
+        let projects = rules.generations().filter_map(|generation| generation.rules.project_name());
+        self.metrics.set_projects_current(projects.map(|name| (name, !by_project.contains_key(name))));
+
+        *lock_for_writing(&self.project_problems) = by_project;
+        self.set_settings_problem(problems.get(&None).map(describe_reload_failure));
     }
 
     /// Handles a request of the API server, Gatekeeper or another replica.

@@ -50,9 +50,9 @@ struct LogCacheLimits {
     down_after: Duration,
 }
 
-/// The logs that were read, by their verifier keys.
+/// The logs that one project has read, by their verifier keys. Another project may list the same key with other witnesses.
 #[derive(Default)]
-pub(super) struct ReleaseLogCache(Mutex<HashMap<String, Arc<Mutex<CachedLog>>>>);
+pub(crate) struct ReleaseLogCache(Mutex<HashMap<String, Arc<Mutex<CachedLog>>>>);
 
 impl ReleaseLogCache {
     /// The log of an anchor. An old copy is used only after an access failure: bad content may hide a release.
@@ -132,7 +132,6 @@ fn start_log_read(
 /// Data for the release log check of a request from a cluster.
 pub(super) struct ClusterLogSource<'a> {
     pub(super) votes: &'a Arc<VoteCache>,
-    pub(super) logs: &'a ReleaseLogCache,
     /// Contracts that have counted the votes on an image.
     #[cfg(feature = "anchor-evm")]
     pub(super) counted_by_contract: &'a Mutex<BTreeSet<(ContractRule, Reference)>>,
@@ -165,7 +164,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
             timeout: self.requester.time_left() / 2,
             down_after: self.requester.caller.down_after(false),
         };
-        self.logs.get_or_fetch(registry, anchor, limits).await
+        self.generation.logs.get_or_fetch(registry, anchor, limits).await
     }
 
     async fn fetch_proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {

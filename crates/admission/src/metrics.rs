@@ -1,6 +1,8 @@
 //! The Prometheus metrics of the webhook. Images, namespaces and names are not labels, because their number
 //! is unbounded.
 
+use std::collections::HashSet;
+use std::sync::Mutex;
 use std::sync::atomic::AtomicI64;
 use std::time::Duration;
 
@@ -12,6 +14,7 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 use quorate_cluster::namespaces::NamespaceMode;
+use quorate_system::sync::lock;
 
 use super::admit::AdmissionGuard;
 
@@ -45,6 +48,11 @@ struct ModeLabel {
     mode: &'static str,
 }
 
+#[derive(Debug, Clone, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ProjectLabel {
+    project: String,
+}
+
 /// The counters of one server.
 pub struct WebhookMetrics {
     registry: Registry,
@@ -53,6 +61,9 @@ pub struct WebhookMetrics {
     duration: Histogram,
     certificate_expiry: Gauge<i64, AtomicI64>,
     rules_current: Gauge<i64, AtomicI64>,
+    project_current: Family<ProjectLabel, Gauge>,
+    /// The labels of `project_current`.
+    projects: Mutex<HashSet<ProjectLabel>>,
     pub(super) list_is_current: Gauge,
     pub(super) kept_votes: KeptVotesMetrics,
 }
@@ -119,6 +130,11 @@ impl Default for WebhookMetrics {
         let help = "1 if the current settings are loaded; 0 if changed files cannot be loaded";
         registry.register("rules_current", help, rules_current.clone());
 
+        let project_current = Family::default();
+        let help =
+            "1 if the current policy and trusted roots of a project are loaded; 0 if a root cannot be loaded";
+        registry.register("project_current", help, project_current.clone());
+
         let list_is_current = Gauge::default();
         list_is_current.set(1);
         let help = "0 if the last list of namespaces, Pods or workloads has failed; otherwise 1";
@@ -132,6 +148,8 @@ impl Default for WebhookMetrics {
             duration,
             certificate_expiry,
             rules_current,
+            project_current,
+            projects: Mutex::default(),
             list_is_current,
             kept_votes,
         }
@@ -163,6 +181,22 @@ impl WebhookMetrics {
     /// Records whether the current settings are loaded.
     pub fn set_rules_current(&self, are_current: bool) {
         self.rules_current.set(i64::from(are_current));
+    }
+
+    /// Records for each project whether its trusted roots are loaded, and forgets the other projects.
+    pub(super) fn set_projects_current<'a>(&self, projects: impl Iterator<Item = (&'a str, bool)>) {
+        let mut labels = HashSet::new();
+        for (name, is_current) in projects {
+            let label = ProjectLabel { project: name.to_owned() };
+            self.project_current.get_or_create(&label).set(i64::from(is_current));
+            labels.insert(label);
+        }
+
+        let mut known = lock(&self.projects);
+        for removed in known.difference(&labels) {
+            self.project_current.remove(removed);
+        }
+        *known = labels;
     }
 
     /// All metrics in the `OpenMetrics` text format.

@@ -1,5 +1,6 @@
 //! Applies changed settings, logins and certificates to a running webhook.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
@@ -12,7 +13,7 @@ use quorate_terminal::Printer;
 use quorate_types::error::Error;
 
 use super::certificate::{ServerCertificate, ServerCertificateFiles, describe_near_expiry};
-use super::rules_loader::AdmissionRulesLoader;
+use super::rules_loader::{AdmissionRulesLoader, LoadedRules};
 use super::server::ServerIdentity;
 use super::{AdmissionWebhook, EVENT_SOURCE};
 
@@ -31,6 +32,7 @@ pub(super) struct WebhookReloader<'a> {
     pub(super) certificate_files: ServerCertificateFiles<'a>,
     /// The certificate that `identity` has.
     pub(super) certificate: ServerCertificate,
+    pub(super) project_errors: BTreeMap<Option<String>, RepeatedErrorFilter>,
     pub(super) printer: Printer,
 }
 
@@ -57,8 +59,18 @@ impl WebhookReloader<'_> {
                 logins_read_at = Instant::now();
             }
 
-            let rules_error = self.reload_rules().await.err();
-            self.webhook.set_settings_problem(rules_error.as_ref().map(report::describe_reload_failure));
+            let rules_error = match self.reload_rules().await {
+                Ok(mut problems) => {
+                    self.webhook.set_root_problems(&problems);
+                    let of_only_policy = problems.remove(&None);
+                    self.print_new_problems(&problems);
+                    of_only_policy
+                }
+                Err(error) => {
+                    self.webhook.set_settings_problem(Some(report::describe_reload_failure(&error)));
+                    Some(error)
+                }
+            };
 
             let new_errors = [
                 rules_errors.pass_on_nth_occurrence(1, rules_error),
@@ -95,12 +107,26 @@ impl WebhookReloader<'_> {
         });
     }
 
-    async fn reload_rules(&mut self) -> Result<(), Error> {
-        if let Some(rules) = self.rules_loader.load_rules_if_changed().await? {
-            self.printer.print_message(&format!("now using policy {}", rules.policy.digest()));
-            self.webhook.guard.replace_rules(rules);
+    /// Returns the failures of trusted roots, by project.
+    async fn reload_rules(&mut self) -> Result<BTreeMap<Option<String>, Error>, Error> {
+        let LoadedRules { rules, has_changed, problems } = self.rules_loader.reload_rules().await?;
+        if has_changed {
+            self.webhook.guard.replace_project_rules(&rules);
+            self.printer
+                .print_message(&format!("now using policy {}", self.webhook.guard.cluster_rules().digest));
         }
-        Ok(())
+        Ok(problems)
+    }
+
+    /// Prints the failure of each project's trusted roots, unless the last reload had the same one.
+    pub(super) fn print_new_problems(&mut self, problems: &BTreeMap<Option<String>, Error>) {
+        self.project_errors.retain(|project, _| problems.contains_key(project));
+        for (project, error) in problems {
+            let filter = self.project_errors.entry(project.clone()).or_default();
+            if let Some(error) = filter.pass_on_nth_occurrence(1, Some(error.clone())) {
+                self.printer.print_error(&error);
+            }
+        }
     }
 
     fn reload_certificate(&mut self) -> Result<(), Error> {
@@ -125,7 +151,7 @@ impl WebhookReloader<'_> {
 
 /// Tracks an error across reloads, so that it is printed only once.
 #[derive(Default)]
-struct RepeatedErrorFilter {
+pub(super) struct RepeatedErrorFilter {
     message: Option<String>,
     occurrences: usize,
 }

@@ -1,6 +1,6 @@
 //! Answers the API server at `/mutate` and `/validate`.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -17,13 +17,15 @@ use serde_json::{Value, json};
 
 use super::AdmissionWebhook;
 use super::admit::WorkloadDecisions;
+use super::cluster_rules::ClusterRules;
 use super::namespace_share::NamespaceShare;
 use super::requester::{Caller, Requester};
-use super::rules::AdmissionRules;
 use super::server::ServerResponse;
 
 /// How many Pods of a workload are read for an update of its template.
 const MAX_REPLACED_PODS: usize = 20;
+/// The most projects whose problems one response names. The API server limits the length of all warnings together.
+const MAX_PROJECT_WARNINGS: usize = 2;
 
 /// The two calls of the API server for one object, in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -126,9 +128,10 @@ impl AdmissionWebhook {
             return;
         }
 
-        let rules = self.guard.rules();
+        let rules = self.guard.cluster_rules();
         let pods: Vec<Value> = page.items.into_iter().map(|ObjectFields(pod)| pod).collect();
         request.learn_from_pods(&pods, |repository| {
+            let rules = rules.rules_for(repository);
             find_image_coverage(&rules.policy, rules.cluster.as_ref(), repository, None, clock::now())
         });
     }
@@ -141,7 +144,7 @@ impl AdmissionWebhook {
         requester: Requester<'_>,
     ) -> AdmissionResponse {
         let started = Instant::now();
-        let Some(mut pod) = images_to_pin(request, &self.guard.rules()) else {
+        let Some(mut pod) = images_to_pin(request, &self.guard.cluster_rules()) else {
             self.metrics.count_review(
                 AdmissionPhase::Mutate.metrics_label(),
                 kind,
@@ -159,7 +162,7 @@ impl AdmissionWebhook {
         let WorkloadDecisions { rules, decisions, .. } = self.guard.decide_images(&pod, requester).await;
 
         // `/validate` cannot tell these digests from digests that the author of a Pod has written.
-        let is_enforced = rules.enforcement_mode(&request.namespace) == EnforcementMode::Enforce;
+        let is_enforced = rules.common().enforcement_mode(&request.namespace) == EnforcementMode::Enforce;
         if !is_enforced || decisions.iter().all(|decided| decided.answer.is_allowed()) {
             self.record_pod_start(request, &decisions).await;
         }
@@ -186,7 +189,7 @@ impl AdmissionWebhook {
         let started = Instant::now();
         // `/mutate` has waited for such a tag already. No answer approves the Pod now, so waiting only improves the message.
         // Half of the usual time is still long enough to show an outage.
-        let is_unpinned = has_unpinned_tag(request, &self.guard.rules());
+        let is_unpinned = has_unpinned_tag(request, &self.guard.cluster_rules());
         let requester = if is_unpinned { requester.with_time_share(2) } else { requester };
         let WorkloadDecisions { rules, mut decisions, unread_images } =
             self.guard.decide_images(workload, requester).await;
@@ -196,10 +199,10 @@ impl AdmissionWebhook {
             effect.leave_check_to_pods(decided, |image_use| self.guard.has_known_refusal(image_use));
         }
 
-        let mode = rules.enforcement_mode(&request.namespace);
-        let mut response =
-            AdmissionResponse::for_validation(mode, &effect, rules.policy.digest(), &decisions);
+        let mode = rules.common().enforcement_mode(&request.namespace);
+        let mut response = AdmissionResponse::for_validation(mode, &effect, rules.digest, &decisions);
         response.warnings.extend(lock_for_reading(&self.settings_problem).clone());
+        response.warnings.extend(self.list_project_problems(&rules, workload));
         if response.refused.is_none() {
             self.record_pod_start(request, &decisions).await;
         }
@@ -211,11 +214,28 @@ impl AdmissionWebhook {
             started.elapsed(),
         );
 
-        let images = decisions
-            .iter()
-            .map(|decided| json!({ "image": decided.one.written, "answer": decided.answer.as_str(), "detail": decided.why }));
+        let images = decisions.iter().map(|decided| {
+            let mut image =
+                json!({ "image": decided.one.written, "answer": decided.answer.as_str(), "detail": decided.why });
+            if let Some(project) = rules.find_project_of(decided.one) {
+                image["project"] = project.into();
+            }
+            image
+        });
         self.record_validation(request, workload, &rules, &response, &images.collect(), started);
         response
+    }
+
+    /// The warnings about the projects of a workload's images whose trusted roots cannot be loaded.
+    fn list_project_problems(&self, rules: &ClusterRules, workload: &Workload) -> Vec<String> {
+        let problems = lock_for_reading(&self.project_problems);
+        if problems.is_empty() {
+            return Vec::new();
+        }
+
+        let projects = workload.uses.iter().filter_map(|image_use| rules.find_project_of(image_use));
+        let warnings: BTreeSet<&String> = projects.filter_map(|project| problems.get(project)).collect();
+        warnings.into_iter().take(MAX_PROJECT_WARNINGS).cloned().collect()
     }
 
     fn validate_too_many_images(
@@ -224,9 +244,9 @@ impl AdmissionWebhook {
         workload: &Workload,
         started: Instant,
     ) -> AdmissionResponse {
-        let rules = self.guard.rules();
-        let mode = rules.enforcement_mode(&request.namespace);
-        let response = AdmissionResponse::for_too_many_images(mode, &request.effect, rules.policy.digest());
+        let rules = self.guard.cluster_rules();
+        let mode = rules.common().enforcement_mode(&request.namespace);
+        let response = AdmissionResponse::for_too_many_images(mode, &request.effect, rules.digest);
 
         let path = AdmissionPhase::Validate.metrics_label();
         self.metrics.count_review(path, &workload.kind, "undecided", started.elapsed());
@@ -240,7 +260,7 @@ impl AdmissionWebhook {
         &self,
         request: &AdmissionRequest,
         workload: &Workload,
-        rules: &AdmissionRules,
+        rules: &ClusterRules,
         response: &AdmissionResponse,
         images: &Value,
         started: Instant,
@@ -257,14 +277,14 @@ impl AdmissionWebhook {
             "name": workload.name,
             "allowed": response.refused.is_none(),
             "images": images,
-            "cluster": rules.cluster.as_ref().map(ClusterSettings::digest),
+            "cluster": rules.common().cluster.as_ref().map(ClusterSettings::digest),
             "milliseconds": u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
         }));
     }
 }
 
 /// The images that `/mutate` looks up: the tags in a Pod that is about to start. The mode `audit` never changes objects.
-fn images_to_pin(request: &AdmissionRequest, rules: &AdmissionRules) -> Option<Workload> {
+fn images_to_pin(request: &AdmissionRequest, rules: &ClusterRules) -> Option<Workload> {
     let (RequestSubject::Images(pod), AdmissionEffect::StartsContainers) =
         (&request.subject, &request.effect)
     else {
@@ -273,7 +293,7 @@ fn images_to_pin(request: &AdmissionRequest, rules: &AdmissionRules) -> Option<W
 
     let tags: Vec<ImageUse> =
         pod.uses.iter().filter(|image_use| image_use.is_named_by_tag()).cloned().collect();
-    if tags.is_empty() || rules.enforcement_mode(&request.namespace) == EnforcementMode::Audit {
+    if tags.is_empty() || rules.common().enforcement_mode(&request.namespace) == EnforcementMode::Audit {
         return None;
     }
 
@@ -281,7 +301,7 @@ fn images_to_pin(request: &AdmissionRequest, rules: &AdmissionRules) -> Option<W
 }
 
 /// Whether a Pod has an image that needs votes, and that `/mutate` has not pinned.
-fn has_unpinned_tag(request: &AdmissionRequest, rules: &AdmissionRules) -> bool {
+fn has_unpinned_tag(request: &AdmissionRequest, rules: &ClusterRules) -> bool {
     let mut tags = images_to_pin(request, rules).into_iter().flat_map(|pod| pod.uses);
     tags.any(|image_use| image_use.image.is_ok_and(|image| rules.needs_votes(&image.repository)))
 }

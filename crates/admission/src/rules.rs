@@ -5,9 +5,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use quorate_cluster::file::DEFAULT_STALE_PERIOD;
 use quorate_cluster::namespaces::find_enforcement_mode;
-use quorate_cluster::{AdmissionDecision, ClusterSettings, EnforcementMode, ImageUse, RepositoryAdmission};
+use quorate_cluster::{ClusterSettings, EnforcementMode, RepositoryAdmission};
 use quorate_system::clock;
-use quorate_types::error::ErrorKind;
+use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
@@ -41,14 +41,22 @@ impl AdmissionRules {
         self.admission_for(&image.repository).decide_without_votes(digest_in(image)).is_none()
     }
 
-    /// The decision about the image of an object and its reason, if they do not depend on votes.
-    pub(super) fn decide_name_without_votes(
-        &self,
-        image_use: &ImageUse,
-    ) -> Option<(AdmissionDecision, String)> {
-        match &image_use.image {
-            Ok(image) => self.admission_for(&image.repository).decide_without_votes(digest_in(image)),
-            Err(error) => Some((AdmissionDecision::Undecided(ErrorKind::Request), error.to_string())),
+    pub(super) fn project_name(&self) -> Option<&str> {
+        self.cluster.as_ref()?.project_name()
+    }
+
+    /// Fails if these rules cannot verify the votes on the images of `repository`, so that a dissent would look invalid.
+    ///
+    /// The error has no cause, because the outage of a trusted root is no outage of a registry.
+    pub(super) fn check_can_verify(&self, repository: &Repository) -> Result<(), Error> {
+        if self.cluster.as_ref().is_some_and(|cluster| !cluster.is_responsible_for(repository)) {
+            return Err(Error::undecided(format!("`{repository}` belongs to another project")));
+        }
+        match self.project_name() {
+            Some(name) if self.policy.check_trusts(&self.trusts).is_err() => {
+                Err(Error::undecided(format!("a trusted root of the project `{name}` is not loaded")))
+            }
+            _ => Ok(()),
         }
     }
 

@@ -1,65 +1,40 @@
 //! Loads the rules of the webhook: its files, and the trusted roots that they name.
 //!
 //! An outage of Sigstore stops neither a start nor a reload. A start uses the TUF cache until it expires, and a
-//! changed file uses the roots that are loaded.
+//! changed file uses the roots that are loaded. A root that does not load only concerns its project (invariant 53).
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use quorate_clients::registry::Registry;
-use quorate_clients::sigstore::trust::{TrustedRootLoader, TrustedRootLocation, TrustedRootSetting};
-use quorate_cluster::ClusterSettings;
+use quorate_clients::sigstore::trust::TrustedRootLoader;
+use quorate_cluster::project::Project;
+use quorate_cluster::{ByProject, ClusterSettings};
 use quorate_terminal::Printer;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, Repository};
-use quorate_verify::policy::Policy;
+use quorate_types::oci::Digest;
+use quorate_verify::attestation::NamedTrusts;
 use tokio::sync::watch;
 
+use super::policies::{ClusterPolicies, PolicySettings};
 use super::rules::AdmissionRules;
+use super::shared_read::SharedRead;
+use super::trusted_roots::{FETCH_TIMEOUT, RootFetcher, TufRoots};
 use super::tuf_archive::TufCacheArchive;
 
-/// A running webhook fetches a trusted root again when its cache is older than this.
-const ROOT_REFRESH_AFTER: Duration = Duration::from_secs(6 * 3_600);
-/// How often the age and the expiry of the cache are checked.
-const ROOT_CHECK_INTERVAL: Duration = Duration::from_secs(30 * 60);
-/// The cache is used if a TUF repository takes longer than this.
-const FETCH_TIMEOUT: Duration = Duration::from_secs(10);
-/// The time limit of a second attempt, for a trusted root that is neither cached nor loaded.
-const FETCH_TIMEOUT_WITHOUT_CACHE: Duration = Duration::from_secs(60);
+/// A new replica waits this long for the roots of projects, so that a cache can replace a repository that hangs.
+const WAIT_AT_START: Duration = FETCH_TIMEOUT.saturating_add(Duration::from_secs(2));
+/// A reload waits this long for the new root of a project. A later reload takes a root that needs more time.
+const WAIT_AT_RELOAD: Duration = Duration::from_secs(1);
 
 /// The contents of the files that can change while the webhook runs.
 pub struct WebhookSettings {
-    pub policy: Policy,
-    pub cluster: Option<ClusterSettings>,
-    /// The source of each trust, in the order of the policy.
-    pub trust_sources: Vec<TrustedRootLocation>,
+    pub policies: ClusterPolicies,
     /// The digest of the file in `--trusted-root`.
     pub trusted_root_digest: Option<Digest>,
-}
-
-/// The digests of the settings, to detect changes.
-#[derive(PartialEq, Eq)]
-struct SettingsDigests {
-    policy: Digest,
-    cluster: Option<Digest>,
-    trusted_root: Option<Digest>,
-}
-
-impl WebhookSettings {
-    fn digests(&self) -> SettingsDigests {
-        SettingsDigests {
-            policy: self.policy.digest(),
-            cluster: self.cluster.as_ref().map(ClusterSettings::digest),
-            trusted_root: self.trusted_root_digest,
-        }
-    }
-
-    /// The setting that has selected one of `trust_sources`.
-    fn find_root_setting(&self, source: &TrustedRootLocation) -> TrustedRootSetting {
-        let mut trusts = self.policy.trusts().values().zip(&self.trust_sources);
-        let found = trusts.find(|(_, known)| *known == source);
-        found.map_or(TrustedRootSetting::CommandLine, |(rule, _)| TrustedRootSetting::for_rule(rule))
-    }
 }
 
 /// Where the rules of the webhook come from.
@@ -67,156 +42,198 @@ pub struct AdmissionRulesSource<'a> {
     pub read_settings: &'a dyn Fn() -> Result<WebhookSettings, Error>,
     /// Whether no TUF repository may be contacted.
     pub is_offline: bool,
-    pub evidence_from: Vec<Repository>,
 }
 
-/// A trusted root from a TUF repository.
-#[derive(Clone, PartialEq, Eq)]
-struct LoadedTrustedRoot {
-    source: TrustedRootLocation,
-    json: Vec<u8>,
+/// The rules that the webhook is to use.
+pub(super) struct LoadedRules {
+    pub(super) rules: ByProject<Arc<AdmissionRules>>,
+    pub(super) has_changed: bool,
+    /// The failures of trusted roots, by project. `None` stands for the only policy of a cluster without projects.
+    pub(super) problems: BTreeMap<Option<String>, Error>,
+}
+
+/// The rules for one policy, and what they were made from.
+#[derive(Clone)]
+struct LoadedPolicy {
+    rules: Arc<AdmissionRules>,
+    /// The settings with their fetched roots. `None` if the rules lack their trusts, and thus approve nothing.
+    inputs: Option<Arc<PolicySettings>>,
+    trusted_root_digest: Option<Digest>,
+}
+
+impl LoadedPolicy {
+    fn has_files_of(&self, settings: &PolicySettings) -> bool {
+        let cluster_digest =
+            |cluster: &Option<ClusterSettings>| cluster.as_ref().map(ClusterSettings::digest);
+        self.rules.policy.digest() == settings.policy.digest()
+            && cluster_digest(&self.rules.cluster) == cluster_digest(&settings.cluster)
+    }
 }
 
 /// Loads the rules, and detects when they change.
 pub(super) struct AdmissionRulesLoader<'a> {
-    source: AdmissionRulesSource<'a>,
-    registry: Registry,
-    /// The folder of the TUF cache.
-    tuf_cache: PathBuf,
-    printer: Printer,
-    /// The settings and trusted roots of the rules that were loaded last.
-    loaded_digests: Option<SettingsDigests>,
-    roots: Vec<LoadedTrustedRoot>,
-    roots_checked_at: Instant,
+    read_settings: &'a dyn Fn() -> Result<WebhookSettings, Error>,
+    roots: TufRoots,
+    loaded: Option<ByProject<LoadedPolicy>>,
+    /// The warnings about the current policies, which were printed.
+    warnings: BTreeSet<String>,
     /// The cached TUF repositories of `roots`.
     pub(super) tuf_archive: watch::Sender<TufCacheArchive>,
 }
 
 impl<'a> AdmissionRulesLoader<'a> {
     pub(super) fn new(
-        source: AdmissionRulesSource<'a>,
+        source: &AdmissionRulesSource<'a>,
         registry: Registry,
         tuf_cache: PathBuf,
         printer: Printer,
     ) -> Self {
         Self {
-            source,
-            registry,
-            tuf_cache,
-            printer,
-            loaded_digests: None,
-            roots: Vec::new(),
-            roots_checked_at: Instant::now(),
+            read_settings: source.read_settings,
+            roots: TufRoots::new(RootFetcher { registry, tuf_cache, is_offline: source.is_offline, printer }),
+            loaded: None,
+            warnings: BTreeSet::new(),
             tuf_archive: watch::Sender::default(),
         }
     }
 
-    /// Loads the rules for a start, or after a file has changed. Only new TUF repositories are contacted.
-    pub(super) async fn load_rules(&mut self, settings: WebhookSettings) -> Result<AdmissionRules, Error> {
-        let mut roots = Vec::new();
-        for source in settings.trust_sources.iter().filter(|source| source.tuf_url().is_some()) {
-            let known = self.roots.iter().chain(&roots).find(|root| root.source == *source).cloned();
-            roots.push(match known {
-                Some(root) => root,
-                None => self.fetch_new_root(&settings, source).await?,
-            });
-        }
-
-        self.assemble_rules(settings, roots).await
+    /// Reads the files again, and loads their rules.
+    pub(super) async fn reload_rules(&mut self) -> Result<LoadedRules, Error> {
+        let settings = (self.read_settings)()?;
+        self.load_rules(&settings).await
     }
 
-    /// Loads the rules if a file or a trusted root has changed.
-    pub(super) async fn load_rules_if_changed(&mut self) -> Result<Option<AdmissionRules>, Error> {
-        let settings = (self.source.read_settings)()?;
-        let is_loaded = |source: &TrustedRootLocation| {
-            source.tuf_url().is_none() || self.roots.iter().any(|root| root.source == *source)
+    /// Loads the rules. Those of a policy stay the same if neither a file nor a trusted root has changed.
+    pub(super) async fn load_rules(&mut self, settings: &WebhookSettings) -> Result<LoadedRules, Error> {
+        let policies = &settings.policies;
+        self.print_new_warnings(policies);
+        self.fetch_roots(policies).await;
+
+        let results =
+            policies.map_async(async |one| self.load_policy(one, settings.trusted_root_digest).await).await;
+        let mut problems = BTreeMap::new();
+        for (one, (_, problem)) in policies.values().zip(results.values()) {
+            let project = one.project_name().map(str::to_owned);
+            problems.extend(problem.clone().map(|error| (project, one.to_root_error(error))));
+        }
+        let loaded = results.try_map(|(loaded, _)| loaded.clone())?;
+
+        if problems.is_empty() {
+            self.roots.retain(|source| policies.values().any(|one| one.trust_sources.contains(source)));
+        }
+        let is_known = |one: &LoadedPolicy| {
+            self.find_loaded(one.rules.project_name()).is_some_and(|old| Arc::ptr_eq(&old.rules, &one.rules))
         };
-        if self.loaded_digests != Some(settings.digests()) || !settings.trust_sources.iter().all(is_loaded) {
-            return self.load_rules(settings).await.map(Some);
-        }
-
-        if self.roots_checked_at.elapsed() < ROOT_CHECK_INTERVAL {
-            return Ok(None);
-        }
-
-        let mut roots = Vec::new();
-        for LoadedTrustedRoot { source, .. } in &self.roots {
-            roots.push(self.fetch_root(&settings, source, ROOT_REFRESH_AFTER, FETCH_TIMEOUT).await?);
-        }
-        let rules =
-            if roots == self.roots { None } else { Some(self.assemble_rules(settings, roots).await?) };
-
-        self.publish_tuf_archive();
-        self.roots_checked_at = Instant::now();
-        Ok(rules)
+        let has_changed = !loaded.values().all(is_known);
+        let rules = loaded.map(|one| one.rules.clone());
+        self.loaded = Some(loaded);
+        Ok(LoadedRules { rules, has_changed, problems })
     }
 
-    /// Fetches a trusted root that is not loaded yet. If that fails, the cache is used.
-    async fn fetch_new_root(
-        &self,
-        settings: &WebhookSettings,
-        source: &TrustedRootLocation,
-    ) -> Result<LoadedTrustedRoot, Error> {
-        if !self.source.is_offline
-            && let Some(url) = source.tuf_url()
-        {
-            self.printer.print_message(&format!("fetching the trusted root from {url}"));
+    fn print_new_warnings(&mut self, policies: &ClusterPolicies) {
+        let warnings: BTreeSet<_> =
+            policies.values().flat_map(PolicySettings::list_project_warnings).collect();
+        for warning in warnings.difference(&self.warnings) {
+            self.roots.fetcher.printer.print_warning(warning);
+        }
+        self.warnings = warnings;
+    }
+
+    /// Starts the fetches that are due, and waits for those of new TUF repositories.
+    async fn fetch_roots(&mut self, policies: &ClusterPolicies) {
+        let has_fetched_earlier = self.roots.collect_results().await;
+        let sources = policies.values().flat_map(PolicySettings::list_tuf_sources);
+        let first_fetches: Vec<_> =
+            sources.filter_map(|(source, setting)| self.roots.request(source, setting)).collect();
+
+        let all_ended = join_all(first_fetches.iter().map(SharedRead::wait));
+        if policies.project_list().is_empty() {
+            all_ended.await;
+        } else {
+            let time_limit = if self.loaded.is_none() { WAIT_AT_START } else { WAIT_AT_RELOAD };
+            let _ = tokio::time::timeout(time_limit, all_ended).await;
         }
 
-        let started = Instant::now();
-        match self.fetch_root(settings, source, Duration::ZERO, FETCH_TIMEOUT).await {
-            Err(_) if started.elapsed() >= FETCH_TIMEOUT / 2 => {
-                self.fetch_root(settings, source, Duration::ZERO, FETCH_TIMEOUT_WITHOUT_CACHE).await
+        if self.roots.collect_results().await || has_fetched_earlier {
+            self.tuf_archive.send_replace(self.roots.read_archive());
+        }
+    }
+
+    fn find_loaded(&self, project: Option<&str>) -> Option<&LoadedPolicy> {
+        self.loaded.as_ref()?.find(project)
+    }
+
+    /// The rules for one policy, and the failure of its trusted roots. Only a project gets rules without these roots.
+    async fn load_policy(
+        &self,
+        settings: &PolicySettings,
+        trusted_root_digest: Option<Digest>,
+    ) -> (Result<LoadedPolicy, Error>, Option<Error>) {
+        let load = async {
+            let inputs = settings.with_fetched_roots(|source| self.roots.find_json(source))?;
+            self.assemble_rules(inputs, trusted_root_digest).await
+        };
+
+        match (load.await, settings.project()) {
+            (Ok(loaded), _) => {
+                (Ok(loaded), settings.trust_sources.iter().find_map(|source| self.roots.find_failure(source)))
             }
-            result => result,
+            (Err(error), Some(project)) => {
+                (self.load_without_new_roots(settings, project).await, Some(error))
+            }
+            (Err(error), None) => (Err(error), None),
         }
     }
 
-    /// Fetches a trusted root, unless its cache is younger than `max_age`.
-    async fn fetch_root(
+    /// A project keeps its last policy and roots, but gets the new cluster file with its exemptions (invariant 21). That
+    /// policy was not meant for other repositories, so after a change of them, the project approves nothing.
+    async fn load_without_new_roots(
         &self,
-        settings: &WebhookSettings,
-        source: &TrustedRootLocation,
-        max_age: Duration,
-        time_limit: Duration,
-    ) -> Result<LoadedTrustedRoot, Error> {
-        let roots = TrustedRootLoader::with_client(
-            self.registry.with_deadline(time_limit).http(),
-            self.source.is_offline,
-        )
-        .with_cache(&self.tuf_cache, max_age);
-        let json = roots.load_json(source, settings.find_root_setting(source), &self.printer).await?;
-        Ok(LoadedTrustedRoot { source: source.clone(), json })
-    }
-
-    /// Creates the rules without a request, and remembers what they were made from.
-    async fn assemble_rules(
-        &mut self,
-        settings: WebhookSettings,
-        roots: Vec<LoadedTrustedRoot>,
-    ) -> Result<AdmissionRules, Error> {
-        let mut trusts = Vec::new();
-        for ((name, rule), source) in settings.policy.trusts().iter().zip(&settings.trust_sources) {
-            let loaded = roots.iter().find(|root| root.source == *source);
-            let source =
-                loaded.map_or_else(|| source.clone(), |root| TrustedRootLocation::Json(root.json.clone()));
-            let (trust, _) = TrustedRootLoader::with_client(self.registry.http(), true)
-                .load_for_rule(&source, rule, &self.printer)
-                .await?;
-            trusts.push((name.clone(), trust));
+        settings: &PolicySettings,
+        project: &Project,
+    ) -> Result<LoadedPolicy, Error> {
+        let previous = self.find_loaded(Some(project.name()));
+        if let Some(inputs) = previous.and_then(|previous| previous.inputs.as_deref())
+            && inputs.project().map(Project::repositories) == Some(project.repositories())
+        {
+            let inputs = PolicySettings { cluster: settings.cluster.clone(), ..inputs.clone() };
+            return self.assemble_rules(inputs, None).await;
         }
 
-        self.loaded_digests = Some(settings.digests());
-        self.roots = roots;
-        self.publish_tuf_archive();
-
-        let WebhookSettings { policy, cluster, .. } = settings;
-        let evidence_from = self.source.evidence_from.clone();
-        Ok(AdmissionRules { policy, cluster, trusts: trusts.into_iter().collect(), evidence_from })
+        let same = previous.filter(|previous| previous.inputs.is_none() && previous.has_files_of(settings));
+        Ok(same.cloned().unwrap_or_else(|| LoadedPolicy {
+            rules: to_rules(settings, NamedTrusts::default()),
+            inputs: None,
+            trusted_root_digest: None,
+        }))
     }
 
-    fn publish_tuf_archive(&self) {
-        let folders = self.roots.iter().filter_map(|root| root.source.cache_folder_name());
-        self.tuf_archive.send_replace(TufCacheArchive::read_from_cache(&self.tuf_cache, folders));
+    /// Creates the rules without a request, unless the loaded rules were made from the same inputs.
+    async fn assemble_rules(
+        &self,
+        inputs: PolicySettings,
+        trusted_root_digest: Option<Digest>,
+    ) -> Result<LoadedPolicy, Error> {
+        if let Some(previous) = self.find_loaded(inputs.project_name())
+            && previous.has_files_of(&inputs)
+            && previous.trusted_root_digest == trusted_root_digest
+            && previous.inputs.as_ref().is_some_and(|old| old.trust_sources == inputs.trust_sources)
+        {
+            return Ok(previous.clone());
+        }
+
+        let RootFetcher { registry, printer, .. } = &self.roots.fetcher;
+        let trusts =
+            inputs.load_trusts(&TrustedRootLoader::with_client(registry.http(), true), printer).await?;
+        Ok(LoadedPolicy {
+            rules: to_rules(&inputs, trusts),
+            inputs: Some(Arc::new(inputs)),
+            trusted_root_digest,
+        })
     }
+}
+
+fn to_rules(settings: &PolicySettings, trusts: NamedTrusts) -> Arc<AdmissionRules> {
+    let PolicySettings { policy, cluster, evidence_from, .. } = settings.clone();
+    Arc::new(AdmissionRules { policy, cluster, trusts, evidence_from })
 }

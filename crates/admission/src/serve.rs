@@ -1,5 +1,6 @@
 //! `webhook serve`: starts the webhook, and runs it until a signal arrives.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use super::api_store::sync::VoteStoreSync;
 use super::certificate::ServerCertificateFiles;
 use super::refresh::ImageRefresher;
 use super::reload::WebhookReloader;
-use super::rules_loader::{AdmissionRulesLoader, AdmissionRulesSource};
+use super::rules_loader::{AdmissionRulesLoader, AdmissionRulesSource, LoadedRules, WebhookSettings};
 use super::server::{HttpServer, RequestHandler, ServerIdentity};
 use super::tuf_archive::TufCacheArchive;
 use super::twins::ReplicaSync;
@@ -54,14 +55,14 @@ pub struct WebhookServeRequest<'a> {
     pub refuses_only_pods: bool,
 }
 
-/// Runs the webhook until a signal arrives.
+/// Runs the webhook until a signal arrives. It starts with `settings`, and reads later ones from `source`.
 pub async fn serve_webhook(
     request: WebhookServeRequest<'_>,
+    settings: WebhookSettings,
     source: AdmissionRulesSource<'_>,
     printer: Printer,
     interrupt: &Interrupt,
 ) -> Result<(), Error> {
-    let settings = (source.read_settings)()?;
     let votes_folder = request.resolve_votes_folder()?;
     let certificate_files = request.certificate_files;
     let certificate = certificate_files.read()?;
@@ -78,16 +79,16 @@ pub async fn serve_webhook(
         printer.print_error(&error);
     }
 
-    let mut rules_loader = AdmissionRulesLoader::new(source, request.registry.clone(), tuf_cache, printer);
-    let guard = AdmissionGuard::new(
-        rules_loader.load_rules(settings).await?,
-        request.registry.clone(),
-        VoteFolder::open(&votes_folder)?,
-    );
+    let mut rules_loader = AdmissionRulesLoader::new(&source, request.registry.clone(), tuf_cache, printer);
+    let LoadedRules { rules, problems, .. } = rules_loader.load_rules(&settings).await?;
+    let guard =
+        AdmissionGuard::for_projects(&rules, request.registry.clone(), VoteFolder::open(&votes_folder)?);
+    drop((settings, rules));
 
     // The webhook keeps running if stdout is closed.
     let log: ReviewLogger = Box::new(move |line| drop(printer.print_result(&line.to_string())));
     let webhook = AdmissionWebhook::with_refusal_scope(guard, log, request.refuses_only_pods);
+    webhook.set_root_problems(&problems);
     webhook.metrics.set_certificate_expiry(certificate.expiry_unix_time());
     if let Some((store, namespace)) = store.as_ref().zip(request.vote_store_namespace) {
         webhook.cluster.get_or_init(|| ClusterAccess {
@@ -114,14 +115,16 @@ pub async fn serve_webhook(
 
     let servers = WebhookServers::listen(&request, &identity, printer).await?;
     interrupt.hold();
-    let reloader = WebhookReloader {
+    let mut reloader = WebhookReloader {
         webhook: &webhook,
         rules_loader,
         identity: &identity,
         certificate_files,
         certificate,
+        project_errors: BTreeMap::new(),
         printer,
     };
+    reloader.print_new_problems(&problems);
     tokio::select! {
         () = servers.serve(&webhook, interrupt) => {}
         never = reloader.run() => match never {},

@@ -42,7 +42,10 @@ pub(super) fn import_replica_votes(
     let mut bundles_to_remove = BTreeSet::new();
     let lacks_votes =
         |own: &KeptVotes| kept.parts.bundles.keys().any(|digest| !own.parts.bundles.contains_key(digest));
-    if let Some(own) = folder.read_votes(&kept.about.image())?.filter(lacks_votes) {
+    // Rules that verify no vote cannot tell which votes are needless.
+    if let Some(own) = folder.read_votes(&kept.about.image())?.filter(lacks_votes)
+        && rules.check_can_verify(&kept.about.repository).is_ok()
+    {
         kept.merge(own);
         let verified = verify_kept_votes(rules, &kept);
         has_dissent |= verified.has_dissent;
@@ -62,6 +65,8 @@ pub(super) fn import_foreign_dissent(
     rules: &AdmissionRules,
     kept: &KeptVotes,
 ) -> Result<(), Error> {
+    // After an error, the entry stays in the store, and is imported again.
+    rules.check_can_verify(&kept.about.repository)?;
     let verified = verify_kept_votes(rules, kept);
     if !verified.has_dissent {
         return Ok(());

@@ -26,8 +26,8 @@ impl RepositoryAdmission<'_> {
                 Some((AdmissionDecision::Exempt(exemption.digest), exemption.reason.clone()))
             }
             ImageCoverage::Uncovered => {
-                let reason = "neither the policy nor an exemption of the cluster matches it";
-                Some((AdmissionDecision::Uncovered, self.mention_expired_exemption(reason, digest)))
+                let reason = self.describe_missing_rule();
+                Some((AdmissionDecision::Uncovered, self.mention_expired_exemption(&reason, digest)))
             }
         }
     }
@@ -46,8 +46,21 @@ impl RepositoryAdmission<'_> {
 
         // The digest behind a tag is known only now, and may have an exemption.
         self.decide_without_votes(Some(digest)).unwrap_or_else(|| {
-            (AdmissionDecision::Refused(digest), self.mention_expired_exemption(&description, Some(digest)))
+            let reason = match self.cluster.and_then(ClusterSettings::project) {
+                Some(project) => format!("{description}; judged by `{}`", project.policy_path()),
+                None => description,
+            };
+            (AdmissionDecision::Refused(digest), self.mention_expired_exemption(&reason, Some(digest)))
         })
+    }
+
+    fn describe_missing_rule(&self) -> String {
+        let policy = match self.cluster.map(|cluster| (cluster.project(), cluster.projects().is_empty())) {
+            Some((Some(project), _)) => format!("the policy `{}`", project.policy_path()),
+            Some((None, false)) => "a project".to_owned(),
+            _ => "the policy".to_owned(),
+        };
+        format!("neither {policy} nor an exemption of the cluster matches it")
     }
 
     /// The reason why an image without an exemption may not run, with the end of its former exemption.

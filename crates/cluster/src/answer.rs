@@ -2,8 +2,11 @@
 
 use quorate_types::error::ErrorKind;
 use quorate_types::oci::Digest;
+use quorate_types::oci::image_name::ImageName;
 use quorate_types::printed_command::PrintedCommand;
 use quorate_types::text::to_printable_line;
+
+use crate::name::expand_image_name;
 
 /// Whether a cluster may run an image.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,8 +53,8 @@ impl AdmissionDecision {
         Some(match self {
             Self::Met(_) | Self::Exempt(_) => return None,
             Self::Refused(_) => format!(
-                "`{}` shows the votes, and `quorate status` the releases",
-                PrintedCommand::new("verify", to_printable_line(image))
+                "in the project's checkout, `{}` shows the votes. If that approves the image, the cluster's policy is outdated",
+                PrintedCommand::new("verify", to_full_name(image)).with_option("--policy", "quorate.toml")
             ),
             Self::Uncovered => "ask the cluster administrator for a rule or an exemption".to_owned(),
             Self::Undecided(ErrorKind::Request) => "check the name and the tag of the image".to_owned(),
@@ -71,4 +74,10 @@ impl AdmissionDecision {
             Self::Refused(_) => 4,
         }
     }
+}
+
+/// The name of an image with its registry, which `verify` needs.
+fn to_full_name(written: &str) -> String {
+    expand_image_name(written)
+        .map_or_else(|_| to_printable_line(written), |image| ImageName::new(image, written).to_string())
 }

@@ -17,6 +17,7 @@ use toml::Spanned;
 
 use crate::mirror::{RawMirror, RegistryMirrors};
 use crate::name::expand_image_name;
+use crate::project::{Project, ProjectList, RawProject};
 
 /// The default of `stale`: how long cached votes are used while a registry is down.
 pub const DEFAULT_STALE_PERIOD: SignedDuration = SignedDuration::from_hours(24);
@@ -32,9 +33,12 @@ pub struct ClusterSettings {
     default_mode: EnforcementMode,
     node_mode: EnforcementMode,
     namespace_modes: BTreeMap<String, EnforcementMode>,
-    exemptions: Vec<Exemption>,
+    exemptions: Arc<[Exemption]>,
     stale_period: SignedDuration,
     mirrors: Arc<RegistryMirrors>,
+    projects: Arc<ProjectList>,
+    /// The project whose policy these settings accompany. `None` for the repositories outside all projects.
+    project: Option<Arc<Project>>,
 }
 
 /// How a cluster treats an image that is neither approved nor exempt.
@@ -53,7 +57,7 @@ pub enum EnforcementMode {
 /// An exemption, which lets images run without a quorum.
 #[derive(Debug, Clone)]
 pub struct Exemption {
-    pattern: RepositoryPattern,
+    pub(crate) pattern: RepositoryPattern,
     /// The reason for the exemption, which reports show.
     pub reason: String,
     /// When the exemption expires.
@@ -82,6 +86,11 @@ pub fn find_image_coverage<'a>(
     digest: Option<Digest>,
     now: Timestamp,
 ) -> ImageCoverage<'a> {
+    // Callers select the policy by the repository. Whatever they do, no policy answers for another project (invariant 53).
+    if cluster.is_some_and(|cluster| !cluster.is_responsible_for(repository)) {
+        return ImageCoverage::Uncovered;
+    }
+
     match cluster.and_then(|cluster| cluster.find_exemption(policy, repository, digest, now)) {
         Some(exemption) => ImageCoverage::Exempt(exemption),
         None if policy.find_image_rule(repository).is_some() => ImageCoverage::Judged,
@@ -105,6 +114,8 @@ struct RawClusterSettings {
     exempt: Vec<Spanned<RawExemption>>,
     #[serde(default)]
     mirror: Vec<Spanned<RawMirror>>,
+    #[serde(default)]
+    project: Vec<Spanned<RawProject>>,
 }
 
 #[derive(Deserialize)]
@@ -162,18 +173,45 @@ impl ClusterSettings {
     ///
     /// # Errors
     /// When the file is invalid. An exemption with the same pattern as a policy rule needs `digest` and
-    /// `until`.
+    /// `until`. A file with `[[project]]` is refused, because no single policy applies to it.
     pub fn parse(file: &str, policy: &Policy) -> Result<Self, PolicyError> {
+        let raw = RawClusterSettings::parse(file)?;
+        if let Some(table) = raw.project.first() {
+            let why = "each project has its own policy, so the file does not work with a single one; check it with \
+                       `quorate webhook check --cluster FILE`";
+            return Err(table_error("[[project]]", why).with_line(line_at_offset(file, table.span().start)));
+        }
+        Self::from_raw(file, raw, policy.image_rules())
+    }
+
+    /// Parses a `cluster.toml` with projects, for the repositories outside all of them. `None` if it has no projects.
+    ///
+    /// No policy takes part, so none can make the file invalid (invariant 53).
+    #[doc(hidden)]
+    pub fn parse_with_projects(file: &str) -> Result<Option<Self>, PolicyError> {
+        let raw = RawClusterSettings::parse(file)?;
+        if raw.project.is_empty() { Ok(None) } else { Self::from_raw(file, raw, &[]).map(Some) }
+    }
+
+    fn from_raw(file: &str, raw: RawClusterSettings, rules: &[ImageRule]) -> Result<Self, PolicyError> {
         let RawClusterSettings {
-            mode: default_mode, node: node_mode, stale, namespace, exempt, mirror, ..
-        } = RawClusterSettings::parse(file)?;
+            mode: default_mode,
+            node: node_mode,
+            stale,
+            namespace,
+            exempt,
+            mirror,
+            project,
+            ..
+        } = raw;
+        let projects = ProjectList::parse(file, project)?;
 
         let mut exemptions: Vec<Exemption> = Vec::new();
         for exemption in exempt {
             let line = line_at_offset(file, exemption.span().start);
             let exemption = exemption
                 .into_inner()
-                .into_exemption(policy, &exemptions)
+                .into_exemption(rules, &projects, &exemptions)
                 .map_err(|error| error.with_line(line))?;
             exemptions.push(exemption);
         }
@@ -185,10 +223,60 @@ impl ClusterSettings {
             default_mode,
             node_mode,
             namespace_modes,
-            exemptions,
+            exemptions: exemptions.into(),
             stale_period,
             mirrors: Arc::new(RegistryMirrors::parse(file, mirror)?),
+            projects: Arc::new(projects),
+            project: None,
         })
+    }
+
+    #[doc(hidden)]
+    pub fn projects(&self) -> &Arc<ProjectList> {
+        &self.projects
+    }
+
+    /// These settings for the policy of one of their projects.
+    #[doc(hidden)]
+    pub fn for_project(&self, project: &Arc<Project>) -> Self {
+        Self { project: Some(project.clone()), ..self.clone() }
+    }
+
+    /// The project of [`Self::for_project`].
+    #[doc(hidden)]
+    pub fn project(&self) -> Option<&Project> {
+        self.project.as_deref()
+    }
+
+    #[doc(hidden)]
+    pub fn project_name(&self) -> Option<&str> {
+        self.project().map(Project::name)
+    }
+
+    /// Whether the policy that these settings accompany may answer for `repository`.
+    #[doc(hidden)]
+    pub fn is_responsible_for(&self, repository: &Repository) -> bool {
+        self.projects.find_owner(repository).map(|owner| owner.name()) == self.project_name()
+    }
+
+    /// The warnings about the rules and exemptions that have no effect for the project's `policy`.
+    #[doc(hidden)]
+    pub fn list_project_warnings(&self, policy: &Policy) -> Vec<String> {
+        let Some(project) = self.project() else { return Vec::new() };
+
+        let ties_with_rule = |exemption: &&Exemption| {
+            !exemption.is_break_glass()
+                && project.repositories().iter().any(|pattern| pattern.is_broader_than(&exemption.pattern))
+                && policy.image_rules().iter().any(|rule| *rule.pattern() == exemption.pattern)
+        };
+        let ties = self.exemptions.iter().filter(ties_with_rule).map(|exemption| {
+            format!(
+                "the exemption of `{}` is ignored, because the policy has a rule with the same pattern; it needs `digest` \
+                 and `until`",
+                exemption.pattern
+            )
+        });
+        project.list_ignored_rules(policy).chain(ties).collect()
     }
 
     /// Reads only the mode for nodes, which is needed even if the policy cannot be loaded.
@@ -239,7 +327,7 @@ impl ClusterSettings {
     }
 
     /// The exemption that applies to an image. An exemption with `digest` and `until` has priority. Otherwise
-    /// the most specific exemption applies, if it is more specific than the policy rule.
+    /// the most specific exemption applies, if it is more specific than the policy rule and the pattern of the project.
     fn find_exemption(
         &self,
         policy: &Policy,
@@ -254,9 +342,15 @@ impl ClusterSettings {
         };
         let matching = || self.exemptions.iter().filter(applies);
 
-        let rule_specificity = policy.find_image_rule(repository).map(|rule| rule.pattern().specificity());
-        let more_specific = matching()
-            .filter(|exemption| rule_specificity.is_none_or(|rule| rule < exemption.pattern.specificity()));
+        // The pattern of the project counts too, so that a policy exempts nothing by deleting a rule (invariant 21).
+        let more_specific = matching().filter(|exemption| {
+            let of_rule = policy.find_image_rule(repository).map(ImageRule::pattern);
+            let of_project = self.project().and_then(|project| project.find_pattern(repository));
+            of_rule
+                .into_iter()
+                .chain(of_project)
+                .all(|other| other.specificity() < exemption.pattern.specificity())
+        });
 
         matching()
             .find(|exemption| exemption.is_break_glass())
@@ -266,7 +360,7 @@ impl ClusterSettings {
     /// Warnings about the exemptions, in the order of the file.
     pub fn weak_spots(&self, policy: &Policy, now: Timestamp) -> Vec<WeakSpot> {
         let mut spots = Vec::new();
-        for exemption in &self.exemptions {
+        for exemption in self.exemptions() {
             let mut add_spot = |code, why: &str| {
                 spots.push(WeakSpot::new(code, format!("{}: {why}", exemption.pattern)));
             };
@@ -308,7 +402,12 @@ impl Exemption {
 }
 
 impl RawExemption {
-    fn into_exemption(self, policy: &Policy, earlier: &[Exemption]) -> Result<Exemption, PolicyError> {
+    fn into_exemption(
+        self,
+        rules: &[ImageRule],
+        projects: &ProjectList,
+        earlier: &[Exemption],
+    ) -> Result<Exemption, PolicyError> {
         let location = format!("[[exempt]] {:?}", self.repository);
         let pattern = RepositoryPattern::parse_allowing_host(&self.repository)
             .map_err(|why| table_error(&location, describe_tag_or_digest(&self.repository).unwrap_or(why)))?;
@@ -320,13 +419,23 @@ impl RawExemption {
         {
             return Err(table_error(&location, "the repository is exempt twice"));
         }
-        if policy.image_rules().iter().any(|rule| *rule.pattern() == exemption.pattern)
-            && !exemption.is_break_glass()
-        {
-            return Err(table_error(
+        if exemption.is_break_glass() {
+            return Ok(exemption);
+        }
+
+        let refuse_tie = |other: &str| {
+            Err(table_error(
                 &location,
-                "the policy has a rule with the same pattern, so the exemption needs `digest` and `until`",
-            ));
+                format!("{other} the same pattern, so the exemption needs `digest` and `until`"),
+            ))
+        };
+        if rules.iter().any(|rule| *rule.pattern() == exemption.pattern) {
+            return refuse_tie("the policy has a rule with");
+        }
+        if let Some(project) =
+            projects.as_slice().iter().find(|one| one.repositories().contains(&exemption.pattern))
+        {
+            return refuse_tie(&format!("the project `{}` has", project.name()));
         }
 
         Ok(exemption)

@@ -7,6 +7,8 @@
 //!
 //!         file                   `cluster.toml`: modes and exemptions
 //!         mirror                 its mirrors of registries
+//!         project, project_files its projects, and their policies
+//!         by_project             one value for each project
 //!         admission, answer      the decision about an image
 //!         pin                    writes approved digests into manifests
 //!         review                 requests of the API server, and responses
@@ -22,6 +24,7 @@
 //!         event                  Events about images and the certificate
 //!         install, yaml          the objects that install the webhook
 //!         upgrade                the installed settings, for the check of an upgrade
+//!         ended_protections      the withdrawals and revocations that an upgrade ends
 //!         yaml_reader            YAML for `document`, as `kubectl` reads it
 //!         kubectl_syntax         where `kubectl` divides a text differently from YAML 1.2
 //!         json_with_comments     settings of other tools, which are not Kubernetes objects
@@ -38,8 +41,10 @@
 
 mod admission;
 pub mod answer;
+pub mod by_project;
 pub mod containerd;
 mod document;
+pub mod ended_protections;
 pub mod event;
 pub mod file;
 pub mod install;
@@ -58,6 +63,8 @@ pub mod object;
 pub mod object_fields;
 pub mod pin;
 pub mod pod_forecast;
+pub mod project;
+pub mod project_files;
 pub mod provider;
 #[doc(hidden)]
 pub mod released;
@@ -68,6 +75,7 @@ mod yaml_reader;
 
 pub use admission::RepositoryAdmission;
 pub use answer::AdmissionDecision;
+pub use by_project::ByProject;
 pub use document::DocumentError;
 pub use file::{ClusterSettings, EnforcementMode, Exemption, ImageCoverage, find_image_coverage};
 pub use name::ImagePull;

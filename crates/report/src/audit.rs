@@ -32,8 +32,11 @@ const MAX_NAMED_INPUTS: usize = 3;
 /// The answer for each image of the given objects.
 #[derive(Debug)]
 pub struct AuditResult {
-    /// The policy.
+    /// The policy, or the policies of all projects.
     pub policy: Digest,
+    /// The name and the policy of each project of the cluster file.
+    #[doc(hidden)]
+    pub projects: Vec<(String, Digest)>,
     /// The cluster file, if there is one.
     pub cluster: Option<Digest>,
     /// The objects, each with the indexes of its images in `images`.
@@ -56,6 +59,9 @@ pub struct AuditedImage {
     /// The name in the object, if it is valid. Unlike `image`, it has the tag of `IMAGE:TAG@DIGEST`.
     #[doc(hidden)]
     pub written_name: Option<ImageName>,
+    /// The project of the cluster file that has the image's repository.
+    #[doc(hidden)]
+    pub project: Option<String>,
     /// The image that a node reports as running.
     pub running: Option<RunningImageId>,
     /// Whether the image would run.
@@ -410,6 +416,9 @@ json_types! {
         /// The most severe answer; null if no image is used.
         answer: Option<&'static str> as Answer,
         policy: FileDigestJson,
+        /// The projects of the cluster file, if it has any. `policy` then stands for all their policies.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        projects: Option<Vec<ProjectJson<'a>>>,
         cluster: Option<FileDigestJson>,
         /// How many images have each answer.
         totals: AnswerCountsJson,
@@ -420,6 +429,8 @@ json_types! {
         workloads: Vec<WorkloadJson<'a>>,
         images: Vec<AuditedImageJson<'a>>,
     }
+    #[serde(rename = "ClusterProject")]
+    pub(crate) struct ProjectJson<'a> { name: &'a str, policy: FileDigestJson }
     #[serde(rename = "Answers")]
     struct AnswerCountsJson { met: usize, exempt: usize, undecided: usize, uncovered: usize, refused: usize }
     struct UncheckedJson<'a> { kind: &'a str, objects: usize as Minimum(1) }
@@ -441,6 +452,9 @@ json_types! {
     struct AuditedImageJson<'a> {
         /// The full name of the image, as the kubelet writes it.
         image: &'a str,
+        /// The project that has the image's repository, if there is one.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        project: Option<&'a str>,
         /// The image that runs, as the node reports it.
         running: Option<String>,
         answer: &'static str as Answer,
@@ -454,6 +468,12 @@ json_types! {
 
     pub(crate) struct ExemptJson<'a> { exempt: Vec<UncoveredJson<'a>> }
     struct UncoveredJson<'a> { repository: &'a str, namespaces: &'a BTreeSet<String> }
+}
+
+/// `None` for a cluster without projects.
+pub(crate) fn to_projects_json(projects: &[(String, Digest)]) -> Option<Vec<ProjectJson<'_>>> {
+    let listed = projects.iter().map(|(name, policy)| ProjectJson { name, policy: (*policy).into() });
+    (!projects.is_empty()).then(|| listed.collect())
 }
 
 /// The JSON document.
@@ -470,6 +490,7 @@ pub fn render_audit_json(audit: &AuditResult) -> Value {
 
     let images = audit.images.iter().map(|image| AuditedImageJson {
         image: &image.image,
+        project: image.project.as_deref(),
         running: image.running.as_ref().map(|running| match running {
             RunningImageId::Image(digest) | RunningImageId::Config(digest) => digest.to_string(),
             RunningImageId::Other(id) => id.clone(),
@@ -490,6 +511,7 @@ pub fn render_audit_json(audit: &AuditResult) -> Value {
     let body = AuditJson {
         answer: audit.most_severe().map(|image| image.answer.as_str()),
         policy: audit.policy.into(),
+        projects: to_projects_json(&audit.projects),
         cluster: audit.cluster.map(Into::into),
         totals: audit.count_answers(),
         start_nodes: audit.node_startup_namespaces(),

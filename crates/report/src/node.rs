@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use quorate_cluster::by_project::PolicyDigests;
 use quorate_cluster::containerd::ContainerdConfig;
 use quorate_cluster::{AdmissionDecision, ClusterSettings, EnforcementMode};
 use quorate_types::oci::Digest;
@@ -9,6 +10,7 @@ use quorate_types::text::{to_printable_line, truncate_explanation};
 use quorate_verify::policy::{Policy, WeakSpot};
 use serde_json::Value;
 
+use crate::audit::{ProjectJson, to_projects_json};
 use crate::json::{FileDigestJson, json_types, to_json_document};
 use crate::render::RenderReport;
 use crate::style::TextStyle;
@@ -17,14 +19,20 @@ json_types! {
     pub(crate) struct NodeAnswerJson<'a> {
         /// The requested image, with its digest.
         image: &'a str,
+        /// The project that has the image's repository, if there is one.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        project: Option<&'a str>,
         answer: &'static str as Answer,
         /// Whether the image is pulled: the answer allows it, or the cluster file refuses nothing on nodes.
         allowed: bool,
         /// The line that containerd gets.
         detail: &'a str,
     }
-    pub(crate) struct NodeCheckJson {
+    pub(crate) struct NodeCheckJson<'a> {
         policy: FileDigestJson,
+        /// The projects of the cluster file, if it has any. `policy` then stands for all their policies.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        projects: Option<Vec<ProjectJson<'a>>>,
         cluster: Option<FileDigestJson>,
         /// Whether this node refuses images that are not approved.
         refuses: bool,
@@ -45,6 +53,8 @@ pub struct NodeVerifyReport {
     mode: EnforcementMode,
     /// The answer in one line, which Kubernetes shows in the events of the Pod.
     pub line: String,
+    /// The project that has the image's repository.
+    pub project: Option<String>,
 }
 
 impl NodeVerifyReport {
@@ -88,7 +98,8 @@ impl NodeVerifyReport {
             }
         }
 
-        Self { image: image.to_owned(), answer, mode, line: truncate_explanation(to_printable_line(&line)) }
+        let line = truncate_explanation(to_printable_line(&line));
+        Self { image: image.to_owned(), answer, mode, line, project: None }
     }
 }
 
@@ -98,9 +109,10 @@ impl RenderReport for NodeVerifyReport {
     }
 
     fn render_json(&self) -> Value {
-        let Self { image, answer, mode, line } = self;
+        let Self { image, answer, mode, line, project } = self;
         let body = NodeAnswerJson {
             image,
+            project: project.as_deref(),
             answer: answer.as_str(),
             allowed: is_pull_allowed(*answer, *mode),
             detail: line,
@@ -112,6 +124,7 @@ impl RenderReport for NodeVerifyReport {
 /// The result of `node check`.
 pub struct NodeCheckReport {
     policy: Digest,
+    projects: Vec<(String, Digest)>,
     cluster: Option<Digest>,
     is_enforcing: bool,
     /// The folder of containerd's image verifiers.
@@ -121,8 +134,21 @@ pub struct NodeCheckReport {
 
 impl NodeCheckReport {
     pub fn new(containerd: &ContainerdConfig, policy: &Policy, cluster: Option<&ClusterSettings>) -> Self {
+        Self::for_policies(
+            containerd,
+            PolicyDigests { combined: policy.digest(), projects: Vec::new() },
+            cluster,
+        )
+    }
+
+    pub fn for_policies(
+        containerd: &ContainerdConfig,
+        policies: PolicyDigests,
+        cluster: Option<&ClusterSettings>,
+    ) -> Self {
         Self {
-            policy: policy.digest(),
+            policy: policies.combined,
+            projects: policies.projects,
             cluster: cluster.map(ClusterSettings::digest),
             is_enforcing: cluster.map_or_else(EnforcementMode::default, ClusterSettings::mode_on_nodes)
                 == EnforcementMode::Enforce,
@@ -135,6 +161,9 @@ impl NodeCheckReport {
 impl RenderReport for NodeCheckReport {
     fn render_text(&self, _: TextStyle) -> String {
         let mut text = format!("policy {}\n", self.policy);
+        for (name, policy) in &self.projects {
+            let _ = writeln!(text, "project {name} {policy}");
+        }
         if let Some(cluster) = self.cluster {
             let _ = writeln!(text, "cluster {cluster}");
         }
@@ -159,6 +188,7 @@ impl RenderReport for NodeCheckReport {
     fn render_json(&self) -> Value {
         let body = NodeCheckJson {
             policy: self.policy.into(),
+            projects: to_projects_json(&self.projects),
             cluster: self.cluster.map(Into::into),
             refuses: self.is_enforcing,
             problems: self

@@ -90,8 +90,8 @@ pub struct UpgradeFindings {
     /// The images that could not be compared.
     pub undecided: Vec<AffectedImage>,
     /// The namespaces that only the new cluster file enforces, and in which it would refuse an image that is not approved
-    /// today either.
-    pub unready_namespaces: BTreeSet<String>,
+    /// today either. Each is listed with each such image.
+    pub unready_namespaces: BTreeSet<(String, String)>,
 }
 
 /// A running image, and its answer.
@@ -179,11 +179,18 @@ pub fn render_webhook_ended_json() -> Value {
 
 /// The warning that a changed policy or other file could not be loaded.
 pub fn describe_reload_failure(error: &Error) -> String {
+    to_warning(&format!("quorate could not load its new files and still uses the old ones: {error}"))
+}
+
+/// The warning that a trusted root of a project could not be loaded.
+pub fn describe_root_failure(error: &Error) -> String {
+    to_warning(&format!("quorate {}", error.to_string_with_causes()))
+}
+
+fn to_warning(text: &str) -> String {
     const MAX_WARNING_CHARS: usize = 250;
 
-    let mut text = to_printable_line(&format!(
-        "quorate could not load its new files and still uses the old ones: {error}"
-    ));
+    let mut text = to_printable_line(text);
     if let Some((end, _)) = text.char_indices().nth(MAX_WARNING_CHARS) {
         text.truncate(end);
     }

@@ -1,32 +1,37 @@
 //! `quorate webhook check`.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_admission::certificate::ServerCertificateFiles;
 use quorate_admission::certificate::check_server_certificate;
+use quorate_admission::policies::{FetchedRoots, check_local_roots};
 use quorate_clients::kubernetes::{KubernetesClient, KubernetesLogin, check_namespace_name};
-use quorate_clients::sigstore::trust::{TrustedRootLoader, check_local_trusted_roots};
+use quorate_clients::sigstore::trust::TrustedRootLoader;
+use quorate_cluster::ByProject;
 use quorate_cluster::install::WEBHOOK_NAME;
-use quorate_cluster::upgrade::adds_withdrawal_or_revocation;
 use quorate_report::style::format_count;
 use quorate_report::webhook::{UpgradeCheckReport, UpgradeFindings};
 use quorate_system::files;
+use quorate_system::messages::NoMessages;
 use quorate_types::error::Error;
-use quorate_verify::attestation::NamedTrusts;
+use quorate_types::text::to_printable_line;
 
+use crate::cli::cluster_policies::{print_project_warnings, read_cluster_file};
 use crate::cli::command::CommandOutput;
 use crate::cli::policy_args::PolicyFileArgs;
 use crate::cli::session::CommandSession;
 use crate::cli::timeouts::UPGRADE_CHECK_SECONDS;
+use crate::ops::audit::TrustedPolicy;
 use crate::ops::audit::upgrade::{ComparedSettings, SettingsJudge, compare_answers, list_needed_images};
 
 /// Check new settings before the webhook gets them
 ///
 /// Loads the files as `webhook serve` does, checks the certificate, and lists the images of Pods and workloads that would
-/// lose their approval. It logs in like `kubectl`, and changes nothing. An outage only causes a warning, unless an exemption
-/// ends. With `upgradeCheck`, the Helm chart runs this command before each upgrade.
+/// lose their approval. It warns of each withdrawal and revocation that would end. It logs in like `kubectl`, and changes
+/// nothing. An outage only causes a warning, unless an exemption ends. With `upgradeCheck`, the Helm chart runs this command before each upgrade.
 #[derive(Args)]
 #[command(after_help = "\
 Example:
@@ -69,75 +74,46 @@ impl WebhookCheckArgs {
         check_namespace_name(&self.namespace)?;
         let registry = session.registry_client(UPGRADE_CHECK_SECONDS)?;
         let time_limit = session.timeout_or(UPGRADE_CHECK_SECONDS);
-        let new_loader = || {
-            TrustedRootLoader::with_client(
-                registry.with_deadline(time_limit).http(),
-                self.rules.trust.offline,
-            )
-        };
 
-        let policy = self.rules.read_given_file(session)?;
-        let new = ComparedSettings {
-            cluster: self
-                .cluster
-                .as_deref()
-                .map(|path| files::read_cluster_config(path, &policy))
-                .transpose()?,
-            trust_sources: self.rules.trust.list_trust_sources(&policy, session)?,
-            evidence_from: self.rules.announce_vote_repositories(&registry)?,
-            policy,
-        };
-        check_local_trusted_roots(&new.policy, self.rules.trust.trusted_root.as_deref())?;
+        let cluster_file = read_cluster_file(self.cluster.as_deref())?;
+        let new =
+            ComparedSettings(self.rules.read_webhook_policies(cluster_file.as_ref(), &registry, session)?);
+        print_project_warnings(&new.0, session);
+        check_local_roots(&new.0, cluster_file.as_ref(), self.rules.trust.trusted_root.as_deref())?;
 
         let running = self.find_running_webhook(session).await;
         self.check_certificate(running.is_ok(), session)?;
-
-        // During an outage of Sigstore, the webhook uses its copy of a known trusted root.
-        let adds_root = running.as_ref().is_ok_and(|running| new.adds_tuf_repository(&running.settings));
-        let new_trusts = match new.load_trusts(&new_loader()).await {
-            Err(error) if adds_root => return Err(error),
-            trusts => trusts,
+        let RunningWebhook { client, settings } = match running {
+            Ok(running) => running,
+            Err(error) => return Ok(to_unchecked_output(&error, session)),
         };
+        warn_of_ended_protections(&new.list_ended_protections(&settings), session);
 
-        let comparison = async {
-            let RunningWebhook { client, settings } = running?;
-            for compared in [&settings, &new] {
-                registry.announce_registries(&compared.policy, &compared.evidence_from);
-            }
+        let loader = TrustedRootLoader::with_client(
+            registry.with_deadline(time_limit).http(),
+            self.rules.trust.offline,
+        );
+        let [policies, new_policies] = Box::pin(load_trusts(&settings, &new, &loader, session)).await?;
+        for compared in settings.0.values().chain(new.0.values()) {
+            registry.announce_registries(&compared.policy, &compared.evidence_from);
+        }
 
-            // Without the trusted roots, no vote can be checked. But an exemption that ends is still a loss.
-            let or_no_trusts = |trusts: Result<NamedTrusts, Error>| {
-                trusts.unwrap_or_else(|error| {
-                    session.warn(&format!("only exemptions are compared: {}", error.to_string_with_causes()));
-                    NamedTrusts::default()
-                })
+        let selector = self.namespace_selector.as_deref();
+        let (images, failure) =
+            match Box::pin(list_needed_images(&client, &settings, &self.namespace, selector)).await {
+                Ok(listed) => listed,
+                Err(error) => return Ok(to_unchecked_output(&error, session)),
             };
-            let (trusts, new_trusts) = match new_trusts {
-                Ok(new_trusts) => (or_no_trusts(settings.load_trusts(&new_loader()).await), new_trusts),
-                failed => (NamedTrusts::default(), or_no_trusts(failed)),
-            };
+        if let Some(failure) = failure {
+            session.warn(&format!("idle workloads are not checked: {}", failure.to_string_with_causes()));
+        }
 
-            let selector = self.namespace_selector.as_deref();
-            let (images, failure) = list_needed_images(&client, &settings, &self.namespace, selector).await?;
-            if let Some(failure) = failure {
-                session.warn(&format!("idle workloads are not checked: {}", failure.to_string_with_causes()));
-            }
-
-            let installed =
-                SettingsJudge { registry: &registry, settings: &settings, trusts: &trusts, time_limit };
-            let upgraded = SettingsJudge { settings: &new, trusts: &new_trusts, ..installed };
-            let findings = compare_answers(&images, &installed, &upgraded, &client, &self.namespace).await;
-            Ok::<_, Error>((findings, adds_withdrawal_or_revocation(&settings.policy, &new.policy)))
-        };
-
-        Ok(match Box::pin(comparison).await {
-            Ok((findings, is_urgent)) => self.to_output(findings, &new, is_urgent, session),
-            Err(error) => {
-                session
-                    .warn(&format!("the running images are not checked: {}", error.to_string_with_causes()));
-                CommandOutput::success(UpgradeCheckReport(None))
-            }
-        })
+        let installed =
+            SettingsJudge { registry: &registry, settings: &settings, policies: &policies, time_limit };
+        let upgraded = SettingsJudge { settings: &new, policies: &new_policies, ..installed };
+        let findings =
+            Box::pin(compare_answers(&images, &installed, &upgraded, &client, &self.namespace)).await;
+        Ok(self.to_output(findings, &settings, &new, session))
     }
 
     async fn find_running_webhook(&self, session: &CommandSession) -> Result<RunningWebhook, Error> {
@@ -169,12 +145,11 @@ impl WebhookCheckArgs {
         Ok(())
     }
 
-    /// `is_urgent` tells whether the policy adds a withdrawal or a revocation.
     fn to_output(
         &self,
         findings: UpgradeFindings,
+        installed: &ComparedSettings,
         new: &ComparedSettings,
-        is_urgent: bool,
         session: &CommandSession,
     ) -> CommandOutput {
         if !findings.newly_enforced.is_empty() {
@@ -184,13 +159,16 @@ impl WebhookCheckArgs {
             ));
         }
 
+        let is_urgent = |image: &str| new.is_urgent_for(image, installed);
+        for UpgradeHarm { description, .. } in list_harms(&findings, new, is_urgent) {
+            session.warn(&format!(
+                "{description}. A policy that adds a withdrawal or a revocation is never refused"
+            ));
+        }
+
         let mut refusals = Vec::new();
-        for UpgradeHarm { description, stops_pods } in list_harms(&findings, new) {
-            if is_urgent {
-                session.warn(&format!(
-                    "{description}. A policy that adds a withdrawal or a revocation is never refused"
-                ));
-            } else if self.refuse_loss && stops_pods {
+        for UpgradeHarm { description, stops_pods } in list_harms(&findings, new, |image| !is_urgent(image)) {
+            if self.refuse_loss && stops_pods {
                 refusals.push(description);
             } else {
                 session.warn(&description);
@@ -207,6 +185,51 @@ impl WebhookCheckArgs {
     }
 }
 
+fn to_unchecked_output(error: &Error, session: &CommandSession) -> CommandOutput {
+    session.warn(&format!("the running images are not checked: {}", error.to_string_with_causes()));
+    CommandOutput::success(UpgradeCheckReport(None))
+}
+
+/// These warnings stop nothing: the end of a withdrawal can be intended, and a stopped rollback blocks later upgrades.
+fn warn_of_ended_protections(ended: &BTreeSet<String>, session: &CommandSession) {
+    for sentence in ended {
+        session.warn(&to_printable_line(sentence));
+    }
+    if !ended.is_empty() {
+        session.warn(
+            "the new settings accept releases or votes that the installed settings refuse. If that is not intended, as \
+             after a rollback, install the current policy again",
+        );
+    }
+}
+
+/// The installed and the new policies with their trusts. Without its trusted roots, a policy cannot check a vote. But an
+/// exemption that ends is still a loss.
+async fn load_trusts<'a>(
+    installed: &'a ComparedSettings,
+    new: &'a ComparedSettings,
+    loader: &TrustedRootLoader,
+    session: &CommandSession,
+) -> Result<[ByProject<TrustedPolicy<'a>>; 2], Error> {
+    let roots = FetchedRoots::fetch(new.0.values().chain(installed.0.values()), loader, &NoMessages).await;
+    let load = async |one| TrustedPolicy::new(one, roots.load_trusts(one, loader, &NoMessages).await);
+    let (installed_policies, new_policies) = (installed.0.map_async(load).await, new.0.map_async(load).await);
+
+    // During an outage of Sigstore, the webhook uses its copy of a known trusted root.
+    let has_new_root = |one: &&TrustedPolicy<'_>| !installed.has_tuf_repositories_of(one.settings);
+    if let Some(failure) = new_policies.values().filter(has_new_root).find_map(|one| one.root_failure.clone())
+    {
+        return Err(failure);
+    }
+
+    let failures =
+        new_policies.values().chain(installed_policies.values()).filter_map(|one| one.root_failure.as_ref());
+    for failure in failures.map(Error::to_string_with_causes).collect::<BTreeSet<_>>() {
+        session.warn(&format!("only exemptions are compared: {failure}"));
+    }
+    Ok([installed_policies, new_policies])
+}
+
 /// A way in which new settings make things worse for running images.
 struct UpgradeHarm {
     description: String,
@@ -214,8 +237,15 @@ struct UpgradeHarm {
     stops_pods: bool,
 }
 
-fn list_harms(findings: &UpgradeFindings, new: &ComparedSettings) -> Vec<UpgradeHarm> {
-    let UpgradeFindings { lost, unready_namespaces, .. } = findings;
+/// The harms to the images for which `is_included` returns true.
+fn list_harms(
+    findings: &UpgradeFindings,
+    new: &ComparedSettings,
+    is_included: impl Fn(&str) -> bool,
+) -> Vec<UpgradeHarm> {
+    let lost: Vec<_> = findings.lost.iter().filter(|lost| is_included(&lost.image)).collect();
+    let unready = findings.unready_namespaces.iter().filter(|(_, image)| is_included(image));
+    let unready_namespaces: BTreeSet<_> = unready.map(|(namespace, _)| namespace).collect();
     let mut harms = Vec::new();
 
     if !lost.is_empty() {

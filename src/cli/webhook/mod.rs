@@ -15,14 +15,16 @@ use quorate_admission::install::{
 };
 use quorate_admission::rules_loader::{AdmissionRulesSource, WebhookSettings};
 use quorate_admission::serve::{WebhookServeRequest, serve_webhook};
+use quorate_clients::registry::Registry;
 use quorate_cluster::install::{CERTIFICATE_SECRET_NAME, WEBHOOK_NAME};
 use quorate_report::ServiceEndedReport;
 use quorate_report::webhook::{self as report, CertificateReport, ManifestsReport};
-use quorate_system::{clock, files};
+use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Repository};
 use url::Url;
 
+use super::cluster_policies::{ProjectsFile, SinglePolicyOptions, read_cluster_file};
 use super::command::{CliCommand, CommandOutput, RunSettings};
 use super::help::{HelpPage, NETWORK_OPTIONS, POLICY_REQUIRED_HELP};
 use super::option_files::format_path;
@@ -108,9 +110,9 @@ struct WebhookManifestsArgs {
     /// Image of quorate, by digest
     #[arg(long, value_name = "IMAGE", value_parser = parse_image_name::<Reference>, env = "QUORATE_WEBHOOK_IMAGE")]
     image: Reference,
-    /// Policy file. The files that it names are included
+    /// Policy file, unless the cluster file has projects. The files that it names are included
     #[arg(long, value_name = "FILE", env = "QUORATE_POLICY")]
-    policy: PathBuf,
+    policy: Option<PathBuf>,
     /// Cluster file (TOML)
     #[arg(long, value_name = "FILE", env = "QUORATE_CLUSTER")]
     cluster: Option<PathBuf>,
@@ -227,10 +229,23 @@ impl WebhookManifestsArgs {
         refuse_unused_options(session)?;
         check_evidence_from(&flatten_lists(&self.evidence_from))?;
 
+        let cluster_file = read_cluster_file(self.cluster.as_deref())?;
+        let options = SinglePolicyOptions {
+            has_root: self.trusted_root.is_some() || self.tuf_url.is_some(),
+            has_vote_repositories: !flatten_lists(&self.evidence_from).is_empty(),
+        };
+        let has_projects = ProjectsFile::find(cluster_file.as_ref(), &options, session)?.is_some();
+        if has_projects && self.monitor {
+            return Err(Error::invalid_request("`--monitor` does not work with the projects of the cluster file").hint(
+                "start `quorate monitor` for each project elsewhere. Then remove the option, and delete the CronJob \
+                 `quorate-monitor`",
+            ));
+        }
+
         let WebhookInstallPlan { installation, warnings } = plan_webhook_install(WebhookInstallRequest {
             image: &self.image,
-            policy: &self.policy,
-            cluster: self.cluster.as_deref(),
+            policy: self.policy.as_deref().filter(|_| !has_projects),
+            cluster: cluster_file.as_ref(),
             trusted_root: self.trusted_root.as_deref(),
             tuf: self.select_tuf_repository(session)?,
             evidence_from: &flatten_lists(&self.evidence_from),
@@ -301,6 +316,9 @@ fn refuse_unused_options(session: &CommandSession) -> Result<(), Error> {
 impl WebhookServeArgs {
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         let registry = session.registry_client(MAX_TIMEOUT_SECONDS)?;
+        let read_settings = || self.read_settings(&registry, session);
+        let settings = read_settings()?;
+
         // Counting the policy's registries would withhold this login, and deny the Pods that need it (invariant 26).
         if registry.has_login_without_host() {
             session.warn(
@@ -309,13 +327,10 @@ impl WebhookServeArgs {
             );
         }
 
-        let source = AdmissionRulesSource {
-            read_settings: &|| self.read_settings(session),
-            is_offline: self.rules.trust.offline,
-            evidence_from: self.rules.announce_vote_repositories(&registry)?,
-        };
+        let source =
+            AdmissionRulesSource { read_settings: &read_settings, is_offline: self.rules.trust.offline };
         let request = WebhookServeRequest {
-            registry,
+            registry: registry.clone(),
             certificate_files: ServerCertificateFiles {
                 certificate: &self.certificate,
                 key: &self.certificate_key,
@@ -329,20 +344,14 @@ impl WebhookServeArgs {
             refuses_only_pods: self.refuse_only_pods,
         };
 
-        serve_webhook(request, source, session.printer, &session.interrupt).await?;
+        serve_webhook(request, settings, source, session.printer, &session.interrupt).await?;
         Ok(CommandOutput::success(ServiceEndedReport(report::render_webhook_ended_json())))
     }
 
-    fn read_settings(&self, session: &CommandSession) -> Result<WebhookSettings, Error> {
-        let policy = self.rules.read_given_file(session)?;
-        let cluster =
-            self.cluster.as_deref().map(|path| files::read_cluster_config(path, &policy)).transpose()?;
-        let trust_sources = self.rules.trust.list_trust_sources(&policy, session)?;
-
+    fn read_settings(&self, registry: &Registry, session: &CommandSession) -> Result<WebhookSettings, Error> {
+        let cluster_file = read_cluster_file(self.cluster.as_deref())?;
         Ok(WebhookSettings {
-            policy,
-            cluster,
-            trust_sources,
+            policies: self.rules.read_webhook_policies(cluster_file.as_ref(), registry, session)?,
             trusted_root_digest: self.rules.trust.hash_trusted_root_file(),
         })
     }

@@ -7,9 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt as _};
+use quorate_admission::policies::PolicySettings;
 use quorate_clients::registry::Registry;
 use quorate_cluster::{
-    AdmissionDecision, ClusterSettings, ImageUse, RepositoryAdmission, RunningImageId, Workload,
+    AdmissionDecision, ByProject, ClusterSettings, ImageUse, RepositoryAdmission, RunningImageId, Workload,
 };
 use quorate_judge::image_parts::resolve_current_digest;
 use quorate_report::audit::{AuditResult, AuditedImage};
@@ -31,6 +32,8 @@ use quorate_judge::answer::{answer_from_error, describe_verdict};
 const IMAGE_TIMEOUT: Duration = Duration::from_secs(150);
 /// How many tags are resolved concurrently.
 const MAX_CONCURRENT_TAGS: usize = 8;
+/// How many projects are checked concurrently. Each has the memory limit of a run.
+const MAX_CONCURRENT_PROJECTS: usize = 4;
 
 /// The settings of the cluster.
 #[derive(Debug, Clone, Copy)]
@@ -41,6 +44,36 @@ pub struct AuditRules<'a> {
     pub cluster: Option<&'a ClusterSettings>,
     /// The trusted roots of the policy.
     pub trusts: &'a NamedTrusts,
+}
+
+/// A policy of a cluster with its trusts.
+pub(crate) struct TrustedPolicy<'a> {
+    pub(crate) settings: &'a PolicySettings,
+    pub(crate) trusts: NamedTrusts,
+    /// Why `trusts` is empty. The images that need votes are then undecided, and exemptions still apply.
+    pub(crate) root_failure: Option<Error>,
+}
+
+impl<'a> TrustedPolicy<'a> {
+    pub(crate) fn new(settings: &'a PolicySettings, trusts: Result<NamedTrusts, Error>) -> Self {
+        Self { settings, root_failure: trusts.as_ref().err().cloned(), trusts: trusts.unwrap_or_default() }
+    }
+
+    pub(crate) fn to_rules(&self) -> AuditRules<'_> {
+        AuditRules {
+            policy: &self.settings.policy,
+            cluster: self.settings.cluster.as_ref(),
+            trusts: &self.trusts,
+        }
+    }
+
+    pub(crate) fn to_request(&self, image: &ImageName) -> Result<CheckRequest, Error> {
+        if let Some(failure) = &self.root_failure {
+            return Err(failure.clone());
+        }
+        let further_vote_repositories = self.settings.evidence_from.clone();
+        Ok(CheckRequest { further_vote_repositories, ..CheckRequest::new(image.clone()) })
+    }
 }
 
 /// Where the audited objects come from.
@@ -97,16 +130,76 @@ impl AuditedImageKey {
 
 /// Checks each distinct image of the workloads. Only contacts repositories that the policy names. `build_request`
 /// creates the verification request for an image.
-pub(crate) async fn check_workloads(
+pub(crate) async fn check_workloads<'a>(
     registry: &Registry,
-    rules: AuditRules<'_>,
+    rules: impl Into<ByProject<AuditRules<'a>>>,
     workloads: Vec<Workload>,
     source: ObjectSource,
     build_request: impl Fn(&ImageName) -> Result<CheckRequest, Error>,
 ) -> AuditResult {
+    let rules = rules.into();
+    let cluster = rules.others().cluster;
+    let registry = &registry.with_mirrors(cluster);
     let to_key = |image_use: &ImageUse| AuditedImageKey::from_use(image_use, source);
-    let checks: BTreeSet<AuditedImageKey> = workloads.iter().flat_map(|one| &one.uses).map(to_key).collect();
-    let registry = &registry.with_mirrors(rules.cluster);
+
+    let mut by_project = BTreeMap::new();
+    for check in workloads.iter().flat_map(|one| &one.uses).map(to_key) {
+        let own =
+            *check.image.as_ref().map_or(rules.others(), |image| rules.select(&image.reference.repository));
+        let project = own.cluster.and_then(ClusterSettings::project_name);
+        by_project.entry(project).or_insert((own, BTreeSet::new())).1.insert(check);
+    }
+
+    // A project whose vote repository hangs must not use up the time of its neighbours.
+    let mut project_checks = Vec::new();
+    for (own, checks) in by_project.into_values() {
+        project_checks.push(Box::pin(check_project(registry, own, checks, &build_request)));
+    }
+    let mut project_results = stream::iter(project_checks).buffer_unordered(MAX_CONCURRENT_PROJECTS);
+    let mut reports = BTreeMap::new();
+    let mut judged_by_name = BTreeMap::new();
+    while let Some(project) = project_results.next().await {
+        reports.extend(project.reports);
+        judged_by_name.extend(project.results);
+    }
+    let (checks, images): (Vec<_>, Vec<_>) = reports.into_iter().unzip();
+
+    let positions: BTreeMap<&AuditedImageKey, usize> = checks.iter().zip(0..).collect();
+    let position_of = |image_use: &ImageUse| positions.get(&to_key(image_use)).copied().unwrap_or_default();
+    let workloads = workloads.into_iter().map(|workload| {
+        let image_positions = workload.uses.iter().map(position_of).collect();
+        (workload, image_positions)
+    });
+
+    let mut judged = BTreeMap::new();
+    for (image, result) in &judged_by_name {
+        judged.entry(image.reference.clone()).or_insert_with(|| result.clone());
+    }
+    let digests = rules.hash_policies(|rules| rules.policy.digest());
+    AuditResult {
+        policy: digests.combined,
+        projects: digests.projects,
+        cluster: cluster.map(ClusterSettings::digest),
+        workloads: workloads.collect(),
+        images,
+        judged,
+        judged_by_name,
+        unchecked: BTreeMap::new(),
+    }
+}
+
+/// The answers for the images of one policy, and the verdicts that have led to them.
+struct ProjectAudit {
+    reports: Vec<(AuditedImageKey, AuditedImage)>,
+    results: BTreeMap<ImageName, Result<VerifiedImage, Error>>,
+}
+
+async fn check_project(
+    registry: &Registry,
+    rules: AuditRules<'_>,
+    checks: BTreeSet<AuditedImageKey>,
+    build_request: impl Fn(&ImageName) -> Result<CheckRequest, Error>,
+) -> ProjectAudit {
     let mut auditor = ImageAuditor {
         registry,
         rules,
@@ -127,29 +220,11 @@ pub(crate) async fn check_workloads(
 
     auditor.resolve_tags_with_exemptions().await;
     let current_tags = auditor.resolve_running_tags(&checks).await;
-    let images: Vec<AuditedImage> =
-        checks.iter().map(|check| auditor.to_image_report(check, &current_tags)).collect();
-
-    let positions: BTreeMap<&AuditedImageKey, usize> = checks.iter().zip(0..).collect();
-    let position_of = |image_use: &ImageUse| positions.get(&to_key(image_use)).copied().unwrap_or_default();
-    let workloads = workloads.into_iter().map(|workload| {
-        let image_positions = workload.uses.iter().map(position_of).collect();
-        (workload, image_positions)
+    let reports = checks.into_iter().map(|check| {
+        let report = auditor.to_image_report(&check, &current_tags);
+        (check, report)
     });
-
-    let mut judged = BTreeMap::new();
-    for (image, result) in &auditor.results {
-        judged.entry(image.reference.clone()).or_insert_with(|| result.clone());
-    }
-    AuditResult {
-        policy: rules.policy.digest(),
-        cluster: rules.cluster.map(ClusterSettings::digest),
-        workloads: workloads.collect(),
-        images,
-        judged,
-        judged_by_name: auditor.results,
-        unchecked: BTreeMap::new(),
-    }
+    ProjectAudit { reports: reports.collect(), results: auditor.results }
 }
 
 /// What the tag of a running image names now.
@@ -356,6 +431,7 @@ impl<F: Fn(&ImageName) -> Result<CheckRequest, Error>> ImageAuditor<'_, F> {
                 .as_ref()
                 .map_or_else(|(written, _)| written.clone(), |image| image.reference.to_string()),
             written_name: image.as_ref().ok().cloned(),
+            project: self.rules.cluster.and_then(ClusterSettings::project_name).map(str::to_owned),
             running: running.clone(),
             answer: decision,
             why,

@@ -8,41 +8,36 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use quorate_admission::api_store::fetch_kept_parts;
+use quorate_admission::policies::{ClusterPolicies, PolicySettings, ProjectReader};
 use quorate_clients::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
 use quorate_clients::kubernetes::workloads::{fetch_checked_namespaces, visit_workloads};
 use quorate_clients::kubernetes::{KubernetesClient, ResourceCollection};
 use quorate_clients::registry::Registry;
-use quorate_clients::sigstore::policy_trusts::{load_policy_trusts, locate_trusted_roots};
-use quorate_clients::sigstore::trust::{BuiltInInstance, TrustedRootLoader, TrustedRootLocation};
+use quorate_clients::sigstore::policy_trusts::locate_trusted_roots;
+use quorate_clients::sigstore::trust::{BuiltInInstance, TrustedRootLocation};
+use quorate_cluster::ended_protections::list_ended_protections;
 use quorate_cluster::install::WEBHOOK_NAME;
 use quorate_cluster::listed_object::{ListedObject, NeededImages};
+use quorate_cluster::name::expand_image_name;
 use quorate_cluster::namespaces::find_enforcement_mode;
-use quorate_cluster::upgrade::InstalledWebhook;
+use quorate_cluster::upgrade::{InstalledWebhook, adds_withdrawal_or_revocation};
 use quorate_cluster::{
-    AdmissionDecision, ClusterSettings, EnforcementMode, ImageCoverage, ImageUse, RunningImageId, Workload,
-    find_image_coverage,
+    AdmissionDecision, ByProject, ClusterSettings, EnforcementMode, ImageCoverage, ImageUse, RunningImageId,
+    Workload, find_image_coverage,
 };
 use quorate_report::webhook::{AffectedImage, UpgradeFindings};
 use quorate_system::clock;
-use quorate_system::messages::NoMessages;
 use quorate_types::error::Error;
 use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository, TagOrDigest};
-use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::Policy;
 use tokio::time::{Instant, timeout_at};
 
-use super::{AuditRules, ObjectSource, check_workloads};
+use super::{ObjectSource, TrustedPolicy, check_workloads};
 use crate::ops::verify::{CheckRequest, VerifySource};
 
 /// The settings that decide which images a webhook admits.
-pub(crate) struct ComparedSettings {
-    pub(crate) policy: Policy,
-    pub(crate) cluster: Option<ClusterSettings>,
-    /// The source of each trust, in the order of the policy.
-    pub(crate) trust_sources: Vec<TrustedRootLocation>,
-    pub(crate) evidence_from: Vec<Repository>,
-}
+pub(crate) struct ComparedSettings(pub(crate) ClusterPolicies);
 
 /// An image that Pods or workloads need.
 pub(crate) struct RunningImage {
@@ -71,7 +66,7 @@ impl RunningImage {
             return false;
         };
 
-        let exemptions = installed.cluster.iter().flat_map(ClusterSettings::exemptions);
+        let exemptions = installed.0.others().cluster.iter().flat_map(ClusterSettings::exemptions);
         let mut digests = exemptions.filter_map(|exemption| exemption.digest);
         digests.any(|digest| installed.exempts(repository, digest) && !new.exempts(repository, digest))
     }
@@ -105,10 +100,18 @@ impl ComparedSettings {
             bytes.map(|bytes| bytes.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
         };
 
+        let cluster_text = read_text("--cluster")?;
+        let with_projects = cluster_text.as_deref().map(ClusterSettings::parse_with_projects).transpose();
+        if let Some(cluster) = &with_projects.map_err(|error| error.to_string())?.flatten() {
+            let read = ProjectReader { cluster, default_root: None, plain_http }
+                .read_all(|path| installed.read_file(path));
+            return read.map(|(policies, _)| Self(policies)).map_err(|error| error.to_string_with_causes());
+        }
+
         let policy = read_text("--policy")?.unwrap_or_default();
         let policy =
             Policy::parse(&policy, |path| installed.read_file(path)).map_err(|error| error.to_string())?;
-        let cluster = read_text("--cluster")?.map(|text| ClusterSettings::parse(&text, &policy));
+        let cluster = cluster_text.map(|text| ClusterSettings::parse(&text, &policy));
         let cluster = cluster.transpose().map_err(|error| error.to_string())?;
 
         let root = locate_installed_root(installed)?;
@@ -121,25 +124,39 @@ impl ComparedSettings {
         let evidence_from =
             evidence_from.collect::<Result<Vec<Repository>, _>>().map_err(|error| error.to_string())?;
 
-        Ok(Self { policy, cluster, trust_sources, evidence_from })
+        Ok(Self(PolicySettings { policy, cluster, trust_sources, evidence_from }.into()))
     }
 
-    pub(crate) async fn load_trusts(&self, loader: &TrustedRootLoader) -> Result<NamedTrusts, Error> {
-        Ok(load_policy_trusts(loader, &self.policy, &self.trust_sources, &NoMessages).await?.0)
+    /// Whether a webhook with these settings has a copy of each TUF repository that the `new` policy needs.
+    pub(crate) fn has_tuf_repositories_of(&self, new: &PolicySettings) -> bool {
+        new.list_tuf_sources()
+            .all(|(source, _)| self.0.values().any(|one| one.trust_sources.contains(source)))
     }
 
-    /// Whether these settings need a TUF repository that the `installed` webhook does not have a copy of.
-    pub(crate) fn adds_tuf_repository(&self, installed: &Self) -> bool {
-        let is_new = |source: &TrustedRootLocation| !installed.trust_sources.contains(source);
-        self.trust_sources.iter().any(|source| source.tuf_url().is_some() && is_new(source))
+    /// The withdrawals, revocations and minimal sequences of the `installed` settings that these settings end.
+    pub(crate) fn list_ended_protections(&self, installed: &Self) -> BTreeSet<String> {
+        let [installed, new] =
+            [installed, self].map(|all| all.0.map(|one| (&one.policy, one.cluster.as_ref())));
+        list_ended_protections(&installed, &new, clock::now())
+    }
+
+    /// Whether the policy for `image` adds a withdrawal or a revocation. That of another project does not count.
+    pub(crate) fn is_urgent_for(&self, image: &str, installed: &Self) -> bool {
+        let repository = expand_image_name(image).map(|image| image.repository);
+        let [before, new] = [installed, self]
+            .map(|all| repository.as_ref().map_or(all.0.others(), |repository| all.0.select(repository)));
+
+        // The earlier withdrawals of a project are not new to a repository that it takes over.
+        let same_project = new.project_name().and_then(|name| installed.0.find(Some(name)));
+        adds_withdrawal_or_revocation(&same_project.unwrap_or(before).policy, &new.policy)
     }
 
     pub(crate) fn enforces(&self, namespace: &str) -> bool {
-        find_enforcement_mode(self.cluster.as_ref(), namespace) == EnforcementMode::Enforce
+        find_enforcement_mode(self.0.others().cluster.as_ref(), namespace) == EnforcementMode::Enforce
     }
 
     fn exempts(&self, repository: &Repository, digest: Digest) -> bool {
-        let Self { policy, cluster, .. } = self;
+        let PolicySettings { policy, cluster, .. } = self.0.select(repository);
         let coverage = find_image_coverage(policy, cluster.as_ref(), repository, Some(digest), clock::now());
         matches!(coverage, ImageCoverage::Exempt(_))
     }
@@ -177,7 +194,9 @@ pub(crate) async fn list_needed_images(
             return;
         }
 
-        let has_rule = |repository: &Repository| installed.policy.find_image_rule(repository).is_some();
+        let has_rule = |repository: &Repository| {
+            installed.0.select(repository).policy.find_image_rule(repository).is_some()
+        };
         for image_use in needed.select(&object, has_rule) {
             let key = (image_use.written.clone(), image_use.running.clone());
             let image_use = ImageUse { can_start: false, ..image_use.clone() };
@@ -195,7 +214,7 @@ pub(crate) async fn list_needed_images(
 pub(crate) struct SettingsJudge<'a> {
     pub(crate) registry: &'a Registry,
     pub(crate) settings: &'a ComparedSettings,
-    pub(crate) trusts: &'a NamedTrusts,
+    pub(crate) policies: &'a ByProject<TrustedPolicy<'a>>,
     /// The time limit of each call of [`Self::judge`].
     pub(crate) time_limit: Duration,
 }
@@ -203,17 +222,13 @@ pub(crate) struct SettingsJudge<'a> {
 impl SettingsJudge<'_> {
     /// The answer for each image, in their order, and whether all were judged within the time limit.
     async fn judge(&self, images: &[&RunningImage], source: &VerifySource) -> (Vec<AffectedImage>, bool) {
-        let ComparedSettings { policy, cluster, evidence_from, .. } = self.settings;
         let build_request = |image: &ImageName| {
-            Ok(CheckRequest {
-                source: source.clone(),
-                further_vote_repositories: evidence_from.clone(),
-                ..CheckRequest::new(image.clone())
-            })
+            let request = self.policies.select(&image.reference.repository).to_request(image)?;
+            Ok(CheckRequest { source: source.clone(), ..request })
         };
 
         let registry = self.registry.with_deadline(self.time_limit);
-        let rules = AuditRules { policy, cluster: cluster.as_ref(), trusts: self.trusts };
+        let rules = self.policies.map(TrustedPolicy::to_rules);
         let uses = images.iter().map(|image| image.image_use.clone()).collect();
         let workloads = vec![Workload { uses, ..Workload::default() }];
         let audit =
@@ -277,9 +292,8 @@ pub(crate) async fn compare_answers(
             _ if is_enforced => {
                 let switches_to_enforce =
                     |name: &&String| new.settings.enforces(name) && !installed.settings.enforces(name);
-                findings
-                    .unready_namespaces
-                    .extend(after.namespaces.iter().filter(switches_to_enforce).cloned());
+                let unready = after.namespaces.iter().filter(switches_to_enforce);
+                findings.unready_namespaces.extend(unready.map(|name| (name.clone(), after.image.clone())));
                 findings.newly_enforced.push(after);
             }
             _ => {}

@@ -3,11 +3,13 @@
 {{- if not (regexMatch "@sha256:[0-9a-f]{64}$" .Values.image) -}}
   {{- fail "`image` needs a digest, because tags can move. `quorate resolve IMAGE` prints the digest" -}}
 {{- end -}}
-{{- if not .Values.policy -}}
-  {{- fail "the policy is missing. Add `--set-file policy=quorate.toml`" -}}
+{{- if (fromToml .Values.cluster).project -}}
+  {{- include "quorate.validateProjects" . -}}
+{{- else if not .Values.policy -}}
+  {{- fail "the policy is missing. Add `--set-file policy=quorate.toml`, or a cluster file with `[[project]]`" -}}
 {{- end -}}
 {{- $files := include "quorate.files" . | fromJson -}}
-{{- range include "quorate.policyPaths" . | fromJsonArray -}}
+{{- range include "quorate.policyPaths" .Values.policy | fromJsonArray -}}
   {{- if not (or (hasKey $files .) (hasKey $files (clean . | trimPrefix "/etc/quorate/"))) -}}
     {{- fail (printf "the policy names the file `%s`. Add `--set-file 'files.%s=%s'`" . (replace "." "\\." .) .) -}}
   {{- end -}}
@@ -36,9 +38,38 @@
 {{- end -}}
 {{- end -}}
 
-{{/* The files without which the policy does not load, as a JSON array. A running webhook would keep its old policy. */}}
+{{/* Stops with a message if the values do not fit the projects of the cluster file. */}}
+{{- define "quorate.validateProjects" -}}
+{{- if .Values.policy -}}
+  {{- fail "`policy` does not work with the projects of the cluster file. Remove it, and put each project's policy into `files`" -}}
+{{- end -}}
+{{- if or .Values.trustedRoot .Values.tufUrl .Values.evidenceFrom -}}
+  {{- fail "`trustedRoot`, `tufUrl` and `evidenceFrom` do not work with the projects of the cluster file. Remove them, and set `trusted_root`, `tuf` or `votes_from` in each `[[project]]` that needs them" -}}
+{{- end -}}
+{{- if .Values.monitor.enabled -}}
+  {{- fail "`monitor.enabled` does not work with the projects of the cluster file. Start `quorate monitor` for each project elsewhere, and then remove this value" -}}
+{{- end -}}
+{{- range $project := (fromToml .Values.cluster).project -}}
+  {{- $policy := printf "projects/%s/quorate.toml" (toString $project.name) -}}
+  {{- $paths := list $policy $project.trusted_root $project.tuf_root | compact -}}
+  {{- range include "quorate.policyPaths" (get $.Values.files $policy) | fromJsonArray -}}
+    {{- $paths = append $paths (print (dir $policy) "/" .) -}}
+  {{- end -}}
+  {{- range $paths -}}
+    {{- $path := clean . -}}
+    {{- if not (hasKey $.Values.files $path) -}}
+      {{- fail (printf "the project `%s` needs the file `%s`. Add `--set-file 'files.%s=%s'`" (toString $project.name) $path (replace "." "\\." $path) $path) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end -}}
+
+{{/*
+The files without which a policy does not load, as a JSON array: include "quorate.policyPaths" TEXT
+A running webhook would keep its old policy.
+*/}}
 {{- define "quorate.policyPaths" -}}
-{{- $policy := fromToml .Values.policy -}}
+{{- $policy := fromToml . -}}
 {{- $paths := list -}}
 {{- range $policy.builder -}}
   {{- range append (.keys | default list) . -}}
@@ -146,8 +177,10 @@
 
 {{/* The arguments that the webhook and all jobs have, as items of a list. */}}
 {{- define "quorate.commonArguments" -}}
+{{- if .Values.policy -}}
 - --policy
 - /etc/quorate/quorate.toml
+{{- end }}
 {{- if .Values.trustedRoot }}
 - --trusted-root
 - /etc/quorate/trusted_root.json

@@ -56,7 +56,7 @@ fn only_a_workload_that_replaces_no_pods_is_admitted_before_its_image_is_read() 
     assert_denied(&review(&deployment(&[&env.reference("old")]), &chart[0]), "try again");
 
     reads.open();
-    assert_denied(&replica.validate(&images[0]), "`quorate verify");
+    assert_denied(&replica.validate(&images[0]), "in the project's checkout, `quorate verify");
 }
 
 #[test]

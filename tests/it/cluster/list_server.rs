@@ -3,13 +3,14 @@
 #![cfg(unix)]
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::process::Command;
 use std::sync::{Arc, Mutex};
 
 use quorate_bed::{CannedResponse, ManualServer};
-use quorate_support::TestEnv;
 use quorate_support::waiting::poll_until;
 use quorate_support::webhook_client::pod_with_image;
 use quorate_support::webhook_replica::WebhookReplica;
+use quorate_support::{ProgramOutput, TestEnv};
 use serde_json::{Value, json};
 
 /// An API server that lists and returns objects, and receives Events.
@@ -81,6 +82,20 @@ impl ListServer {
         self.state.lock().unwrap().objects.entry(resource).or_default().push(object);
     }
 
+    /// Adds the Deployment and the `ConfigMap` that this command of `quorate` prints for `cluster.toml`.
+    pub(super) fn install_webhook(&self, quorate: &mut Command) {
+        let image = format!("--image=ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
+        quorate.args(["webhook", "manifests", &image, "--cluster=cluster.toml", "--output=json"]);
+        let objects: Value =
+            serde_json::from_str(&ProgramOutput::from_command(quorate).exits(0).stdout).unwrap();
+
+        for (kind, resource) in [("Deployment", "deployments"), ("ConfigMap", "configmaps")] {
+            let object = objects["items"].as_array().unwrap().iter().find(|object| object["kind"] == kind);
+            self.state.lock().unwrap().objects.remove(resource);
+            self.add(resource, "quorate", "quorate", object.unwrap().clone());
+        }
+    }
+
     pub(super) fn deny(&self, resource: Option<&'static str>) {
         self.state.lock().unwrap().denied_resource = resource;
     }
@@ -104,8 +119,17 @@ pub(super) fn start_env(cluster: &str) -> (TestEnv, ListServer) {
     (env, server)
 }
 
-pub(super) fn start_replica(env: &TestEnv, options: &[&str]) -> WebhookReplica {
+/// The command of a replica without a store. In a cluster with projects, the cluster file names the trusted roots.
+pub(super) fn replica_command(env: &TestEnv) -> Command {
     let mut command = WebhookReplica::command(env, "only", "hook");
+    if env.path("projects").exists() {
+        command.env_remove("QUORATE_TRUSTED_ROOT");
+    }
+    command
+}
+
+pub(super) fn start_replica(env: &TestEnv, options: &[&str]) -> WebhookReplica {
+    let mut command = replica_command(env);
     command.arg("--vote-store=quorate").args(options);
     WebhookReplica::start(env, "hook", command.env("KUBECONFIG", "kubeconfig"))
 }

@@ -259,8 +259,9 @@ fn the_printed_command_of_a_refusal_runs() {
     {
         let line = node.pull_with(name, &short.digest, &[]).exits(1).stdout;
         let command = line.split('`').find_map(|part| part.strip_prefix("quorate verify ")).unwrap();
-        assert_eq!(command, expected);
-        node.env.quorate(&["verify", command]).exits(1);
+        assert_eq!(command, format!("{expected} --policy quorate.toml"));
+        ProgramOutput::from_command(&mut node.env.example_command(&format!("quorate verify {command}")))
+            .exits(1);
     }
 }
 

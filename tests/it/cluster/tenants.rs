@@ -17,7 +17,8 @@ use quorate_support::webhook_replica::WebhookReplica;
 use quorate_support::{AMD64, OTHER_NAR_HASH, Release, TestEnv, build_image};
 use serde_json::{Value, json};
 
-use super::list_server::{start_env, start_replica, workload_with_image};
+use super::list_server::{replica_command, start_env, start_replica, workload_with_image};
+use super::project_env::move_policy_into_project;
 
 /// The refresh reads each used image within ten seconds.
 const CLUSTER: &str = "version = 1\nmode = \"enforce\"\nstale = \"4m\"\n";
@@ -61,7 +62,18 @@ fn count_requested_tags(env: &TestEnv, prefix: &str) -> usize {
 
 #[test]
 fn a_hostile_tenant_neither_steers_nor_stops_the_check() {
+    try_to_steer_and_stop(|_| {});
+}
+
+#[test]
+fn a_hostile_tenant_neither_steers_nor_stops_the_check_of_a_project() {
+    try_to_steer_and_stop(move_policy_into_project);
+}
+
+/// `arrange` can change the settings of the cluster.
+fn try_to_steer_and_stop(arrange: fn(&TestEnv)) {
     let (env, server) = start_env(CLUSTER);
+    arrange(&env);
     let registry = &env.bed.registry;
     let [running, named, later, first_disputed, second_disputed] =
         ["1", "2", "3", "4", "5"].map(|number| approve(&env, number));
@@ -152,15 +164,25 @@ fn tag_path(release: &Release) -> String {
 
 #[test]
 fn a_hostile_tenant_delays_the_read_of_a_disputed_image_only_by_its_turns() {
+    try_to_delay_a_dissent(|_| {});
+}
+
+#[test]
+fn a_hostile_tenant_delays_the_read_in_a_project_only_by_its_turns() {
+    try_to_delay_a_dissent(move_policy_into_project);
+}
+
+fn try_to_delay_a_dissent(arrange: fn(&TestEnv)) {
     let (env, _server) = start_env("version = 1\nmode = \"enforce\"\n");
     let env = env.with_one_platform();
     env.edit_policy("acme/app", "acme/*");
+    arrange(&env);
     let registry = &env.bed.registry;
     let hostile = ["h0", "h1", "h2", "h3", "h4", "h5", "h6"].map(|name| approve_in(&env, name, "a"));
     let second_tag = approve_in(&env, "h0", "b");
     let disputed = ["first", "second"].map(|name| approve_in(&env, name, "a"));
 
-    let start = || WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "only", "hook"));
+    let start = || WebhookReplica::start(&env, "hook", &mut replica_command(&env));
     let replica = start();
     for release in hostile.iter().chain([&second_tag]).chain(&disputed) {
         assert_eq!(replica.pin(&release.reference).as_ref(), Some(&release.digest));
@@ -231,8 +253,18 @@ fn a_hostile_tenant_delays_the_read_of_a_disputed_image_only_by_its_turns() {
 
 #[test]
 fn approved_images_start_on_both_paths_while_the_registry_hangs() {
+    start_images_while_the_registry_hangs(|_| {});
+}
+
+#[test]
+fn approved_images_of_a_project_start_while_the_registry_hangs() {
+    start_images_while_the_registry_hangs(move_policy_into_project);
+}
+
+fn start_images_while_the_registry_hangs(arrange: fn(&TestEnv)) {
     let (env, _server) = start_env("version = 1\nmode = \"enforce\"\n");
-    let start = || WebhookReplica::start(&env, "hook", &mut WebhookReplica::command(&env, "only", "hook"));
+    arrange(&env);
+    let start = || WebhookReplica::start(&env, "hook", &mut replica_command(&env));
     // One image more than a namespace reads at a time.
     let images = ["1", "2", "3"].map(|number| pinned_name(&approve(&env, number)));
     let replica = start();

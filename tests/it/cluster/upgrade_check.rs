@@ -5,21 +5,14 @@ use std::fs;
 use quorate_bed::Fault;
 use quorate_support::webhook_client::pod_with_image;
 use quorate_support::{ProgramOutput, TestEnv};
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::list_server::{ListServer, start_env, workload_with_image};
 
 /// Starts a cluster whose webhook has the policy of the environment, and the cluster file `settings`.
 fn start_installed(settings: &str) -> (TestEnv, ListServer) {
     let (env, server) = start_env(settings);
-    let image = format!("--image=ghcr.io/acme/quorate@sha256:{}", "a".repeat(64));
-    let printed = env.quorate(&["webhook", "manifests", &image, "--cluster=cluster.toml", "--output=json"]);
-    let objects: Value = serde_json::from_str(&printed.exits(0).stdout).unwrap();
-
-    for (kind, resource) in [("Deployment", "deployments"), ("ConfigMap", "configmaps")] {
-        let object = objects["items"].as_array().unwrap().iter().find(|object| object["kind"] == kind);
-        server.add(resource, "quorate", "quorate", object.unwrap().clone());
-    }
+    server.install_webhook(&mut env.command(&[]));
     (env, server)
 }
 
@@ -81,6 +74,40 @@ hint: correct the settings, or exempt or replace these images first. If the refu
     check_new_settings(&env, &switched, &["--refuse-loss", "--policy=urgent.toml"])
         .exits(0)
         .notes("`jobs`, `shop`. A policy that adds a withdrawal or a revocation is never refused");
+}
+
+#[test]
+fn a_rollback_gets_a_warning_for_each_protection_that_it_ends() {
+    let (env, server) = start_env("version = 1\nmode = \"enforce\"\n");
+    let release = env.approved_candidate("git-1", "1");
+    env.write("earlier.toml", env.read_policy());
+    env.add_rules("min_sequence = 7");
+    env.withdraw(&release);
+    env.add_builder_fields("basement", "revoked = \"compromised\"");
+    server.install_webhook(&mut env.command(&[]));
+
+    let check = |policy: &str| {
+        check_new_settings(&env, "version = 1\nmode = \"enforce\"\n", &["--refuse-loss", policy])
+    };
+    check("--policy=earlier.toml").exits(0).shows(snapbox::str![[r#"
+--- stdout
+0 of 0 running images would lose the approval.
+--- stderr
+warning: `min_sequence` of `server1.example/acme/app` would fall from 7 to 0
+warning: a revocation of the builder `basement` would end, so that its revoked votes count again
+warning: the withdrawal of sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa in `server1.example/acme/app` would end (withdrawn)
+warning: the new settings accept releases or votes that the installed settings refuse. If that is not intended, as after a rollback, install the current policy again
+--- exit code 0
+
+"#]]);
+    assert_eq!(check("--policy=quorate.toml").exits(0).stderr, "");
+
+    // No tenant can hide the warnings by breaking the list of Pods.
+    server.deny(Some("pods"));
+    check("--policy=earlier.toml")
+        .exits(0)
+        .notes("the running images are not checked")
+        .notes("the withdrawal of");
 }
 
 #[test]

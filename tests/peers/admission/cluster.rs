@@ -14,6 +14,7 @@ use super::complete_cluster::{
     Cluster, MISSING_VOTE, REPLICAS, Release, cluster_trial, pod_spec, read_blocks,
 };
 use super::neighbours::fit_neighbours;
+use super::projects::move_to_projects;
 
 const TWO_BUILDERS: [&str; 2] = ["github", "garnix"];
 const READ_UPGRADE_CHECK: &str =
@@ -26,6 +27,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         cluster_trial(peers, "cluster::helm_installs_upgrades_and_removes_the_webhook", manage_with_helm),
         cluster_trial(peers, "cluster::the_pods_of_the_chart_use_a_credential_helper", use_helper_in_pods),
         cluster_trial(peers, "cluster::sidecars_rewritten_images_and_mirrors_work", fit_neighbours),
+        cluster_trial(peers, "cluster::one_policy_becomes_two_projects", move_to_projects),
         cluster_trial(peers, "outages::the_webhook_survives_dead_nodes_and_a_power_cut", survive_outages),
     ]
 }
@@ -275,6 +277,8 @@ fn assert_withdrawal_is_not_blocked(cluster: &Cluster, install: &str, release: &
     cluster.wait_for_answer(&release.reference, "refused");
 
     cluster.run_script("helm rollback quorate --namespace quorate --wait");
+    let log = cluster.kubectl(READ_UPGRADE_CHECK);
+    assert!(log.contains("would end (CVE-2026-1234)"), "{log}");
     cluster.wait_for_answer(&release.reference, "met");
 }
 

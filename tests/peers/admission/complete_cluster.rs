@@ -150,7 +150,11 @@ impl Cluster {
 
     /// Pushes the candidate `git-COMMIT`, with the votes of these builders.
     pub(crate) fn release(&self, commit: &str, builders: &[&str]) -> Release {
-        let (image, reference) = (build_idle_image(commit), format!("{REPOSITORY}:git-{commit}"));
+        self.release_in(REPOSITORY, commit, builders)
+    }
+
+    pub(crate) fn release_in(&self, repository: &str, commit: &str, builders: &[&str]) -> Release {
+        let (image, reference) = (build_idle_image(commit), format!("{repository}:git-{commit}"));
         self.env.write("app.tar", image.docker_archive());
         self.run_script(&format!(
             "quorate push app.tar {reference}-image; quorate assemble {reference} {reference}-image --digest-file=digest"

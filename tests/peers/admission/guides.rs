@@ -30,6 +30,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
             list_unapproved_images(bash);
         }),
         peers.trial("guides::a_pull_request_cannot_approve_its_own_image", [], |[]| check_pull_requests()),
+        peers.trial("guides::a_pull_request_cannot_change_its_own_project", [], |[]| {
+            check_pull_requests_with_projects();
+        }),
         peers.trial("guides::the_updaters_only_select_versions", [], |[]| filter_tags_of_a_release()),
     ]
 }
@@ -166,4 +169,43 @@ fn check_pull_requests() {
     check(&candidate.reference).exits(0);
     check("nginx").exits(0);
     check_after("touch .argocd-source-app.yaml").exits(1);
+}
+
+fn check_pull_requests_with_projects() {
+    let env = TestEnv::start();
+    let project = format!("[[project]]\nname = \"shop\"\nrepositories = [{:?}]\n", env.repository());
+    env.write("cluster.toml", format!("{CLUSTER}{project}trusted_root = \"root.json\"\n"));
+    let candidate = env.candidate_with_one_vote("refs/heads/main", "1");
+    env.write("pod.json", pod_with_image(&candidate.reference).to_string());
+
+    let read_block =
+        |part| read_printed_block("guides/gitops.md", part).replace(" --policy quorate.toml", "");
+    let (generate, script) = (read_block("> quorate/quorate.yaml"), read_block("quorate audit"));
+    let settings = format!(
+        r#"IMAGE=other.test/quorate@{}; unset QUORATE_TRUSTED_ROOT
+        git() {{ command git -c user.name=a -c user.email=a@r.example "$@"; }}
+        kubectl() {{ cat pod.json; }}"#,
+        candidate.digest
+    );
+    let commit = format!(
+        "{settings}
+        mkdir -p quorate projects/shop; cp quorate.toml *.pub projects/shop
+        {generate}
+        git init --initial-branch main
+        git add quorate projects cluster.toml root.json pod.json
+        git commit --message cluster
+        git clone . job/checkout"
+    );
+    run_script(&env, &commit).exits(0);
+    let check_after = |steps: &str| {
+        let commit = "git add --all; git commit --quiet --allow-empty --message change";
+        run_script(&env, &format!("{settings}\ncd job/checkout\n{steps}\n{commit}\n{script}"))
+    };
+
+    // The lower quorum passes alone, but approves no image of its own pull request.
+    env.write("job/checkout/projects/shop/quorate.toml", env.policy_text(1));
+    check_after(&generate).exits(0);
+    check_after("touch other.yaml").exits(1).notes("did not pass");
+    env.vote(&candidate, "garnix", "refs/heads/main", "1");
+    check_after("").exits(0);
 }

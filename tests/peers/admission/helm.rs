@@ -48,6 +48,9 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial("helm::each_file_of_the_policy_is_required", PEERS, |programs| {
             require_policy_files(&Chart::new(programs));
         }),
+        peers.trial("helm::projects_have_the_objects_of_webhook_manifests", PEERS, |programs| {
+            render_projects(&Chart::new(programs));
+        }),
         peers.trial("helm::wrong_values_are_refused", PEERS, |programs| refuse_values(&Chart::new(programs))),
         peers.trial(
             "helm::alerts_begin_in_prometheus",
@@ -89,8 +92,11 @@ impl<'a> Chart<'a> {
     fn run(&self, command: &[&str], more: &Value) -> ProgramOutput {
         let keys =
             ["github.key.pub", "garnix.key.pub", "keys/at_home.pub"].map(|path| (path, self.read(path)));
-        let required =
-            json!({ "image": IMAGE, "policy": self.read("quorate.toml"), "files": Value::from_iter(keys) });
+        let required = if self.env.path("projects").exists() {
+            json!({ "image": IMAGE })
+        } else {
+            json!({ "image": IMAGE, "policy": self.read("quorate.toml"), "files": Value::from_iter(keys) })
+        };
         self.env.write("required.json", required.to_string());
         self.env.write("more.json", more.to_string());
         let arguments = [command, &[CHART, "--values=required.json", "--values=more.json"]].concat();
@@ -171,6 +177,54 @@ fn remove_additions_of_chart(objects: &mut Objects) {
     let metadata = &mut objects.get_mut("Deployment/quorate").unwrap()["spec"]["template"]["metadata"];
     metadata["annotations"].as_object_mut().unwrap().remove("quorate.dev/files").unwrap();
     metadata.as_object_mut().unwrap().retain(|_, value| *value != json!({}));
+}
+
+fn render_projects(chart: &Chart<'_>) {
+    let table = |name: &str| {
+        format!(
+            "[[project]]\nname = \"{name}\"\nrepositories = [\"r.test/{name}/*\"]\ntrusted_root = \"./root.json\"\n"
+        )
+    };
+    let cluster = format!("version = 1\n{}{}", table("shop"), table("search"));
+    chart.env.write("cluster.toml", &cluster);
+
+    let mut files = json!({ "root.json": chart.read("root.json") });
+    for name in ["quorate.toml", "github.key.pub", "garnix.key.pub", "keys/at_home.pub"] {
+        for project in ["shop", "search"] {
+            let path = format!("projects/{project}/{name}");
+            fs::create_dir_all(chart.env.path(&format!("projects/{project}/keys"))).unwrap();
+            chart.env.write(&path, chart.read(name));
+            files[path] = chart.read(name).into();
+        }
+    }
+    let values = json!({ "cluster": cluster, "files": files, "audit": { "enabled": true } });
+
+    for (field, value, message) in [
+        ("policy", chart.read("quorate.toml").into(), "`policy` does not work with the projects"),
+        ("trustedRoot", "{}".into(), "do not work with the projects"),
+        ("evidenceFrom", json!(["r.test/votes"]), "do not work with the projects"),
+        ("monitor", json!({ "enabled": true }), "`monitor.enabled` does not work with the projects"),
+    ] {
+        let mut wrong = values.clone();
+        wrong[field] = value;
+        chart.run(&["template"], &wrong).exits(1).notes(message);
+    }
+    for path in ["projects/search/quorate.toml", "projects/shop/keys/at_home.pub", "root.json"] {
+        let mut wrong = values.clone();
+        wrong["files"].as_object_mut().unwrap().remove(path).unwrap();
+        let option = format!("--set-file 'files.{}={path}'", path.replace('.', r"\."));
+        chart.run(&["template"], &wrong).exits(1).notes(&option);
+    }
+
+    let mut command =
+        chart.env.command(&["webhook", "manifests", "--image", IMAGE, "--cluster=cluster.toml", "--audit"]);
+    let printed = ProgramOutput::from_command(command.env_remove("QUORATE_TRUSTED_ROOT")).exits(0).stdout;
+    let mut printed = chart.parse(&printed);
+    printed.remove("Namespace/quorate");
+    let mut rendered = chart.render("quorate", &values);
+    remove_additions_of_chart(&mut rendered);
+    assert!(printed["ConfigMap/quorate"]["data"]["projects_2f_search_2f_github.key.pub"].is_string());
+    assert_eq!(rendered, printed);
 }
 
 fn set_values(chart: &Chart<'_>) {

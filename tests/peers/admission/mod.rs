@@ -11,5 +11,6 @@ pub(crate) mod kubectl_manifests;
 pub(crate) mod kubernetes;
 pub(crate) mod large_chart;
 pub(crate) mod neighbours;
+pub(crate) mod projects;
 pub(crate) mod upgrade_check;
 pub(crate) mod vote_store;

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use quorate_clients::kubernetes::{KubernetesClient, ResourceCollection};
+use quorate_cluster::ByProject;
 use quorate_cluster::kept::{KeptVotes, KeptVotesHeader};
 use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_judge::image_parts::fetch_required_manifest;
@@ -25,7 +26,7 @@ const WRITE_ATTEMPTS: usize = 4;
 
 /// Writes the dissents of an audit to the store in `namespace`. Returns a note for each failure.
 pub async fn store_audit_dissents(
-    context: &JudgingContext<'_>,
+    contexts: &ByProject<JudgingContext<'_>>,
     client: &KubernetesClient,
     namespace: &str,
     audit: &AuditResult,
@@ -40,7 +41,10 @@ pub async fn store_audit_dissents(
     let mut notes = Vec::new();
     for image in disputed {
         for attempt in 1..=WRITE_ATTEMPTS {
-            let context = context.with_deadline(READ_TIMEOUT).with_purpose(VotePurpose::LastingResult);
+            let context = contexts
+                .select(&image.repository)
+                .with_deadline(READ_TIMEOUT)
+                .with_purpose(VotePurpose::LastingResult);
             match Box::pin(store_dissent(&context, client, &entries, &image)).await {
                 Ok(()) => {}
                 // A conflict: another client has written the entry since it was read.

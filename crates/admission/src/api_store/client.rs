@@ -111,7 +111,8 @@ impl KubernetesVoteStore {
         rules: &AdmissionRules,
     ) -> Result<bool, Error> {
         let import = |entry| {
-            block_in_place(|| import_entry_into(folder, rules, &entry, &self.identity.current_key())).result
+            block_in_place(|| import_entry_into(folder, |_| rules, &entry, &self.identity.current_key()))
+                .result
         };
 
         if let TagOrDigest::Digest(_) = image.target {

@@ -2,6 +2,7 @@
 
 use quorate_cluster::kept::KeptVotes;
 use quorate_types::error::Error;
+use quorate_types::oci::Repository;
 
 use super::entry::{VoteStoreObject, parse_image_key};
 use crate::rules::AdmissionRules;
@@ -23,10 +24,10 @@ impl EntryImport {
     }
 }
 
-/// Adds the votes of an entry to `folder`. This blocks the thread.
-pub(super) fn import_entry_into(
+/// Adds the votes of an entry to `folder`. `select_rules` returns the rules for its repository. This blocks the thread.
+pub(super) fn import_entry_into<'a>(
     folder: &VoteFolder,
-    rules: &AdmissionRules,
+    select_rules: impl FnOnce(&Repository) -> &'a AdmissionRules,
     entry: &VoteStoreObject,
     replica_key: &ReplicaKey,
 ) -> EntryImport {
@@ -38,10 +39,13 @@ pub(super) fn import_entry_into(
     let has_dissent = entry.claims_dissent();
     let (authentic, result) = match kept {
         Some(kept) if entry.is_authentic(replica_key) => {
+            let rules = select_rules(&kept.about.repository);
             let votes = SharedVotes { kept, has_dissent };
             (Some(votes.clone()), import_replica_votes(folder, rules, votes))
         }
-        Some(kept) if has_dissent => (None, import_foreign_dissent(folder, rules, &kept)),
+        Some(kept) if has_dissent => {
+            (None, import_foreign_dissent(folder, select_rules(&kept.about.repository), &kept))
+        }
         _ => (None, Ok(())),
     };
 

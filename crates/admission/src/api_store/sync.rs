@@ -270,7 +270,13 @@ impl VoteStoreSync {
     ) -> Result<Option<SharedVotes>, Error> {
         let copy = entry.clone();
         let import = self.run_blocking(move |guard, replica_key| {
-            import_entry_into(guard.vote_folder(), &guard.rules(), &copy, replica_key)
+            let rules = guard.cluster_rules();
+            import_entry_into(
+                guard.vote_folder(),
+                |repository| rules.rules_for(repository),
+                &copy,
+                replica_key,
+            )
         });
         let EntryImport { authentic, content_bytes, result: imported } =
             import.await.unwrap_or_else(EntryImport::from_error);
@@ -500,7 +506,9 @@ fn encode_votes(
 
     let mut entry = encode(&votes)?;
     if entry.data_bytes() > MAX_DATA_BYTES && votes.has_dissent {
-        votes.kept = reduce_votes_to_size(&guard.rules(), &votes.kept, MAX_DATA_BYTES / 2);
+        let rules = &guard.generation_for(&image.repository).rules;
+        rules.check_can_verify(&image.repository)?;
+        votes.kept = reduce_votes_to_size(rules, &votes.kept, MAX_DATA_BYTES / 2);
         entry = encode(&votes)?;
     }
 

@@ -20,7 +20,8 @@ use quorate_types::text::truncate_explanation;
 
 use super::listed_names::ListedNames;
 use crate::admit::AdmissionGuard;
-use crate::rules::{AdmissionRules, digest_in};
+use crate::cluster_rules::ClusterRules;
+use crate::rules::digest_in;
 use crate::used_images::{ListedUse, MAX_USED_NAMES, RefusedName, RunningPod};
 use crate::{ClusterAccess, EVENT_SOURCE};
 
@@ -32,7 +33,7 @@ const MAX_EVENTS: usize = 1_000;
 /// The images of a cluster's objects.
 pub(crate) struct ImageList<'a> {
     guard: &'a AdmissionGuard,
-    rules: &'a AdmissionRules,
+    rules: &'a ClusterRules,
     namespaces: CheckedNamespaces,
     listed_at: Timestamp,
     needed: NeededImages,
@@ -55,7 +56,7 @@ struct Revision {
 pub(super) async fn list_images<'a>(
     cluster: &ClusterAccess,
     guard: &'a AdmissionGuard,
-    rules: &'a AdmissionRules,
+    rules: &'a ClusterRules,
 ) -> Result<(ImageList<'a>, Option<Error>), Error> {
     let ClusterAccess { client, namespace, namespace_selector } = cluster;
     let namespaces = fetch_checked_namespaces(client, namespace, namespace_selector.as_deref()).await;
@@ -80,7 +81,7 @@ pub(super) async fn list_images<'a>(
 impl<'a> ImageList<'a> {
     pub(crate) fn new(
         guard: &'a AdmissionGuard,
-        rules: &'a AdmissionRules,
+        rules: &'a ClusterRules,
         namespaces: CheckedNamespaces,
     ) -> Self {
         Self {
@@ -158,7 +159,7 @@ impl<'a> ImageList<'a> {
     /// Gives the images that an object needs the mode of its namespace, and plans the Events of the refused ones.
     fn add_needed_images(&mut self, object: &ListedObject) {
         let rules = self.rules;
-        let mode = self.namespaces.find_mode(rules.cluster.as_ref(), object.namespace());
+        let mode = self.namespaces.find_mode(rules.common().cluster.as_ref(), object.namespace());
 
         let needed = self.needed.select(object, |repository| rules.needs_votes(repository));
         if object.has_too_many_images && !needed.is_empty() {

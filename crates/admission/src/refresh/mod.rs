@@ -15,7 +15,7 @@ use std::mem::take;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join5;
+use futures_util::future::{join_all, join5};
 use prometheus_client::metrics::gauge::Gauge;
 use quorate_clients::kubernetes::KubernetesError;
 use quorate_system::clock;
@@ -29,10 +29,10 @@ use tokio::time::{sleep, timeout};
 
 use super::ClusterAccess;
 use super::admit::AdmissionGuard;
-use super::rules::AdmissionRules;
+use super::cluster_rules::ClusterRules;
 use super::used_images::UsedImage;
 use super::vote_cache::{
-    CachedImage, NameKind, READ_TIMEOUT, ReadOutcome, RulesGeneration, is_access_failure,
+    CachedImage, NameKind, ProjectRegistry, READ_TIMEOUT, ReadOutcome, RulesGeneration, is_access_failure,
 };
 
 /// If the cluster cannot be listed, an image counts as used for this long after its last request.
@@ -44,10 +44,10 @@ const MAX_READ_INTERVAL: Duration = Duration::from_secs(1);
 /// The pause between two probes of a registry that is down.
 const PROBE_INTERVAL: Duration = Duration::from_secs(3);
 
-/// The images of one registry that are read in turn.
+/// The images of one project in one registry that are read in turn.
 #[derive(PartialEq, Eq, Hash)]
 pub(super) struct ReadQueue {
-    registry: String,
+    registry: ProjectRegistry,
     /// The refresh of all other images can take minutes, so refused images have a queue of their own.
     is_for_refused: bool,
     /// Any tenant can add new names that hang, which must not delay the kept ones.
@@ -84,27 +84,48 @@ impl ImageRefresher {
                 self.list_forever(cluster, &list_is_current).await;
             }
         };
-        let judge = async {
-            loop {
-                self.correct_kept_tags().await;
-                self.judge_needed_images().await;
-                sleep(self.round_interval()).await;
-            }
-        };
         let probe = async {
             loop {
                 sleep(PROBE_INTERVAL).await;
-                self.guard.votes.probe_registries(&self.guard.generation()).await;
+                let rules = self.guard.cluster_rules();
+                join_all(rules.generations().map(|generation| self.guard.votes.probe_registries(generation)))
+                    .await;
             }
         };
         // Behind a firewall, each of these probes runs out of time. That must not delay the end of an outage.
         let probe_silent = async {
             loop {
                 sleep(PROBE_INTERVAL).await;
-                self.guard.votes.probe_silent_registries(&self.guard.generation()).await;
+                let rules = self.guard.cluster_rules();
+                join_all(
+                    rules
+                        .generations()
+                        .map(|generation| self.guard.votes.probe_silent_registries(generation)),
+                )
+                .await;
             }
         };
-        join5(list, self.read_forever(), judge, probe, probe_silent).await;
+        join5(list, self.read_forever(), self.judge_forever(), probe, probe_silent).await;
+    }
+
+    /// Each project has its own task, because a decision can wait for a release log.
+    async fn judge_forever(self: &Arc<Self>) {
+        let mut tasks: HashMap<Option<String>, JoinHandle<()>> = HashMap::new();
+        loop {
+            self.correct_kept_tags().await;
+
+            tasks.retain(|_, task| !task.is_finished());
+            for (project, images) in self.list_needed_images() {
+                tasks.entry(project).or_insert_with(|| {
+                    let refresher = self.clone();
+                    tokio::spawn(async move { refresher.judge_in_turn(images).await })
+                });
+            }
+            let _ = timeout(self.round_interval(), join_all(tasks.values_mut())).await;
+
+            self.log_changed_refusals();
+            sleep(self.round_interval()).await;
+        }
     }
 
     fn period(&self) -> Duration {
@@ -119,7 +140,7 @@ impl ImageRefresher {
     async fn list_forever(&self, cluster: &ClusterAccess, is_current: &Gauge) {
         let mut has_failed = false;
         loop {
-            let rules = self.guard.rules();
+            let rules = self.guard.cluster_rules();
             let result = Box::pin(self.follow_cluster(cluster, &rules, is_current)).await;
             // A new account gets its rights late, so a first failure is repeated sooner.
             let lists_per_period = if result.is_err() && !has_failed { 60 } else { 6 };
@@ -137,7 +158,7 @@ impl ImageRefresher {
             let listed_at = clock::monotonic_now();
             while timeout(MAX_READ_INTERVAL, self.new_refusal.notified()).await.is_err()
                 && clock::age_of(listed_at) < self.period() / lists_per_period
-                && Arc::ptr_eq(&rules, &self.guard.rules())
+                && Arc::ptr_eq(&rules, &self.guard.cluster_rules())
             {}
         }
     }
@@ -146,7 +167,7 @@ impl ImageRefresher {
     async fn follow_cluster(
         &self,
         cluster: &ClusterAccess,
-        rules: &AdmissionRules,
+        rules: &ClusterRules,
         is_current: &Gauge,
     ) -> Result<(), Error> {
         let start = clock::monotonic_now();
@@ -176,15 +197,21 @@ impl ImageRefresher {
 
     /// The names that are due, by their queue. The refresh of a tag includes its digest, so tags come first.
     pub(super) fn list_due_names(&self) -> HashMap<ReadQueue, Vec<Arc<ImageName>>> {
-        let generation = self.guard.generation();
+        let rules = self.guard.cluster_rules();
         let mut used = self.guard.used_images.lock();
         used.retain(|name, image| {
-            clock::age_of(image.seen_at) < ASSUME_USED_FOR && generation.rules.needs_votes_on(&name.reference)
+            clock::age_of(image.seen_at) < ASSUME_USED_FOR && rules.needs_votes_on(&name.reference)
         });
 
         let mut queues: HashMap<ReadQueue, Vec<Arc<ImageName>>> = HashMap::new();
-        for (name, image) in used.iter().filter(|(name, image)| self.is_due(&generation, name, image)) {
-            let registry = name.reference.repository.host().to_owned();
+        for (name, image) in &*used {
+            let repository = &name.reference.repository;
+            let generation = rules.generation_for(repository);
+            if !self.is_due(generation, name, image) {
+                continue;
+            }
+
+            let registry = ProjectRegistry::new(&generation.rules, repository);
             let kind = self.guard.votes.classify_name(name);
             let queue = ReadQueue { registry, is_for_refused: image.find_refusal().is_some(), kind };
             queues.entry(queue).or_default().push(name.clone());
@@ -221,7 +248,7 @@ impl ImageRefresher {
     pub(super) async fn read_in_turn(self: Arc<Self>, names: Vec<Arc<ImageName>>, pause: Duration) {
         let mut has_logged_failure = false;
         for name in names {
-            let generation = self.guard.generation();
+            let generation = self.guard.generation_for(&name.reference.repository);
             let running_digest = match self.guard.used_images.lock().get(&name) {
                 Some(image) if self.is_due(&generation, &name, image) => {
                     image.listed.newest_pod.as_ref().map(|pod| pod.digest)
@@ -284,12 +311,13 @@ impl ImageRefresher {
     /// Gives each tag the digest of its newest running Pod, if that is approved. Admission also records Pods that never
     /// run, and misses the namespaces that it does not check. This needs no registry, so it works in an outage.
     pub(super) async fn correct_kept_tags(&self) {
-        let generation = self.guard.generation();
         let votes = &self.guard.votes;
 
         for (name, pod) in
             self.guard.used_images.list_with(|image| image.listed.newest_pod.as_deref().copied())
         {
+            let generation = self.guard.generation_for(&name.reference.repository);
+
             // The list cannot have a Pod that was admitted later.
             let kept = votes.folder.find_tag_digest(&name.reference);
             let is_wrong = kept.is_some_and(|(digest, time)| digest != pod.digest && time < pod.listed_at);

@@ -16,14 +16,27 @@ use crate::admit::ImageDecision;
 use crate::used_images::{Judgement, RefusedName};
 use crate::vote_cache::{CachedImage, RulesGeneration};
 
+/// A name that Pods or workloads need, and the last answer of the registry.
+type NeededImage = (Arc<ImageName>, Option<Digest>);
+
 impl ImageRefresher {
-    /// Judges the needed images whose votes or rules have changed, or whose last decision is a period old. Then it logs
-    /// the changes.
-    pub(crate) async fn judge_needed_images(&self) {
-        let generation = self.guard.generation();
+    /// The needed images, by their project.
+    pub(crate) fn list_needed_images(&self) -> HashMap<Option<String>, Vec<NeededImage>> {
+        let rules = self.guard.cluster_rules();
+        let mut projects: HashMap<_, Vec<_>> = HashMap::new();
         for (name, digest) in
             self.guard.used_images.list_with(|image| image.is_needed().then_some(image.digest))
         {
+            let project = rules.rules_for(&name.reference.repository).project_name();
+            projects.entry(project.map(str::to_owned)).or_default().push((name, digest));
+        }
+        projects
+    }
+
+    /// Judges the images whose votes or rules have changed, or whose last decision is a period old.
+    pub(crate) async fn judge_in_turn(&self, images: Vec<NeededImage>) {
+        for (name, digest) in images {
+            let generation = self.guard.generation_for(&name.reference.repository);
             if let Some(image) = self.find_unjudged_votes(&generation, &name, digest) {
                 // The tag may have moved on since the last read, so the release logs need not have it for this image.
                 let pinned = ImageName { reference: image.reference(), pinned_tag: name.tag().cloned() };
@@ -32,7 +45,6 @@ impl ImageRefresher {
             self.request_read_if_newly_refused(&generation, &name);
             tokio::task::yield_now().await;
         }
-        self.log_changed_refusals();
     }
 
     /// The registry may have votes that arrived after the last read, or that earlier rules did not keep.
@@ -96,7 +108,7 @@ impl ImageRefresher {
         });
     }
 
-    fn log_changed_refusals(&self) {
+    pub(crate) fn log_changed_refusals(&self) {
         let mut changes = Vec::new();
         for (name, image) in self.guard.used_images.lock().iter_mut() {
             let refusal = image.find_refusal().filter(|(_, modes)| modes.is_checked());

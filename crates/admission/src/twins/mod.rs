@@ -218,11 +218,12 @@ pub(crate) fn import_shared_votes(
     guard: &AdmissionGuard,
     images: impl Iterator<Item = SharedVotes>,
 ) -> usize {
-    let rules = guard.rules();
+    let rules = guard.cluster_rules();
 
     let mut imported = 0;
     for votes in images {
-        match import_replica_votes(guard.vote_folder(), &rules, votes) {
+        match import_replica_votes(guard.vote_folder(), rules.rules_for(&votes.kept.about.repository), votes)
+        {
             Ok(()) => imported += 1,
             Err(error) => guard.votes.report_storage_error(error),
         }

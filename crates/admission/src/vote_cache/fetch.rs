@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_clients::registry::{
-    ContentStore, RawManifest, Registry, annotate_bundle, build_bundle_manifest,
+    ContentStore, RawManifest, Registry, RegistryError, annotate_bundle, build_bundle_manifest,
 };
 use quorate_cluster::kept::{KeptVotes, KeptVotesHeader, MAX_ENTRY_BYTES};
 use quorate_judge::context::{JudgingContext, OriginWait, VotePurpose};
@@ -25,7 +25,7 @@ use super::memory::{
     CacheFreshness, CachedImage, ReadCompleteness, ReadOutcome, RulesGeneration, VoteSource,
 };
 use super::outage_rule::NameKind;
-use super::read_turns::MAX_CONCURRENT_READS;
+use super::read_turns::{MAX_CONCURRENT_READS, ReadTurn};
 use super::registry_state::is_access_failure;
 use super::{PROBE_TIMEOUT, READ_TIMEOUT, VoteCache};
 use crate::kept_proofs;
@@ -39,12 +39,25 @@ fn find_exempt_digest(rules: &AdmissionRules, name: &ImageName, image: &Referenc
     digest_in(image).filter(|_| name.resolved_tag().is_some() && !rules.needs_votes_on(image))
 }
 
+/// Passes on the error of a mirror or its origin. The other one may supply the image, but a status of 429 or 5xx has held up
+/// the requests that wait for `turn`.
+fn record_failed_status(turn: Option<&ReadTurn>, error: impl Into<Error>) -> Error {
+    let error = error.into();
+    if let (Some(turn), Some(RegistryError::Server { .. } | RegistryError::Throttled { .. })) =
+        (turn, error.find_cause())
+    {
+        turn.record_access_failure();
+    }
+    error
+}
+
 impl VoteCache {
     /// Reads an image for a request.
     pub(super) async fn fetch_for_request(
         &self,
         generation: &RulesGeneration,
         name: &ImageName,
+        turn: Option<&ReadTurn>,
     ) -> Result<ReadOutcome, Error> {
         let new_client = || {
             let client = self.client(generation, READ_TIMEOUT).with_mirror_time_limit();
@@ -55,21 +68,21 @@ impl VoteCache {
         // The manifest of a new tag is probably new too, so a HEAD request would only add a round trip.
         let mut image = name.reference.clone();
         if self.folder.find_tag_digest(&image).is_some() {
-            image = self.fetch_tag(&registry, &image).await?;
+            image = self.fetch_tag(&registry, &image, turn).await?;
             if let Some(known) = self.find_known_outcome(generation, &image, name) {
                 return Ok(known);
             }
         }
 
-        let result = self.fetch_unless_fresh(&registry, generation, name, &image).await;
+        let result = self.fetch_unless_fresh(&registry, generation, name, &image, turn).await;
         if result.is_ok() || !registry.is_over_memory_limit() {
             return result;
         }
 
         // An image with many votes gets the whole limit of `verify`, but only one image at a time.
-        let state = self.state_of(&image.repository);
+        let state = self.state_of(&generation.rules, &image.repository);
         let _turn = state.large_read.lock().await;
-        self.fetch_unless_fresh(&new_client(), generation, name, &image).await
+        self.fetch_unless_fresh(&new_client(), generation, name, &image, turn).await
     }
 
     /// Reads `image`, which `name` leads to. For a new tag of an image in memory, the index is enough.
@@ -79,14 +92,16 @@ impl VoteCache {
         generation: &RulesGeneration,
         name: &ImageName,
         image: &Reference,
+        turn: Option<&ReadTurn>,
     ) -> Result<ReadOutcome, Error> {
-        let (registry, index) = self.fetch_index(registry, &generation.rules, image).await?;
+        let (registry, index) = self.fetch_index(registry, &generation.rules, image, turn).await?;
         let image = image.repository.at_digest(index.digest);
         if let Some(known) = self.find_known_outcome(generation, &image, name) {
             return Ok(known);
         }
 
-        let fetch = self.fetch_and_keep_votes(&registry, generation, name, index, OriginWait::Admission);
+        let fetch =
+            self.fetch_and_keep_votes(&registry, generation, name, index, OriginWait::Admission, turn);
         Box::pin(fetch).await.map(ReadOutcome::Votes)
     }
 
@@ -98,15 +113,16 @@ impl VoteCache {
         name: &ImageName,
     ) -> Result<ReadOutcome, Error> {
         let image = match name.resolved_tag() {
-            Some(_) => self.fetch_tag(registry, &name.reference).await?,
+            Some(_) => self.fetch_tag(registry, &name.reference, None).await?,
             None => name.reference.clone(),
         };
 
         // The manifests of an image without votes are in no file.
         let registry = registry.with_manifest_store(&self.known_manifests);
         let fetch = async {
-            let (registry, index) = self.fetch_index(&registry, &generation.rules, &image).await?;
-            Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index, OriginWait::Refresh)).await
+            let (registry, index) = self.fetch_index(&registry, &generation.rules, &image, None).await?;
+            Box::pin(self.fetch_and_keep_votes(&registry, generation, name, index, OriginWait::Refresh, None))
+                .await
         };
 
         // The votes on an exempt digest keep its tag for an outage. But its Pods also start without them.
@@ -135,9 +151,15 @@ impl VoteCache {
     }
 
     /// The image that a tag names. Docker Hub does not count this HEAD request as a pull.
-    async fn fetch_tag(&self, registry: &Registry, tag: &Reference) -> Result<Reference, Error> {
+    async fn fetch_tag(
+        &self,
+        registry: &Registry,
+        tag: &Reference,
+        turn: Option<&ReadTurn>,
+    ) -> Result<Reference, Error> {
         let read = |client: Registry| async move {
-            let head = client.fetch_manifest_head(tag).await?;
+            let head =
+                client.fetch_manifest_head(tag).await.map_err(|error| record_failed_status(turn, error))?;
             self.confirm_if_absent(&client, tag, head).await
         };
         let lookup = registry.read_mirror_or_origin(&tag.repository, read).boxed();
@@ -152,6 +174,7 @@ impl VoteCache {
         registry: &Registry,
         rules: &AdmissionRules,
         image: &Reference,
+        turn: Option<&ReadTurn>,
     ) -> Result<(Registry, RawManifest), Error> {
         let mut registry = registry.clone();
         if self.folder.file_summary(image).is_some()
@@ -162,7 +185,8 @@ impl VoteCache {
         }
 
         let read = |client: Registry| async move {
-            let index = client.fetch_manifest(image).await?;
+            let index =
+                client.fetch_manifest(image).await.map_err(|error| record_failed_status(turn, error))?;
             self.confirm_if_absent(&client, image, index).await
         };
         let lookup = registry.find_supplier(&image.repository, read).boxed();
@@ -198,10 +222,12 @@ impl VoteCache {
         name: &ImageName,
         index: RawManifest,
         origin_wait: OriginWait,
+        turn: Option<&ReadTurn>,
     ) -> Result<Arc<CachedImage>, Error> {
         let rules = &*generation.rules;
         let repository = &name.reference.repository;
         let by_digest = repository.at_digest(index.digest);
+        rules.check_can_verify(repository)?;
 
         let context = JudgingContext::new(
             registry,
@@ -228,9 +254,18 @@ impl VoteCache {
 
         let expected = build_requirements(&rules.policy, repository, None, None, VerdictPurpose::Verify)?;
         let expected_for_name = expected.clone().with_tag_of(name);
+        let origin_start = clock::monotonic_now();
         let judged = context
             .judge_parts(repository.into(), &mut parts, &skipped, kept_bundles, &expected_for_name)
             .await?;
+
+        // A silent origin is skipped, and holds up no request. Behind a firewall, each long queue would else get kept votes.
+        if let (Some(turn), Some(unread)) = (turn, &judged.unread_origin)
+            && unread.failure.is_outage()
+            && registry.with_mirrors(None).last_answer_time(&unread.repository) >= Some(origin_start)
+        {
+            turn.record_access_failure();
+        }
 
         let completeness = match judged.unread_origin {
             None => ReadCompleteness::Complete,

@@ -21,6 +21,7 @@ use quorate_verify::policy::{
 use quorate_verify::tlog::InclusionProof;
 use tokio::sync::watch;
 
+use crate::log_cache::ReleaseLogCache;
 use crate::rules::{AdmissionRules, digest_in};
 use crate::shared_read::SharedRead;
 use crate::vote_store::hash_reference;
@@ -33,8 +34,10 @@ pub(super) const APPROVAL_MAX_AGE: Duration = Duration::from_secs(600);
 pub(super) const REFUSAL_MAX_AGE: Duration = Duration::from_secs(10);
 /// For how long a tag names the same digest.
 pub(super) const TAG_MAX_AGE: Duration = Duration::from_secs(5);
-/// Bytes of verified votes.
+/// Bytes of verified votes, for one policy.
 const MAX_CACHED_BYTES: usize = 2 << 20;
+/// Many projects get equal shares of this.
+const MAX_CACHED_BYTES_OF_ALL_PROJECTS: usize = 32 << 20;
 /// What a cached image needs in addition to its bytes, measured for an image with two votes.
 const CACHED_IMAGE_OVERHEAD: usize = 11 << 10;
 /// The most images with recent approvals. A full store fits.
@@ -186,7 +189,7 @@ impl ApprovedName {
     }
 }
 
-/// The rules of a cluster, and the images that were verified under them.
+/// The rules for one policy of a cluster, and the images that were verified under them.
 ///
 /// A request keeps the generation that it began with. So votes that old rules accepted never reach new rules.
 pub(crate) struct RulesGeneration {
@@ -194,22 +197,36 @@ pub(crate) struct RulesGeneration {
     memory: Mutex<ImageMemory>,
     /// They end with the rules, so that no probe contacts a repository that has left the policy (invariant 22).
     pub(super) silent_registries: SilentRegistries,
+    /// They outlive the rules, because a log must never become shorter.
+    pub(crate) logs: Arc<ReleaseLogCache>,
     next: OnceLock<Arc<Self>>,
 }
 
 impl RulesGeneration {
-    pub(crate) fn new(rules: AdmissionRules) -> Arc<Self> {
+    pub(crate) fn new(rules: impl Into<Arc<AdmissionRules>>) -> Arc<Self> {
+        Self::with_logs(rules.into(), Arc::default())
+    }
+
+    fn with_logs(rules: Arc<AdmissionRules>, logs: Arc<ReleaseLogCache>) -> Arc<Self> {
+        let project_count = rules.cluster.as_ref().map_or(0, |cluster| cluster.projects().as_slice().len());
+        let max_bytes = MAX_CACHED_BYTES.min(MAX_CACHED_BYTES_OF_ALL_PROJECTS / project_count.max(1));
         Arc::new(Self {
-            rules: Arc::new(rules),
-            memory: Mutex::default(),
+            rules,
+            memory: Mutex::new(ImageMemory { max_bytes, ..ImageMemory::default() }),
             silent_registries: SilentRegistries::default(),
+            logs,
             next: OnceLock::new(),
         })
     }
 
     /// The generation that replaces this one.
-    pub(crate) fn begin_next(&self, rules: AdmissionRules) -> Arc<Self> {
-        self.next.get_or_init(|| Self::new(rules)).clone()
+    pub(crate) fn begin_next(&self, rules: impl Into<Arc<AdmissionRules>>) -> Arc<Self> {
+        self.next.get_or_init(|| Self::with_logs(rules.into(), self.logs.clone())).clone()
+    }
+
+    /// Ends the generation of a project that has left the cluster.
+    pub(crate) fn hand_over_to(&self, successor: &Arc<Self>) {
+        self.next.get_or_init(|| successor.clone());
     }
 
     /// The current generation, for a read that starts long after its request.
@@ -252,6 +269,7 @@ pub(super) struct ImageMemory {
     /// Images by digest, and when each was last used.
     images: HashMap<Reference, (Arc<CachedImage>, Instant)>,
     total_bytes: usize,
+    max_bytes: usize,
     /// By the result of [`hash_reference`] for the image.
     approvals: HashMap<Digest, Vec<ApprovedName>>,
     /// The digests that the registry returned for tags, and when.
@@ -298,7 +316,7 @@ impl ImageMemory {
             self.total_bytes -= before.size_bytes;
         }
 
-        while self.total_bytes > MAX_CACHED_BYTES && self.images.len() > 1 {
+        while self.total_bytes > self.max_bytes && self.images.len() > 1 {
             let oldest = self.images.iter().min_by_key(|(_, (_, used))| *used);
             let Some(oldest) = oldest.map(|(image, _)| image.clone()) else { break };
             self.total_bytes -= self.images.remove(&oldest).map_or(0, |(gone, _)| gone.size_bytes);

@@ -57,11 +57,25 @@ pub(super) struct ImageVotes {
     pub(super) access_failure: Option<Arc<Error>>,
 }
 
+/// A registry, as one project reads it. A read also waits for the vote repositories and logs of its project, so it must
+/// neither take the turns of another project nor show an outage there (invariant 53).
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct ProjectRegistry {
+    project: Option<String>,
+    host: String,
+}
+
+impl ProjectRegistry {
+    pub(super) fn new(rules: &AdmissionRules, repository: &Repository) -> Self {
+        Self { project: rules.project_name().map(str::to_owned), host: repository.host().to_owned() }
+    }
+}
+
 /// Reads the votes on images, and keeps them.
 pub(super) struct VoteCache {
     registry: RwLock<Registry>,
-    /// The state of each registry, by its host. Only registries of the policy are read.
-    registry_states: Mutex<HashMap<String, Arc<RegistryState>>>,
+    /// Only registries of the policies are read.
+    registry_states: Mutex<HashMap<ProjectRegistry, Arc<RegistryState>>>,
     known_manifests: ContentStore,
     pub(super) folder: Arc<VoteFolder>,
     /// Why votes could not be kept, if that was not reported yet.
@@ -257,7 +271,7 @@ impl VoteCache {
 
         let repository = &name.reference.repository;
         let has_answered = self.find_last_answer(rules, repository) >= Some(start);
-        self.state_of(repository).record_result(
+        self.state_of(rules, repository).record_result(
             name,
             self.classify_name(name),
             result.as_ref().err(),
@@ -266,9 +280,14 @@ impl VoteCache {
         result
     }
 
-    /// Probes each registry that is down.
+    /// Probes each registry that is down for the project of `generation`.
     pub(super) async fn probe_registries(&self, generation: &RulesGeneration) {
-        let states: Vec<_> = lock(&self.registry_states).values().cloned().collect();
+        let project = generation.rules.project_name();
+        let states: Vec<_> = lock(&self.registry_states)
+            .iter()
+            .filter(|(key, _)| key.project.as_deref() == project)
+            .map(|(_, state)| state.clone())
+            .collect();
         let probes: Vec<_> = states.iter().map(|state| self.probe_registry(generation, state)).collect();
         join_all(probes).await;
     }
@@ -295,7 +314,7 @@ impl VoteCache {
     }
 
     fn find_outage(&self, rules: &AdmissionRules, repository: &Repository) -> Option<Outage> {
-        self.state_of(repository).find_outage(repository, || self.find_last_answer(rules, repository))
+        self.state_of(rules, repository).find_outage(repository, || self.find_last_answer(rules, repository))
     }
 
     fn find_last_answer(
@@ -306,8 +325,13 @@ impl VoteCache {
         lock_for_reading(&self.registry).with_mirrors(rules.cluster.as_ref()).last_answer_time(repository)
     }
 
-    fn state_of(&self, repository: &Repository) -> Arc<RegistryState> {
-        lock(&self.registry_states).entry(repository.host().to_owned()).or_default().clone()
+    fn state_of(&self, rules: &AdmissionRules, repository: &Repository) -> Arc<RegistryState> {
+        lock(&self.registry_states).entry(ProjectRegistry::new(rules, repository)).or_default().clone()
+    }
+
+    /// Forgets the registries of the projects that have left the cluster.
+    pub(super) fn retain_projects(&self, is_present: impl Fn(Option<&str>) -> bool) {
+        lock(&self.registry_states).retain(|key, _| is_present(key.project.as_deref()));
     }
 }
 

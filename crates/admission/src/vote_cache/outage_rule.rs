@@ -37,7 +37,8 @@ pub(super) struct RegistryReads {
     pub(super) unanswered_new: Option<Duration>,
     /// The longest read of a kept name that ran while the request waited. Follow-up reads hold up no request, and do not count.
     pub(super) longest_kept: Option<Duration>,
-    /// Whether a read of a kept name has ended without access while the request waited. Follow-up reads do not count.
+    /// Whether a registry has failed in a read of a kept name while the request waited. That includes a mirror, its origin
+    /// and a repository of `names`, unless it is silent. Follow-up reads do not count.
     pub(super) has_kept_failed: bool,
 }
 

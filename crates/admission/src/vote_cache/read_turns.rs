@@ -36,7 +36,7 @@ struct ReadTimes {
     running: Vec<RunningRead>,
     /// The end and the duration of the last read that could hold up a kept name, and was slow for any caller.
     last_slow_read: Option<(Instant, Duration)>,
-    /// The end of the last read that could hold up a kept name, and got no access.
+    /// The end of the last read that could hold up a kept name, and in which a registry has failed.
     last_failed_read: Option<Instant>,
 }
 
@@ -62,6 +62,7 @@ pub(super) struct ReadTurn {
 }
 
 impl ReadTurn {
+    /// Records that a registry has failed during this read, even if another one has supplied the image.
     pub(super) fn record_access_failure(&self) {
         if self.read.holds_up(NameKind::Kept) {
             lock(&self.times).last_failed_read = Some(clock::monotonic_now());

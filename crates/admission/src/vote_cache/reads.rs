@@ -53,7 +53,7 @@ impl VoteCache {
         let wait = UnansweredWait { name, kind, mirror, since, read_start, down_after };
 
         let last_answer = self.find_last_answer(&generation.rules, repository);
-        Err(self.state_of(repository).record_timeout(&wait, last_answer))
+        Err(self.state_of(&generation.rules, repository).record_timeout(&wait, last_answer))
     }
 
     /// The read of an image that is under way, or that any request starts first.
@@ -71,7 +71,7 @@ impl VoteCache {
             memory.watch_next_read(name)
         };
 
-        let state = self.state_of(&name.reference.repository);
+        let state = self.state_of(&generation.rules, &name.reference.repository);
         let started_by_other = async { next_read.wait_for(Option::is_some).await.ok()?.clone() };
         tokio::select! {
             biased;
@@ -89,7 +89,7 @@ impl VoteCache {
         name: &ImageName,
         namespace: &str,
     ) {
-        let state = self.state_of(&name.reference.repository);
+        let state = self.state_of(&generation.rules, &name.reference.repository);
         lock(&state.follow_ups).add(namespace, &name.reference);
         self.start_follow_ups(generation, &state);
     }
@@ -129,7 +129,7 @@ impl VoteCache {
     ) -> Option<ImageRead> {
         let pending = generation.lock_memory().find_pending_read_of(&name.reference);
         pending.or_else(|| {
-            let state = self.state_of(&name.reference.repository);
+            let state = self.state_of(&generation.rules, &name.reference.repository);
             let turn = state.turns.try_background_turn(self.classify_name(name))?;
             Some(self.start_read(generation, name, turn))
         })
@@ -167,7 +167,7 @@ impl VoteCache {
             return Ok(ReadOutcome::Votes(image));
         }
 
-        let fetch = self.fetch_for_request(&generation, &name).boxed();
+        let fetch = self.fetch_for_request(&generation, &name, Some(&turn)).boxed();
         let result = self.record_read(&generation.rules, &name, fetch).await;
 
         match &result {

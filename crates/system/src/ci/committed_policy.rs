@@ -63,6 +63,20 @@ pub async fn read_committed_policy(commit: CommitFiles<'_>, path: &Path) -> Resu
     Ok(PolicyWithFiles { policy, text, named_files })
 }
 
+/// The content of a file of a cluster's project, or why the commit has none. It is only an error if `git` fails.
+pub async fn read_project_file(
+    commit: CommitFiles<'_>,
+    path: &Path,
+) -> Result<Result<Vec<u8>, String>, Error> {
+    Ok(match commit.read(path).await {
+        CommitFile::Content(bytes) => Ok(bytes),
+        CommitFile::Missing => Err(format!("{} has no such file", commit.describe())),
+        CommitFile::Outside(_) => Err("it is outside the checkout, so no commit has it".to_owned()),
+        CommitFile::TooLarge => Err(files::FILE_TOO_LARGE.to_owned()),
+        CommitFile::Unreadable(why) => return Err(to_read_error(commit, path).caused_by(why)),
+    })
+}
+
 /// Whether the policy on the disk differs both from `used_text` and from the checked-out commit. False if that is not known.
 pub async fn has_uncommitted_policy(checkout: &CheckoutFolders, path: &Path, used_text: &str) -> bool {
     // A link to a pipe would block the read.

@@ -12,7 +12,11 @@ const PODS: usize = 40;
 /// Long enough to show an outage, and too short for three attempts in each repository.
 const TIME_LIMIT: Duration = Duration::from_secs(4);
 
-async fn start_pod(guard: &Arc<AdmissionGuard>, image: &str, time_limit: Duration) -> AdmissionDecision {
+pub(super) async fn start_pod(
+    guard: &Arc<AdmissionGuard>,
+    image: &str,
+    time_limit: Duration,
+) -> AdmissionDecision {
     let pod = format!("{{ kind: Pod, spec: {{ containers: [{{ image: '{image}' }}] }} }}");
     let pod = parse_objects(&pod).unwrap().workloads.remove(0);
 

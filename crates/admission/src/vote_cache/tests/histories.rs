@@ -304,7 +304,7 @@ impl SimulatedCluster {
     /// Gives a replica the Pods of the model. For each tag, a newer Pod in `kube-system` claims it for another release.
     fn list_pods(&self, guard: &AdmissionGuard) {
         let start = clock::monotonic_now();
-        let rules = guard.rules();
+        let rules = guard.cluster_rules();
         let mut list = ImageList::new(guard, &rules, CheckedNamespaces::new("quorate", None));
 
         for (tag, release) in self.model.running.into_iter().enumerate() {

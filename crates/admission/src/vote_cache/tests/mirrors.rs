@@ -1,10 +1,11 @@
 //! A mirror and its origin, while one of them fails or lacks an image.
 
 use quorate_bed::waiting::{ATTEMPTS_WITH_STALLS, has_stalled};
-use quorate_cluster::ClusterSettings;
 use quorate_cluster::namespaces::ModeSet;
+use quorate_cluster::{AdmissionDecision, ClusterSettings};
 use quorate_terminal::{ColorChoice, Printer};
 
+use super::drained_node::start_pod;
 use super::*;
 use crate::admit::AdmissionGuard;
 use crate::refresh::ImageRefresher;
@@ -413,5 +414,88 @@ async fn the_second_attempt_of_a_late_mirror_decides_instead_of_kept_votes() {
         fixture.origin().add_fault(Fault::status(501));
         skip_time(APPROVAL_MAX_AGE);
         assert_eq!(fixture.decide(&fixture.release).await.unwrap(), outcome);
+    }
+}
+
+#[tokio::test]
+async fn only_a_failing_status_beside_a_working_registry_holds_up_the_queue() {
+    let silence = Fault::new(FaultAction::Reset);
+    for (is_at_origin, fault, holds_up) in [
+        (true, silence.clone(), false),
+        (false, silence, false),
+        (false, Fault::manifest_unknown(), false),
+        (true, Fault::status(503), true),
+        (true, Fault::status(429), true),
+        (false, Fault::status(503), true),
+        (false, Fault::status(429), true),
+    ] {
+        let fixture = MirroredRegistry::start().await;
+        assert_eq!(fixture.decide(&fixture.release).await.unwrap(), Approved);
+        let registry = if is_at_origin { fixture.origin() } else { &fixture.mirror };
+        registry.add_fault(fault.clone());
+
+        // The first read finds a silence, and the second read skips that registry.
+        for _ in 0..2 {
+            skip_time(APPROVAL_MAX_AGE);
+            let since = clock::monotonic_now();
+            assert_eq!(fixture.decide(&fixture.release).await.unwrap(), Approved);
+
+            let state = fixture.cache.state_of(&fixture.rules.rules, &fixture.release.image.repository);
+            assert_eq!(
+                state.turns.measure_reads(since, None).has_kept_failed,
+                holds_up,
+                "{is_at_origin} {fault:?}"
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn each_pod_starts_at_once_if_only_the_mirror_or_its_origin_fails() {
+    /// The time of the webhook for a request of the API server.
+    const TIME_LIMIT: Duration = Duration::from_millis(8_750);
+    let throttled = quorate_bed::CannedResponse::status(429).header("Retry-After", "2");
+
+    let fixture = MirroredRegistry::start().await;
+    let (origin, mirror) = (fixture.origin().host(), fixture.mirror.host());
+    let mut releases = Vec::new();
+    for number in 0..30 {
+        releases.push(fixture.add_release(&format!("app{number}"), &[0, 1]).await);
+    }
+    let expected: Vec<_> = releases.iter().map(|release| AdmissionDecision::Met(release.digest())).collect();
+    let originals: Vec<_> = releases.iter().map(|release| release.image.to_string()).collect();
+
+    // The cluster can also name the copies, whose rules list the originals in `names`.
+    let copies: Vec<_> = originals.iter().map(|image| image.replace(&origin, &mirror)).collect();
+    let to_rule = |release: &VotedImageFixture| {
+        let original = &release.image.repository;
+        let copy = format!("{mirror}/{}", original.path());
+        format!(
+            "[[image]]\nrepository = '{copy}'\nnames = ['{original}']\nplatforms = ['linux/amd64']\nquorum = 2\n"
+        )
+    };
+    let rules_of_copies = releases.iter().map(to_rule).collect::<Vec<_>>().concat();
+    let start_replica = || {
+        let mut rules = fixture.release.rules_with(&[0, 1, 2], &rules_of_copies);
+        rules.cluster.clone_from(&fixture.rules.rules.cluster);
+        let client = Registry::new(RegistryClientOptions::default()).unwrap();
+        AdmissionGuard::new(rules, client, VoteFolder::open(fixture.release.folder.path()).unwrap())
+    };
+
+    let replica = start_replica();
+    for (image, answer) in originals.iter().chain(&copies).zip(expected.iter().cycle()) {
+        assert_eq!(start_pod(&replica, image, READ_TIMEOUT).await, *answer);
+    }
+
+    for (registry, images) in
+        [(fixture.origin(), &originals), (&fixture.mirror, &originals), (fixture.origin(), &copies)]
+    {
+        for fault in [Fault::status(503), Fault::new(FaultAction::Status(throttled.clone()))] {
+            registry.add_fault(fault.clone());
+            let replica = start_replica();
+            let answers = join_all(images.iter().map(|image| start_pod(&replica, image, TIME_LIMIT))).await;
+            assert_eq!(answers, expected, "{} {fault:?}", registry.host());
+            registry.clear_faults();
+        }
     }
 }

@@ -2,6 +2,7 @@ mod drained_node;
 mod histories;
 mod mirrors;
 mod outages;
+mod projects;
 mod refused_images;
 
 use std::collections::BTreeMap;
@@ -414,7 +415,7 @@ async fn a_dissent_that_arrives_during_a_read_counts() {
     let (cache, rules) = (fixture.open_cache(), fixture.generation_with(&[0, 1, 2]));
     let disputed = fixture.votes_of_other_replica([fixture.sign_vote(2, 2, 1)]).await;
     // A read that has judged the image before the dissent arrives, and that a later request joins.
-    let approval = cache.fetch_for_request(&rules, &fixture.image.clone().into()).await.unwrap();
+    let approval = cache.fetch_for_request(&rules, &fixture.image.clone().into(), None).await.unwrap();
     import_replica_votes(&cache.folder, &rules.rules, disputed).unwrap();
     let result = SharedRead::start(async { Ok(approval) }, || Error::undecided("interrupted"));
     rules.lock_memory().pending_reads.insert(fixture.image.clone().into(), result);
@@ -561,4 +562,21 @@ async fn a_missing_tag_does_not_wait_for_the_first_import() {
     let name = ImageName::from(fixture.image.repository.at_tag(tag));
     let error = cache.get_or_fetch_votes(&rules, &name, patient_request("")).await.err().unwrap();
     assert!(!error.to_string().contains("has just started"), "{error}");
+}
+
+impl crate::refresh::ImageRefresher {
+    /// Runs one round of decisions to its end.
+    async fn judge_needed_images(&self) {
+        for images in self.list_needed_images().into_values() {
+            self.judge_in_turn(images).await;
+        }
+        self.log_changed_refusals();
+    }
+}
+
+impl crate::admit::AdmissionGuard {
+    /// The generation of a cluster with one policy.
+    fn generation(&self) -> Arc<RulesGeneration> {
+        self.cluster_rules().generations().next().unwrap().clone()
+    }
 }

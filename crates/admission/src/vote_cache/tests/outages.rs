@@ -40,7 +40,7 @@ impl ThreeServices {
     }
 
     fn state(&self) -> Arc<RegistryState> {
-        self.cache.state_of(&self.services[0].image.repository)
+        self.cache.state_of(&self.rules.rules, &self.services[0].image.repository)
     }
 
     fn list_outages(&self) -> [bool; 3] {

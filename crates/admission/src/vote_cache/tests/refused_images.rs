@@ -58,7 +58,7 @@ impl RunningImage {
 
 /// Lets the cluster have one Pod, with these images.
 fn list_pod(guard: &Arc<AdmissionGuard>, images: &[&Reference]) {
-    let rules = guard.rules();
+    let rules = guard.cluster_rules();
     let mut list = ImageList::new(guard, &rules, CheckedNamespaces::new("quorate", None));
     let containers: Vec<_> = images.iter().map(|image| json!({ "image": image.to_string() })).collect();
     let pod = json!({ "metadata": { "namespace": "shop" }, "spec": { "containers": containers } });
