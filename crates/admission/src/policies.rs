@@ -282,13 +282,7 @@ pub struct ClusterFile {
 
 impl ClusterFile {
     pub fn read(path: &Path) -> Result<Self, Error> {
-        let shown_path = path.display();
-        let bytes = files::read_file(path).map_err(|error| {
-            Error::invalid_request(format!("cannot read the cluster's file `{shown_path}`")).caused_by(error)
-        })?;
-        let text = String::from_utf8(bytes).map_err(|error| {
-            Error::invalid_request(format!("the cluster's file `{shown_path}` is not UTF-8")).caused_by(error)
-        })?;
+        let text = files::read_cluster_text(path)?;
         Ok(Self { path: path.to_owned(), text, folder: path.parent().unwrap_or(path).to_owned() })
     }
 
@@ -299,20 +293,14 @@ impl ClusterFile {
 
     /// The settings, if the file has projects.
     pub fn parse_projects(&self) -> Result<Option<ClusterSettings>, Error> {
-        ClusterSettings::parse_with_projects(&self.text).map_err(|error| self.to_refusal().caused_by(error))
+        ClusterSettings::parse_with_projects(&self.text)
+            .map_err(|error| files::to_cluster_file_error(&self.path, error))
     }
 
     /// The settings for a cluster with one policy.
     pub fn parse_for(&self, policy: &Policy) -> Result<ClusterSettings, Error> {
-        ClusterSettings::parse(&self.text, policy).map_err(|error| self.to_refusal().caused_by(error))
-    }
-
-    fn to_refusal(&self) -> Error {
-        Error::invalid_request(format!("the cluster's file `{}` is refused", self.path.display())).hint(
-            "the file has `version = 1`, `mode`, `node` and `stale`, then `[[namespace]]` with `name` and `mode`, \
-             `[[exempt]]` with `repository`, `reason`, `until` and `digest`, `[[mirror]]` with `registry` and `location`, \
-             and `[[project]]` with `name` and `repositories`",
-        )
+        ClusterSettings::parse(&self.text, policy)
+            .map_err(|error| files::to_cluster_file_error(&self.path, error))
     }
 
     /// The place of a file of a project.

@@ -184,21 +184,27 @@ fn read_cluster_file_with<T>(
     path: &Path,
     parse: impl Fn(&str) -> Result<T, PolicyError>,
 ) -> Result<T, Error> {
+    parse(&read_cluster_text(path)?).map_err(|error| to_cluster_file_error(path, error))
+}
+
+/// The text of a cluster's file.
+pub fn read_cluster_text(path: &Path) -> Result<String, Error> {
     let shown_path = path.display();
     let bytes = read_file(path).map_err(|error| {
         Error::invalid_request(format!("cannot read the cluster's file `{shown_path}`")).caused_by(error)
     })?;
-    let text = String::from_utf8(bytes).map_err(|error| {
+    String::from_utf8(bytes).map_err(|error| {
         Error::invalid_request(format!("the cluster's file `{shown_path}` is not UTF-8")).caused_by(error)
-    })?;
-
-    parse(&text).map_err(|error| {
-        Error::invalid_request(format!("the cluster's file `{shown_path}` is refused")).caused_by(error).hint(
-            "the file has `version = 1`, `mode`, `node` and `stale`, then `[[namespace]]` with `name` and \
-             `mode`, `[[exempt]]` with `repository`, `reason`, `until` and `digest`, and `[[mirror]]` with \
-             `registry` and `location`",
-        )
     })
+}
+
+/// The error for a cluster's file that does not parse.
+pub fn to_cluster_file_error(path: &Path, cause: PolicyError) -> Error {
+    Error::invalid_request(format!("the cluster's file `{}` is refused", path.display())).caused_by(cause).hint(
+        "the file has `version = 1`, `mode`, `node` and `stale`, then `[[namespace]]` with `name` and `mode`, \
+         `[[exempt]]` with `repository`, `reason`, `until` and `digest`, `[[mirror]]` with `registry` and `location`, \
+         and `[[project]]` with `name` and `repositories`",
+    )
 }
 
 /// Bundles that were read from files.

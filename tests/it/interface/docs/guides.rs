@@ -91,10 +91,9 @@ fn each_printed_job_that_waits_follows_the_policy() {
     let mut waits = 0;
     for (file, job) in list_printed_jobs() {
         let job = job.replace("\\\n", " ");
-        assert!(
-            !job.contains("+refs/heads/") && !job.contains("--policy-ref origin/main"),
-            "{file} fetches by hand"
-        );
+        // The check of a pull request also needs `main` for its diff and for the cluster file.
+        let fetches_policy = job.contains("+refs/heads/") && file != "docs/guides/gitops.md";
+        assert!(!fetches_policy && !job.contains("--policy-ref origin/main"), "{file} fetches by hand");
 
         for wait in job.lines().filter(|line| line.contains("quorate promote ") && line.contains(" --wait "))
         {
