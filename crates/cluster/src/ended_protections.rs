@@ -59,7 +59,7 @@ fn list_examples<'a>(settings: impl Iterator<Item = &'a PolicyInCluster<'a>>) ->
         match cluster.map(|cluster| (cluster.project(), cluster.exemptions())) {
             Some((Some(project), _)) => patterns.extend(project.repositories()),
             Some((None, exemptions)) => {
-                patterns.extend(exemptions.iter().map(|exemption| &exemption.pattern))
+                patterns.extend(exemptions.iter().map(|exemption| &exemption.pattern));
             }
             None => {}
         }

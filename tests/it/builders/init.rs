@@ -938,7 +938,7 @@ fn the_step_of_an_upgrade_fits_the_policy() {
     let policy = checkout.run(&["policy", "check", "quorate.toml", "-o", "json"]).exits(0).json();
     let certificates = policy["builders"][0]["certificates"].as_array().unwrap().iter();
     let commits = certificates.map(|one| one["san"].as_str().unwrap().rsplit('@').next().unwrap());
-    assert_eq!(Vec::from_iter(commits), [old_commit, &new_commit]);
+    assert_eq!(commits.collect::<Vec<_>>(), [old_commit, &new_commit]);
 }
 
 #[test]

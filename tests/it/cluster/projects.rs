@@ -224,7 +224,9 @@ fn the_size_of_all_projects_is_limited() {
     let large = format!("{}\n#{}\n", projects.env.read_policy(), "x".repeat(240 << 10));
     let check_with = |count: usize| {
         let names: Vec<_> = (0..count).map(|number| format!("p{number}")).collect();
-        names.iter().for_each(|name| projects.write_project(name, "shop", &large));
+        for name in &names {
+            projects.write_project(name, "shop", &large);
+        }
         let tables: Vec<_> =
             names.iter().map(|name| projects.project_table(name, &[name]) + ROOT_FILE + "\n").collect();
         projects.write_cluster(ROOT_FILE, &tables.concat());

@@ -189,7 +189,7 @@ fn report_unstated_claims(builder: &Builder, report: &mut impl FnMut(WeakSpotCod
         if credential.claims == CommitClaimSource::Source {
             report_claims(&SOURCE_CLAIMS, "set `claims = \"workflow\"`");
         }
-        report_claims(&Vec::from_iter(matcher.claims.keys().copied()), "remove that from `require`");
+        report_claims(&matcher.claims.keys().copied().collect::<Vec<_>>(), "remove that from `require`");
     }
 }
 

@@ -120,7 +120,7 @@ fn each_command_of_a_merge_job_has_the_switch() {
         let steps = job.lines().filter_map(|line| line.trim().strip_prefix("- run: quorate "));
         let commands = steps.map(|step| (step.split(' ').next().unwrap(), step.contains(" --fetch-policy")));
         assert_eq!(
-            Vec::from_iter(commands),
+            commands.collect::<Vec<_>>(),
             [("assemble", true), ("attest", true), ("promote", true)],
             "{page}"
         );
