@@ -60,7 +60,9 @@ fn eight_releases_with_a_revoked_vote_get_one_command() {
         .map(|(version, sequence)| project.env.release_version(version, &sequence.to_string()))
         .collect();
     project.replace_key();
-    project.run("status").shows(snapbox::str![[r#"
+    project
+        .run("status")
+        .shows(snapbox::str![[r#"
 --- stdout
 server1.example/acme/app
 version  commit   age  votes         state       tags
@@ -77,15 +79,16 @@ version  commit   age  votes         state       tags
   the votes of garnix are revoked
 
 `1.5.0` and 15 more tags have a revoked vote. Vote only for releases that you
-  know, and withdraw the others. A second builder runs `quorate rebuild --since
-  any`. Otherwise, have garnix check out and build each release, first those in
-  use, and vote with its new key and today's policy. For `1.5.0`:
-quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --builder garnix --key NEW.key --ref refs/tags/v1.5.0 --result result-amd64 \
-  --result result-arm64
+  know, and withdraw the others. With a valid key, repeat the builder's job for
+  each release, or its `rebuild`: see `quorate explain missing`. For `1.5.0`, 1
+  vote is missing on each platform: basement; rejected: garnix
+  (key-compromised). Votes are needed for git ref refs/tags/v1.5.0, commit
+  7902699be42c. This command shows the votes:
+quorate verify server1.example/acme/app:1.5.0
 --- exit code 0
 
-"#]]).fits_screen();
+"#]])
+        .fits_screen();
 
     // `latest` could now move back to 1.2.0.
     project.env.vote(&releases[2], "garnix", "refs/tags/v1.2.0", "3");
@@ -129,12 +132,12 @@ quorate promote server1.example/acme/app:git-1 \
   --adopt sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
 `1.1.0` and 4 more tags have a revoked vote. Vote only for releases that you
-  know, and withdraw the others. A second builder runs `quorate rebuild --since
-  any`. Otherwise, have garnix check out and build each release, first those in
-  use, and vote with its new key and today's policy. For `1.1.0`:
-quorate attest server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb \
-  --builder garnix --key NEW.key --ref refs/tags/v1.1.0 --result result-amd64 \
-  --result result-arm64
+  know, and withdraw the others. With a valid key, repeat the builder's job for
+  each release, or its `rebuild`: see `quorate explain missing`. For `1.1.0`, 1
+  vote is missing on each platform: basement; rejected: garnix
+  (key-compromised). Votes are needed for git ref refs/tags/v1.1.0, commit
+  d4735e3a265e. This command shows the votes:
+quorate verify server1.example/acme/app:1.1.0
 --- exit code 0
 
 "#]]);
@@ -169,12 +172,12 @@ if `1.2.0` is no release, or you give it up, remove only this tag. The registry
 regctl tag delete server1.example/acme/app:1.2.0
 
 `1.0.0` and 6 more tags have a revoked vote. Vote only for releases that you
-  know, and withdraw the others. A second builder runs `quorate rebuild --since
-  any`. Otherwise, have garnix check out and build each release, first those in
-  use, and vote with its new key and today's policy. For `1.0.0`:
-quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --builder garnix --key NEW.key --ref refs/tags/v1.0.0 --result result-amd64 \
-  --result result-arm64
+  know, and withdraw the others. With a valid key, repeat the builder's job for
+  each release, or its `rebuild`: see `quorate explain missing`. For `1.0.0`, 1
+  vote is missing on each platform: basement; rejected: garnix
+  (key-compromised). Votes are needed for git ref refs/tags/v1.0.0, commit
+  6b86b273ff34. This command shows the votes:
+quorate verify server1.example/acme/app:1.0.0
 --- exit code 0
 
 "#]]);
@@ -206,12 +209,12 @@ if `1.1.0` is no release, or you give it up, remove only this tag. The registry
 regctl tag delete server1.example/acme/app:1.1.0
 
 `1.0.0` and 4 more tags have a revoked vote. Vote only for releases that you
-  know, and withdraw the others. A second builder runs `quorate rebuild --since
-  any`. Otherwise, have garnix check out and build each release, first those in
-  use, and vote with its new key and today's policy. For `1.0.0`:
-quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --builder garnix --key NEW.key --ref refs/tags/v1.0.0 --result result-amd64 \
-  --result result-arm64
+  know, and withdraw the others. With a valid key, repeat the builder's job for
+  each release, or its `rebuild`: see `quorate explain missing`. For `1.0.0`, 1
+  vote is missing on each platform: basement; rejected: garnix
+  (key-compromised). Votes are needed for git ref refs/tags/v1.0.0, commit
+  6b86b273ff34. This command shows the votes:
+quorate verify server1.example/acme/app:1.0.0
 --- exit code 0
 
 "#]]);
@@ -258,7 +261,7 @@ fn a_withdrawn_release_and_a_prerelease_lead_to_their_votes() {
         project.follow_vote(&shared, "1.2.0", final_sequence);
         project.follow_vote(&shared, "1.2.0-rc.1", 3);
         // `rebuild --since any` skips a withdrawn release.
-        assert!(project.run("status").stdout.contains("IMAGE:VERSION"));
+        assert!(project.run("explain missing").stdout.contains("IMAGE:VERSION"));
         project.follow_vote(&withdrawn, "1.1.0", 2);
         project.assert_clean();
     }
@@ -289,7 +292,7 @@ quorate key generate ../NEW.key
 }
 
 #[test]
-fn without_a_counted_vote_the_builder_states_its_own_target() {
+fn without_a_counted_vote_no_report_states_a_target() {
     let project = Project::start("targets = ['app']");
     project.env.edit_policy("quorum = 2", "quorum = 1");
     let release = project.env.assemble_candidate("git-1", "hello");
@@ -301,7 +304,7 @@ fn without_a_counted_vote_the_builder_states_its_own_target() {
     project.replace_key();
     for command in ["status", "promote APP:git-1"] {
         let text = project.run(command).stdout;
-        assert!(text.contains("--target TARGET"), "{text}");
+        assert!(text.contains("key-compromised") && !text.contains("target app"), "{text}");
     }
 }
 
@@ -376,11 +379,6 @@ linux/arm64  0 (2 needed)  ✗ rejected  · missing  · missing
 
 github: source-not-allowed: `sourceUri` is "git+https://git.example/new", and
   the policy allows git+https://git.example/old
-If a builder runs `rebuild`, that output has its reason. A vote by hand checks
-no source. To add a vote, build this commit, and pass the image:
-quorate attest server1.example/acme/app:git-1 \
-  --builder garnix --key garnix.key --result result-amd64 \
-  --result result-arm64
 --- stderr
 error: 2 votes are missing on each platform: garnix or basement; rejected: github (source-not-allowed)
 

@@ -43,10 +43,12 @@ fn a_candidate_lacks_a_vote_and_its_version_tag() {
 platform     votes         github     garnix     basement
 linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
 linux/arm64  1 (2 needed)  ✓ counted  · missing  · missing
+
+votes are needed for git ref refs/tags/v1.4.2, commit 5f1c2d9e8b7a
 --- stderr
 error: 1 vote is missing on each platform: garnix or basement
 
-hint: a builder of the policy has no vote here. If the project names a further repository for votes, or you use a mirror that lacks them, add `--votes-from REPOSITORY`. Otherwise, do not use this image unless the project's current policy approves it
+hint: a builder of the policy has no vote here. If the votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`. Otherwise, do not use this image unless the project's current policy approves it
 --- exit code 1
 
 "#]]).fits_screen();
@@ -285,6 +287,7 @@ linux/arm64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
 
 garnix: key-compromised: The policy marks the builder's key or certificate
   identity as compromised.
+votes are needed for git ref refs/tags/v1.4.2, commit 5f1c2d9e8b7a
 --- stderr
 error: 1 vote is missing on each platform: basement; rejected: garnix (key-compromised)
 
@@ -292,7 +295,8 @@ hint: do not use this image unless the project's current policy approves it. Its
 --- exit code 1
 
 "#]]).fits_screen();
-    run(&env, "status").shows(snapbox::str![[r#"
+    run(&env, "status")
+        .shows(snapbox::str![[r#"
 --- stdout
 server1.example/acme/app
 version  commit   age  votes         state       tags
@@ -301,17 +305,18 @@ version  commit   age  votes         state       tags
   are revoked
 
 `1.4.2` and 3 more tags have a revoked vote. Vote only for releases that you
-  know, and withdraw the others. A second builder runs `quorate rebuild --since
-  any`. Otherwise, have garnix check out and build each release, first those in
-  use, and vote with its new key and today's policy. For `1.4.2`:
-quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --builder garnix --key NEW.key --ref refs/tags/v1.4.2 --result result-amd64 \
-  --result result-arm64 --policy quorate.toml
+  know, and withdraw the others. With a valid key, repeat the builder's job for
+  each release, or its `rebuild`: see `quorate explain missing`. For `1.4.2`, 1
+  vote is missing on each platform: basement; rejected: garnix
+  (key-compromised). Votes are needed for git ref refs/tags/v1.4.2, commit
+  5f1c2d9e8b7a. This command shows the votes:
+quorate verify server1.example/acme/app:1.4.2 --policy quorate.toml
 --- stderr
 note: using the policy `quorate.toml`
 --- exit code 0
 
-"#]]).fits_screen();
+"#]])
+        .fits_screen();
     run(&env, "promote APP:1.4.2")
         .shows(snapbox::str![[r#"
 --- stdout
@@ -326,18 +331,14 @@ linux/arm64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
 
 garnix: key-compromised: The policy marks the builder's key or certificate
   identity as compromised.
-If a builder runs `rebuild`, that output has its reason. A vote by hand checks
-no source. To add a vote, build after `git checkout v1.4.2`, and pass the image:
-quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --builder garnix --key NEW.key --ref refs/tags/v1.4.2 --result result-amd64 \
-  --result result-arm64
+votes are needed for git ref refs/tags/v1.4.2, commit 5f1c2d9e8b7a
 
 `latest` stays on 1.4.2, which is not approved
 --- stderr
 note: using the policy `quorate.toml`
 error: 1 vote is missing on each platform: basement; rejected: garnix (key-compromised)
 
-hint: attest again with the new key and policy
+hint: give the builder its new key and today's policy. Then repeat its job, or read the output of its `rebuild`
 --- exit code 1
 
 "#]])
@@ -348,14 +349,15 @@ hint: attest again with the new key and policy
     let next = ["--ref", "refs/tags/v1.5.0", "--sequence", "20", "--commit", quorate_support::OTHER_COMMIT];
     env.attest_platforms(&candidate, "github", &next).exits(0);
     let text = run(&env, "status").exits(0).stdout;
-    assert!(text.split_once("Next:").is_some_and(|(_, end)| end.contains("have a revoked vote")), "{text}");
+    assert!(text.split_once("Next, ").is_some_and(|(_, end)| end.contains("have a revoked vote")), "{text}");
 }
 
 #[test]
 fn a_revoked_builder_leads_to_the_vote_of_another() {
     let (env, _) = start_with_release();
     env.edit_policy("name = \"garnix\"", "name = 'garnix'\nrevoked = 'compromised'");
-    run(&env, "status").shows(snapbox::str![[r#"
+    run(&env, "status")
+        .shows(snapbox::str![[r#"
 --- stdout
 server1.example/acme/app
 version  commit   age  votes         state       tags
@@ -364,17 +366,17 @@ version  commit   age  votes         state       tags
   are revoked
 
 `1.4.2` and 3 more tags have a revoked vote. Vote only for releases that you
-  know, and withdraw the others. A second builder runs `quorate rebuild --since
-  any`. Otherwise, have basement check out and build each release, first those
-  in use, and vote with today's policy. For `1.4.2`:
-quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --builder basement --key basement.key --ref refs/tags/v1.4.2 \
-  --result result-amd64 --result result-arm64 --policy quorate.toml
+  know, and withdraw the others. With a valid key, repeat the builder's job for
+  each release, or its `rebuild`: see `quorate explain missing`. For `1.4.2`, 1
+  vote is missing on each platform: basement. Votes are needed for git ref
+  refs/tags/v1.4.2, commit 5f1c2d9e8b7a. This command shows the votes:
+quorate verify server1.example/acme/app:1.4.2 --policy quorate.toml
 --- stderr
 note: using the policy `quorate.toml`
 --- exit code 0
 
-"#]]).fits_screen();
+"#]])
+        .fits_screen();
 }
 
 #[test]

@@ -106,18 +106,14 @@ platform     votes         github     garnix     basement
 linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
 linux/arm64  1 (2 needed)  ✓ counted  · missing  · missing
 
-If a builder runs `rebuild`, that output has its reason. A vote by hand checks
-no source. To add a vote, build after `git checkout v1.5.0`, and pass the image:
-quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --builder garnix --key garnix.key --ref refs/tags/v1.5.0 \
-  --result result-amd64 --result result-arm64
+votes are needed for git ref refs/tags/v1.5.0, commit 5f1c2d9e8b7a
 
 `latest` stays on 1.4.3
 --- stderr
 note: using the policy `quorate.toml`
 error: 1 vote is missing on each platform: garnix or basement
 
-hint: see the output of `rebuild`, or have these builders attest, then try again. For votes in another repository, add `--votes-from REPOSITORY`
+hint: repeat the job of a missing builder, or read the output of its `rebuild`; `quorate explain missing` has more. If the votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`
 --- exit code 1
 
 "#]]);
@@ -137,18 +133,14 @@ linux/arm64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
 
 garnix: key-compromised: The policy marks the builder's key or certificate
   identity as compromised.
-If a builder runs `rebuild`, that output has its reason. A vote by hand checks
-no source. To add a vote, build after `git checkout v1.5.0`, and pass the image:
-quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --builder basement --key basement.key --ref refs/tags/v1.5.0 \
-  --result result-amd64 --result result-arm64
+votes are needed for git ref refs/tags/v1.5.0, commit 5f1c2d9e8b7a
 
 `latest` stays on 1.4.3, which is not approved
 --- stderr
 note: using the policy `quorate.toml`
 error: 1 vote is missing on each platform: basement
 
-hint: see the output of `rebuild`, or have these builders attest, then try again. For votes in another repository, add `--votes-from REPOSITORY`
+hint: repeat the job of a missing builder, or read the output of its `rebuild`; `quorate explain missing` has more. If the votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`
 --- exit code 1
 
 "#]]);
@@ -318,7 +310,7 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 note: using the policy `quorate.toml`
 error: no tag moved, because `1.0.0` cannot move (tag-immutable)
 
-hint: release under a new version
+hint: release under a new version. To return to the released image, promote its version tag instead
 --- exit code 1
 
 "#]]);

@@ -228,9 +228,10 @@ fn the_fetched_commit_judges_the_image_with_its_files_and_its_trusted_root() {
 fn printed_commands_keep_the_switch_and_name_no_hash() {
     let project = RemoteProject::start();
     project.env.approved_version("1.0.0", "10");
-    let waiting = project.env.candidate_with_one_vote("refs/tags/v1.1.0", "20");
+    let disputed = project.env.candidate_with_one_vote("refs/tags/v1.1.0", "20");
+    project.env.dissent(&disputed, "garnix", "refs/tags/v1.1.0", "20");
 
-    for command in ["status".to_owned(), format!("promote {}", waiting.reference)] {
+    for command in ["status".to_owned(), format!("promote {}", disputed.reference)] {
         let run = project.run(&format!("quorate {command} --fetch-policy"));
         let text = format!("{}{}", run.stdout, run.stderr).replace("\\\n", "");
         let mut printed = text.lines().filter(|line| line.trim_start().starts_with("quorate ")).peekable();

@@ -37,7 +37,7 @@ linux/amd64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 ✓ 1.5.1   new
 ✓ latest  1.5.0 → 1.5.1
 --- stderr
-note: the earlier release 1.5.0 is no longer approved (1 vote is missing on linux/amd64: garnix or basement); to keep it valid, have the missing builders attest it. If they cannot repeat its build, deploy a later release
+note: the earlier release 1.5.0 is no longer approved (1 vote is missing on linux/amd64: garnix or basement); to keep it valid, have the missing builders vote for it. If they cannot repeat its build, deploy a later release
 --- exit code 0
 
 "#]]);
@@ -103,7 +103,7 @@ linux/arm64  2 (2 needed)  ✓ counted  ✓ counted  · missing
 --- stderr
 error: no tag moved, because `latest` cannot move (tag-unverified)
 
-hint: to get 2.0.0 approved, have the missing builders attest it. To give it up, add the output of `printf '\n[[image.withdrawn]]\nconfigs = ["sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"]\nreason = "withdrawn"\n'` to the policy (if the policy is already changed, push and fetch it). To release now, and leave the tags of 2.0.0 where they are, use:
+hint: to get 2.0.0 approved, have the missing builders vote for it. To give it up, add the output of `printf '\n[[image.withdrawn]]\nconfigs = ["sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"]\nreason = "withdrawn"\n'` to the policy (if the policy is already changed, push and fetch it). To release now, and leave the tags of 2.0.0 where they are, use:
 --tag 1.0.0
 --- exit code 1
 

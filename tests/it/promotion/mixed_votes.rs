@@ -55,13 +55,7 @@ linux/amd64  1 (2 needed)  ✓ counted  ✗ rejected  · missing
 
 linux/amd64 garnix: tag-prerelease: it names refs/tags/v2.0.0-rc.1, but `latest`
   does not accept pre-releases
-If a builder runs `rebuild`, that output has its reason. A vote by hand checks
-no source. These votes are for a branch. For a version, each builder must check
-out its git tag, and vote without `--ref`. To add a vote, build this commit, and
-pass the image:
-quorate attest server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb \
-  --builder garnix --key garnix.key --platform amd64 --ref refs/heads/main \
-  --result result-amd64
+votes are needed for git ref refs/heads/main, commit 4a44dc153642
 --- stderr
 error: 1 vote is missing on linux/amd64: basement; rejected: garnix (tag-prerelease)
 

@@ -547,7 +547,7 @@ fn too_few_votes_for_a_git_tag_are_missing_votes() {
         );
         assert!(list_writes(&env).is_empty());
         let text = env.quorate(&[&["promote", &release.reference], more].concat()).exits(1).stdout;
-        assert!(text.contains("--builder garnix") && text.contains(" --ref refs/tags/v1.7.0 "), "{text}");
+        assert!(text.contains("votes are needed for git ref refs/tags/v1.7.0, "), "{text}");
 
         let mut waiting = start_promote(&env, &release, &[more, &["--wait", "1m"]].concat());
         wait_for_message(&mut waiting, "garnix (version-missing)");
@@ -558,20 +558,6 @@ fn too_few_votes_for_a_git_tag_are_missing_votes() {
         vote_for_ref(&env, &release, "github", "refs/tags/v1.7.0-rc.1");
         promote_traced(&env, &release, more).exits(0);
     }
-}
-
-#[test]
-fn the_command_for_a_missing_vote_names_the_git_tag() {
-    let env = TestEnv::start();
-    let release = env.assemble_candidate("git-1", "hello");
-    vote_for_ref(&env, &release, "github", "refs/tags/v1.7.0+build.1");
-    let text = env.quorate(&["promote", &release.reference]).exits(1).stdout;
-    assert!(text.contains("--ref 'refs/tags/v1.7.0+build.1' "), "{text}");
-    let env = TestEnv::start();
-    let release = env.assemble_candidate("git-1", "hello");
-    vote_for_ref(&env, &release, "github", "refs/tags/v1.7.0;reboot");
-    let text = env.quorate(&["promote", &release.reference]).exits(1).stdout;
-    assert!(text.contains("--result result-amd64") && !text.contains("--ref"), "{text}");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use quorate_support::waiting::wait_for_message;
-use quorate_support::{ProgramOutput, Release, TestEnv};
+use quorate_support::{Release, TestEnv};
 use serde_json::Value;
 use snapbox::str;
 
@@ -42,15 +42,11 @@ fn the_needed_vote_is_from_another_jurisdiction_and_for_the_counted_build() {
 platform     votes         github     garnix     basement
 linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
 
-If a builder runs `rebuild`, that output has its reason. A vote by hand checks
-no source. To add a vote, build this commit, and pass the image:
-quorate attest server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb \
-  --builder basement --key basement.key --platform amd64 --ref refs/heads/main \
-  --result result-amd64
+votes are needed for git ref refs/heads/main, commit 4a44dc153642
 --- stderr
 error: 1 vote is missing on linux/amd64, from another jurisdiction: basement
 
-hint: see the output of `rebuild`, or have these builders attest, then try again. For votes in another repository, add `--votes-from REPOSITORY`
+hint: repeat the job of a missing builder, or read the output of its `rebuild`; `quorate explain missing` has more. If the votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`
 --- exit code 1
 
 "#]]);
@@ -72,17 +68,11 @@ fn a_rejected_build_gets_no_other_name() {
 platform     votes         github     garnix     basement
 linux/amd64  0 (2 needed)  · missing  · missing  · missing
 
-If a builder runs `rebuild`, that output has its reason. A vote by hand checks
-no source. To add a vote, build after `git checkout v1.0.0`, and pass the image:
-quorate attest server1.example/acme/app:git-10 \
-  --builder github --key github.key --platform amd64 --target app \
-  --ref refs/tags/v1.0.0 --result result-amd64 --built-at TIME \
-  --flake-lock flake.lock --closure-manifest 'amd64=closure-amd64' \
-  --substituters URLS --invocation URI
+votes are needed for git ref refs/tags/v1.0.0, target app
 --- stderr
 error: 2 votes are missing on linux/amd64: github, garnix or basement
 
-hint: no builder of the policy has voted for this image: have the builders attest it. If the registry is a cache or a mirror, `--votes-from REPOSITORY` reads the votes in the original repository
+hint: no builder of the policy has voted for this image: repeat their jobs, or read the output of their `rebuild`. If the votes are in another repository, such as the origin of a mirror, add `--votes-from REPOSITORY`
 --- exit code 1
 
 "#]]);
@@ -97,15 +87,6 @@ platform     votes         github      garnix     basement
 linux/amd64  0 (2 needed)  ✗ rejected  · missing  · missing
 
 linux/amd64 github: target-not-allowed: `target` is "debug"
-If a builder runs `rebuild`, that output has its reason. A vote by hand checks
-no source. Build a target that the policy allows (`app`), and state it as
-TARGET. To add a vote, check out a git ref that the policy allows
-(`refs/tags/v*`), build it, and pass the image:
-quorate attest server1.example/acme/app:git-10 \
-  --builder garnix --key garnix.key --platform amd64 --target TARGET \
-  --result result-amd64 --built-at TIME --flake-lock flake.lock \
-  --closure-manifest 'amd64=closure-amd64' --substituters URLS \
-  --invocation URI
 --- stderr
 error: 2 votes are missing on linux/amd64: garnix or basement; rejected: github (target-not-allowed)
 
@@ -126,8 +107,9 @@ fn each_format_states_the_needed_build_and_prints_no_vote() {
         ["promote", "verify"].map(|command| {
             let summary = env.path("summary.md");
             env.write("summary.md", "");
-            let mut run = env.command(&[command, &release.reference, "--report", "report.html"]);
-            let text = ProgramOutput::from_command(run.env("GITHUB_STEP_SUMMARY", &summary)).exits(1);
+            let job = [("GITHUB_ACTIONS", "true"), ("GITHUB_STEP_SUMMARY", summary.to_str().unwrap())];
+            let text =
+                env.quorate_with(&[command, &release.reference, "--report", "report.html"], &job).exits(1);
             let read = |path| std::fs::read_to_string(path).unwrap().replace('\\', "");
             [text.stdout + &text.stderr, read(summary), read(env.path("report.html"))]
                 .map(|report| report.split_whitespace().collect::<Vec<_>>().join(" "))
@@ -151,7 +133,28 @@ fn each_format_states_the_needed_build_and_prints_no_vote() {
 
 #[test]
 fn explain_has_the_steps_for_a_vote_by_hand() {
-    start("").quorate(&["explain", "missing"]).shows(str![""]);
+    start("").quorate(&["explain", "missing"]).shows(str![[r#"
+--- stdout
+missing: The builder has no vote for this platform.
+  cause: the builder is late or down, its votes are in another repository, or a
+         clean-up deleted them
+  fix:   repeat the builder's job, or read the output of its `rebuild`, which
+         may have refused the source. For an older release, `rebuild` needs
+         `--since any`, or `IMAGE:VERSION` if it is withdrawn, and another
+         builder's valid vote. If the votes are in another repository, name it
+         with `--votes-from`. If the builder is down, keep the quorum, and let a
+         spare builder vote: run `quorate key generate` on another trusted
+         machine, add the key with `quorate policy add-builder`, roll out the
+         policy, and run `quorate rebuild` there, with the same `--signed-by`
+         and `--on-branch`. With `hear_all`, a spare does not help. A vote by
+         hand checks no source, so only the builder's owner can decide on it:
+         check out the git tag or the commit in the report, build it as the job
+         does, and run `quorate attest IMAGE --result FILE` with the builder's
+         usual signing options, the `--target` in the report, and
+         `--fetch-policy`. `--again` renews an expired vote
+--- exit code 0
+
+"#]]);
 }
 
 #[test]
@@ -161,7 +164,21 @@ fn status_has_no_next_command_for_the_images_from_before_the_first_vote() {
     env.move_tag_by_hand("latest", "0.9.0");
 
     assert_eq!(read_status(&env)["next"], Value::Null);
-    env.quorate(&["status"]).shows(str![""]);
+    env.quorate(&["status"]).shows(str![[r#"
+--- stdout
+server1.example/acme/app
+version  commit  age  votes  state    tags
+-        -       -    -      refused  latest, 0.9.0
+  not-an-index: it is one image without an index, and the policy does not have
+    `single = true` for it
+  ✗ `latest` and `0.9.0` name an unapproved image
+
+`latest` has no approved release to return to. Get the votes for a candidate,
+  and plan its promotion:
+quorate promote server1.example/acme/app:CANDIDATE --dry-run
+--- exit code 0
+
+"#]]);
 }
 
 #[test]
@@ -170,7 +187,7 @@ fn no_command_waits_for_a_vote_that_cannot_help() {
     let release = env.candidate_with_one_vote(GIT_TAG, "10");
     let waiting = env.promote(&release, &[]).exits(1).notes("garnix and basement");
     assert_eq!(waiting.json()["pending"], true);
-    assert!(read_status(&env)["next"].as_str().unwrap().contains("--wait"));
+    assert!(read_status(&env)["next"].as_str().unwrap().contains("promote"));
 
     for (rules, hint) in [
         ("min_sequence = 11", "release a newer commit"),
@@ -306,11 +323,10 @@ if `1.1.0` is no release, or you give it up, remove only this tag. The registry
 regctl tag delete server1.example/acme/app:1.1.0
 
 `1.1.0` and 2 more tags have votes that are older than `verify_max_age`. For
-  each release in use, have its builders check it out, build it, and renew their
-  votes. For `1.1.0`:
-quorate attest server1.example/acme/app@sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa \
-  --builder github --key github.key --platform amd64 --result result-amd64 \
-  --again
+  each release in use, have its builders build it again, and renew their votes.
+  For `1.1.0`, 2 votes are missing on linux/amd64: basement; rejected: github
+  (too-old), garnix (too-old). This command shows the votes:
+quorate verify server1.example/acme/app:1.1.0
 --- exit code 0
 
 "#]]);

@@ -1137,7 +1137,7 @@ hint: `--builder` is the name in the policy, and a CI job must always give it
 --- stderr
 error: the policy has no builder with this key (signer-unknown)
 
-hint: use the key that the policy lists for your builder, or a newer policy with `--policy-ref origin/main`. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` prints its lines for the policy (if the policy is already changed, push and fetch it)
+hint: use the key that the policy lists for your builder, or a newer policy with `--fetch-policy`. To vote as a new builder, add `--builder NAME`. `quorate policy add-builder` prints its lines for the policy (if the policy is already changed, push and fetch it)
 --- exit code 2
 
 "#]]);

@@ -75,8 +75,7 @@ note: using platform linux/amd64 and linux/arm64
 note: the build for linux/arm64 differs from the pushed image; looking for the cause
 error: the build differs from the pushed image (config-differs) on linux/arm64
 
-hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
-quorate attest server1.example/acme/app:git-1 --result amd64.tar --result arm64.tar --builder basement --key basement.key --commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --sequence 1763700000 --record-dissent
+hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release
 --- exit code 1
 
 "#]]);
@@ -121,8 +120,7 @@ note: the build for linux/amd64 differs from the pushed image; looking for the c
 note: the build for linux/arm64 differs from the pushed image; looking for the cause
 error: the build differs from the pushed image (config-differs) on linux/amd64, linux/arm64
 
-hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
-quorate attest server1.example/acme/app:git-1 --result amd64.tar --result arm64.tar --builder basement --key basement.key --commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --sequence 1763700000 --record-dissent
+hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release
 --- exit code 1
 
 "#]]);
@@ -143,8 +141,7 @@ note: the build for linux/amd64 differs from the pushed image; looking for the c
 note: the build for linux/arm64 differs from the pushed image; looking for the cause
 error: the build differs from the pushed image (config-differs) on linux/amd64, linux/arm64
 
-hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
-quorate attest server1.example/acme/app:git-1 --result amd64.tar --result arm64.tar --builder basement --key basement.key --commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --sequence 1763700000 --record-dissent
+hint: check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release
 --- exit code 1
 
 "#]]);
@@ -233,7 +230,7 @@ note: using platform linux/amd64 and linux/arm64
 error: nothing was signed: this dissent would block nothing
   caused by: the policy would ignore it (signer-unknown): the policy has no builder with this key
 
-hint: sign as a builder that the policy lists. If this policy is out of date, name the current one with `--policy-ref` or `--policy`
+hint: sign as a builder that the policy lists. If this policy is out of date, name the current one with `--fetch-policy` or `--policy`
 --- exit code 2
 
 "#]]);

@@ -35,8 +35,8 @@ if `2.0.0` is no release, or you give it up, remove only this tag. The registry
   must permit deletions. Other tools may delete the image with all its tags:
 regctl tag delete server1.example/acme/app:2.0.0
 
-`2.0.0` has no quorum. If that is a release, have the missing builders run
-  `quorate rebuild --since any`, or restore its votes from an offline bundle:
+`2.0.0` has no quorum. If that is a release, have the missing builders repeat
+  their jobs or their `rebuild`, or restore its votes from an offline bundle:
 quorate attest server1.example/acme/app:2.0.0 --votes FILE
 --- exit code 0
 
@@ -70,9 +70,10 @@ if `9.0.0` is no release, first give its image another tag, so that a clean-up
   keeps the image and its statements. Then run `status` again:
 crane tag server1.example/acme/app@sha256:bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb kept-bbbbbbbbbbbb
 
-`9.0.0` has no quorum. For votes in another repository, add `--votes-from
-  REPOSITORY`. If that is a release, have the missing builders run `quorate
-  rebuild --since any`, or restore its votes from an offline bundle:
+`9.0.0` has no quorum. If the votes are in another repository, such as the
+  origin of a mirror, add `--votes-from REPOSITORY`. If that is a release, have
+  the missing builders repeat their jobs or their `rebuild`, or restore its
+  votes from an offline bundle:
 quorate attest server1.example/acme/app:9.0.0 --votes FILE
 
 Next:
@@ -209,9 +210,10 @@ quorate promote server1.example/acme/app:CANDIDATE --dry-run
   explains their cause and its fix:
 quorate explain ref-not-allowed
 
-`1.5.0` and 1 more tag have no quorum. For votes in another repository, add
-  `--votes-from REPOSITORY`. If that is a release, have the missing builders run
-  `quorate rebuild --since any`, or restore its votes from an offline bundle:
+`1.5.0` and 1 more tag have no quorum. If the votes are in another repository,
+  such as the origin of a mirror, add `--votes-from REPOSITORY`. If that is a
+  release, have the missing builders repeat their jobs or their `rebuild`, or
+  restore its votes from an offline bundle:
 quorate attest server1.example/acme/app:1.5.0 --votes FILE
 --- exit code 0
 

@@ -242,9 +242,10 @@ if `latest` and `1` were moved by hand, move them back to the newest approved
 quorate promote server1.example/acme/app:git-10 \
   --adopt sha256:aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa
 
-`1.5.0` and 2 more tags have no quorum. For votes in another repository, add
-  `--votes-from REPOSITORY`. If that is a release, have the missing builders run
-  `quorate rebuild --since any`, or restore its votes from an offline bundle:
+`1.5.0` and 2 more tags have no quorum. If the votes are in another repository,
+  such as the origin of a mirror, add `--votes-from REPOSITORY`. If that is a
+  release, have the missing builders repeat their jobs or their `rebuild`, or
+  restore its votes from an offline bundle:
 quorate attest server1.example/acme/app:1.5.0 --votes FILE
 --- exit code 0
 

@@ -111,8 +111,8 @@ if `2.0.0` is no release, or you give it up, remove only this tag. The registry
 regctl tag delete server1.example/acme/app:2.0.0
 
 `2.0.0` points to a withdrawn image, but no quorum states that version. If it
-  was a release, have the missing builders attest it, or restore its votes from
-  an offline bundle:
+  was a release, have the missing builders vote for it, or restore its votes
+  from an offline bundle:
 quorate attest server1.example/acme/app:2.0.0 --votes FILE
 --- exit code 0
 

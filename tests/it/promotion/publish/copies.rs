@@ -165,11 +165,13 @@ fn the_log_has_each_offer_and_asks_for_no_vote() {
 platform     votes         github     garnix     basement
 linux/amd64  1 (2 needed)  ✓ counted  · missing  · missing
 linux/arm64  1 (2 needed)  ✓ counted  · missing  · missing
+
+votes are needed for git ref refs/tags/v1.1.0, commit 1cb7117a307d
 ✗ `1.1.0` is not published: 1 vote is missing on each platform: garnix or
   basement
   only the project's builders can add votes, and a run after their vote
-  publishes the release. If they store their votes in another repository, name
-  it with `--votes-from REPOSITORY`
+  publishes the release. If the votes are in another repository, such as the
+  origin of a mirror, add `--votes-from REPOSITORY`
 
 to give `1.1.0` up, withdraw it. This command prints the lines for the policy
   (if the policy is already changed, push and fetch it):
