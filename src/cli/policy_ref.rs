@@ -26,7 +26,7 @@ pub(super) struct PolicyRefArg {
     /// For example `origin/main`. `--policy` is then its path, by default `quorate.toml`.
     #[arg(long, value_name = "REF", env = "QUORATE_POLICY_REF")]
     policy_ref: Option<String>,
-    /// Read the current policy from the git remote
+    /// Read the policy from the git remote
     ///
     /// The branch is the default branch of `origin`, unless `--policy-ref` names another, such as `upstream/main`. The
     /// checkout stays unchanged.

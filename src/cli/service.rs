@@ -31,7 +31,7 @@ use super::value_parsers::parse_duration;
 
 #[derive(Args)]
 pub(super) struct ServiceArgs {
-    /// Keep running, and check again after this time, such as `5m`
+    /// Keep running, with this interval, such as `5m`
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, env = "QUORATE_EVERY")]
     pub(super) every: Option<Duration>,
     /// Send new findings to this URL (POST, JSON)

@@ -268,12 +268,21 @@ fn derive_key(path: &str) -> Result<Vec<u8>, String> {
     key.map(|key| key.to_pem().into_bytes()).map_err(|error| error.to_string())
 }
 
-/// A cluster file. The webhook and the nodes read the same mode from it, and no mirror has a mirror.
+/// A cluster file. The webhook and the nodes read the same mode from it, no mirror has a mirror, and no repository has
+/// two projects.
 pub fn cluster_file(bytes: &[u8]) -> bool {
     static POLICY: OnceLock<Policy> = OnceLock::new();
     let policy = POLICY.get_or_init(|| Policy::parse(THREE_BUILDERS, derive_key).unwrap());
     let Ok(text) = std::str::from_utf8(bytes) else { return false };
-    let Ok(settings) = ClusterSettings::parse(text, policy) else { return false };
+    let with_projects = ClusterSettings::parse_with_projects(text).ok().flatten();
+    let Some(settings) = with_projects.or_else(|| ClusterSettings::parse(text, policy).ok()) else {
+        return false;
+    };
+
+    let projects = settings.projects().as_slice();
+    for pattern in projects.iter().flat_map(|project| project.repositories()) {
+        assert_eq!(projects.iter().filter(|project| project.overlaps(pattern)).count(), 1, "{pattern}");
+    }
 
     assert_eq!(ClusterSettings::parse_node_mode(text).unwrap(), settings.mode_on_nodes());
     let mirrors = settings.mirrors();

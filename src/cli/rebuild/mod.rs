@@ -102,7 +102,7 @@ pub(super) struct RebuildArgs {
     /// Folder for git mirrors and builds [default: ~/.local/state/quorate/rebuild]
     #[arg(long, value_name = "DIR", env = "QUORATE_REBUILD_STATE")]
     state: Option<PathBuf>,
-    /// Build this checkout twice, and print why the images differ
+    /// Build this checkout twice, and explain differences
     ///
     /// Builds the commit `HEAD` in the sandbox, under different conditions, and also warns about inputs without a fixed
     /// version. Needs no key, policy or registry. The default of `--build` is `sh ./build-image`.
@@ -164,8 +164,21 @@ impl CliCommand for RebuildArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "rebuild",
         &[
-            "images", "policy", "key", "source", "refs", "target", "system", "build", "package", "network",
-            "every", "check", "dry_run",
+            "images",
+            "policy",
+            "key",
+            "source",
+            "refs",
+            "target",
+            "system",
+            "build",
+            "package",
+            "network",
+            "every",
+            "check",
+            "dry_run",
+            "signed_by",
+            "on_branch",
         ],
     )
     .with_rare_options(&["build_only", "sign_only", "work", "slot", "sequence", "invocation"])

@@ -37,7 +37,7 @@ pub(super) struct RebuildScopeArgs {
     /// Build only this target [default: all of the policy]
     #[arg(long, value_name = "NAME", env = "QUORATE_TARGET")]
     target: Option<String>,
-    /// Platforms to build, or `all` [default: of this machine]
+    /// Platforms, or `all` [default: of this machine]
     ///
     /// `all` means the platforms of each image in the policy, as far as this builder may vote for them.
     #[arg(long = "platform", value_name = "PLATFORM", value_parser = list_parser(NAME_SEPARATORS, parse_platform_choice), env = "QUORATE_BUILD_PLATFORM")]

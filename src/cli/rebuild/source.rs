@@ -16,16 +16,16 @@ use crate::ops::rebuild::RebuildProject;
 #[command(next_help_heading = "Checks of the source")]
 #[group(conflicts_with = "check")]
 pub(super) struct SourceCheckArgs {
-    /// Build only git tags that a key in this file has signed. May be repeated
+    /// Build only git tags that these keys have signed
     ///
-    /// The file has SSH keys, in the format of git's allowed signers, or `OpenPGP` keys. For a branch, the commit must be
-    /// signed.
+    /// May be repeated. The file has SSH keys, in the format of git's allowed signers, or `OpenPGP` keys. For a branch, the
+    /// commit must be signed.
     #[arg(long, value_name = "FILE", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_SIGNED_BY")]
     signed_by: Vec<SeparatedList<PathBuf>>,
 
-    /// Build only commits that this branch contains, such as `main` or `release/*`. May be repeated
+    /// Build only commits that this branch contains
     ///
-    /// Protect these branches on the forge first. `*` matches no slash, except for sources on gitlab.com. `**` matches any text.
+    /// For example `main` or `release/*`. May be repeated. Protect these branches on the forge first. `*` matches no slash, except for sources on gitlab.com. `**` matches any text.
     #[arg(long, value_name = "PATTERN", env = "QUORATE_ON_BRANCH")]
     on_branch: Vec<SeparatedList<String>>,
 }

@@ -216,8 +216,7 @@ fn another_image_id_differs_and_may_be_an_index_that_was_not_pushed() {
 error: the build differs from the pushed image (config-differs) on linux/amd64
 
 hint: an image ID also differs if it is of an index or another platform, or if the push has converted the image. So only if this job has built and pushed the image, use `attest --digests FILE` instead of `--build-metadata`, with the digest that your tool has reported for its push. Any other builder saves the image of its own build, and uses `--result`.
-Otherwise, check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release:
-quorate attest server1.example/acme/app:git-1 --builder github --key github.key --platform amd64 --build-metadata iid --commit 5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392 --sequence 1 --record-dissent
+Otherwise, check that you built the same commit, without changed files. If the difference stays, `--record-dissent` signs a dissent, which blocks the release
 --- exit code 1
 
 "#]]);

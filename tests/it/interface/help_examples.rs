@@ -89,7 +89,7 @@ fn the_examples_of_the_help_release_and_verify_an_image() {
     run_examples(&user, "verify", &[("sha256:…", digest.trim())]);
     prepare("git add quorate.toml; git -c user.name=a -c user.email=a@r.example commit -m policy");
     prepare(
-        "git init --bare ../bare; git remote set-url origin ../bare; git push origin HEAD:refs/heads/main",
+        "git init --bare -b main ../bare; git remote set-url origin ../bare; git push origin HEAD:refs/heads/main",
     );
     run_examples(
         &user,

@@ -64,7 +64,7 @@ fn is_for_waiting_candidate(command: &str, repository: &Value) -> bool {
     let image = command.split(' ').nth(2).unwrap();
     let rows = || repository["releases"].as_array().into_iter().flatten();
     let names_image = |row: &Value| {
-        let tags = row["tags"].as_array().into_iter().flatten().map(|tag| &tag["name"]);
+        let tags = row["tags"].as_array().into_iter().flatten();
         let mut names = tags.chain([&row["digest"]]).filter_map(Value::as_str);
         names.any(|name| image.ends_with(&format!(":{name}")) || image.ends_with(&format!("@{name}")))
     };
