@@ -196,7 +196,8 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
     let workflow = add_policy_and_merge_job(&mut project, &before);
     project.edit_policy("name = \"{", "name = \"v{");
     project.edit_policy("refs = [\"refs/tags/v*\"]\n", &read_block("git_tags = "));
-    let workflow = replace_line(&workflow, "CANDIDATE: ", "");
+    let workflow =
+        replace_printed(&replace_line(&workflow, "CANDIDATE: ", ""), "    env:\n    steps:", "    steps:");
     let workflow = replace_line(&workflow, "quorate assemble", &read_block("GITHUB_ENV"));
     project.release(&workflow, "web/v1.4.2").exits(0);
     let newest = project.tag_digest("v1.4.2");

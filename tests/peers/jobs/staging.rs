@@ -134,8 +134,10 @@ impl<'a> StagedProject<'a> {
     fn write_workflow(&self) {
         let env = &self.0.checkout.env;
         let pin = pinned_actions().into_iter().find(|pin| pin.starts_with("actions/checkout@")).unwrap();
-        let own_inputs =
-            format!("      namespace: acme\n      registry: {}\n      tag-with-ref: true\n", env.host());
+        let own_inputs = format!(
+            "      namespace: acme\n      registry: {}\n      tag-with-ref: true\n      trusted-root: trusted_root.json\n",
+            env.host()
+        );
         let replacements = [
             ("jobs:\n", ""),
             ("OWNER/quorate/.github/workflows/release.yml@COMMIT", "./.github/workflows/quorate-release.yml"),

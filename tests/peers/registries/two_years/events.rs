@@ -62,10 +62,11 @@ fn rotate_key(project: &mut Project<'_>) {
     project.keys[1] = "garnix-2";
     project.env.edit_policy("garnix.key.pub", "garnix-2.key.pub");
 
-    let hint = project.verify("latest").exits(1).stderr;
-    let line = hint.lines().last().unwrap().replace("OLD", "garnix.key").replace("NEW", "garnix-2.key");
+    project.verify("latest").exits(1).notes("keep the old one in the builder's `keys`");
     let until = Timestamp::now();
-    project.env.edit_policy(r#"key = "garnix-2.key.pub""#, &line.replace("TIME", &until.to_string()));
+    let keys =
+        format!(r#"keys = [{{ key = "garnix.key.pub", until = {until} }}, {{ key = "garnix-2.key.pub" }}]"#);
+    project.env.edit_policy(r#"key = "garnix-2.key.pub""#, &keys);
     // The earlier vote of the old key still counts. Verified times have whole seconds.
     quorate_bed::waiting::poll_until("the next second", || Timestamp::now().as_second() > until.as_second());
     let repeated = project.vote_with(project.newest(), "garnix", &["--again"]).exits(0).stderr;
