@@ -239,9 +239,10 @@ impl WebhookServers {
             let shutdown = async {
                 interrupt.wait().await;
                 webhook.mark_not_ready();
-                tokio::time::sleep(ACCEPT_AFTER_SIGTERM).await;
             };
-            self.reviews.serve(answer_review, shutdown, DRAIN_TIMEOUT).await;
+            self.reviews
+                .serve_with_notice(answer_review, shutdown, ACCEPT_AFTER_SIGTERM, DRAIN_TIMEOUT)
+                .await;
             drop(reviews_running);
         };
         let status = self.status.serve(answer_status, reviews_ended.map(|_| ()), Duration::from_secs(1));

@@ -6,6 +6,7 @@ mod identity;
 
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -16,7 +17,7 @@ use futures_util::future::BoxFuture;
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
-use hyper::{Method, Request, Response, StatusCode, header};
+use hyper::{Method, Request, Response, StatusCode, Version, header};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::{GracefulShutdown, Watcher};
@@ -154,6 +155,24 @@ impl HttpServer {
     ///
     /// If all connections are in use, the one that has waited longest for a complete request is closed.
     pub async fn serve(self, handler: RequestHandler, end: impl Future<Output = ()>, grace: Duration) {
+        self.serve_with_notice(handler, end, Duration::ZERO, grace).await;
+    }
+
+    /// Like [`Self::serve`], but goes on for the time of `notice` after `end`, and meanwhile ends each connection with its
+    /// next response. The API server reuses its connections, and denies a Pod if one is closed while it sends a request.
+    pub(crate) async fn serve_with_notice(
+        self,
+        handler: RequestHandler,
+        end: impl Future<Output = ()>,
+        notice: Duration,
+        grace: Duration,
+    ) {
+        let is_ending = Arc::new(AtomicBool::new(false));
+        let end = async {
+            end.await;
+            is_ending.store(true, Ordering::Relaxed);
+            tokio::time::sleep(notice).await;
+        };
         let connection_permits = Arc::new(Semaphore::new(self.limits.max_connections));
         let idle = WaitingClients::new(usize::MAX);
         let bodies = WaitingClients::new(self.limits.max_incomplete_bytes);
@@ -190,7 +209,7 @@ impl HttpServer {
             let tls = self.tls.clone();
             let handler = handler.clone();
             let watcher = graceful.watcher();
-            let client = ClientConnection::new(idle.clone(), bodies.clone());
+            let client = ClientConnection::new(idle.clone(), bodies.clone(), is_ending.clone());
             tokio::spawn(async move {
                 let _permit = permit;
                 let served = client.serve_socket(stream, tls, handler, watcher);
@@ -213,6 +232,7 @@ struct ClientConnection {
     state: Mutex<ConnectionState>,
     /// Notified when the connection must be closed.
     evicted: Arc<Notify>,
+    is_server_ending: Arc<AtomicBool>,
 }
 
 struct ConnectionState {
@@ -223,13 +243,17 @@ struct ConnectionState {
 }
 
 impl ClientConnection {
-    fn new(idle_queue: Arc<WaitingClients>, body_queue: Arc<WaitingClients>) -> Arc<Self> {
+    fn new(
+        idle_queue: Arc<WaitingClients>,
+        body_queue: Arc<WaitingClients>,
+        is_server_ending: Arc<AtomicBool>,
+    ) -> Arc<Self> {
         let evicted = Arc::new(Notify::new());
         let state = Mutex::new(ConnectionState {
             active_requests: 0,
             idle_ticket: Some(idle_queue.enqueue(&evicted)),
         });
-        Arc::new(Self { idle_queue, body_queue, state, evicted })
+        Arc::new(Self { idle_queue, body_queue, state, evicted, is_server_ending })
     }
 
     fn lock_state(&self) -> MutexGuard<'_, ConnectionState> {
@@ -328,6 +352,10 @@ impl ClientConnection {
         *response.status_mut() = reply.status;
         let media_type = header::HeaderValue::from_static(reply.media_type);
         response.headers_mut().insert(header::CONTENT_TYPE, media_type);
+        // HTTP/2 has no such header, and loses no request at its end.
+        if head.version == Version::HTTP_11 && self.is_server_ending.load(Ordering::Relaxed) {
+            response.headers_mut().insert(header::CONNECTION, header::HeaderValue::from_static("close"));
+        }
         response
     }
 
@@ -483,6 +511,27 @@ mod tests {
         assert!(read_until_closed(first).await.starts_with("HTTP/1.1 408 "));
         second.write_all(b"body").await.unwrap();
         assert!(read_until_closed(second).await.ends_with("\r\n\r\n8\n"));
+    }
+
+    #[tokio::test]
+    async fn only_a_server_that_ends_closes_a_connection_with_its_response() {
+        for is_ending in [false, true] {
+            let server = HttpServer::listen("127.0.0.1:0".parse().unwrap(), None).await.unwrap();
+            let address = server.local_address().unwrap();
+            let handler: RequestHandler =
+                Arc::new(|_| Box::pin(async { ServerResponse::text(StatusCode::OK, "") }));
+            let end = async move {
+                if !is_ending {
+                    std::future::pending::<()>().await;
+                }
+            };
+            tokio::spawn(server.serve_with_notice(handler, end, Duration::from_secs(3_600), Duration::ZERO));
+
+            let client =
+                connect_and_send(address, &format!("GET / HTTP/1.1\r\n\r\n{COMPLETE_REQUEST}")).await;
+            let responses = read_until_closed(client).await;
+            assert_eq!(responses.matches("200 OK").count(), if is_ending { 1 } else { 2 }, "{responses}");
+        }
     }
 
     #[tokio::test]
