@@ -116,6 +116,9 @@ fn follow_guide([programs @ .., buildkit, _]: [&Path; 5], former: &str, prepare_
 
     let workflow = take_settings_from_script(&project, &one_vote);
     assert_small_change(&one_vote, &workflow);
+
+    // The second builder only runs after each job.
+    let workflow = replace_printed(&workflow, "--wait 1h", "--wait 1s");
     release_twice_with_two_votes(&mut project, &workflow);
     read_sbom_and_description(&project);
     refuse_other_builds(&mut project, &workflow);
@@ -144,10 +147,7 @@ fn release_twice_with_two_votes(project: &mut MergeProject<'_>, workflow: &str) 
     project.checkout.env.write("repository/build-image", replace_printed(&script, "set -- \\", argument));
     project.description = "The new description";
     project.edit_policy("quorum = 1", "quorum = 2");
-    project
-        .release(&replace_printed(workflow, "--wait 1h", "--wait 1s"), "v1.5.1")
-        .exits(1)
-        .logs("1 (2 needed)");
+    project.release(workflow, "v1.5.1").exits(1).logs("1 (2 needed)");
     run_second_builder(project, "v1.5.1", "voted");
 
     project.run_script("quorate promote ghcr.io/acme/app:git-v1.5.1 --policy quorate.toml").exits(0);
