@@ -195,7 +195,7 @@ fn private_git_input() {
     let commit = project.release("v1.0.0");
 
     write_login("");
-    project.rebuild(&[]).exits(3).notes("a login of git");
+    project.rebuild(&[]).exits(3).notes("`~/.netrc`");
     write_login(&login);
     project.rebuild(&["--retry"]).exits(0);
     assert!(project.upstream.is_approved(&commit));
