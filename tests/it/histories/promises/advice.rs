@@ -50,11 +50,12 @@ impl Advice {
             .filter_map(|(at, _)| text[at..].split(['\n', '`', '"', '\\']).next())
             .collect();
         let is_disturbed = outcome.fault.is_some();
+        let repositories = || report["repositories"].as_array().into_iter().flatten();
         let to_advice = |command: &str| Self {
             command: command.to_owned(),
             plan,
             is_disturbed,
-            awaits_votes: is_for_waiting_candidate(command, &report["repositories"][0]),
+            awaits_votes: repositories().any(|repository| is_for_waiting_candidate(command, repository)),
         };
         commands.into_iter().map(to_advice).collect()
     }
@@ -62,11 +63,14 @@ impl Advice {
 
 fn is_for_waiting_candidate(command: &str, repository: &Value) -> bool {
     let image = command.split(' ').nth(2).unwrap();
+    let Some(image) = repository["repository"].as_str().and_then(|name| image.strip_prefix(name)) else {
+        return false;
+    };
     let rows = || repository["releases"].as_array().into_iter().flatten();
     let names_image = |row: &Value| {
         let tags = row["tags"].as_array().into_iter().flatten();
         let mut names = tags.chain([&row["digest"]]).filter_map(Value::as_str);
-        names.any(|name| image.ends_with(&format!(":{name}")) || image.ends_with(&format!("@{name}")))
+        names.any(|name| image.strip_prefix([':', '@']) == Some(name))
     };
     rows().all(|row| row["promotion"]["command"] != command)
         && rows().any(|row| row["state"] == "waiting" && names_image(row))
