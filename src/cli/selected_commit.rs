@@ -62,7 +62,7 @@ impl SelectedCommit {
 
     pub(super) fn files(&self) -> CommitFiles<'_> {
         match &self.fetched {
-            Some(fetched) => self.checkout.at_fetched(fetched),
+            Some(fetched) => fetched.files(&self.checkout),
             None => self.checkout.at(self.hash()),
         }
     }

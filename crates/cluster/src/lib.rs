@@ -8,6 +8,7 @@
 //!         file                   `cluster.toml`: modes and exemptions
 //!         mirror                 its mirrors of registries
 //!         project, project_files its projects, and their policies
+//!         project_root           the trusted root of a project
 //!         by_project             one value for each project
 //!         admission, answer      the decision about an image
 //!         pin                    writes approved digests into manifests
@@ -65,6 +66,7 @@ pub mod pin;
 pub mod pod_forecast;
 pub mod project;
 pub mod project_files;
+mod project_root;
 pub mod provider;
 #[doc(hidden)]
 pub mod released;

@@ -11,7 +11,7 @@ use quorate_verify::policy::{Policy, PolicyError};
 use serde::Deserialize;
 use toml::Spanned;
 
-use crate::project_files::{ProjectRoot, RawProjectRoot};
+use crate::project_root::{ProjectRoot, RawProjectRoot};
 
 /// The most projects of one cluster.
 pub const MAX_PROJECTS: usize = 100;

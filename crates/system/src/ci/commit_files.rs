@@ -9,7 +9,6 @@ use quorate_verify::attestation::CommitHash;
 use tokio::process::Command;
 
 use super::git;
-use super::remote_branch::FetchedCommit;
 use crate::files::MAX_FILE_BYTES;
 
 /// The most folders and links on the way to one file. Links can form a circle.
@@ -27,8 +26,8 @@ pub struct CheckoutFolders {
 pub struct CommitFiles<'a> {
     checkout: &'a CheckoutFolders,
     commit: &'a CommitHash,
-    /// The download with the files, unless the checkout has them.
-    fetched: Option<&'a FetchedCommit>,
+    /// The bare repository with the files, unless the checkout has them.
+    fetched: Option<&'a Path>,
 }
 
 /// Where a path leads in a commit.
@@ -112,8 +111,8 @@ impl CheckoutFolders {
         CommitFiles { checkout: self, commit, fetched: None }
     }
 
-    pub fn at_fetched<'a>(&'a self, fetched: &'a FetchedCommit) -> CommitFiles<'a> {
-        CommitFiles { checkout: self, commit: &fetched.commit, fetched: Some(fetched) }
+    pub(super) fn at_fetched<'a>(&'a self, commit: &'a CommitHash, repository: &'a Path) -> CommitFiles<'a> {
+        CommitFiles { checkout: self, commit, fetched: Some(repository) }
     }
 
     pub(super) fn root(&self) -> &Path {
@@ -158,7 +157,7 @@ impl CommitFiles<'_> {
     /// A run of `git` that finds the objects of this commit.
     fn new_git_command(&self, arguments: &[&str]) -> Command {
         let mut git = git::new_git_command(arguments);
-        git.envs(self.fetched.map(|fetched| ("GIT_OBJECT_DIRECTORY", fetched.objects_folder())));
+        git.envs(self.fetched.map(|fetched| ("GIT_OBJECT_DIRECTORY", fetched.join("objects"))));
         git
     }
 

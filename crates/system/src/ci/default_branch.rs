@@ -166,7 +166,7 @@ pub async fn find_later_policy_of_upstream(
         return None;
     }
 
-    let (_, own_files) = read_policy_at(checkout.at_fetched(fetched), policy).await;
+    let (_, own_files) = read_policy_at(fetched.files(checkout), policy).await;
     let (_, later_files) = read_policy_at(checkout.at(&upstream.commit), policy).await;
     (!are_known_to_be_equal(&own_files, &later_files)).then_some(upstream)
 }

@@ -12,7 +12,7 @@ use quorate_verify::attestation::CommitHash;
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use super::commit_files::CheckoutFolders;
+use super::commit_files::{CheckoutFolders, CommitFiles};
 use super::git;
 use super::named_commit::{NamedCommit, to_git_error};
 use super::remote_settings::{GitSettings, RemoteSettings};
@@ -169,8 +169,9 @@ impl FetchedCommit {
         NamedCommit { commit: self.commit.clone(), git_ref: Some(git_ref) }
     }
 
-    pub(super) fn objects_folder(&self) -> PathBuf {
-        self.repository.path.join("objects")
+    /// The files of this commit, by their paths in `checkout`.
+    pub fn files<'a>(&'a self, checkout: &'a CheckoutFolders) -> CommitFiles<'a> {
+        checkout.at_fetched(&self.commit, &self.repository.path)
     }
 }
 
