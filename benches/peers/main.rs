@@ -6,7 +6,7 @@
 //! and GNU time for the memory.
 //!
 //! `-- NAME…` makes only the tables whose names begin so, `-- --once` makes one run of each, and
-//! `-- --write benches/README.md` writes the tables there.
+//! `-- --write benches/results.md` writes the tables there.
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a benchmark ends where it fails")]
 #![allow(clippy::print_stdout, reason = "the tables are its result")]
