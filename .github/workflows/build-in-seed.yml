@@ -1,5 +1,5 @@
 # Runs a build in a seed, if the policy approves the seed. A seed is an image with all dependencies of the build. Call this
-# workflow from your own workflow, as described in docs/guides/nix.md.
+# workflow from your own workflow, as described in docs/reference/nix-module.md.
 name: build in a seed
 
 on:

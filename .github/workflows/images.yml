@@ -1,4 +1,4 @@
-# Builds the images of each system, pushes them as candidates, and attests them as one builder. docs/guides/github-actions.md
+# Builds the images of each system, pushes them as candidates, and attests them as one builder. docs/reference/actions.md
 # describes how to call it. The calling job needs `permissions: {contents: read, packages: write, id-token: write}`, even
 # with a key: GitHub refuses a call that grants fewer permissions than the jobs below declare.
 #

@@ -1,5 +1,5 @@
 # Assembles the images of earlier jobs into one index, and moves tags to the index when it has a quorum. Call this workflow
-# from your own workflow, as described in docs/guides/github-actions.md.
+# from your own workflow, as described in docs/reference/actions.md.
 #
 # Both jobs check out the default branch, not the commit that is released: a release is never judged by its own policy.
 name: release

@@ -1,4 +1,4 @@
-//! Generates the release workflows, which docs/guides/github-actions.md and docs/guides/other-ci.md describe.
+//! Generates the release workflows, which docs/reference/actions.md and docs/guides/other-ci.md describe.
 
 use quorate_types::oci::NixSystem;
 use quorate_verify::policy::TransparencyLevel;

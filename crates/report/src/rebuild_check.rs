@@ -67,11 +67,11 @@ impl CheckReport {
             "apply the fixes. For a file without a fix, look for a time or a random value in the derivation that writes it: \
              `nix build --rebuild` checks one derivation. Then commit, and run the check again"
         } else if unexplained.any(|entry| entry.is_program) {
-            "apply any fixes, and look for a time or a path in the program. docs/guides/stacks.md in quorate's source has the \
-             settings for usual frameworks and compilers. Then commit, and run the check again"
+            "apply any fixes, and look for a time or a path in the program. docs/guides/reproducible.md in quorate's source has \
+             the settings for usual frameworks and compilers. Then commit, and run the check again"
         } else if without_fix().next().is_some() {
-            "apply any fixes. For a file without a fix, look for your framework in docs/guides/stacks.md of quorate's source, or \
-             compare the two images with `diffoscope`. Then commit, and run the check again"
+            "apply any fixes. For a file without a fix, look for your framework in docs/guides/reproducible.md of quorate's source, \
+             or compare the two images with `diffoscope`. Then commit, and run the check again"
         } else {
             "apply the fixes, commit them, and run the check again"
         }

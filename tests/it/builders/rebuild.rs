@@ -772,7 +772,7 @@ fn the_cron_job_of_the_example_fails_after_signing_if_a_build_has_failed() {
 
 #[test]
 fn the_two_halves_in_the_examples_give_a_vote() {
-    for example in ["../../docs/reference/rebuild.md", "cronjob.yaml"] {
+    for example in ["README.md", "cronjob.yaml"] {
         let project = new_project();
         project.env.write("origin/build", COPY_SCRIPT);
         let commit = publish_and_vote(&project, "v1.0.0");

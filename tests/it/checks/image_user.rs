@@ -27,7 +27,7 @@ fn verify_in_all_formats(env: &TestEnv, images: &[&str]) -> [String; 3] {
 /// The lines of the guide from the one that begins with `start` to the end of its block.
 fn read_guide_lines(start: &str) -> String {
     let read = |page| fs::read_to_string(format!("{}/docs/{page}", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    let guide = read("guides/verify-an-image.md") + &read("guides/rebuilder.md");
+    let guide = read("guides/verify.md") + &read("guides/rebuilder.md");
     let lines = guide.lines().map(str::trim).skip_while(|line| !line.starts_with(start));
     let lines: Vec<&str> = lines.take_while(|line| *line != "```").collect();
     assert!(!lines.is_empty(), "{start}");

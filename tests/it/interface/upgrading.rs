@@ -11,8 +11,7 @@ use serde_json::{Value, json};
 
 /// The setting in the changelog that begins with this text.
 fn printed_setting(begins: &str) -> String {
-    let changelog =
-        fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/CHANGELOG-before-0.13.md")).unwrap();
+    let changelog = fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/CHANGELOG-earlier.md")).unwrap();
     let (_, settings) = changelog.split_once("### Keep a result of 0.1.0").unwrap();
     let found = settings.split('`').skip(1).step_by(2).find(|code| code.starts_with(begins));
     found.unwrap_or_else(|| panic!("the changelog has no setting `{begins}`")).to_owned()

@@ -36,7 +36,7 @@ fn no_help_or_page_has_the_former_name_of_an_option() {
 
 #[test]
 fn the_changelog_lists_each_former_name() {
-    let page = read("CHANGELOG.md") + &read("CHANGELOG-before-0.13.md");
+    let page = read("CHANGELOG.md") + &read("CHANGELOG-earlier.md");
     for renamed in &RENAMED {
         let names = [renamed.former.0, renamed.former.1, renamed.today.0, renamed.today.1];
         let has_all = |line: &str| names.iter().all(|name| split_into_words(line).any(|word| word == *name));

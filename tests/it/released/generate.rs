@@ -365,7 +365,7 @@ pub(crate) fn write_image(workspace: &Workspace, architecture: &str, message: &s
     name
 }
 
-/// Encrypts a key with the command of `docs/guides/attest.md`.
+/// Encrypts a key with the command of `docs/reference/signing.md`.
 fn encrypt_key(key: &Path) {
     let plain = key.with_extension("plain");
     fs::rename(key, &plain).unwrap();

@@ -193,7 +193,7 @@ fn manage_with_helm(cluster: &Cluster) {
     let release = cluster.release("1", &TWO_BUILDERS);
     cluster.run_script("cluster-node up 1");
     let install = cluster.prepare_helm_installation();
-    cluster.env.write("values.yaml", read_blocks("Install the webhook with Helm", "yaml").remove(0));
+    cluster.env.write("values.yaml", read_blocks("Install with Helm", "yaml").remove(0));
     cluster.run_script(&install);
     cluster.wait_for_warning();
 
@@ -219,7 +219,7 @@ fn manage_with_helm(cluster: &Cluster) {
     assert_first_monitor_job_asks_for_repositories(cluster, &install);
     assert_updates_work_without_webhook(cluster);
 
-    cluster.run_script(&read_blocks("Install the webhook with Helm", "sh").remove(1));
+    cluster.run_script(&read_blocks("Install with Helm", "sh").remove(1));
     let kinds = "validatingwebhookconfigurations,mutatingwebhookconfigurations,clusterroles,customresourcedefinitions";
     poll_until("the removal", || !cluster.kubectl(&format!("get {kinds} --output=name")).contains("quorate"));
     poll_until("a Pod without checks", || {

@@ -192,7 +192,7 @@ impl Cluster {
         ));
     }
 
-    /// Prepares the installation, and returns the command of "Install the webhook with Helm". Its `values.yaml` is empty.
+    /// Prepares the installation, and returns the command of "Install with Helm". Its `values.yaml` is empty.
     pub(crate) fn prepare_helm_installation(&self) -> String {
         self.prepare_installation();
         let read = |path: &str| fs::read_to_string(self.env.path(path)).unwrap();
@@ -203,7 +203,7 @@ impl Cluster {
         self.env.write("test.json", values.to_string());
         self.env.write("values.yaml", "");
 
-        let install = read_blocks("Install the webhook with Helm", "sh").remove(0);
+        let install = read_blocks("Install with Helm", "sh").remove(0);
         install.trim_end().replace("templates/helm", &format!("'{ROOT}/templates/helm'"))
             + " --values test.json"
     }
@@ -421,9 +421,9 @@ fn build_idle_image(version: &str) -> Image {
 /// The code blocks of a section of the guides for clusters, each with its language, for the registry of the cluster.
 fn read_section(section: &str) -> Vec<(String, String)> {
     // The title of a page counts as a section.
-    let read_page =
-        |name| format!("\n#{}", fs::read_to_string(format!("{ROOT}/docs/guides/{name}.md")).unwrap());
-    let page = ["kubernetes", "helm", "nodes"].map(read_page).concat().replace("ghcr.io", REGISTRY);
+    let read_page = |name| format!("\n#{}", fs::read_to_string(format!("{ROOT}/docs/{name}.md")).unwrap());
+    let pages = ["guides/kubernetes", "guides/nodes", "reference/cluster"];
+    let page = pages.map(read_page).concat().replace("ghcr.io", REGISTRY);
     let (_, text) = page.split_once(&format!("\n## {section}\n")).unwrap();
     let blocks = text.split("\n## ").next().unwrap().split("\n```").skip(1).step_by(2);
     let blocks = blocks.map(|block| block.split_once('\n').unwrap());

@@ -25,7 +25,7 @@ pub(crate) fn move_to_projects(cluster: &Cluster) {
 
     cluster.run_script("cluster-node up 1");
     let install = cluster.prepare_helm_installation();
-    cluster.env.write("values.yaml", read_blocks("Install the webhook with Helm", "yaml").remove(0));
+    cluster.env.write("values.yaml", read_blocks("Install with Helm", "yaml").remove(0));
     let modes = read_blocks("Refuse images", "toml").remove(0);
     cluster.env.write("cluster.toml", &modes);
     cluster.run_script(&format!("kubectl create namespace shop\n{install}"));
@@ -61,7 +61,7 @@ pub(crate) fn move_to_projects(cluster: &Cluster) {
     assert_probe_shows_wrong_login(cluster, &shop);
 }
 
-/// Returns the command of "Check several projects". `install` is the command for one policy.
+/// Returns the command of "Projects with Helm". `install` is the command for one policy.
 fn prepare_upgrade(cluster: &Cluster, install: &str) -> String {
     let read = |path: &str| std::fs::read_to_string(cluster.env.path(path)).unwrap();
     let keys = ["shop/github", "shop/garnix", "shop/basement", "search/basement"];
@@ -70,7 +70,7 @@ fn prepare_upgrade(cluster: &Cluster, install: &str) -> String {
     cluster.env.write("test.json", json!({ "files": files, "caFile": read(&cluster.authority) }).to_string());
 
     let chart = install.split(' ').find(|word| word.contains("templates/helm")).unwrap();
-    let upgrade = read_blocks("Check several projects", "sh").remove(0);
+    let upgrade = read_blocks("Helm", "sh").remove(0);
     upgrade.trim_end().replace("templates/helm", chart) + " --values test.json"
 }
 

@@ -96,7 +96,7 @@ impl Machine {
 
     /// Whether an Attic cache has the image. It runs the command that the changelog advises for this check.
     fn is_kept(&self, attic: &str) -> bool {
-        let page = fs::read_to_string(Path::new(ROOT).join("CHANGELOG-before-0.13.md")).unwrap();
+        let page = fs::read_to_string(Path::new(ROOT).join("CHANGELOG-earlier.md")).unwrap();
         let line =
             page.split('`').find(|code| code.starts_with("nix ") && code.contains("path-info")).unwrap();
         let programs = [self.nix.parent().unwrap().to_owned()];

@@ -1,4 +1,4 @@
-//! Two independent builders follow the recipes of docs/guides/dockerfile.md.
+//! Two independent builders follow the recipes of examples/rebuilder/README.md.
 
 use std::fs;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
@@ -12,7 +12,7 @@ use quorate_support::peers::project::run_successfully;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::{TestEnv, clean_command};
 
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/guides/dockerfile.md");
+const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/rebuilder/README.md");
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     vec![

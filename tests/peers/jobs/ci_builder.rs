@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use super::actions::Checkout;
 use super::gitea::{Gitea, use_stand_ins};
 use super::gitlab::GitLab;
-use super::manual::{read_code_span, read_printed_block, replace_printed};
+use super::manual::{OTHER_BUILDERS_PAGE, read_code_span, read_printed_block, replace_printed};
 
 /// The build of the project. It fails if it gets a secret.
 const BUILD_SCRIPT: &str = "if env | grep -E '^(LOGIN|VOTES_LOGIN|BUILDER_KEY|SIGSTORE_ID_TOKEN|GITEA_TOKEN)='; then exit 1; fi\n\
@@ -198,7 +198,12 @@ impl<'a> SecondBuilder<'a> {
         run_script("rm basement.key basement.key.pub; quorate key generate basement.key");
         run_script("ssh-keygen -q -t ed25519 -N '' -f maintainer");
 
-        let manual = include_str!("../../../docs/guides/ci-builder.md").replace("\\\n", "");
+        let manual = [
+            include_str!("../../../docs/guides/ci-builder.md"),
+            include_str!("../../../examples/rebuilder/README.md"),
+        ]
+        .concat()
+        .replace("\\\n", "");
         run_script(
             manual
                 .lines()
@@ -400,7 +405,7 @@ fn vote_for_cross_flake(act: &Path, nix: &Path) {
         checkout.env.write("repository/quorate.toml", project.read("quorate.toml") + second_image);
         Round::run_with_act(checkout, file).ends(NOT_PLANNED).logs("describe one image");
 
-        let command = read_code_span("guides/ci-builder.md", "./quorate rebuild ");
+        let command = read_code_span(OTHER_BUILDERS_PAGE, "./quorate rebuild ");
         let command = replace_printed(&command, "ghcr.io/acme/api", &project.env.repository());
         fs::write(file, replace_printed(&fs::read_to_string(file).unwrap(), "./quorate rebuild", &command))
             .unwrap();
@@ -428,7 +433,7 @@ fn vote_for_older_project(act: &Path) {
             .logs("source-unsigned");
 
         edit("QUORATE_SINCE: any", "QUORATE_SINCE: '2025-11-22T00:00:00Z'");
-        edit(BUILD_STEP, &(read_printed_block("guides/ci-builder.md", "PULL_CONFIG") + BUILD_STEP));
+        edit(BUILD_STEP, &(read_printed_block(OTHER_BUILDERS_PAGE, "PULL_CONFIG") + BUILD_STEP));
         builder.checkout.secrets.push(("PULL_CONFIG", PULL_CONFIG.to_owned()));
         Round::run_with_act(&builder.checkout, file).ends(VOTED);
         builder.verify(&commit).exits(0);

@@ -5,7 +5,7 @@ use quorate_support::peers::process::ServerProcess;
 
 use super::actions::WorkflowResult;
 use super::forge_project::assert_contains;
-use super::manual::{read_code_span, read_printed_block, replace_printed};
+use super::manual::{BRANCHES_PAGE, read_code_span, read_printed_block, replace_printed};
 use super::merge_project::MergeProject;
 
 const NEWEST: &str = "1.6.0";
@@ -44,7 +44,7 @@ impl FirstMonth<'_, '_> {
         for file in self.files_of_backport {
             checkout.git(&["checkout", "main", "--", file]);
         }
-        let branches = read_code_span(self.page, "--on-branch '");
+        let branches = read_code_span(BRANCHES_PAGE, "--on-branch '");
         let script = format!("repository/{}/run", self.builder_folder);
         checkout
             .env

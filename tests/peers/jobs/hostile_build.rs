@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use super::forge_project::VotesIn::ProjectRepository;
 use super::forge_project::{ForgeProject, REPOSITORY, RUNNER_LABELS, WORKFLOW, assert_contains};
 use super::gitea::Gitea;
-use super::manual::read_printed_block;
+use super::manual::{OTHER_JOBS_PAGE, read_printed_block};
 
 const READ_ONLY_TOKEN: &str = "\npermissions: { contents: read }\n";
 
@@ -122,7 +122,7 @@ fn check_token_limits() {
     for file in ["forgejo/build.yml", "rebuilder/gitea.yml", "rebuilder/gitea-flake.yml"] {
         assert_contains(&fs::read_to_string(examples.join(file)).unwrap(), READ_ONLY_TOKEN);
     }
-    assert_contains(&read_printed_block("guides/other-ci.md", "flake-output:"), READ_ONLY_TOKEN);
+    assert_contains(&read_printed_block(OTHER_JOBS_PAGE, "flake-output:"), READ_ONLY_TOKEN);
 }
 
 /// After a failure, a runner only runs the steps with a condition, and the cleanup of earlier actions.
@@ -133,7 +133,7 @@ fn check_download_order() {
         (read("examples/forgejo/build.yml"), "image"),
         (read("examples/rebuilder/gitea.yml"), "sign"),
         (read("examples/rebuilder/gitea-flake.yml"), "sign"),
-        (read_printed_block("guides/other-ci.md", "flake-output:"), "image"),
+        (read_printed_block(OTHER_JOBS_PAGE, "flake-output:"), "image"),
     ] {
         let (_, rest) = workflow.split_once(&format!("\n  {job}:\n")).unwrap();
         let (_, rest) = rest.split_once("    steps:\n").unwrap();

@@ -14,7 +14,7 @@ use serde_json::Value;
 use super::actions::Checkout;
 use super::forge_project::assert_contains;
 use super::gitlab::GitLab;
-use super::manual::read_printed_block;
+use super::manual::{BRANCHES_PAGE, read_printed_block};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const SCRIPT: &str = ".github/actions/late-votes/late-votes.sh";
@@ -258,7 +258,7 @@ fn release_on_github(act: &Path) {
     }
     project.edit(WORKFLOWS[1], "      wait:", "      allow-pending: true\n      wait:");
     let later_job =
-        read_printed_block("guides/late-votes.md", "needs: release").replace("./deploy", "echo deploys");
+        read_printed_block("guides/promote.md", "needs: release").replace("./deploy", "echo deploys");
     let later_job = later_job.strip_prefix("jobs:\n").unwrap();
     project.write(WORKFLOWS[1], &(project.read(WORKFLOWS[1]) + later_job));
     project.edit(WORKFLOWS[0], "${{ github.event.repository.description }}", "A shop; $HOME");
@@ -412,7 +412,7 @@ fn run_steps_of_bots() {
     run_git(folder.path(), &["tag", "v1.4.2"]);
 
     for bot in ["release-please", "semantic-release"] {
-        let steps = read_printed_block("guides/late-votes.md", bot);
+        let steps = read_printed_block(BRANCHES_PAGE, bot);
         let (_, script) = steps.rsplit_once("run: ").unwrap();
         let mut step = clean_command("bash");
         step.args(["-ec", &format!("gh() {{ echo \"$@\"; }}; {script}")]).current_dir(folder.path());

@@ -6,6 +6,11 @@ use std::path::Path;
 use quorate::policy::Glob;
 
 const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs");
+/// The set-ups of CI jobs that no guide recommends.
+pub(crate) const OTHER_JOBS_PAGE: &str = "../examples/jobs/README.md";
+/// The set-ups of a second builder that no guide recommends.
+pub(crate) const OTHER_BUILDERS_PAGE: &str = "../examples/rebuilder/README.md";
+pub(crate) const BRANCHES_PAGE: &str = "guides/branches.md";
 
 fn read_page(page: &str) -> String {
     fs::read_to_string(Path::new(MANUAL).join(page)).unwrap()

@@ -20,7 +20,10 @@ use super::ci_builder::{publish_on_gitea, run_round_on_gitea};
 use super::first_month::FirstMonth;
 use super::forge_project::{RUNNER_LABELS, assert_contains};
 use super::gitea::{Gitea, use_stand_ins};
-use super::manual::{assert_output_is_shown, read_code_span, read_printed_block, replace_printed};
+use super::manual::{
+    BRANCHES_PAGE, OTHER_JOBS_PAGE, assert_output_is_shown, read_code_span, read_printed_block,
+    replace_printed,
+};
 use super::merge_project::MergeProject;
 use super::raised_quorum::{assert_nothing_needs_attention, preview_policy};
 
@@ -143,7 +146,7 @@ fn follow_guide_with_flake(
 ) {
     let mut project = MergeProject::new([act, registry, buildx]);
     project.add_flake(nix, nix2container);
-    let steps = read_printed_block(super::nix_matrix::PAGE, "quorate push");
+    let steps = read_printed_block(OTHER_JOBS_PAGE, "quorate push");
     let steps = replace_printed(&steps, "$CANDIDATE", "$IMAGE:git-$GITHUB_REF_NAME");
     let workflow = release_twice_with_one_vote(
         &mut project,
@@ -195,10 +198,11 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
 
     let workflow = add_policy_and_merge_job(&mut project, &before);
     project.edit_policy("name = \"{", "name = \"v{");
-    project.edit_policy("refs = [\"refs/tags/v*\"]\n", &read_block("git_tags = "));
+    project.edit_policy("refs = [\"refs/tags/v*\"]\n", &read_printed_block(BRANCHES_PAGE, "git_tags = "));
     let workflow =
         replace_printed(&replace_line(&workflow, "CANDIDATE: ", ""), "    env:\n    steps:", "    steps:");
-    let workflow = replace_line(&workflow, "quorate assemble", &read_block("GITHUB_ENV"));
+    let workflow =
+        replace_line(&workflow, "quorate assemble", &read_printed_block(BRANCHES_PAGE, "GITHUB_ENV"));
     project.release(&workflow, "web/v1.4.2").exits(0);
     let newest = project.tag_digest("v1.4.2");
 
@@ -210,12 +214,12 @@ fn release_other_forms_of_tags([programs @ .., buildkit]: [&Path; 4]) {
         assert_eq!(project.tag_digest(tag), newest, "{tag}");
     }
 
-    let branch_settings = read_printed_block("guides/promote.md", r#"["refs/heads/main"]"#);
+    let branch_settings = read_printed_block(BRANCHES_PAGE, r#"["refs/heads/main"]"#);
     let rule = &branch_settings[branch_settings.find("[[image.tag]]").unwrap()..];
     project.edit_policy(&rule.replace("refs/heads/main", "refs/tags/*"), rule);
     project.edit_policy(r#"["refs/tags/web/v*"]"#, r#"["refs/tags/web/v*", "refs/heads/main"]"#);
     let condition = "github.ref_type == 'tag'";
-    let for_branch = format!("{condition} {}", read_code_span(PAGE, "|| github.ref"));
+    let for_branch = format!("{condition} {}", read_code_span(BRANCHES_PAGE, "|| github.ref"));
     add_second_builder(&mut project, &replace_printed(&workflow, condition, &for_branch));
     project.run_workflow().exits(0);
     let commit = project.checkout.git(&["rev-parse", "HEAD"]);

@@ -9,7 +9,7 @@ use quorate_support::{ProgramOutput, clean_command};
 
 use super::manual::read_printed_block;
 
-const PAGE: &str = "guides/stacks.md";
+const PAGE: &str = "guides/reproducible.md";
 /// A stand-in for `next build`. One route has the text of a placeholder in its name.
 const NEXT_BUILD: &str = r#"npx() {
     mkdir -p .next/standalone/.next/server

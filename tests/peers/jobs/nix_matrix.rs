@@ -15,7 +15,7 @@ use quorate_support::upstream::{first_build_detail, list_build_statuses};
 use super::actions::WorkflowResult;
 use super::first_month::FirstMonth;
 use super::forge_project::assert_contains;
-use super::manual::{assert_output_is_shown, read_printed_block, replace_printed};
+use super::manual::{OTHER_JOBS_PAGE, assert_output_is_shown, read_printed_block, replace_printed};
 use super::merge_project::MergeProject;
 use super::raised_quorum::assert_nothing_needs_attention;
 
@@ -77,12 +77,15 @@ fn release_with_push(project: &mut MergeProject<'_>, workflow: &str) {
     let end = workflow.find("      - uses: actions/upload-artifact").unwrap();
     let candidate = workflow.split_inclusive('\n').find(|line| line.contains("CANDIDATE: ")).unwrap();
     let workflow = without_wait(workflow)
-        .replace(&workflow[start..end], &read_block("quorate push"))
-        .replace(candidate, &read_block("github.sha"));
+        .replace(&workflow[start..end], &read_printed_block(OTHER_JOBS_PAGE, "quorate push"))
+        .replace(candidate, &read_printed_block(OTHER_JOBS_PAGE, "CANDIDATE: "));
 
     release(project, &workflow, "v1.4.2").exits(1).logs("1 (2 needed)");
     assert_eq!(project.tag_digest("latest"), project.tag_digest("1.4.1"));
-    assert_eq!(list_build_statuses(&rebuild_once(project, "v1.4.2").exits(0)), ["v1.4.2 voted"; 2]);
+    let of_readme = read_printed_block("../README.md", "quorate rebuild");
+    let of_readme = replace_printed(&of_readme, "--every 10m", "--ref refs/tags/v1.4.2 --output json");
+    let round = project.run_script(&format!("cd ../app\n{of_readme}")).exits(0);
+    assert_eq!(list_build_statuses(&round), ["v1.4.2 voted"; 2]);
 
     project.run_workflow_for("refs/tags/v1.4.2").exits(0);
     assert_released(project, &format!("git-{}", project.checkout.git(&["rev-parse", "HEAD"])));

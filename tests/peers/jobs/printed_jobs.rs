@@ -14,25 +14,25 @@ use quorate_support::source_tree::list_manual_pages;
 use quorate_support::{AMD64, ARM64, GITHUB_ISSUER, ProgramOutput, insert_rules};
 
 use super::actions::{Checkout, WorkflowResult, pinned_actions};
-use super::manual::{list_printed_blocks, read_printed_block};
+use super::manual::{OTHER_JOBS_PAGE, list_printed_blocks, read_printed_block};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 const STUBS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/peers/actions/stubs");
-const GITHUB_PAGE: &str = "guides/github-actions.md";
+const GITHUB_PAGE: &str = "reference/actions.md";
 const READY_WORKFLOW: &str = "OWNER/quorate/.github/workflows/images.yml@COMMIT";
 const VERSION: &str = "1.4.2";
 const TAG_RULES: &str = "[[image.tag]]\nname = \"{version}\"\nrule = \"immutable\"\n";
 
-/// A page of the manual, a text in its job, and the test that runs this job.
-type PrintedJob = (&'static str, &'static str, fn(&mut PrintedProject<'_>, &str));
+/// A page of the manual, a text in its job, and the name and function of the test that runs this job.
+type PrintedJob = (&'static str, &'static str, &'static str, fn(&mut PrintedProject<'_>, &str));
 
 const MANUAL_JOBS: [PrintedJob; 6] = [
-    (GITHUB_PAGE, "vars.RELEASE_TAGS", release_one_image),
-    ("reference/actions.md", "take-build@", sign_in_own_workflow),
-    ("guides/merge-job.md", "digests: pushed.digest", keep_own_build),
-    ("guides/other-ci.md", "flake-output:", sign_on_forgejo),
-    ("guides/monitor.md", "monitor.yml@", monitor_log),
-    ("guides/nix.md", "build-in-seed.yml@", build_in_seed),
+    (GITHUB_PAGE, "vars.RELEASE_TAGS", "the_reusable_workflows", release_one_image),
+    (OTHER_JOBS_PAGE, "take-build@", "separate_actions", sign_in_own_workflow),
+    (OTHER_JOBS_PAGE, "digests: pushed.digest", "a_kept_build", keep_own_build),
+    (OTHER_JOBS_PAGE, "flake-output:", "a_workflow_for_forgejo", sign_on_forgejo),
+    ("guides/monitor.md", "monitor.yml@", "the_monitor", monitor_log),
+    ("reference/nix-module.md", "build-in-seed.yml@", "a_seed", build_in_seed),
 ];
 
 const PULL_REQUEST_JOB: (&str, &str) = ("guides/reproducible.md", "on: pull_request");
@@ -42,15 +42,15 @@ const OTHER_JOBS: [(&str, &str); 6] = [
     PULL_REQUEST_JOB,
     (super::merge_job::PAGE, "imagetools create"),
     (super::nix_matrix::PAGE, "copyTo"),
-    ("guides/late-votes.md", "needs: release"),
+    ("guides/promote.md", "needs: release"),
     (super::staging::PAGE, "deploy-staging:"),
     ("guides/other-ci.md", "component:"),
 ];
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
     let name = |name: &str| format!("printed_jobs::{name}");
-    let run_job = |(page, text, test): PrintedJob| {
-        peers.trial(&name(page), [Peer::Act], move |[act]| {
+    let run_job = |(page, text, test_name, test): PrintedJob| {
+        peers.trial(&name(test_name), [Peer::Act], move |[act]| {
             test(&mut PrintedProject::new(act), &read_printed_block(page, text));
         })
     };
@@ -68,7 +68,7 @@ pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {
         peers.trial(&name("all_images_of_a_flake"), [Peer::Act, Peer::Nix], release_all_images),
         peers.trial(&name("example_toolbox"), [Peer::Act, Peer::Nix], release_toolbox),
         peers.trial(
-            &name("guides/reproducible.md"),
+            &name("the_check_of_a_dockerfile"),
             [Peer::Act, Peer::Buildkit, Peer::Bwrap],
             check_pull_request,
         ),
@@ -83,7 +83,7 @@ fn check_all_jobs_are_run() {
     let is_job = |block: &String| block.lines().any(|line| matches!(line, "jobs:" | "include:"));
 
     let mut found = 0;
-    for page in list_manual_pages() {
+    for page in list_manual_pages().into_iter().chain([OTHER_JOBS_PAGE.to_owned()]) {
         for block in list_printed_blocks(&page).into_iter().filter(is_job) {
             let has_test = tested.iter().any(|(name, text)| *name == page && block.contains(text));
             assert!(has_test, "no test runs this job of {page}:\n{block}");
@@ -308,7 +308,7 @@ fn release_all_images([act, nix]: [&Path; 2]) {
     let one_image = replace_package("");
     let (images, _) = one_image.split_once("      image-name:").unwrap();
     let workflow =
-        [images, "      builder: github\n", &read_printed_block(GITHUB_PAGE, "matrix.image")].concat();
+        [images, "      builder: github\n", &read_printed_block(OTHER_JOBS_PAGE, "matrix.image")].concat();
     project.assert_releases(&workflow, "acme/app/tool:1.4.2");
 }
 
@@ -343,7 +343,7 @@ fn sign_in_own_workflow(project: &mut PrintedProject<'_>, workflow: &str) {
     project.write("build-image", "cp builds/x86_64-linux \"$RESULT\"\n");
 
     // The manual prints the first step of a promote job.
-    let check_out = read_printed_block(GITHUB_PAGE, "default_branch");
+    let check_out = read_printed_block(OTHER_JOBS_PAGE, "default_branch");
     let candidate = "ghcr.io/acme/app:git-$GITHUB_SHA";
     let release = format!(
         "  release:\n    needs: sign\n    runs-on: ubuntu-24.04\n    steps:\n{check_out}      \

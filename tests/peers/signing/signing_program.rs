@@ -37,7 +37,7 @@ fn install_program(env: &TestEnv, text: &str) {
 
 /// A signing program with the two commands that the manual has for this key service.
 fn read_program_of_key_service(service: &str) -> String {
-    let mut rows = include_str!("../../../docs/guides/attest.md").lines();
+    let mut rows = include_str!("../../../docs/reference/signing.md").lines();
     let row = rows.find(|line| line.starts_with(&format!("| {service}"))).unwrap();
     let commands: Vec<&str> = row.split('|').filter_map(|cell| cell.split('`').nth(1)).collect();
     format!("#!/bin/sh\nset -eu\ncase $1 in\npublic) {} ;;\nsign) {} ;;\nesac\n", commands[0], commands[1])
@@ -64,7 +64,7 @@ fn vote(env: &TestEnv, release: &Release, variables: &[(&str, &str)]) -> [Progra
 
 fn vote_through_openssl() {
     let env = TestEnv::start();
-    install_program(&env, &read_printed_block("guides/attest.md", "#!/bin/sh\n"));
+    install_program(&env, &read_printed_block("reference/signing.md", "#!/bin/sh\n"));
 
     let release = create_candidate(&env);
     for output in vote(&env, &release, &[("KEY_FILE", "github.key")]) {

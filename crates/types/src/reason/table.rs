@@ -559,7 +559,7 @@ codes! {
                 meaning: "A pushed layer is not the layer that the configuration names.",
                 fix: "do not release this image: its layers are not the layers of its configuration; if `quorate push` \
                     pushed it, push it again with `--no-reuse`",
-                see: "guides/attest.md#what-attest-compares";
+                see: "reference/signing.md#what-attest-compares";
             LayerAbsent = "layer-absent",
                 meaning: "The registry does not have a layer.",
                 fix: "push the image again: the registry lacks a layer";

@@ -11,6 +11,7 @@ use crate::builders::checkout::Checkout;
 
 const DOCKER_GUIDE: &str = "docs/guides/merge-job.md";
 const NIX_GUIDE: &str = "docs/guides/nix2container.md";
+const DEFAULT_REFS: &str = "sources = ['git+https://github.com/acme/app']\nrefs = ['refs/tags/v*']";
 
 fn list_code_spans(text: &str) -> BTreeSet<&str> {
     text.split('`').skip(1).step_by(2).collect()
@@ -32,11 +33,14 @@ fn each_guide_protects_all_refs_that_its_policy_accepts() {
         (README, "## Release an image", "[protect the git tags]"),
         (NIX_GUIDE, "## Before you begin", "**Protect the git tags"),
         (DOCKER_GUIDE, "## Before you begin", "**Protect the git tags"),
-        (DOCKER_GUIDE, "### Git tags with a prefix", "**Protect each pattern"),
+        ("docs/guides/init.md", "## Before the first release", "**Protect the git tags"),
+        ("docs/guides/forge.md", "## GitHub", "Include by pattern"),
+        ("docs/guides/branches.md", "## Git tags with a prefix", "**Protect each pattern"),
     ] {
         let text = read(page);
         let (_, text) = split_before(&text, start);
-        let lines = blocks(text, "toml").remove(0);
+        // A page without a policy is about the git tags that `init` proposes.
+        let lines = blocks(text, "toml").into_iter().next().unwrap_or_else(|| DEFAULT_REFS.to_owned());
         let policy = if lines.starts_with("version = ") {
             lines
         } else {

@@ -215,7 +215,7 @@ fn status_offers_no_cancelled_version() {
     reader.prepare(&format!("quorate assemble ghcr.io/acme/app:git-{commit} ghcr.io/acme/app:git-v1.5.0"));
     assert!(reader.prepare("quorate status").contains("quorate promote"));
 
-    reader.prepare(&blocks(&chapter("docs/guides/late-votes.md", "Cancel a version"), "sh")[0]);
+    reader.prepare(&blocks(&chapter("docs/guides/promote.md", "Cancel a version"), "sh")[0]);
     let status = reader.prepare("quorate status");
     assert!(!status.contains("quorate promote"), "{status}");
     reader.run_in_shell("quorate promote ghcr.io/acme/app:git-v1.5.0").exits(1);

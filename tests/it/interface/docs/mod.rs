@@ -24,19 +24,20 @@ use serde_json::Value;
 
 const PREDICATES: &str = "docs/reference/predicates.md";
 const CONTRACT: &str = "docs/guides/contract.md";
-const BENCHMARKS: &str = "benches/README.md";
+const BENCHMARKS: &str = "benches/results.md";
 
 /// Pages outside of the manual, to which it links.
 const OTHER_PAGES: &[&str] = &[
     "ARCHITECTURE.md",
     "CHANGELOG.md",
-    "CHANGELOG-before-0.13.md",
+    "CHANGELOG-earlier.md",
     "COMPATIBILITY.md",
     "CONTRIBUTING.md",
     "EXTENDING.md",
     "RELEASING.md",
     "INVARIANTS.md",
     "SECURITY.md",
+    "benches/README.md",
     BENCHMARKS,
     "tests/gate.md",
     "tests/threats.md",

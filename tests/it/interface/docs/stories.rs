@@ -29,10 +29,11 @@ stories! {
     readme: README => |page| release_nix_images(page, false),
     readme_in_a_job: README => |page| release_nix_images(page, true),
     attest: "docs/guides/attest.md" => vote_in_job,
+    branches: "docs/guides/branches.md" => release_backport,
     kubernetes: "docs/guides/kubernetes.md" => continue_trial,
     nodes: "docs/guides/nodes.md" => continue_trial,
     other_tools: "docs/guides/other-tools.md" => continue_trial,
-    promote: "docs/guides/promote.md" => release_version_and_backport,
+    promote: "docs/guides/promote.md" => release_version,
     promote_to: "docs/guides/promote-to.md" => release_to_staging_and_production,
     release_log: "docs/guides/release-log.md" => start_release_log,
     reproducible: "docs/guides/reproducible.md" => continue_trial,
@@ -46,6 +47,7 @@ stories! {
     images: "docs/reference/images.md" => continue_trial,
     policy: POLICY => continue_trial,
     promotion: "docs/reference/promotion.md" => continue_trial,
+    signing: "docs/reference/signing.md" => vote_in_job,
 }
 
 /// Also counts the commands of indented blocks, so that a story cannot skip them.
@@ -92,15 +94,23 @@ fn release_nix_images(page: &str, is_github_job: bool) -> usize {
     if is_github_job {
         reader.enter_github_job(&commit, "refs/tags/v1.4.2");
     }
+    reader.prepare("git checkout v1.4.2 && mkdir ../digests");
     for architecture in ["amd64", "arm64"] {
         let (result, image) = nix2container_image(architecture);
         fs::write(reader.folder.join(format!("result-{architecture}")), result).unwrap();
-        image.push(&reader.bed.registry.host(), "acme/app", &format!("git-v1.4.2-{architecture}")).unwrap();
+        let tag = format!("git-v1.4.2-{architecture}");
+        image.push(&reader.bed.registry.host(), "acme/app", &tag).unwrap();
+        reader.prepare(&format!("quorate resolve ghcr.io/acme/app:{tag} >../digests/{architecture}"));
     }
 
     let (votes, release) = split_page(page, "**The release job**");
-    reader.prepare("git checkout v1.4.2");
-    let commands = reader.follow(&votes) + reader.follow(&release);
+    let mut commands = reader.follow(&votes);
+    // The page's `rebuild` needs Nix, so `nix_matrix` of `tests/peers` runs it.
+    reader.prepare(
+        "quorate attest ghcr.io/acme/app:git-v1.4.2 --builder basement --key ../basement.key \
+         --result result-amd64 --result result-arm64",
+    );
+    commands += reader.follow(&release);
 
     let table_of_votes = blocks(&votes, "text").remove(0);
     assert!(reader.last_output.contains(&table_of_votes), "{}", reader.last_output);
@@ -136,16 +146,19 @@ fn vote_in_job(page: &str) -> usize {
     reader.follow(&read(page))
 }
 
-fn release_version_and_backport(page: &str) -> usize {
+fn release_version(page: &str) -> usize {
     let mut reader = Reader::after_releases(&["1.4.2"]);
     reader.add_candidate("1.5.0", &["github", "garnix"]);
-    let mut commands = reader.follow(&split_page(page, "\n## ").0);
+    let commands = reader.follow(&split_page(page, "\n## ").0);
 
     reader.add_candidate("1.5.1", &["github"]);
-    commands += reader.follow(&chapter(page, "See what is released"));
+    commands + reader.follow(&chapter(page, "See what is released"))
+}
 
+fn release_backport(page: &str) -> usize {
+    let mut reader = Reader::after_releases(&["1.4.2", "1.5.0"]);
     reader.add_candidate("1.4.3", &["github", "garnix"]);
-    commands + reader.follow(&chapter(page, "Maintain several versions"))
+    reader.follow(&chapter(page, "Release a backport"))
 }
 
 fn release_to_staging_and_production(page: &str) -> usize {

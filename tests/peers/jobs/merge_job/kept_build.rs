@@ -11,9 +11,11 @@ use super::{
     add_policy_and_merge_job, add_second_builder, assert_shown, read_block, replace_line, set_build_inputs,
     take_settings_from_script, write_script_for_unsigned_tags,
 };
-use crate::jobs::manual::replace_printed;
+use crate::jobs::manual::{read_printed_block, replace_printed};
 use crate::jobs::merge_project::{MergeProject, STUBS};
 use crate::jobs::untidy_project::add_ignored_file;
+
+const REFERENCE: &str = "reference/actions.md";
 
 /// A cached first step would keep its old file times, and the layer of the hard link depends on the daemon's variable.
 const DOCKERFILE: &str = "FROM BASE
@@ -110,7 +112,7 @@ fn follow_guide([programs @ .., buildkit, _]: [&Path; 5], former: &str, prepare_
         let adopt = format!("--adopt previous,{}", project.tag_digest("latest"));
         one_vote = replace_printed(&one_vote, "--adopt previous", &adopt);
     }
-    let annotation = read_block("QUORATE_ANNOTATION");
+    let annotation = read_printed_block(REFERENCE, "QUORATE_ANNOTATION");
     let one_vote = replace_printed(&one_vote, "      CANDIDATE:", &format!("{annotation}      CANDIDATE:"));
     project.release(&one_vote, "v1.4.2").exits(0);
 
@@ -158,7 +160,8 @@ fn release_twice_with_two_votes(project: &mut MergeProject<'_>, workflow: &str) 
 }
 
 fn read_sbom_and_description(project: &MergeProject<'_>) {
-    let printed = project.run_script(&format!("cd ..\n{}", read_block(".SBOM"))).exits(0).stdout;
+    let printed =
+        project.run_script(&format!("cd ..\n{}", read_printed_block(REFERENCE, ".SBOM"))).exits(0).stdout;
     let documents = serde_json::Deserializer::from_str(&printed).into_iter();
     let documents: Vec<Value> = documents.map(Result::unwrap).collect();
     let [sbom, provenance] = &documents[..] else { panic!("{printed}") };
