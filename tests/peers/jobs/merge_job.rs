@@ -115,7 +115,7 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _,
         page: PAGE,
         workflow,
         wait: "--wait 1h",
-        create_git_tag: replace_printed(&read_block("gpg.format"), "v1.5.0", "v1.4.2"),
+        create_git_tag: replace_printed(&read_printed_block(BUILDER_PAGE, "gpg.format"), "v1.5.0", "v1.4.2"),
         builder_folder: "../second",
         rebuild: command,
         files_of_backport: &["build-image"],
@@ -125,7 +125,9 @@ fn follow_guide_with_dockerfile([programs @ .., buildkit, rekor, tsa, cosign, _,
 
 fn release_signed_git_tag(project: &mut MergeProject<'_>, workflow: &str, git_tag: &str) {
     project.commit(workflow, git_tag);
-    project.run_script(&replace_printed(&read_block("gpg.format"), "v1.5.0", git_tag)).exits(0);
+    project
+        .run_script(&replace_printed(&read_printed_block(BUILDER_PAGE, "gpg.format"), "v1.5.0", git_tag))
+        .exits(0);
     project.run_workflow_for(&format!("refs/tags/{git_tag}")).exits(0);
 }
 
