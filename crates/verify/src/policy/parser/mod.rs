@@ -86,14 +86,15 @@ impl Policy {
     /// Any part of the policy that could have less effect than it seems to have.
     pub fn parse(
         text: &str,
-        read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
+        mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
     ) -> Result<Self, PolicyError> {
-        Self::parse_tables(text, read_file).map_err(|error| error.point_at_field(text))
+        Self::parse_tables(text, &mut read_file).map_err(|error| error.point_at_field(text))
     }
 
+    /// Not generic, because the program would contain a copy of the parser for each caller.
     fn parse_tables(
         text: &str,
-        mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
+        read_file: &mut dyn FnMut(&str) -> Result<Vec<u8>, String>,
     ) -> Result<Self, PolicyError> {
         let file: RawPolicy = parse_toml(text).map_err(|error| point_to_image_table(error, text))?;
         if file.version != 1 {
