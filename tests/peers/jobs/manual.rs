@@ -25,7 +25,13 @@ pub(crate) fn list_blocks_of_chapter(page: &str, heading: &str) -> Vec<(String, 
 
 fn list_blocks_with_languages(text: &str) -> Vec<(String, String)> {
     let blocks = text.split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap());
-    blocks.map(|(language, code)| (language.to_owned(), code.to_owned())).collect()
+    blocks.map(|(language, code)| (language.to_owned(), remove_list_indent(code))).collect()
+}
+
+/// In a list, each line of a block is indented as far as its closing fence.
+fn remove_list_indent(code: &str) -> String {
+    let (lines, indent) = code.split_at(code.rfind('\n').map_or(0, |end| end + 1));
+    lines.split_inclusive('\n').map(|line| line.strip_prefix(indent).unwrap_or(line)).collect()
 }
 
 /// The code blocks of a page.
