@@ -101,10 +101,12 @@ impl FirstMonth<'_, '_> {
             exec {rebuild}"
         );
         let log = self.project.checkout.path("log-of-the-wait");
-        let _builder = ServerProcess::start(&mut self.project.shell(&script), &log, |_| Some(()));
+        let (builder, ()) = ServerProcess::start(&mut self.project.shell(&script), &log, |_| Some(()));
 
         let run = self.project.run_workflow_for(&format!("refs/tags/{git_tag}"));
         assert_eq!(run.code, code, "{}{}", run.log, self.project.read("log-of-the-wait"));
+        // A withdrawal can end the job before the builder has voted.
+        builder.wait_for_exit();
         run
     }
 

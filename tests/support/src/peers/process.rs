@@ -53,6 +53,15 @@ impl ServerProcess {
         }
     }
 
+    /// Waits for a program that ends by itself. It gets as long as a server for its start.
+    pub fn wait_for_exit(mut self) {
+        let deadline = Instant::now() + START_TIMEOUT;
+        while self.child.try_wait().unwrap().is_none() {
+            assert!(Instant::now() < deadline, "the program does not end");
+            sleep(Duration::from_millis(5));
+        }
+    }
+
     /// Sends a signal to the process: `STOP` suspends it, and `CONT` resumes it.
     pub fn send_signal(&self, name: &str) {
         let sent = clean_command("kill").arg(format!("-{name}")).arg(self.child.id().to_string()).status();
