@@ -319,7 +319,9 @@ impl<'a> Checkout<'a> {
         self.env.write("forge.git/HEAD", format!("ref: refs/heads/{}\n", self.default_branch));
 
         let origin = self.git(&["config", "remote.origin.url"]);
-        if origin.contains("://") {
+        let is_redirected_by_test =
+            self.environment.iter().any(|(name, value)| *name == "GIT_CONFIG_VALUE_0" && *value == origin);
+        if origin.contains("://") && !is_redirected_by_test {
             self.env
                 .write("runner/.gitconfig", format!("[url \"{}\"]\ninsteadOf = {origin}\n", forge.display()));
         }
