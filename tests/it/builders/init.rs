@@ -63,11 +63,11 @@ fn the_tutorial_describes_the_files_and_jobs_of_its_command() {
 
     assert!(tutorial.contains(GITHUB_WORKFLOW));
     let workflow = checkout.read(GITHUB_WORKFLOW);
-    for (part, jobs) in [("images", ["build", "image"]), ("release", ["assemble", "promote"])] {
-        let (_, call) = workflow.split_once(&format!("\n  {part}:\n")).unwrap();
+    for (caller, jobs) in [("images", ["build", "image"]), ("release", ["assemble", "promote"])] {
+        let (_, call) = workflow.split_once(&format!("\n  {caller}:\n")).unwrap();
         let called =
             checkout.read(call.lines().find_map(|line| line.trim().strip_prefix("uses: ./")).unwrap());
-        assert!(tutorial.contains(&format!("part `{part}`")), "{part}");
+        assert!(tutorial.contains(&format!("job `{caller}`")), "{caller}");
         for job in jobs {
             assert!(
                 tutorial.contains(&format!("job `{job}`")) && called.contains(&format!("\n  {job}:\n")),
