@@ -416,7 +416,7 @@ fn require_agreeing_endpoints(tools: &Path) {
 
     env.quorate(&["pack", &release.reference, "--out", "pack.json"]).exits(0);
     let by_digest = format!("{}@{}", env.repository(), release.digest);
-    let verify_offline = || env.quorate(&["verify", &by_digest, "--pack", "pack.json"]);
+    let verify_offline = || env.quorate(&["verify", &by_digest, "--offline-bundle", "pack.json"]);
     verify_offline().exits(3).fails_with("without a network");
     env.write("quorate.toml", policy.replace("max_age", "unreachable = \"pass\"\nmax_age"));
     verify_offline().exits(0);

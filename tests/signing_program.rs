@@ -151,7 +151,7 @@ fn refuse_shell_commands() {
     let bystander = quorate_bed::Bystander::start();
     let fulcio = format!("http://{}", bystander.host());
     let mut arguments = token.to_vec();
-    arguments.extend(["--fulcio-url", fulcio.as_str(), "--system", AMD64.1, "--nar-hash", NAR_HASH]);
+    arguments.extend(["--fulcio-url", fulcio.as_str(), "--platform", AMD64.1, "--nar-hash", NAR_HASH]);
     arguments.extend(["--config-digest", &release.images[0].config_digest]);
     arguments.extend(["--commit", COMMIT, "--sequence", "1"]);
     env.quorate(&arguments).exits(2).fails_with("cannot read the identity token `program:./x`");

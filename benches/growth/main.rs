@@ -229,7 +229,7 @@ fn measure_next_release(size: u64) -> [Cost; 3] {
     env.write("quorate.toml", other.policy_text(2).replace(", \"linux/arm64\"", ""));
     let image = |release: usize| env.reference(&format!("git-{release}"));
     let build =
-        format!("--system amd64 --commit {COMMIT} --sequence 1 --nar-hash {NAR_HASH} --config-digest");
+        format!("--platform amd64 --commit {COMMIT} --sequence 1 --nar-hash {NAR_HASH} --config-digest");
     let commands: [&dyn Fn(usize) -> String; 3] = [
         &|release| format!("push {release}.tar {}", image(release)),
         &|release| {

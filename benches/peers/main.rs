@@ -390,7 +390,7 @@ impl Bench {
                 workload.project.command(&["verify", &workload.release])
             }),
             self.quorate_row("quorate, from the pack", |workload, _| {
-                workload.project.command(&["verify", &workload.release, "--evidence", "pack"])
+                workload.project.command(&["verify", &workload.release, "--votes-in", "offline-bundle"])
             }),
         ];
         let cosign = self.peers.path_of(Peer::Cosign).map(|program| {

@@ -106,7 +106,7 @@ pub(crate) fn measure_promotions(run: &ReleaseRun<'_>) -> NamedFigures {
             "assemble",
             &index_name(number),
             &image_name(workload, number),
-            "--platforms",
+            "--platform",
             "linux/amd64",
         ]));
     }

@@ -111,7 +111,7 @@ impl PushedImages {
 
         let prepare_vote = |(image, (architecture, system)): (&String, (&str, &str))| {
             let file = format!("{builder}-{architecture}.json");
-            let build = ["predicate", "--builder", builder, "--system", system, "--result", architecture];
+            let build = ["predicate", "--builder", builder, "--platform", system, "--result", architecture];
             fs::write(project.path(&file), project.run(0, &[&build[..], &BUILD_OPTIONS].concat())).unwrap();
 
             let mut vote = self.workload.cosign_vote_command(cosign, "attest");

@@ -268,7 +268,7 @@ impl Workload {
         command.args([
             "--nar-hash",
             NAR_HASH,
-            "--system",
+            "--platform",
             "x86_64-linux",
             "--commit",
             COMMIT,

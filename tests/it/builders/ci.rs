@@ -115,7 +115,7 @@ fn no_image_is_output_after_a_refusal_or_a_dry_run() {
     let (run, summary) = assemble(&[]);
     run.exits(1).fails_with("platform-missing");
     assert!(summary.contains("### ✗ Not assembled: `platform-missing`"), "{summary}");
-    let (run, summary) = assemble(&["--platforms", "linux/amd64", "--dry-run"]);
+    let (run, summary) = assemble(&["--platform", "linux/amd64", "--dry-run"]);
     run.exits(0);
     assert!(summary.contains("Would assemble"), "{summary}");
     let (run, summary) = assemble(&["--tag", "latest"]);
@@ -146,7 +146,7 @@ fn a_result_that_cannot_be_written_for_the_job_is_an_error() {
     let env = TestEnv::start();
     env.push("git-1-amd64", "amd64", "hello");
     let arguments =
-        ["assemble", &env.reference("git-1"), &env.reference("git-1-amd64"), "--platforms", "linux/amd64"];
+        ["assemble", &env.reference("git-1"), &env.reference("git-1-amd64"), "--platform", "linux/amd64"];
     let folder = env.folder().to_str().unwrap();
     let run = env.quorate_with(&arguments, &[("GITHUB_ACTIONS", "true"), ("GITHUB_OUTPUT", folder)]);
     run.exits(3).fails_with("for the CI job");
@@ -208,7 +208,7 @@ fn untrusted_text_is_no_command_of_the_runner() {
         "assemble",
         &env.reference("x"),
         &labelled,
-        "--platforms",
+        "--platform",
         "linux/amd64",
         "--commit",
         quorate_support::COMMIT,
@@ -299,7 +299,7 @@ fn a_pipe_without_data_does_not_outlast_the_timeout() {
     let pipe = env.path("pipe");
     assert!(clean_command("mkfifo").arg(&pipe).status().unwrap().success());
     let image = env.reference("git-1");
-    let run = env.quorate(&["verify", &image, "--policy", pipe.to_str().unwrap(), "--timeout", "1"]);
+    let run = env.quorate(&["verify", &image, "--policy", pipe.to_str().unwrap(), "--timeout", "1s"]);
     run.exits(3)
         .fails_with("the time is over")
         .notes("hint: use a longer `--timeout`")

@@ -204,7 +204,8 @@ fn a_runner_builds_only_its_platform_of_the_work() {
     assert_eq!(project.read("builds.log"), ".#packages.aarch64-linux.app\n");
 
     let mut all = project.rebuild_command_without_key(&["--build-only", "builds", "--work", "work.json"]);
-    let run = project.without_key_files(|| ProgramOutput::from_command(all.env_remove("QUORATE_SYSTEM")));
+    let run =
+        project.without_key_files(|| ProgramOutput::from_command(all.env_remove("QUORATE_BUILD_PLATFORM")));
     assert_eq!(list_build_statuses(&run.exits(0)), ["v1.0.0 built", "v1.0.0 built"]);
 }
 

@@ -205,7 +205,7 @@ impl Example {
             &candidate,
             "--from-tags",
             &candidate,
-            "--arch",
+            "--suffix",
             &architectures.join(","),
         ]);
 

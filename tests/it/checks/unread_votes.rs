@@ -192,7 +192,7 @@ fn a_timeout_before_the_origin_counts_as_down_approves_nothing() {
     let origin = &mirrored.env.bed.registry;
     origin.add_fault(Fault::new(FaultAction::Hang));
     repeat_after_stall(origin, SHORT_TIMEOUT, || {
-        let run = mirrored.verify_within(&SHORT_TIMEOUT.as_secs().to_string());
+        let run = mirrored.verify_within(&format!("{}s", SHORT_TIMEOUT.as_secs()));
         check_output(&run, 3, !origin.requests().is_empty() && run.stdout.contains("a longer `--timeout`"))
     });
     assert!(is_origin_unread(&mirrored.verify_within("5m").exits(0)));
@@ -207,8 +207,12 @@ fn a_refusal_stands_if_the_timeout_ends_in_another_repository() {
 
     mirror.add_fault(Fault::new(FaultAction::Hang));
     repeat_after_stall(&mirror, SHORT_TIMEOUT, || {
-        let run =
-            env.quorate(&["verify", &release.reference, "--timeout", &SHORT_TIMEOUT.as_secs().to_string()]);
+        let run = env.quorate(&[
+            "verify",
+            &release.reference,
+            "--timeout",
+            &format!("{}s", SHORT_TIMEOUT.as_secs()),
+        ]);
         check_output(&run, 1, !mirror.requests().is_empty() && reports_dissent(&run))
     });
 }

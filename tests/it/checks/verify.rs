@@ -174,7 +174,7 @@ fn bundles_from_files_count_in_addition_to_the_registry() {
     run(&["--votes", "absent.json"]).exits(2).fails_with("cannot read");
     // Files do not make up for a registry error.
     env.bed.registry.add_fault(Fault::status(500).method("GET").path("/referrers/"));
-    run(&["--votes", "bundles", "--timeout", "3"]).exits(3);
+    run(&["--votes", "bundles", "--timeout", "3s"]).exits(3);
 }
 
 #[test]

@@ -150,7 +150,7 @@ fn stored_votes_are_used_while_the_registry_is_down() {
     node.env.bed.registry.clear_faults();
     // If a registry does not answer, the node answers in time.
     node.env.bed.registry.add_fault(Fault::new(FaultAction::Hang));
-    let run = node.pull_with(&new.reference, &new.digest, &[("QUORATE_TIMEOUT", "2")]);
+    let run = node.pull_with(&new.reference, &new.digest, &[("QUORATE_TIMEOUT", "2s")]);
     assert!(run.code == 3 && run.stdout.contains("has not answered in time"), "{}", run.stdout);
 }
 

@@ -103,7 +103,7 @@ impl ProjectEnv {
     pub(super) fn vote(&self, release: &Release, owner: &str, builder: &str, nar_hash: &str) {
         let options = format!(
             "--policy keys/{owner}/quorate.toml --builder {builder} --key keys/{owner}/{builder}.key --commit {COMMIT} \
-             --sequence 1 --system {} --config-digest {} --nar-hash {nar_hash}",
+             --sequence 1 --platform {} --config-digest {} --nar-hash {nar_hash}",
             AMD64.1, release.images[0].config_digest
         );
         let options: Vec<_> = options.split_whitespace().collect();

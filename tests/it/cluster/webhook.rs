@@ -644,9 +644,9 @@ fn options_for_registries_reach_the_webhook_or_are_refused() {
     env.write("both.pem", both);
     manifests(&["--ca-file", "both.pem"], &[]).exits(2).fails_with("private key");
     manifests(&["--creds", "gcp"], &[]).exits(2).fails_with("quorate-registry");
-    manifests(&["--timeout", "5"], &[]).exits(2).fails_with("has no effect");
+    manifests(&["--timeout", "5s"], &[]).exits(2).fails_with("has no effect");
     // Variables are for all commands of a job.
-    manifests(&[], &[("QUORATE_CREDS", "gcp"), ("QUORATE_TIMEOUT", "5")]).exits(0);
+    manifests(&[], &[("QUORATE_CREDS", "gcp"), ("QUORATE_TIMEOUT", "5s")]).exits(0);
 }
 
 #[test]

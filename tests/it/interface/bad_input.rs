@@ -48,7 +48,7 @@ fn malformed_options() {
         (vec!["promote", image, "--tag", "stable"], "no rule for the tag `stable`"),
         (vec!["promote", image, "--tag", "latest", "--adopt", "sha256:aa"], "not a digest"),
         (vec!["verify", image, "--expect-commit", "main"], "not a commit"),
-        (vec!["verify", image, "--timeout", "18446744073709551615"], "at most one day"),
+        (vec!["verify", image, "--timeout", "18446744073709551615s"], "at most one day"),
         // Empty values, as from a CI job with an unset variable.
         (vec!["verify", image, "--expect-commit="], "--expect-commit"),
         (vec!["verify", image, "--policy-digest="], "--policy-digest"),
@@ -487,7 +487,7 @@ fn check_wrong_answers(choose_path: fn(&Image) -> String) {
         env.bed.registry.clear_requests();
         env.bed.registry.add_fault(Fault::new(action).method("GET").path(&path));
         let run =
-            env.quorate(&["promote", &release.reference, "--tag", "latest", "--timeout", "4", "-o", "json"]);
+            env.quorate(&["promote", &release.reference, "--tag", "latest", "--timeout", "4s", "-o", "json"]);
         assert!(matches!(run.code, 1 | 3), "{path} {name}: exit {}: {}", run.code, run.stderr);
         assert_ne!(run.json()["verdict"], "met", "{path} {name}");
         assert!(env.bed.registry.writes().is_empty(), "{path} {name}: something was written");

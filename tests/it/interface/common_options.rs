@@ -32,10 +32,10 @@ fn each_duration_accepts_seconds_and_minutes() {
 }
 
 #[test]
-fn a_duration_in_a_variable_may_have_a_unit() {
+fn a_duration_in_a_variable_needs_a_unit() {
     let env = TestEnv::start();
     let check = |value| env.quorate_with(&["policy", "check"], &[("QUORATE_TIMEOUT", value)]).code;
-    assert_eq!(["90s", "1m", "90", "soon"].map(check), [0, 0, 0, 2]);
+    assert_eq!(["90s", "1m", "90", "soon"].map(check), [0, 0, 2, 2]);
 }
 
 #[test]

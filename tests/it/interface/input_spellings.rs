@@ -75,7 +75,7 @@ fn platforms_and_builder_names_have_several_spellings() {
 fn a_list_can_have_spaces_and_line_ends() {
     let env = TestEnv::start();
     let image = env.assemble_candidate("git-1", "one").reference;
-    let resolve = |hosts: &str| env.quorate(&["resolve", &image, "--timeout=300", "--tls", hosts]);
+    let resolve = |hosts: &str| env.quorate(&["resolve", &image, "--timeout=300s", "--tls", hosts]);
     resolve("a.example, b.example").exits(0);
     // The registry has no TLS.
     for separator in [", ", "\n"] {

@@ -111,7 +111,7 @@ fn the_help_shows_a_regular_variable_only_while_it_is_set() {
         ("QUORATE_QUORUM", "3"),
         ("QUORATE_POLICY", ""),
         ("QUORATE_CI", "none"),
-        ("QUORATE_PACK", "app.json"),
+        ("QUORATE_OFFLINE_BUNDLE", "app.json"),
     ] {
         let help = help_at_80_columns("verify", &[(name, value)]);
         // A value can be a secret.

@@ -244,7 +244,7 @@ fn a_key_in_a_variable_is_only_refused_if_an_option_reads_it() {
         (&["verify", &image][..], "QUORATE_TRUSTED_ROOT", true),
         (&["verify", &image], "QUORATE_QUORUM", true),
         (&["verify", &image], "QUORATE_CA_FILE", true),
-        (&["verify", &image], "QUORATE_EVIDENCE_FROM", true),
+        (&["verify", &image], "QUORATE_VOTES_FROM", true),
         (&["verify", &image, "--trusted-root", "root.json"], "QUORATE_TRUSTED_ROOT", false),
         (&["verify", &image], "QUORATE_KEY", false),
         (&["verify", "--help"], "QUORATE_TRUSTED_ROOT", false),

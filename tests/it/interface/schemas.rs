@@ -134,7 +134,7 @@ fn every_command_prints_a_valid_document() {
     of(&built, 0, "build-predicate.v1.json");
 
     env.bed.registry.add_fault(Fault::status(503));
-    assert!(of(&["verify", image, "--timeout", "1"], 3, "verify.v1.json")["verdict"].is_null());
+    assert!(of(&["verify", image, "--timeout", "1s"], 3, "verify.v1.json")["verdict"].is_null());
 }
 
 /// A policy as an editor sees it: JSON, with dates as strings.

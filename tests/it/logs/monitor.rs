@@ -344,7 +344,7 @@ fn wrong_options_and_damaged_states_are_refused() {
     monitor(&env, &["--log-url", &format!("other.test={}", env.bed.log.url())])
         .exits(2)
         .fails_with("has no log `other.test`");
-    monitor(&env, &["--timeout", "1"]).exits(2).fails_with("`--timeout` must be longer than `--settle`");
+    monitor(&env, &["--timeout", "1s"]).exits(2).fails_with("`--timeout` must be longer than `--settle`");
     // A damaged state is not used as the history of the log.
     let mut state: Value = serde_json::from_slice(&fs::read(env.path("state.json")).unwrap()).unwrap();
     state["trees"][0]["nodes"][0] = image::digest(b"other").into();

@@ -449,7 +449,7 @@ fn an_old_log_and_a_wrong_log_are_refused() {
     assert_eq!(log_env.verify("1.1.0")["verdict"], "met", "the attached proof is valid");
     let third = log_env.env.approved_version("1.2.0", "30");
     with_rising_timeout(|seconds| {
-        let run = log_env.promote(&third, &["--timeout", &seconds.to_string()]).exits(3);
+        let run = log_env.promote(&third, &["--timeout", &format!("{seconds}s")]).exits(3);
         run.stderr.contains("another history with 2 releases")
     });
     assert!(log_env.witnesses.iter().all(|witness| witness.cosigned_size(&log_env.name) == 2));

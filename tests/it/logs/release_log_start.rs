@@ -139,7 +139,7 @@ fn without_the_log_and_its_copy_the_witnesses_refuse_a_second_history() {
     delete_tag(&log_env, "next");
 
     with_rising_timeout(|seconds| {
-        submit(&log_env, "1.4.2", &["--timeout", &seconds.to_string()])
+        submit(&log_env, "1.4.2", &["--timeout", &format!("{seconds}s")])
             .exits(3)
             .stderr
             .contains("another history")

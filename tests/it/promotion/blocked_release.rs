@@ -79,7 +79,7 @@ fn an_outage_moves_nothing_even_with_adopt() {
     refuse_image(&env, &newer, 503);
     with_rising_timeout(|seconds| {
         let failed =
-            env.promote(&older, &[&options[..], &["--timeout", &seconds.to_string()]].concat()).exits(3);
+            env.promote(&older, &[&options[..], &["--timeout", &format!("{seconds}s")]].concat()).exits(3);
         assert_eq!(env.tag_digest("latest").as_ref(), Some(&newer.digest));
         failed.stderr.contains("(registry-server-error)")
     });

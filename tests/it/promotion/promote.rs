@@ -317,7 +317,7 @@ fn written_tags_are_read_back_despite_the_timeout() {
         // The slow read comes after the write. A run that waits for a file would end 6 s after its timeout.
         let slow = Fault::new(FaultAction::Delay(Duration::from_secs(seconds + 7)));
         env.bed.registry.add_fault(slow.path("/manifests/f1").skip(3).times(1));
-        let run = promote_traced(&env, &second, &["--tag", "f1", "--timeout", &seconds.to_string()]);
+        let run = promote_traced(&env, &second, &["--tag", "f1", "--timeout", &format!("{seconds}s")]);
         if list_writes(&env).is_empty() {
             return false;
         }
@@ -415,7 +415,8 @@ fn tags_are_restored_after_a_timeout() {
     let tags = ["--tag", "s-one,s-two"];
     with_rising_timeout(|seconds| {
         env.bed.registry.clear_requests();
-        let run = promote_traced(&env, &second, &[&tags[..], &["--timeout", &seconds.to_string()]].concat());
+        let run =
+            promote_traced(&env, &second, &[&tags[..], &["--timeout", &format!("{seconds}s")]].concat());
         let report = run.exits(3).fails_with("registry-timeout").json();
         if !list_writes(&env).iter().any(|write| write.ends_with("/manifests/s-one")) {
             return false;

@@ -162,7 +162,7 @@ fn the_time_for_the_record_begins_after_the_wait() {
     env.attest_all(&release, &["github"]);
     // If a busy machine needs longer for a step, the promotion repeats it.
     let mut waiting =
-        start_waiting(&env, &release.reference, &["--record", "--key", "gate.key", "--timeout", "3"]);
+        start_waiting(&env, &release.reference, &["--record", "--key", "gate.key", "--timeout", "3s"]);
     wait_for_message(&mut waiting, "waiting: ");
     let begin = Instant::now();
     wait_until("the first time limit is over", || begin.elapsed() > Duration::from_secs(3));

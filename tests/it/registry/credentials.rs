@@ -297,7 +297,7 @@ fn a_program_that_hangs_is_ended_with_the_run() {
     install_program(&env, "docker-credential-hangs", "exec 3<>alive; : >began; exec sleep 600");
     write_docker_config(&env, &serde_json::json!({"credHelpers": { env.host(): "hangs" }}));
     with_rising_timeout(|seconds| {
-        assemble(&env, &["--timeout", &seconds.to_string()], &[("PATH", &search_path(&env))]).exits(3);
+        assemble(&env, &["--timeout", &format!("{seconds}s")], &[("PATH", &search_path(&env))]).exits(3);
         env.path("began").exists()
     });
 

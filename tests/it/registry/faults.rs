@@ -21,7 +21,7 @@ fn empty_list_with_link(link: &str) -> FaultAction {
 
 /// Promotes with each fault. A case is the path of the requests, the fault, and the expected reason.
 fn assert_undecided(env: &TestEnv, reference: &str, cases: &[(&str, FaultAction, &str)]) {
-    let promote = ["promote", reference, "--tag", "latest,1.4.2", "--timeout", "300"];
+    let promote = ["promote", reference, "--tag", "latest,1.4.2", "--timeout", "300s"];
     for (path, action, reason) in cases {
         env.bed.registry.clear_requests();
         env.bed.registry.add_fault(Fault::new(action.clone()).path(path));

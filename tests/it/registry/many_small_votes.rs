@@ -167,9 +167,9 @@ fn slow_16_mib_of_small_votes_are_judged_in_bounded_memory() {
     let limit = usize::try_from(MAX_BYTES_IN_MEMORY).unwrap();
 
     let image = serve_votes(&env, limit - 100_000);
-    assert_bounded(&env, "verify", &["verify", &image, "--timeout=900"], 0, "approved");
-    assert_bounded(&env, "status", &["status", "--timeout=900"], 0, "ready to promote");
+    assert_bounded(&env, "verify", &["verify", &image, "--timeout=900s"], 0, "approved");
+    assert_bounded(&env, "status", &["status", "--timeout=900s"], 0, "ready to promote");
 
     let image = serve_votes(&env, limit + 100_000);
-    assert_bounded(&env, "too many", &["verify", &image, "--timeout=900"], 3, "registry-too-many");
+    assert_bounded(&env, "too many", &["verify", &image, "--timeout=900s"], 3, "registry-too-many");
 }

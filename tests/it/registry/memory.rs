@@ -73,7 +73,7 @@ fn bodies_without_measure() {
         write_policy_for(&env, &host);
         let image = format!("{host}/acme/app:v1");
         let seconds = if reason == TIMEOUT { "3" } else { "300" };
-        assert_bounded(&env, name, &["verify", &image, "--timeout", seconds], 3, reason);
+        assert_bounded(&env, name, &["verify", &image, "--timeout", &format!("{seconds}s")], 3, reason);
     }
 }
 
@@ -258,10 +258,10 @@ fn folders_of_bundles() {
         // Larger than a bundle may be.
         env.write(&format!("bundles/large-{n}.json"), bundle(n, 3 * MIB));
     }
-    let mut arguments = vec!["verify", "--timeout=300", "--votes", "bundles"];
+    let mut arguments = vec!["verify", "--timeout=300s", "--votes", "bundles"];
     arguments.extend([release.reference.as_str(); 8]);
     assert_bounded(&env, "32 files for eight images", &arguments, 1, "bundle-too-large");
-    let verify = ["verify", "--timeout=300", "--votes", "bundles", &release.reference];
+    let verify = ["verify", "--timeout=300s", "--votes", "bundles", &release.reference];
     let judged = env.quorate(&[&verify[..], &["-o", "json"]].concat()).exits(1).json();
     let ignored = |reason: &str| {
         judged["ignored"].as_array().unwrap().iter().filter(|one| one["reason"] == reason).count()
@@ -394,7 +394,7 @@ fn many_layers_that_look_back_far() {
             out.write_all(end)
         });
         let reference = format!("{host}/acme/app:v1");
-        let arguments = attest_arguments(&reference, &config_digest, &["--timeout", "300"]);
+        let arguments = attest_arguments(&reference, &config_digest, &["--timeout", "300s"]);
         assert_bounded(&env, reason, &arguments, code, reason);
         diff_ids[23] = image::digest(b"another");
     }

@@ -35,7 +35,7 @@ fn the_end_of_the_time_limit_names_the_last_answer() {
     env.bed.registry.add_fault(secondary_rate_limit().path("/manifests/git-1").times(1));
     env.bed.registry.add_fault(Fault::new(FaultAction::Hang).path("/manifests/git-1"));
 
-    let run = env.quorate(&["promote", &env.reference("git-1"), "--timeout", "8"]).exits(3);
+    let run = env.quorate(&["promote", &env.reference("git-1"), "--timeout", "8s"]).exits(3);
     assert!(run.stderr.contains("secondary rate limit"), "{}", run.stderr);
 }
 

@@ -44,7 +44,7 @@ fn read_from_storage(env: &TestEnv, origin: &str, timeout: u64) -> ProgramOutput
     env.bed.registry.clear_faults();
     env.bed.registry.add_fault(Fault::new(FaultAction::Status(response)).path("/blobs/"));
 
-    let timeout = format!("--timeout={timeout}");
+    let timeout = format!("--timeout={timeout}s");
     let run =
         env.quorate(&["assemble", "--dry-run", &env.reference("all"), &env.reference("amd64"), &timeout]);
     assert!(!run.stderr.contains("s3cret") && !run.stderr.contains("login"), "{}", run.stderr);

@@ -70,7 +70,7 @@ fn streamed_uploads_work_over_http2() {
     env.write("ca.pem", ca);
     let proxy = Proxy::start(tls, plain_address(&env));
     let source = format!("{}/builds/app:git-1-amd64", other.host());
-    let options = ["--platform", "linux/amd64", "--ca-file", "ca.pem", "--timeout", "300"];
+    let options = ["--platform", "linux/amd64", "--ca-file", "ca.pem", "--timeout", "300s"];
     let arguments = [&["assemble", "registry.example/acme/app:git-1", &source], &options[..]].concat();
     run(&env, &arguments, &[("HTTPS_PROXY", &proxy.url)]).exits(0);
     // A layer and a configuration, each read and sent once.

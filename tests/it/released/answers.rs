@@ -27,12 +27,12 @@ const APP_QUESTIONS: &[Question] = &[
     ("verify", 0, "verify registry.example/acme/app:v1.0.0"),
     ("verify-dissent", 1, "verify registry.example/acme/app:git-2"),
     ("verify-list", 1, "verify registry.example/acme/app:stable registry.example/acme/app:git-2"),
-    ("verify-attached-pack", 0, "verify registry.example/acme/app:v1.0.0 --evidence pack"),
-    ("verify-pack", 0, "verify registry.example/acme/app@DIGEST --pack pack.json"),
-    ("verify-layout", 0, "verify registry.example/acme/app:v1.0.0 --layout acme/app --bundle bundles"),
+    ("verify-attached-pack", 0, "verify registry.example/acme/app:v1.0.0 --votes-in offline-bundle"),
+    ("verify-pack", 0, "verify registry.example/acme/app@DIGEST --offline-bundle pack.json"),
+    ("verify-layout", 0, "verify registry.example/acme/app:v1.0.0 --layout acme/app --votes bundles"),
     ("inspect", 0, "inspect registry.example/acme/app:v1.0.0"),
     ("resolve", 0, "resolve registry.example/acme/app:stable"),
-    ("attest-again", 0, "attest registry.example/acme/app:git-1-amd64 --bundle bundles/garnix-amd64.json"),
+    ("attest-again", 0, "attest registry.example/acme/app:git-1-amd64 --votes bundles/garnix-amd64.json"),
     (
         "promote-again",
         0,
@@ -73,7 +73,7 @@ const WEB_QUESTIONS: &[Question] = &[
     (
         "monitor",
         1,
-        "monitor --state monitor.json --record signed.json --log-url LOG=http://registry.example/log \
+        "monitor --state monitor.json --signature-list signed.json --log-url LOG=http://registry.example/log \
          --trusted-root log_root.json --settle 1ms --agree-within 1ms",
     ),
     #[cfg(feature = "anchor-evm")]
@@ -414,7 +414,7 @@ pub(crate) fn sign_with_stored_config(release: &Path) {
     let pushed: Value = serde_json::from_slice(&pushed).unwrap();
     let signed = workspace.run(&format!(
         "attest registry.example/acme/app:git-2-amd64 --builder basement --key basement.key --no-infer \
-         --system x86_64-linux --commit {COMMIT} --sequence 1 --nar-hash {NAR_HASH} --config-digest {} \
+         --platform x86_64-linux --commit {COMMIT} --sequence 1 --nar-hash {NAR_HASH} --config-digest {} \
          --signing-config signing_config.json -o json",
         pushed["config"]["digest"].as_str().unwrap()
     ));

@@ -153,16 +153,16 @@ fn release_app(workspace: &Workspace, options: &Options) {
         let to = format!("{APP}:git-1 --suffix arch --descriptor descriptors --digests-dir digests");
         run(workspace, &format!("push {built} {to}"));
         run(workspace, &format!("push {other} {APP}:git-2 --suffix arch"));
-        let image = format!("{APP}:git-1-{architecture} {first} --system {system} --result {built}");
-        let out = |builder: &str| format!("--bundle-out bundles/{builder}-{architecture}.json");
+        let image = format!("{APP}:git-1-{architecture} {first} --platform {system} --result {built}");
+        let out = |builder: &str| format!("--vote-out bundles/{builder}-{architecture}.json");
         run(workspace, &format!("attest {image} --builder github {certified} {}", out("github")));
         run(workspace, &format!("attest {image} {garnix} {more} {}", out("garnix")));
         run(workspace, &format!("attest {image} --builder basement --key basement.key {older}"));
-        let image = format!("{APP}:git-2-{architecture} {second} --system {system} --result {other}");
+        let image = format!("{APP}:git-2-{architecture} {second} --platform {system} --result {other}");
         run(workspace, &format!("attest {image} {garnix}"));
     }
     run(workspace, &format!("assemble {APP}:git-1 --descriptor descriptors --metadata-file metadata.json"));
-    run(workspace, &format!("assemble {APP}:git-2 --from-tags {APP}:git-2 --arch amd64,arm64"));
+    run(workspace, &format!("assemble {APP}:git-2 --from-tags {APP}:git-2 --suffix amd64,arm64"));
     run(workspace, &format!("promote {APP}:git-1 --tag v1.0.0,stable --record --key gate.key {newer}"));
     run(workspace, &format!("pack {APP}:v1.0.0 --out pack.json --attach"));
     fs::write(workspace.path("empty.html"), format!("{}null</script>\n", answers::PAGE_TAG)).unwrap();
@@ -170,7 +170,7 @@ fn release_app(workspace: &Workspace, options: &Options) {
         workspace,
         &format!("pack {APP}:v1.0.0 --page empty.html --out page.html --current-url https://acme.example/"),
     );
-    let image = format!("{APP}:git-2-amd64 {second} --system x86_64-linux --result amd64-hello.tar");
+    let image = format!("{APP}:git-2-amd64 {second} --platform x86_64-linux --result amd64-hello.tar");
     let basement = format!("--builder basement --key basement.key {newer}");
     run(workspace, &format!("attest {image} {basement} --record-dissent"));
 }
@@ -183,7 +183,7 @@ fn release_tool(workspace: &Workspace, Options { about, newer, .. }: &Options) {
         let image = format!("{TOOL}:{release} {about} --sequence {sequence}");
         for builder in ["garnix", "basement"] {
             let signed = format!("--builder {builder} --key {builder}.key {newer}");
-            run(workspace, &format!("attest {image} --system x86_64-linux --result {built} {signed}"));
+            run(workspace, &format!("attest {image} --platform x86_64-linux --result {built} {signed}"));
         }
     }
     run(workspace, &format!("promote {TOOL}:git-1 --tag stable-a,stable-b"));
@@ -216,7 +216,7 @@ fn release_web(workspace: &Workspace, Options { newer, .. }: &Options, log: &Rek
         run(workspace, &format!("push {built} {image}"));
         let signed = workspace.run(&format!(
             "attest {image} --policy contract.toml --commit {sequence:0>40} --sequence {sequence} \
-             --source-uri {SOURCE} --ref {git_ref} --no-infer --system x86_64-linux --result {built} \
+             --source-uri {SOURCE} --ref {git_ref} --no-infer --platform x86_64-linux --result {built} \
              --builder garnix --key garnix.key {newer} -o json"
         ));
         fs::write(workspace.path("signed.json"), signed.exits(0).stdout).unwrap();
@@ -269,7 +269,7 @@ fn log_stray_vote(workspace: &Workspace, Options { about, .. }: &Options, servic
         workspace,
         &format!(
             "attest {WEB}:git-2 {about} --sequence 1 --result amd64-1.5.0.tar --builder garnix --key garnix.key \
-             --no-attach --bundle-out stray.json {services}"
+             --no-attach --vote-out stray.json {services}"
         ),
     );
 }

@@ -36,7 +36,7 @@ fn rebuild_command(workspace: &Workspace, options: &str) -> Command {
     }
     let mut command = workspace.command(&format!(
         "rebuild --policy {POLICY} --builder basement --source source.bundle --source-uri {SOURCE} \
-         --system amd64 --since any --min-free 0 -o json {options}"
+         --platform amd64 --since any --min-free 0 -o json {options}"
     ));
     command.env("PATH", format!("{}:{}", bin.display(), std::env::var("PATH").unwrap()));
     command

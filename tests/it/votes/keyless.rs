@@ -938,7 +938,11 @@ fn slow_an_outage_of_any_server_is_reported() {
                     let before = server.request_count(&keyless, log);
                     let seconds = seconds.to_string();
 
-                    let run = keyless.attest_single_platform(log, &arguments, &["--timeout", &seconds]);
+                    let run = keyless.attest_single_platform(
+                        log,
+                        &arguments,
+                        &["--timeout", &format!("{seconds}s")],
+                    );
                     let written = keyless.env.bed.registry.writes();
                     assert!(run.code == 3, "{what}: exit code {}\n{}", run.code, run.stderr);
                     assert!(written.is_empty(), "{what}: {written:?}");

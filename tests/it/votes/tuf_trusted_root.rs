@@ -462,7 +462,7 @@ fn a_hanging_repository_does_not_outlast_the_timeout() {
     let tuf_env = TufEnv::new();
     tuf_env.tuf.add_fault(Fault::new(FaultAction::Hang));
     tuf_env
-        .run(&["verify", &tuf_env.release.reference, "--timeout", "2"])
+        .run(&["verify", &tuf_env.release.reference, "--timeout", "2s"])
         .exits(3)
         .fails_with("the time of the run is over (service-timeout)");
 }

@@ -85,7 +85,7 @@ fn without_a_folder_for_state_an_invisible_vote_is_an_error() {
         std::fs::remove_dir_all(env.path(".local")).unwrap();
         env.write(".local", "a file instead of a folder");
         hide_tags(&env);
-        env.attest(&release, "github", AMD64.1, &["--timeout", &seconds.to_string()]).exits(3);
+        env.attest(&release, "github", AMD64.1, &["--timeout", &format!("{seconds}s")]).exits(3);
 
         let (tag, written) = (vote_tag(&release, "github", 0), written_tags(&env, ".q-"));
         assert!(written.is_empty() || written == [tag.as_str()], "{written:?}");

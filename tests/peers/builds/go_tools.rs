@@ -123,7 +123,7 @@ impl GoProject {
 
         let result = checkout.join("result");
         self.env
-            .quorate(&["push", result.to_str().unwrap(), &self.env.repository(), "--system", system])
+            .quorate(&["push", result.to_str().unwrap(), &self.env.repository(), "--platform", system])
             .exits(0);
         checkout
     }

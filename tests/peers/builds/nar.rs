@@ -175,7 +175,7 @@ fn check_config_digests(golden: &Path) {
         assert_eq!(image::digest(&fs::read(folder.join("config.json")).unwrap()), config);
         let result = tempfile::NamedTempFile::new().unwrap();
         fs::write(result.path(), fs::read(folder.join("image.json")).unwrap()).unwrap();
-        let build = ["--builder", "garnix", "--system", system, "--commit", COMMIT, "--sequence", SEQUENCE];
+        let build = ["--builder", "garnix", "--platform", system, "--commit", COMMIT, "--sequence", SEQUENCE];
         let printed = run_successfully(
             quorate_command().arg("predicate").args(build).arg("--result").arg(result.path()),
         );

@@ -483,7 +483,7 @@ impl<'a> RealNixBuild<'a> {
     fn container(&self) -> String {
         let image = format!("{}:built", self.project.repository());
         let result = self.project.path("result").display().to_string();
-        self.project.run(0, &["push", &result, &image, "--system", &self.system]);
+        self.project.run(0, &["push", &result, &image, "--platform", &self.system]);
         let mut from = self.buildah();
         run_successfully(from.args(["from", "--tls-verify=false", "--pull-always", &image]));
         format!("{}-working-container", self.registry.host().split(':').next().unwrap())

@@ -62,7 +62,7 @@ pub(crate) fn publish_and_vote(project: &UpstreamProject, result: &str) -> Strin
 }
 
 pub(crate) fn rebuild_command(project: &UpstreamProject, more: &[&str]) -> Command {
-    project.rebuild_command(&[&["--system", architecture().1], more].concat())
+    project.rebuild_command(&[&["--platform", architecture().1], more].concat())
 }
 
 fn rebuild_dockerfile(account: TestAccount) {
@@ -137,7 +137,7 @@ fn each_ref(account: TestAccount) {
         let script =
             format!("test ! -e /dev/fd/3; if git describe; then cp tagged.tar \"$RESULT\"; else {COPY}; fi");
         let line =
-            "quorate rebuild --key basement.key --ref 'main,v*' --system $1 --build \"$0\" 3<basement.key";
+            "quorate rebuild --key basement.key --ref 'main,v*' --platform $1 --build \"$0\" 3<basement.key";
         account.run(
             &project,
             &mut project.rebuilder_command("sh".as_ref(), &["-c", line, &script, architecture().1]),
@@ -157,7 +157,7 @@ fn full_disk(account: TestAccount) {
     fs::create_dir(&state).unwrap();
     let both =
         "quorate rebuild --build 'head -c 32M /dev/zero >\"$RESULT\"'; quorate rebuild --build \"$0\" >&2";
-    let variables = [("QUORATE_KEY", "basement.key"), ("QUORATE_SYSTEM", architecture().1)];
+    let variables = [("QUORATE_KEY", "basement.key"), ("QUORATE_BUILD_PLATFORM", architecture().1)];
     let run = if account == TestAccount::Current {
         let mut small = project
             .rebuilder_command("bwrap".as_ref(), &["--dev-bind", "/", "/", "--size", "16777216", "--tmpfs"]);

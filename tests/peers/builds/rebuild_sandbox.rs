@@ -65,7 +65,7 @@ impl ImageBuildTool<'_> {
         };
         let programs: Vec<&Path> = programs.iter().map(AsRef::as_ref).collect();
         let mut shell = project.rebuilder_command("sh".as_ref(), &["-euc", line]);
-        shell.env("QUORATE_SYSTEM", super::reproducible::architecture().1).env("SETTING", "private");
+        shell.env("QUORATE_BUILD_PLATFORM", super::reproducible::architecture().1).env("SETTING", "private");
         account.run_with(project, &shell, &programs, "")
     }
 
@@ -227,7 +227,9 @@ fn foreign_files(account: TestAccount) {
     let line = "quorate rebuild --key basement.key --build \"$0\" & \
         until [ -e state/builds/*/1/scratch/tmp/ready ]; do kill -0 $!; sleep 0.1; done; kill -KILL $!; wait";
     let mut shell = project.rebuilder_command("sh".as_ref(), &["-ec", line, &killed]);
-    account.run(&project, shell.env("QUORATE_SYSTEM", super::reproducible::architecture().1)).exits(0);
+    account
+        .run(&project, shell.env("QUORATE_BUILD_PLATFORM", super::reproducible::architecture().1))
+        .exits(0);
 
     run(&format!("{COPY}; {hide}")).exits(0);
     assert!(project.is_approved(&commit));

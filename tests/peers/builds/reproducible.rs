@@ -127,10 +127,10 @@ fn release_with_two_builders([buildah]: [&Path; 1]) {
     assert!(compared.contains("split-files") && compared.contains("layer 1 of 1: app"), "{compared}");
     assert!(attest("basement", &third, &[]).exits(1).stderr.contains("(config-differs)"));
     attest("basement", &third, &["--record-dissent"]).exits(0);
-    // `--explain-split` finds the dissenter's layers by their digests, if they were pushed without compression.
+    // `--explain-dissent` finds the dissenter's layers by their digests, if they were pushed without compression.
     pack(&three);
     env.quorate(&["push", "three/result.tar", &env.reference("other"), "--compress", "none"]).exits(0);
-    let split = env.quorate(&["verify", &env.reference("latest"), "--explain-split"]).exits(1).stdout;
+    let split = env.quorate(&["verify", &env.reference("latest"), "--explain-dissent"]).exits(1).stdout;
     assert!(split.contains("basement: split-files") && split.contains("layer 1 of 1: app"), "{split}");
 }
 

@@ -879,7 +879,7 @@ fn resume_monitoring(act: &Path) {
     checkout.env.attest_all(&release, &["github", "garnix"]);
     let ran = checkout.run("monitor.yml").exits(0).logs("4 explained").logs("::set-output:: outcome=clear");
     assert!(!ran.log.contains("cargo in "), "{}", ran.log);
-    let stolen = ["--sequence", "1763700001", "--no-attach", "--bundle-out", "stolen.json"];
+    let stolen = ["--sequence", "1763700001", "--no-attach", "--vote-out", "stolen.json"];
     checkout.env.attest(&release, "garnix", AMD64.1, &stolen).exits(0);
     checkout.run("monitor.yml").exits(1).logs("unknown: garnix (Garnix)").logs("1 new log entries");
     checkout.run("monitor.yml").exits(1).logs("unknown: garnix (Garnix)").logs("0 new log entries");

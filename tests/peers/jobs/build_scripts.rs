@@ -301,7 +301,7 @@ fn select_platform([buildkit]: [&Path; 1]) {
     for system in ["aarch64-linux", "armv7l-linux", "i686-linux", "riscv64-linux"] {
         checkout.run_script(buildkit, system, &[("SYSTEM", system)]).exits(0);
         let image = format!("../{system}");
-        checkout.run_quorate(&["push", &image, "r.example/app", "--dry-run", "--system", system]).exits(0);
+        checkout.run_quorate(&["push", &image, "r.example/app", "--dry-run", "--platform", system]).exits(0);
     }
 }
 

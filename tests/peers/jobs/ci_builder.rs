@@ -314,7 +314,7 @@ impl<'a> SecondBuilder<'a> {
         self.project.env.quorate(&[
             "verify",
             &self.project.candidate(commit),
-            "--evidence-from",
+            "--votes-from",
             &self.votes,
             "--trusted-root",
             root.to_str().unwrap(),

@@ -431,7 +431,7 @@ fn run_script(bash: &Path) {
     let commit = project.checkout.git(&["rev-parse", "HEAD"]);
     let candidate = env.reference(&format!("git-{commit}"));
     project.run(&["push", "builds/app", &candidate, "--suffix=arch"]).exits(0);
-    project.run(&["assemble", &candidate, "--from-tags", &candidate, "--arch=amd64"]).exits(0);
+    project.run(&["assemble", &candidate, "--from-tags", &candidate, "--suffix=amd64"]).exits(0);
     let stated =
         ["--result=builds/app", "--source-uri", project.origin, "--ref=refs/tags/v1.0.0", "--target=app"];
     project.run(&[&["attest", &candidate, "--key=../github.key"][..], &stated].concat()).exits(0);

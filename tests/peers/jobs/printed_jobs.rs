@@ -375,7 +375,7 @@ fn sign_on_forgejo(project: &mut PrintedProject<'_>, workflow: &str) {
     let log = project.run("push", workflow).exits(0).log;
     assert!(!log.contains(super::actions::LATE_DOWNLOAD_WARNING), "{log}");
     let env = &project.checkout.env;
-    env.quorate(&["assemble", &env.reference("git-1"), &env.reference("main"), "--platforms=linux/amd64"])
+    env.quorate(&["assemble", &env.reference("git-1"), &env.reference("main"), "--platform=linux/amd64"])
         .exits(0);
     project.quorate("verify", "acme/app:git-1").exits(0);
 }

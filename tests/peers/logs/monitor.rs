@@ -92,7 +92,7 @@ fn detect_stolen_key(peers: &[&Path; 5]) {
     let clear = watched.monitor(0, &[]);
     assert_eq!(clear["totals"]["accounted"], 2, "{clear}");
     // Another target makes this a new statement, which is logged but not attached.
-    let stolen = ["--again", "--target", "another", "--no-attach", "--bundle-out", "stolen.json"];
+    let stolen = ["--again", "--target", "another", "--no-attach", "--vote-out", "stolen.json"];
     let (project, thief) = (&watched.project, BUILDERS[1].0);
     project.attest(0, &format!("{}:one", project.repository()), thief, ARCHITECTURES[0].1, &built, &stolen);
     let found = watched.monitor(1, &[]);

@@ -71,7 +71,7 @@ impl ReleaseLogProject {
         for (build, system) in &built {
             for builder in ["github", "garnix"] {
                 let mut attest = self.project.command(&["attest", &image, "--builder", builder]);
-                attest.args(["--key", &format!("{builder}.key"), "--system", system, "--result"]);
+                attest.args(["--key", &format!("{builder}.key"), "--platform", system, "--result"]);
                 attest.arg(&build.result).args(["--config-digest", &build.image.config_digest]);
                 attest.args(["--commit", &format!("{sequence:0>40}"), "--sequence", &sequence.to_string()]);
                 run_successfully(&mut attest);
@@ -81,7 +81,7 @@ impl ReleaseLogProject {
     }
 
     fn promote(&self, image: &str, more: &[&str]) -> std::process::Output {
-        let mut promote = self.project.command(&["promote", image, "--anchor", "releases.key"]);
+        let mut promote = self.project.command(&["promote", image, "--release-log-key", "releases.key"]);
         promote.args(more).output().unwrap()
     }
 }
@@ -118,7 +118,7 @@ fn cosign_with_real_witnesses(program: &Path, tlog: &Path) {
     copy("log-4", &next);
     let other = log_project.approved_candidate("git-6", 6);
     with_rising_timeout(|seconds| {
-        let refused = log_project.promote(&other, &["--timeout", &seconds.to_string()]);
+        let refused = log_project.promote(&other, &["--timeout", &format!("{seconds}s")]);
         assert_eq!(refused.status.code(), Some(3), "{}", combined_output(&refused));
         combined_output(&refused).contains("a witness has seen another history")
     });

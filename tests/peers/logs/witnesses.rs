@@ -178,7 +178,7 @@ impl WitnessFixture {
     /// Attests an image, and returns the bundle.
     fn attest(&self, (build, image): &(BuiltImage, String), more: &[&str]) -> Value {
         let (_, system) = ARCHITECTURES[0];
-        let more = [&["--bundle-out", "bundle.json"], more].concat();
+        let more = [&["--vote-out", "bundle.json"], more].concat();
         self.project.attest(0, image, "github", system, build, &more);
         serde_json::from_slice(&fs::read(self.project.path("bundle.json")).unwrap()).unwrap()
     }
@@ -199,11 +199,11 @@ impl WitnessFixture {
         );
     }
 
-    /// Asserts that `attest --bundle` refuses a bundle as unwitnessed, and writes nothing.
+    /// Asserts that `attest --votes` refuses a bundle as unwitnessed, and writes nothing.
     fn assert_bundle_refused(&self, what: &str, image: &str, bundle: &Value) {
         save_bundle(&self.project, "judged.json", bundle);
         self.registry.clear_requests();
-        let mut attach = self.project.command(&["attest", image, "--bundle", "judged.json"]);
+        let mut attach = self.project.command(&["attest", image, "--votes", "judged.json"]);
         let output = attach.output().unwrap();
         assert!(
             output.status.code() == Some(1)
@@ -255,7 +255,7 @@ fn compare_cosignature_checks(fixture: &WitnessFixture, tlog: &Path) {
         fixture.require_witnesses(wanted, of);
         if holds {
             save_bundle(&fixture.project, "judged.json", bundle);
-            fixture.project.run_json(0, &["attest", image, "--bundle", "judged.json"]);
+            fixture.project.run_json(0, &["attest", image, "--votes", "judged.json"]);
             fixture.assert_verdict(image, true);
         } else {
             fixture.assert_bundle_refused(what, image, bundle);
@@ -312,7 +312,7 @@ fn compare_cosignature_checks(fixture: &WitnessFixture, tlog: &Path) {
     );
     save_bundle(&fixture.project, "judged.json", &twice);
     fixture.require_witnesses(2, &[one, two]);
-    fixture.project.run_json(0, &["attest", image, "--bundle", "judged.json"]);
+    fixture.project.run_json(0, &["attest", image, "--votes", "judged.json"]);
     for (wanted, of) in [(1, &[&three[..]][..]), (2, &[one, &three]), (2, &[&namesake, two])] {
         fixture.require_witnesses(wanted, of);
         fixture.assert_verdict(image, false);
@@ -386,7 +386,7 @@ fn refuse_forked_log(mut fixture: WitnessFixture) {
         want(&fixture);
         fixture.assert_bundle_refused(name, &pushed.1, &bundle);
         fs::write(fixture.project.path("quorate.toml"), &fixture.policy).unwrap();
-        fixture.project.run_json(0, &["attest", &pushed.1, "--bundle", "judged.json"]);
+        fixture.project.run_json(0, &["attest", &pushed.1, "--votes", "judged.json"]);
         fixture.project.run_json(0, &["verify", &pushed.1]);
         want(&fixture);
         fixture.assert_verdict(&pushed.1, false);
@@ -459,7 +459,7 @@ fn survive_witness_outage(mut fixture: WitnessFixture) {
     let nobody = fixture.project.push_and_assemble("nobody");
     assert!(cosigners(&fixture.attest(&nobody, &[])).is_empty());
     judged(&fixture, &nobody.1, 1, false);
-    // `attest --bundle` applies the policy, so it does not attach a bundle without cosignatures.
+    // `attest --votes` applies the policy, so it does not attach a bundle without cosignatures.
     let held = fixture.project.push_and_assemble("held");
     let bundle = fixture.attest(&held, &["--no-attach"]);
     fixture.assert_bundle_refused("no cosignature", &held.1, &bundle);
@@ -477,6 +477,6 @@ fn survive_witness_outage(mut fixture: WitnessFixture) {
     }
     fixture.require_witnesses(1, &both);
     save_bundle(&fixture.project, "judged.json", &fixture.attest(&held, &["--no-attach"]));
-    fixture.project.run_json(0, &["attest", &held.1, "--bundle", "judged.json"]);
+    fixture.project.run_json(0, &["attest", &held.1, "--votes", "judged.json"]);
     judged(&fixture, &held.1, 2, true);
 }

@@ -63,7 +63,7 @@ fn promote_between(from: &RealRegistry, to: &RealRegistry) {
     assert_eq!((&packed["outcome"], &packed["pack"]["bundles"]), (&json!("packed"), &json!(4)));
     let image = format!("{target}@{}", digest.as_str().unwrap());
     let online = project.run_json(0, &["verify", &image]);
-    for from_pack in [["--evidence", "pack"], ["--pack", "pack.json"]] {
+    for from_pack in [["--votes-in", "offline-bundle"], ["--offline-bundle", "pack.json"]] {
         let mut offline = project.run_json(0, &[&["verify", &image], &from_pack[..]].concat());
         assert_eq!(offline["notes"].as_array_mut().unwrap().remove(0)["code"], "pack-alone");
         assert_eq!(offline, online, "{from_pack:?}");

@@ -193,7 +193,7 @@ fn attestations_are_votes(registry: &RealRegistry, services: &SigstoreServices, 
     let refused = project.run_json(1, &promote);
     assert_eq!((&refused["verdict"], &refused["outcome"]), (&json!("short"), &json!("refused")));
     for (build, (_, system)) in builds.iter().zip(ARCHITECTURES) {
-        let mut predicate = project.command(&["predicate", "--builder", "garnix", "--system", system]);
+        let mut predicate = project.command(&["predicate", "--builder", "garnix", "--platform", system]);
         predicate.args(["--commit", COMMIT, "--sequence", SEQUENCE, "--result"]).arg(&build.result);
         predicate.args(["--config-digest", &build.image.config_digest]);
         fs::write(project.path("predicate.json"), run_successfully(&mut predicate)).unwrap();
@@ -326,7 +326,7 @@ fn bundles_are_judged(registry: &RealRegistry, services: &SigstoreServices, cosi
         let image = format!("{}:{name}", project.repository());
         build.image.push(registry.host(), REPOSITORY, &format!("{name}-{architecture}")).unwrap();
         project.run_json(0, &["assemble", &image, &format!("{image}-{architecture}")]);
-        project.attest(0, &image, "github", system, &build, &["--no-attach", "--bundle-out", "bundle.json"]);
+        project.attest(0, &image, "github", system, &build, &["--no-attach", "--vote-out", "bundle.json"]);
         let bundle = fs::read(project.path("bundle.json")).unwrap();
         (build, image, serde_json::from_slice::<Value>(&bundle).unwrap())
     };

@@ -188,7 +188,7 @@ pub(crate) fn build_arguments<'a>(built: &'a BuiltImage, system: &'a str) -> [&'
     let config = &built.image.config_digest;
     #[rustfmt::skip]
     let output = [
-        "--no-infer", "--system", system, "--commit", COMMIT, "--sequence", SEQUENCE,
+        "--no-infer", "--platform", system, "--commit", COMMIT, "--sequence", SEQUENCE,
         "--config-digest", config, "--source-uri", SOURCE, "--ref", MAIN,
     ];
     output

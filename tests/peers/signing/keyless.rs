@@ -114,7 +114,7 @@ impl KeylessProject {
         let mut command = self.project.command(&["attest", &image, "--builder", "github", "--no-infer"]);
         command.arg("--identity-token").arg(self.write_token()).args(["--fulcio-url", &self.fulcio.url()]);
         command.args(["--rekor-url", &rekor, "--rekor-version", &version.to_string()]);
-        command.args(["--tsa-url", &self.tsa.url(), "--bundle-out", "bundle.json"]);
+        command.args(["--tsa-url", &self.tsa.url(), "--vote-out", "bundle.json"]);
         run_successfully(command.args(build_arguments(&build)).arg("--result").arg(&build.result));
         serde_json::from_slice(&fs::read(self.project.path("bundle.json")).unwrap()).unwrap()
     }
@@ -132,7 +132,7 @@ fn build_arguments(build: &BuiltImage) -> [&str; 12] {
     let (_, system) = ARCHITECTURES[0];
     let config = &build.image.config_digest;
     [
-        "--system",
+        "--platform",
         system,
         "--commit",
         COMMIT,
@@ -237,7 +237,7 @@ fn count_python_signature(python: &Path, version: u8) {
     assert_eq!(entries, 1);
     let before = project.run_json(1, &["verify", &image]);
     assert_eq!(before["verdict"], "short");
-    let attached = project.run_json(0, &["attest", &image, "--bundle", "bundle.json"]);
+    let attached = project.run_json(0, &["attest", &image, "--votes", "bundle.json"]);
     assert_eq!(attached["outcome"], "attested");
     let after = project.run_json(0, &["verify", &image, "--expect-commit", COMMIT]);
     assert_eq!(after["verdict"], "met");

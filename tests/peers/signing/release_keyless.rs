@@ -85,7 +85,7 @@ fn run_whole_release(
     // Each builder attests in its own process.
     let start_attesting = |&(at, system, builder): &(usize, &str, &str)| {
         let mut command = keyless.attest_command(&project, &image, builder, system, &builds[at]);
-        command.arg("--bundle-out").arg(bundle_path(&project, builder, system));
+        command.arg("--vote-out").arg(bundle_path(&project, builder, system));
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     };
     for together in all_builder_systems().collect::<Vec<_>>().chunks(builders_at_once) {

@@ -116,7 +116,7 @@ impl GatedProxy {
     fn assert_times_out(&self, front: &Front, command: impl Fn() -> Command) {
         with_rising_timeout(|seconds| {
             let failure =
-                assert_fails(front, self.route(command()).args(["--timeout", &seconds.to_string()]));
+                assert_fails(front, self.route(command()).args(["--timeout", &format!("{seconds}s")]));
             self.gate.is_reached() && failure == (3, "service-timeout".to_owned())
         });
     }
@@ -385,7 +385,7 @@ impl Outage {
     /// Runs a command. If the registry is frozen, the command gets a timeout of `seconds`.
     fn outcome(self, mut command: Command, seconds: u64) -> (i32, Value) {
         if let Self::Frozen = self {
-            command.args(["--timeout", &seconds.to_string()]);
+            command.args(["--timeout", &format!("{seconds}s")]);
         }
         run_for_outcome(&mut command)
     }

@@ -56,7 +56,7 @@ fn vote(env: &TestEnv, release: &Release, variables: &[(&str, &str)]) -> [Progra
     [(AMD64.1, &release.images[0]), (ARM64.1, &release.images[1])].map(|(system, image)| {
         let mut arguments =
             vec!["attest", &release.reference, "--builder", "github", "--key", "program:./sign"];
-        arguments.extend(["--system", system, "--config-digest", &image.config_digest]);
+        arguments.extend(["--platform", system, "--config-digest", &image.config_digest]);
         arguments.extend(["--nar-hash", NAR_HASH, "--commit", COMMIT, "--sequence", "1763700000"]);
         env.quorate_with(&arguments, variables)
     })

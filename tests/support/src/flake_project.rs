@@ -75,7 +75,7 @@ impl FlakeProject {
             command.env(format!("NIX_{name}_DIR"), self.upstream.env.path("nix").join(folder));
         }
         command.env("NIX_CONFIG", &self.nix_config);
-        command.env("QUORATE_REBUILD_CACHE", "none").env("QUORATE_SYSTEM", OWN_PLATFORM.1);
+        command.env("QUORATE_REBUILD_CACHE", "none").env("QUORATE_BUILD_PLATFORM", OWN_PLATFORM.1);
         command
     }
 

@@ -18,9 +18,9 @@ const OTHER_INDEX: &str =
     r#"{"schemaVersion":2,"mediaType":"application/vnd.oci.image.index.v1+json","manifests":[]}"#;
 const CONCURRENT_REGISTRIES: usize = 6;
 /// The timeout of a run with faults, in seconds.
-const TIMEOUT_WITH_FAULTS: &str = "2";
+const TIMEOUT_WITH_FAULTS: &str = "2s";
 /// The timeout of a run without faults, in seconds.
-const TIMEOUT: &str = "60";
+const TIMEOUT: &str = "60s";
 const FAULT_PAIRS: usize = 60;
 
 /// Faults that can happen to a request.
@@ -86,9 +86,9 @@ impl PromotionFixture {
         tags
     }
 
-    /// A promotion with this timeout in seconds.
-    fn promote_arguments<'a>(&'a self, tags: &'a str, seconds: &'a str) -> [&'a str; 8] {
-        ["promote", &self.new.reference, "--tag", tags, "-o", "json", "--timeout", seconds]
+    /// A promotion with this timeout.
+    fn promote_arguments<'a>(&'a self, tags: &'a str, timeout: &'a str) -> [&'a str; 8] {
+        ["promote", &self.new.reference, "--tag", tags, "-o", "json", "--timeout", timeout]
     }
 
     /// The number of requests of a promotion without faults.

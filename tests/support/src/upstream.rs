@@ -100,7 +100,7 @@ impl UpstreamProject {
             ("QUORATE_REBUILD_REF", "refs/tags/*"),
             ("QUORATE_REBUILD_STATE", "state"),
             ("QUORATE_SINCE", "any"),
-            ("QUORATE_SYSTEM", AMD64.1),
+            ("QUORATE_BUILD_PLATFORM", AMD64.1),
         ]);
         command
     }

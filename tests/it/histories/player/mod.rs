@@ -198,7 +198,7 @@ impl<'a> Player<'a> {
         self.log(&format!("quorate {}", arguments.join(" ")));
         self.output.clear();
         let mut command = self.project.command(arguments);
-        command.env("QUORATE_TIMEOUT", LONG_TIMEOUT.to_string());
+        command.env("QUORATE_TIMEOUT", format!("{LONG_TIMEOUT}s"));
 
         // Minutes pass between two steps, so no command waits for a deleted image.
         let home = command.get_envs().find(|(name, _)| *name == "HOME").and_then(|(_, home)| home).unwrap();

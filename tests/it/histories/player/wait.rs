@@ -78,7 +78,7 @@ impl Player<'_> {
     ) -> WaitingPromotion {
         let wait = if self.policy.unlisted.is_some() { WAIT_FOR_NEW_BUILDER } else { WAIT };
         let (wait, timeout) = (wait * self.patience, SHORT_TIMEOUT * self.patience);
-        let timeout_option = if has_short_timeout { format!("--timeout {timeout}") } else { String::new() };
+        let timeout_option = if has_short_timeout { format!("--timeout {timeout}s") } else { String::new() };
         let arguments = self.list_arguments(request, &format!("--wait {wait}s {timeout_option}"));
         let mut command = self.prepare_command(&arguments);
         if request.has(PromoteOption::FetchPolicy) {

@@ -352,10 +352,10 @@ fn one_run_builds_the_images_of_the_module_for_two_platforms(nix2container: &Pat
         .run_shell("nix build ./origin#images.app -o amd64; nix build ./origin#images.app-aarch64 -o arm64");
     upstream.publish(&commit, &["amd64", "arm64"]);
     for (result, system) in [("amd64", "x86_64-linux"), ("arm64", "aarch64-linux")] {
-        upstream.vote(&commit, V1, result, &["--system", system]);
+        upstream.vote(&commit, V1, result, &["--platform", system]);
     }
 
-    let options = ["--system", "amd64,arm64", "--package", "amd64=images.app,arm64=.#images.app-aarch64"];
+    let options = ["--platform", "amd64,arm64", "--package", "amd64=images.app,arm64=.#images.app-aarch64"];
     assert_eq!(list_build_statuses(&project.rebuild(&options).exits(0)), ["v1.0.0 voted", "v1.0.0 voted"]);
     assert!(upstream.is_approved(&commit));
 }

@@ -156,7 +156,7 @@ impl<'a> Project<'a> {
             self.run(&format!("push {} {candidate}-{architecture}", build.archive(architecture))).exits(0);
         }
         let architectures = build.architectures.join(",");
-        self.run(&format!("assemble {candidate} --arch {architectures}")).exits(0);
+        self.run(&format!("assemble {candidate} --suffix {architectures}")).exits(0);
     }
 
     /// Runs `attest` with today's source, which a builder takes from its checkout.

@@ -133,7 +133,7 @@ impl PeerProject {
         let mut command = self.command(&["attest", image, "--builder", builder]);
         command
             .args(["--key", &format!("{builder}.key"), "--config-digest", &built.image.config_digest])
-            .args(["--system", system, "--commit", COMMIT, "--sequence", SEQUENCE, "--result"])
+            .args(["--platform", system, "--commit", COMMIT, "--sequence", SEQUENCE, "--result"])
             .arg(&built.result);
         command
     }

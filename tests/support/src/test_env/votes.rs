@@ -44,7 +44,7 @@ impl TestEnv {
         config: &str,
         more: &[&str],
     ) -> ProgramOutput {
-        let mut build = vec!["--system", system, "--config-digest", config];
+        let mut build = vec!["--platform", system, "--config-digest", config];
         if !more.contains(&"--nar-hash") {
             build.extend(["--nar-hash", NAR_HASH]);
         }
