@@ -29,8 +29,6 @@
       package = pkgs: pkgs.callPackage ./nix/package.nix { sourceCommit = self.rev or ""; };
     in
     {
-      lib = import ./nix/lib.nix;
-
       flakeModules.default = import ./nix/flake-module.nix {
         quorate = self;
         inherit nix2container;

@@ -464,7 +464,7 @@ rec {
           find
           ++ candidate
           ++ each (system: [
-            "${quorate "push"} --system ${system} --suffix arch \"result-${system}\" \"$repository:$tag\""
+            "${quorate "push"} --platform ${system} --suffix arch \"result-${system}\" \"$repository:$tag\""
           ])
         )
       )
@@ -496,7 +496,7 @@ rec {
           ++ [
             "nix build \".#imagesBySystem.$system.${attribute}\" --out-link \"result-$system\""
             # The target equals the target in the vote of a CI job that builds the package.
-            "${quorate "attest"} \"$repository:$tag\" --system \"$system\" --target \"$name-image\" --result \"result-$system\" \${more[@]+\"\${more[@]}\"}"
+            "${quorate "attest"} \"$repository:$tag\" --platform \"$system\" --target \"$name-image\" --result \"result-$system\" \${more[@]+\"\${more[@]}\"}"
           ]
         )
       )

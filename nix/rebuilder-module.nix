@@ -54,7 +54,7 @@ in
       type = types.listOf types.str;
       default = [ ];
       example = [
-        "--system"
+        "--platform"
         "amd64,arm64"
       ];
       description = "Further arguments of `quorate rebuild`.";

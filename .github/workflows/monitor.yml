@@ -91,8 +91,8 @@ jobs:
           quorate monitor
           --state=quorate-monitor.json
           "--policy=$POLICY"
-          "--timeout=$TIMEOUT"
-          ${RECORD:+"--record=$RECORD"}
+          "--timeout=${TIMEOUT}s"
+          ${RECORD:+"--signature-list=$RECORD"}
           ${REPOSITORY:+"--repository=$REPOSITORY"}
           ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"}
           ${LOGIN:+"--creds-env=${REGISTRY:+$REGISTRY=}LOGIN"}

@@ -296,14 +296,14 @@ jobs:
           LOGIN: ${{ format('{0}:{1}', secrets.REGISTRY_USERNAME || github.actor, secrets.REGISTRY_PASSWORD) }}
           ANCHOR_KEY: ${{ secrets.anchor-key }}
           QUORATE_CREDS_ENV: ${{ secrets.REGISTRY_PASSWORD && format('{0}=LOGIN', inputs.registry) }}
-          QUORATE_ANCHOR: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
+          QUORATE_RELEASE_LOG_KEY: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
           QUORATE_PROMOTE_REF: ${{ github.ref || 'any' }}
           QUORATE_PROMOTE_TAG: ${{ inputs.tags }}
           QUORATE_POLICY: ${{ inputs.policy }}
           QUORATE_POLICY_DIGEST: ${{ inputs.policy-digest }}
           QUORATE_QUORUM: ${{ inputs.quorum }}
           QUORATE_ADOPT: ${{ inputs.adopt }}
-          QUORATE_EVIDENCE_FROM: ${{ inputs.evidence-from }}
+          QUORATE_VOTES_FROM: ${{ inputs.evidence-from }}
           QUORATE_TRUSTED_ROOT: ${{ inputs.trusted-root }}
         run: |
           if [ "$IS_LATE" = true ]; then
@@ -368,13 +368,13 @@ jobs:
           LOGIN: ${{ format('{0}:{1}', secrets.REGISTRY_USERNAME || github.actor, secrets.REGISTRY_PASSWORD) }}
           ANCHOR_KEY: ${{ secrets.anchor-key }}
           QUORATE_CREDS_ENV: ${{ secrets.REGISTRY_PASSWORD && format('{0}=LOGIN', inputs.registry) }}
-          QUORATE_ANCHOR: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
+          QUORATE_RELEASE_LOG_KEY: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
           QUORATE_PROMOTE_TAG: ${{ inputs.tags }}
           QUORATE_POLICY: ${{ inputs.policy }}
           QUORATE_POLICY_DIGEST: ${{ inputs.policy-digest }}
           QUORATE_QUORUM: ${{ inputs.quorum }}
           QUORATE_ADOPT: ${{ inputs.adopt }}
-          QUORATE_EVIDENCE_FROM: ${{ inputs.evidence-from }}
+          QUORATE_VOTES_FROM: ${{ inputs.evidence-from }}
           QUORATE_TRUSTED_ROOT: ${{ inputs.trusted-root }}
         run: |
           if [ "${GITHUB_RUN_ATTEMPT:-1}" -gt 1 ]; then
@@ -444,12 +444,12 @@ jobs:
           LOGIN: ${{ secrets.REGISTRY_PASSWORD && format('{0}:{1}', secrets.REGISTRY_USERNAME || github.actor, secrets.REGISTRY_PASSWORD) }}
           TO_LOGIN: ${{ secrets.COPY_PASSWORD && format('{0}:{1}', secrets.COPY_USERNAME || github.actor, secrets.COPY_PASSWORD) }}
           ANCHOR_KEY: ${{ secrets.anchor-key }}
-          QUORATE_ANCHOR: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
+          QUORATE_RELEASE_LOG_KEY: ${{ secrets.anchor-key && 'env:ANCHOR_KEY' }}
           QUORATE_POLICY: ${{ inputs.policy }}
           QUORATE_POLICY_DIGEST: ${{ inputs.policy-digest }}
           QUORATE_QUORUM: ${{ inputs.quorum }}
           QUORATE_ADOPT: ${{ inputs.adopt }}
-          QUORATE_EVIDENCE_FROM: ${{ inputs.evidence-from }}
+          QUORATE_VOTES_FROM: ${{ inputs.evidence-from }}
           QUORATE_TRUSTED_ROOT: ${{ inputs.trusted-root }}
         run: |
           logins="${LOGIN:+${IMAGE%%/*}=LOGIN,}${TO_LOGIN:+${TO%%/*}=TO_LOGIN}"

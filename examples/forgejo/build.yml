@@ -61,5 +61,5 @@ jobs:
       - uses: actions/checkout@9c091bb21b7c1c1d1991bb908d89e4e9dddfe3e0 # v7.0.0
         with:
           ref: ${{ github.event.repository.default_branch }}
-      - run: quorate assemble "$CANDIDATE" --fetch-policy --from-tags "$CANDIDATE" --arch amd64
+      - run: quorate assemble "$CANDIDATE" --fetch-policy --from-tags "$CANDIDATE" --suffix amd64
       - run: quorate promote "$CANDIDATE" --fetch-policy --tag main --expect-commit "$COMMIT" --wait 1h

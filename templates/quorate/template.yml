@@ -9,12 +9,13 @@ spec:
   inputs:
     job-image:
       description: >-
-        A container image with bash, git, jq, curl or wget, unzip or Nix, and the tools of the build. Without `quorate`, it
-        needs curl
+        A container image with bash, git, jq, curl or wget, unzip or Nix, and the tools of the build. If it has no `quorate`, or
+        one that is older than this component, it needs curl
     compile-from:
       description: >-
-        The source of `quorate`, as `HOST/OWNER/quorate@COMMIT`. cargo compiles it if the job image has no `quorate`, and
-        this version of the component has no released program. A pipeline compiles it once for each kind of machine
+        The source of `quorate`, as `HOST/OWNER/quorate@COMMIT`. cargo compiles it if the job image has no `quorate` or an
+        older one, and this version of the component has no released program. A pipeline compiles it once for each kind of
+        machine
       default: ""
     package-name:
       description: >-
@@ -600,6 +601,42 @@ quorate:image:
     # This job passes the program that it compiles to the later jobs. It takes none from the commit or from the build.
     - rm -rf quorate-program
     - &install |
+      # A test keeps this equal to the version in Cargo.toml.
+      needed_version=0.16.0
+      # Succeeds if a version is `needed_version` or later. A pre-release such as 1.0.0-rc.1 is earlier than 1.0.0.
+      is_recent_version() {
+          local found needed part
+          if [ "$1" = "$needed_version" ]; then return 0; fi
+          IFS=. read -r -a found <<<"${1%%-*}"
+          IFS=. read -r -a needed <<<"${needed_version%%-*}"
+          for part in 0 1 2; do
+              if [ "${found[part]}" -gt "${needed[part]}" ]; then return 0; fi
+              if [ "${found[part]}" -lt "${needed[part]}" ]; then return 1; fi
+          done
+          [[ $1 != *-* ]]
+      }
+      # Succeeds if these jobs can use a program. Otherwise sets `unusable` to the reason: check_program PROGRAM
+      check_program() {
+          local answer pattern='^quorate ([0-9]+\.[0-9]+\.[0-9]+(-[0-9A-Za-z.-]+)?)'
+          if ! answer="$("$1" --version)" || ! [[ $answer =~ $pattern ]]; then
+              unusable="$1 does not print a version of quorate"
+              return 1
+          fi
+          unusable="$1 has version ${BASH_REMATCH[1]}, but these jobs need $needed_version or later"
+          is_recent_version "${BASH_REMATCH[1]}"
+      }
+      # Like check_program, for a program that the job can replace. It warns instead.
+      accept_program() {
+          if check_program "$1"; then return 0; fi
+          echo "${GITHUB_ACTIONS:+::warning title=quorate::}warning: $unusable, so the job skips it" >&2
+          return 1
+      }
+      # Ends the job unless it can use a program: require_program PROGRAM HINT
+      require_program() {
+          if check_program "$1"; then return 0; fi
+          printf '%s\n' "${GITHUB_ACTIONS:+::error title=quorate::}error: $unusable" "hint: $2" >&2
+          exit 2
+      }
       # The archives of this version, each as SHA256=URL.
       # `.ci/dist pin` fills them in.
       released_archives=''
@@ -624,12 +661,12 @@ quorate:image:
           done
           return 1
       }
-      if ! command -v quorate >/dev/null; then
+      if ! { command -v quorate >/dev/null && accept_program "$(command -v quorate)"; }; then
         installed="$(mktemp -d)" && export PATH="$installed/bin:$PATH"
         if ! download_quorate "$installed"; then
           if [ -z "$QUORATE_JOB_SOURCE" ]; then
-            echo "error: the job image has no quorate" >&2
-            echo "hint: add quorate to the job image, or set the input compile-from" >&2
+            echo "error: the job image has no quorate of version $needed_version or later" >&2
+            echo "hint: add that version to the job image, or set the input compile-from" >&2
             exit 2
           fi
           compiled="quorate-program/$(uname -s)-$(uname -m)"
@@ -646,6 +683,7 @@ quorate:image:
             mkdir -p quorate-program
             cp "$installed/bin/quorate" "$compiled"
           fi
+          require_program "$installed/bin/quorate" "set the input compile-from to a commit of quorate $needed_version"
         fi
       fi
     - &registry |
@@ -670,13 +708,7 @@ quorate:image:
       # Prints the ID of the job that built the images of this system, if it is in a list of jobs: select_build_job JSON
       select_build_job() {
         local name="^quorate:build: \\[${QUORATE_JOB_SYSTEM}[],]"
-        if command -v jq >/dev/null; then
-          jq --arg name "$name" 'first(.[] | select(.status == "success" and (.name | test($name))) | .id)' <<<"$1"
-          return
-        fi
-        # The job images of earlier versions have no jq. So far, GitLab begins each job with these four fields.
-        local job='\{"id":([0-9]+),"status":"success","stage":"[^"]*","name":"'"${name#^}"
-        if [[ $1 =~ $job ]]; then echo "${BASH_REMATCH[1]}"; fi
+        jq --arg name "$name" 'first(.[] | select(.status == "success" and (.name | test($name))) | .id)' <<<"$1"
       }
       find_build_job() {
         local page=1 jobs id
@@ -795,11 +827,11 @@ quorate:image:
         fi
         built="$(mktemp -d)"
         unpack_build "$build" "$built" &&
-          quorate push "--tag-commit=$CI_COMMIT_SHA" --suffix=arch "--system=$QUORATE_JOB_SYSTEM" \
+          quorate push "--tag-commit=$CI_COMMIT_SHA" --suffix=arch "--platform=$QUORATE_JOB_SYSTEM" \
             "--policy=$QUORATE_JOB_POLICY" "--store-root=$built" "--descriptor=quorate-images/$name" \
             "--commit-prefix=${QUORATE_COMMIT_PREFIX:-$QUORATE_JOB_PREFIX}" --digest-file=quorate-digest -- "$built/image" "$repository" &&
           quorate attest "--builder=$QUORATE_JOB_BUILDER" "--result=$built/result" "--built-image=$built/image" \
-            "--system=$QUORATE_JOB_SYSTEM" "--target=${QUORATE_JOB_PACKAGE:-$package}" \
+            "--platform=$QUORATE_JOB_SYSTEM" "--target=${QUORATE_JOB_PACKAGE:-$package}" \
             "--policy=$QUORATE_JOB_POLICY" ${QUORATE_JOB_KEY:+"--key=$QUORATE_JOB_KEY"} \
             -- "$repository@$(cat quorate-digest)" ||
           failed=$?
@@ -977,7 +1009,7 @@ quorate:promote:
         check_git_tags() {
             local report code=0 hash name tagged=''
             report="$(quorate promote --quiet --dry-run --output=json "--expect-commit=$2" "--tag=$3" -- "$1")" || code=$?
-            # 0.5.0 does not report the versions, so its plan decides.
+            # Only an approved release has versions. A refusal fails the job, unless the plan skips the release anyway.
             if ! jq --exit-status '.versions[0]' <<<"${report:-null}" >/dev/null; then
                 if ! has_action skip; then status="$code"; fi
                 return
@@ -1020,12 +1052,9 @@ quorate:promote:
         }
 
         command -v jq >/dev/null || fail 2 'late versions need jq' 'install jq on the runner, or in the job image'
-        if [[ $(quorate status --help) != *--scheduled-job* ]]; then
-            fail 2 'late versions need quorate 0.5.0 or later' 'update quorate on the runner, or in the job image'
-        fi
 
         # A workflow cannot leave out a variable, and `quorate` refuses an empty one.
-        for name in QUORATE_{ADOPT,ANCHOR,CREDS_ENV,EVIDENCE_FROM,PROMOTE_REF,PROMOTE_TAG,TRUSTED_ROOT}; do
+        for name in QUORATE_{ADOPT,CREDS_ENV,PROMOTE_REF,PROMOTE_TAG,RELEASE_LOG_KEY,TRUSTED_ROOT,VOTES_FROM}; do
             if [ -z "${!name-}" ]; then unset "$name"; fi
         done
         export QUORATE_CI=none
@@ -1091,7 +1120,7 @@ quorate:promote:
       mkdir -p quorate-pages
       failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA" wait=''
       if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
-      # The commit may have further versions. Unlike its option, the variable does not stop a program before 0.6.0.
+      # The commit may have further versions. `late_votes` needs the git tag too.
       if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
       # A manual job promotes an existing release again, which moves tags away from a withdrawn release.
       if [ -n "${QUORATE_JOB_MANUAL-}" ]; then

@@ -94,6 +94,7 @@ const GROUPS: [(&str, &[ListTrials]); 7] = [
             jobs::private_repository::trials,
             jobs::staging::trials,
             jobs::page_upload::trials,
+            jobs::program_version::trials,
             registries::publisher::workflow::trials,
         ],
     ),

@@ -102,6 +102,9 @@ runs:
       run: >-
         echo '::warning title=quorate::`registry-password` is the token of this job, and the registry of Gitea does not accept
         it (401). Create an access token that may write packages, and store it as the secret REGISTRY_TOKEN'
+    - name: Check the version of quorate
+      shell: bash
+      run: bash "$GITHUB_ACTION_PATH/../../../.github/actions/setup/version.sh"
     # A failed download can print a runner command of the build, and earlier actions such as the checkout still clean up.
     - id: artifact
       name: Look for the downloaded build
@@ -157,7 +160,7 @@ runs:
         quorate push
         "--tag=$IMAGE_TAG"
         ${SUFFIX:+"--suffix=$SUFFIX"}
-        ${SYSTEM:+"--system=$SYSTEM"}
+        ${SYSTEM:+"--platform=$SYSTEM"}
         ${POLICY:+"--policy=$POLICY"}
         --creds-env=LOGIN
         -- "$RESULT" "${REGISTRY:-${GITHUB_SERVER_URL#*://}}/$IMAGE_NAME"
@@ -179,6 +182,6 @@ runs:
         ${POLICY:+"--policy=$POLICY"}
         "--result=$RESULT"
         ${BUILT_IMAGE:+"--built-image=$BUILT_IMAGE"}
-        "--system=$SYSTEM"
+        "--platform=$SYSTEM"
         --creds-env=LOGIN
         -- "$IMAGE"

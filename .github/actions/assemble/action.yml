@@ -71,6 +71,9 @@ outputs:
 runs:
   using: composite
   steps:
+    - name: Check the version of quorate
+      shell: bash
+      run: bash "$GITHUB_ACTION_PATH/../setup/version.sh"
     - if: inputs.artifacts != ''
       uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
       with:
@@ -98,13 +101,13 @@ runs:
       run: >-
         quorate assemble
         ${FROM_TAGS:+"--from-tags=$FROM_TAGS"}
-        ${ARCH:+"--arch=$ARCH"}
+        ${ARCH:+"--suffix=$ARCH"}
         ${DIGESTS:+"--digests=$DIGESTS"}
         ${ARTIFACTS:+"--descriptor=$ARTIFACTS"}
         ${DESCRIPTOR:+"--descriptor=$DESCRIPTOR"}
         ${PLAN:+"--plan=$PLAN"}
         ${TAGS:+"--tag=$TAGS"}
-        ${PLATFORMS:+"--platforms=$PLATFORMS"}
+        ${PLATFORMS:+"--platform=$PLATFORMS"}
         ${ANNOTATIONS:+"--annotation=$ANNOTATIONS"}
         ${COMMIT:+"--commit=$COMMIT"}
         ${COMMIT_TIME:+"--commit-time=$COMMIT_TIME"}

@@ -79,6 +79,9 @@ outputs:
 runs:
   using: composite
   steps:
+    - name: Check the version of quorate
+      shell: bash
+      run: bash "$GITHUB_ACTION_PATH/../setup/version.sh"
     - id: attest
       shell: bash
       env:
@@ -116,11 +119,11 @@ runs:
           ${BUILT_IMAGE:+"--built-image=$BUILT_IMAGE"} \
           ${METADATA:+"--build-metadata=$METADATA"} \
           ${DIGESTS:+"--digests=$DIGESTS"} \
-          ${SYSTEM:+"--system=$SYSTEM"} \
+          ${SYSTEM:+"--platform=$SYSTEM"} \
           ${BUILD_TARGET:+"--target=$BUILD_TARGET"} \
           ${KEY:+"--key=$KEY"} \
           ${POLICY:+"--policy=$POLICY"} \
-          ${BUNDLE_OUT:+"--bundle-out=$BUNDLE_OUT"} \
+          ${BUNDLE_OUT:+"--vote-out=$BUNDLE_OUT"} \
           ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"} \
           ${TRANSPARENCY:+"--transparency=$TRANSPARENCY"} \
           ${ONLY_PUBLIC_SOURCE:+--only-public-source} \

@@ -6,6 +6,9 @@ description: >-
 runs:
   using: composite
   steps:
+    - name: Check the version of quorate
+      shell: bash
+      run: bash "$GITHUB_ACTION_PATH/../setup/version.sh"
     - shell: bash
       run: | # zizmor: ignore[github-env] the folder has only this script
         folder="$(mktemp -d "$RUNNER_TEMP/late-votes.XXXXXX")"

@@ -66,7 +66,7 @@ read_plan_of_release() {
 check_git_tags() {
     local report code=0 hash name tagged=''
     report="$(quorate promote --quiet --dry-run --output=json "--expect-commit=$2" "--tag=$3" -- "$1")" || code=$?
-    # 0.5.0 does not report the versions, so its plan decides.
+    # Only an approved release has versions. A refusal fails the job, unless the plan skips the release anyway.
     if ! jq --exit-status '.versions[0]' <<<"${report:-null}" >/dev/null; then
         if ! has_action skip; then status="$code"; fi
         return
@@ -109,12 +109,9 @@ finish() {
 }
 
 command -v jq >/dev/null || fail 2 'late versions need jq' 'install jq on the runner, or in the job image'
-if [[ $(quorate status --help) != *--scheduled-job* ]]; then
-    fail 2 'late versions need quorate 0.5.0 or later' 'update quorate on the runner, or in the job image'
-fi
 
 # A workflow cannot leave out a variable, and `quorate` refuses an empty one.
-for name in QUORATE_{ADOPT,ANCHOR,CREDS_ENV,EVIDENCE_FROM,PROMOTE_REF,PROMOTE_TAG,TRUSTED_ROOT}; do
+for name in QUORATE_{ADOPT,CREDS_ENV,PROMOTE_REF,PROMOTE_TAG,RELEASE_LOG_KEY,TRUSTED_ROOT,VOTES_FROM}; do
     if [ -z "${!name-}" ]; then unset "$name"; fi
 done
 export QUORATE_CI=none

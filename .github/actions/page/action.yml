@@ -51,6 +51,9 @@ outputs:
 runs:
   using: composite
   steps:
+    - name: Check the version of quorate
+      shell: bash
+      run: bash "$GITHUB_ACTION_PATH/../setup/version.sh"
     - id: pack
       name: Write the page
       shell: bash
@@ -74,7 +77,7 @@ runs:
         folder="$(mktemp -d "$TEMP/quorate-page.XXXXXX")"
         quorate pack "--page=$PAGE" "--out=$folder/${NAME//\//-}" "--policy=$POLICY" "--policy-digest=$POLICY_DIGEST" \
           ${CURRENT_URL:+"--current-url=$CURRENT_URL"} ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"} \
-          ${EVIDENCE_FROM:+"--evidence-from=$EVIDENCE_FROM"} ${PAGE_LOGIN:+--creds-env=PAGE_LOGIN} -- "$IMAGE"
+          ${EVIDENCE_FROM:+"--votes-from=$EVIDENCE_FROM"} ${PAGE_LOGIN:+--creds-env=PAGE_LOGIN} -- "$IMAGE"
         echo "folder=$folder" >>"$GITHUB_OUTPUT"
     - if: inputs.release != ''
       shell: bash

@@ -109,6 +109,9 @@ outputs:
 runs:
   using: composite
   steps:
+    - name: Check the version of quorate
+      shell: bash
+      run: bash "$GITHUB_ACTION_PATH/../setup/version.sh"
     - id: promote
       name: Promote the image
       shell: bash
@@ -120,8 +123,7 @@ runs:
         POLICY_DIGEST: ${{ inputs.policy-digest }}
         QUORUM: ${{ inputs.quorum }}
         COMMIT: ${{ inputs.expect-commit }}
-        # Unlike its option, the variable does not stop a program before 0.6.0.
-        QUORATE_PROMOTE_REF: ${{ inputs.expect-commit == github.sha && github.ref || 'any' }}
+        GIT_REF: ${{ inputs.expect-commit == github.sha && github.ref || 'any' }}
         WAIT: ${{ inputs.wait }}
         ADOPT: ${{ inputs.adopt }}
         DRY_RUN: ${{ inputs.dry-run != 'false' && inputs.dry-run || '' }}
@@ -147,16 +149,17 @@ runs:
           "--policy-digest=$POLICY_DIGEST" \
           "--quorum=$QUORUM" \
           "--expect-commit=$COMMIT" \
+          "--ref=$GIT_REF" \
           ${WAIT:+"--wait=$WAIT"} \
           ${ADOPT:+"--adopt=$ADOPT"} \
           ${DRY_RUN:+--dry-run} \
           ${TO:+"--to=$TO"} \
-          ${ANCHOR_KEY:+--anchor=env:ANCHOR_KEY} \
+          ${ANCHOR_KEY:+--release-log-key=env:ANCHOR_KEY} \
           ${RECORD:+--record} \
           ${PROMOTE_KEY:+--key=env:PROMOTE_KEY} \
           ${SIGNING_CONFIG:+"--signing-config=$SIGNING_CONFIG"} \
           ${PAGE_URL:+"--page-url=$PAGE_URL"} \
-          ${EVIDENCE_FROM:+"--evidence-from=$EVIDENCE_FROM"} \
+          ${EVIDENCE_FROM:+"--votes-from=$EVIDENCE_FROM"} \
           ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"} \
           ${PROMOTE_LOGIN:+"--creds-env=${TO:+${IMAGE%%/*}=}PROMOTE_LOGIN"} \
           ${TO_LOGIN:+"--creds-env=${TO%%/*}=TO_LOGIN"} \

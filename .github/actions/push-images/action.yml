@@ -62,6 +62,9 @@ outputs:
 runs:
   using: composite
   steps:
+    - name: Check the version of quorate
+      shell: bash
+      run: bash "$GITHUB_ACTION_PATH/../setup/version.sh"
     - id: push
       shell: bash
       env:
@@ -86,7 +89,7 @@ runs:
         ${COMMIT:+"--tag-commit=$COMMIT"}
         ${PULL_REQUEST:+"--tag-pr=$PULL_REQUEST"}
         ${SUFFIX:+"--suffix=$SUFFIX"}
-        ${SYSTEM:+"--system=$SYSTEM"}
+        ${SYSTEM:+"--platform=$SYSTEM"}
         ${POLICY:+"--policy=$POLICY"}
         ${PUSH_LOGIN:+--creds-env=PUSH_LOGIN}
         -- "$RESULT" "$REGISTRY/${NAMESPACE:+$NAMESPACE/}$IMAGE_NAME"

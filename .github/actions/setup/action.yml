@@ -2,7 +2,7 @@ name: Set up quorate
 description: >-
   Puts `quorate` on PATH. If `built` is set, the action uses the program from an earlier job of the run. Otherwise it
   uses a program that is on PATH already, or downloads the release whose SHA-256 it contains. If there is no release, it
-  compiles the commit that it is pinned to.
+  compiles the commit that it is pinned to. It skips each program that is older than the action.
 
 inputs:
   path:

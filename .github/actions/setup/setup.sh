@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Finds or builds the program. The first source that applies is used:
+# Finds or builds the program. It uses the first source whose program is not older than this script:
 #
 # 1. the folder FOLDER
 # 2. if EARLIER is set, the program with that SHA-256, from an artifact or from PATH. Otherwise, any program on PATH
@@ -11,6 +11,8 @@
 # The script also runs on macOS, which has Bash 3.2 and no GNU utilities.
 # shellcheck disable=SC2016 # single quotes contain messages
 set -euo pipefail
+# shellcheck source=SCRIPTDIR/version.sh
+source "$(dirname "${BASH_SOURCE[0]}")/version.sh"
 built="$TEMP/quorate"
 machine="${RUNNER_OS-}-${RUNNER_ARCH-}"
 installed="$(type -P quorate || :)"
@@ -25,15 +27,15 @@ hash_file() {
     { sha256sum 2>/dev/null || shasum -a 256; } <"$1" | cut -d' ' -f1
 }
 
-# The SHA-256 of each program that earlier jobs built for this kind of machine. Older versions named no machine.
+# The SHA-256 of each program that earlier jobs built for this kind of machine.
 sums() {
     local program
     for program in $EARLIER; do
-        case $program in "$machine":*) echo "${program#*:}" ;; *:*) ;; *) echo "$program" ;; esac
+        if [[ $program == "$machine":* ]]; then echo "${program#*:}"; fi
     done
 }
 
-# Installs a program with one of these SHA-256 digests. Fails if there is none that runs here.
+# Installs a program with one of these SHA-256 digests. Fails if there is none that the job can use.
 take_earlier() {
     local sum program
     # On a persistent runner, an earlier build may have left programs in other folders.
@@ -46,14 +48,14 @@ take_earlier() {
             exit 1
         fi
         copy_program "$program" "$built/bin/quorate"
-        if "$built/bin/quorate" --version; then return 0; fi
+        if accept_program "$built/bin/quorate"; then return 0; fi
     done
 
     # Artifacts expire. The copy is hashed, so that the installed program cannot change after the check.
     if [[ -z $installed ]]; then return 1; fi
     program="$TEMP/quorate-installed"
     copy_program "$installed" "$program" && sum="$(hash_file "$program")" &&
-        [[ " $* " == *" $sum "* ]] && copy_program "$program" "$built/bin/quorate"
+        [[ " $* " == *" $sum "* ]] && copy_program "$program" "$built/bin/quorate" && accept_program "$built/bin/quorate"
 }
 
 # region download
@@ -86,11 +88,15 @@ download_quorate() {
 build() {
     local source
     if download_quorate "$built"; then return; fi
+    # Neither cargo nor Nix replaces a program that the job has skipped.
+    rm -rf "$built"
     if [[ -z $SOURCE && -n $installed && -n $(sums) ]]; then
-        echo '::error title=quorate::the program of the earlier jobs has expired or does not run here, and the `quorate` of this runner has another SHA-256. Install the same program on all runners, and run all jobs again'
+        echo '::error title=quorate::the program of the earlier jobs has expired, is too old or does not run here. The `quorate` of this runner has another SHA-256, or is too old.' \
+            "Install the same program, $needed_version or later, on all runners, and run all jobs again"
         exit 2
     elif [[ -z $SOURCE ]]; then
-        echo '::error title=quorate::this runner has no `quorate`. Install it there, or let the jobs download it: push the source of quorate and its git tag `vVERSION` to a public repository, remove the files that `quorate init` wrote, and run `quorate init --pieces HOST/OWNER/quorate` when its workflow `publish` has ended'
+        echo "::error title=quorate::this runner has no \`quorate\` of version $needed_version or later." \
+            'Install it there, or let the jobs download it: push the source of quorate and its git tag `vVERSION` to a public repository, remove the files that `quorate init` wrote, and run `quorate init --pieces HOST/OWNER/quorate` when its workflow `publish` has ended'
         exit 2
     fi
     if [[ -z $released_archives ]]; then
@@ -114,7 +120,7 @@ build() {
 # Installs the program from CACHE. If CACHE has none, builds the program and stores it for the next run.
 build_once() {
     local cached="${CACHE-}/quorate"
-    if [[ ${CACHE-} && -x $cached ]] && "$cached" --version; then
+    if [[ ${CACHE-} && -x $cached ]] && accept_program "$cached"; then
         copy_program "$cached" "$built/bin/quorate"
         return
     fi
@@ -133,8 +139,17 @@ keep() {
     printf 'built=%s:%s\nkeep=%s\n' "$machine" "$sum" "$TEMP/quorate-kept" >>"$GITHUB_OUTPUT"
 }
 
-if [[ -z $FOLDER ]] && { [[ $EARLIER == *[![:space:]]* ]] || ! command -v quorate; }; then
-    wanted=()
+if [[ -n $FOLDER && ! -x $FOLDER/quorate ]]; then
+    echo '::error title=quorate::there is no program in the folder that path names'
+    exit 2
+fi
+
+if [[ -n $FOLDER ]] && accept_program "$FOLDER/quorate"; then
+    chosen=$FOLDER/quorate
+elif [[ $EARLIER != *[![:space:]]* && -n $installed ]] && accept_program "$installed"; then
+    chosen=$installed FOLDER=''
+else
+    chosen=$built/bin/quorate FOLDER=$built/bin wanted=()
     while read -r sum; do wanted+=("$sum"); done < <(sums)
     if ((${#wanted[@]})) && take_earlier "${wanted[@]}"; then
         echo "built=$EARLIER" >>"$GITHUB_OUTPUT"
@@ -142,17 +157,9 @@ if [[ -z $FOLDER ]] && { [[ $EARLIER == *[![:space:]]* ]] || ! command -v quorat
     else
         build_once
     fi
-    FOLDER=$built/bin
 fi
-if [[ -n $FOLDER ]]; then
-    if [[ ! -x $FOLDER/quorate ]]; then
-        echo '::error title=quorate::there is no program in the folder that path names'
-        exit 2
-    fi
-    "$FOLDER/quorate" --version
-    (cd "$FOLDER" && pwd -P) >>"$GITHUB_PATH"
-else
-    quorate --version
-fi
+
+"$chosen" --version
+if [[ -n $FOLDER ]]; then (cd "$FOLDER" && pwd -P) >>"$GITHUB_PATH"; fi
 # A program from PATH is kept too, because a build on this machine could replace it before the later jobs.
-if [[ -n $KEEP ]]; then keep "$(type -P "${FOLDER:+$FOLDER/}quorate")"; fi
+if [[ -n $KEEP ]]; then keep "$chosen"; fi

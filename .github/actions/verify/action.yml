@@ -58,6 +58,9 @@ outputs:
 runs:
   using: composite
   steps:
+    - name: Check the version of quorate
+      shell: bash
+      run: bash "$GITHUB_ACTION_PATH/../setup/version.sh"
     - name: Check where the policy comes from
       shell: bash
       env:
@@ -103,7 +106,7 @@ runs:
           "--quorum=$QUORUM" \
           "--expect-commit=$COMMIT" \
           ${REPORT:+"--report=$REPORT"} \
-          ${EVIDENCE_FROM:+"--evidence-from=$EVIDENCE_FROM"} \
+          ${EVIDENCE_FROM:+"--votes-from=$EVIDENCE_FROM"} \
           ${TRUSTED_ROOT:+"--trusted-root=$TRUSTED_ROOT"} \
           ${VERIFY_LOGIN:+--creds-env=VERIFY_LOGIN} \
           -- "$IMAGE"

@@ -209,9 +209,8 @@ impl WebhookInstallRequest<'_> {
             options.extend(config_map.add_file_option("--tuf-root", TUF_ROOT_FILE, Some(root))?);
         }
 
-        // The image may have an older program, which only knows this name of `--votes-from`.
         for repository in self.evidence_from {
-            options.extend(to_strings(["--evidence-from", &repository.to_string()]));
+            options.extend(to_strings(["--votes-from", &repository.to_string()]));
         }
         Ok(options)
     }

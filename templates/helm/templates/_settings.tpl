@@ -192,7 +192,7 @@ A running webhook would keep its old policy.
 - /etc/quorate/tuf_root.json
 {{- end }}
 {{- range .Values.evidenceFrom }}
-- --evidence-from
+- --votes-from
 - {{ quote . }}
 {{- end }}
 {{- if .Values.caFile }}

@@ -46,8 +46,7 @@ spec:
             summary: The webhook cannot list the namespaces, Pods or workloads of the cluster.
             description: It can miss a dissent about a running image, and kept votes can expire. The log of the webhook has the error.
         - alert: QuorateRefusesRunningImage
-          # Before version 0.5.0, the metric has no label.
-          expr: max(quorate_refused_running_images{mode=~"enforce|"}) > 0
+          expr: max(quorate_refused_running_images{mode="enforce"}) > 0
           for: 5m
           labels: { severity: warning }
           annotations:

@@ -7,12 +7,13 @@ spec:
   inputs:
     job-image:
       description: >-
-        A container image with bash, git, jq, curl or wget, unzip or Nix, and the tools of the build. Without `quorate`, it
-        needs curl
+        A container image with bash, git, jq, curl or wget, unzip or Nix, and the tools of the build. If it has no `quorate`, or
+        one that is older than this component, it needs curl
     compile-from:
       description: >-
-        The source of `quorate`, as `HOST/OWNER/quorate@COMMIT`. cargo compiles it if the job image has no `quorate`, and
-        this version of the component has no released program. A pipeline compiles it once for each kind of machine
+        The source of `quorate`, as `HOST/OWNER/quorate@COMMIT`. cargo compiles it if the job image has no `quorate` or an
+        older one, and this version of the component has no released program. A pipeline compiles it once for each kind of
+        machine
       default: ""
     package-name:
       description: >-

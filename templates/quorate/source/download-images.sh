@@ -12,13 +12,7 @@ call_api() {
 # Prints the ID of the job that built the images of this system, if it is in a list of jobs: select_build_job JSON
 select_build_job() {
   local name="^quorate:build: \\[${QUORATE_JOB_SYSTEM}[],]"
-  if command -v jq >/dev/null; then
-    jq --arg name "$name" 'first(.[] | select(.status == "success" and (.name | test($name))) | .id)' <<<"$1"
-    return
-  fi
-  # The job images of earlier versions have no jq. So far, GitLab begins each job with these four fields.
-  local job='\{"id":([0-9]+),"status":"success","stage":"[^"]*","name":"'"${name#^}"
-  if [[ $1 =~ $job ]]; then echo "${BASH_REMATCH[1]}"; fi
+  jq --arg name "$name" 'first(.[] | select(.status == "success" and (.name | test($name))) | .id)' <<<"$1"
 }
 find_build_job() {
   local page=1 jobs id

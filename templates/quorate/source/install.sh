@@ -1,11 +1,12 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2154 # version.sh sets `needed_version`
+# include .github/actions/setup/version.sh version
 # include .github/actions/setup/setup.sh download
-if ! command -v quorate >/dev/null; then
+if ! { command -v quorate >/dev/null && accept_program "$(command -v quorate)"; }; then
   installed="$(mktemp -d)" && export PATH="$installed/bin:$PATH"
   if ! download_quorate "$installed"; then
     if [ -z "$QUORATE_JOB_SOURCE" ]; then
-      echo "error: the job image has no quorate" >&2
-      echo "hint: add quorate to the job image, or set the input compile-from" >&2
+      echo "error: the job image has no quorate of version $needed_version or later" >&2
+      echo "hint: add that version to the job image, or set the input compile-from" >&2
       exit 2
     fi
     compiled="quorate-program/$(uname -s)-$(uname -m)"
@@ -22,5 +23,6 @@ if ! command -v quorate >/dev/null; then
       mkdir -p quorate-program
       cp "$installed/bin/quorate" "$compiled"
     fi
+    require_program "$installed/bin/quorate" "set the input compile-from to a commit of quorate $needed_version"
   fi
 fi

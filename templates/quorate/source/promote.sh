@@ -2,7 +2,7 @@
 mkdir -p quorate-pages
 failed=0 dry_run='' source_tag='' commit="$CI_COMMIT_SHA" wait=''
 if [ -f quorate-wait ]; then wait="$(cat quorate-wait)"; fi
-# The commit may have further versions. Unlike its option, the variable does not stop a program before 0.6.0.
+# The commit may have further versions. `late_votes` needs the git tag too.
 if [ -n "${CI_COMMIT_TAG-}" ]; then export QUORATE_PROMOTE_REF="refs/tags/$CI_COMMIT_TAG"; fi
 # A manual job promotes an existing release again, which moves tags away from a withdrawn release.
 if [ -n "${QUORATE_JOB_MANUAL-}" ]; then

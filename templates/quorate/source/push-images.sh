@@ -12,11 +12,11 @@ for build in "$builds"/*.tar; do
   fi
   built="$(mktemp -d)"
   unpack_build "$build" "$built" &&
-    quorate push "--tag-commit=$CI_COMMIT_SHA" --suffix=arch "--system=$QUORATE_JOB_SYSTEM" \
+    quorate push "--tag-commit=$CI_COMMIT_SHA" --suffix=arch "--platform=$QUORATE_JOB_SYSTEM" \
       "--policy=$QUORATE_JOB_POLICY" "--store-root=$built" "--descriptor=quorate-images/$name" \
       "--commit-prefix=${QUORATE_COMMIT_PREFIX:-$QUORATE_JOB_PREFIX}" --digest-file=quorate-digest -- "$built/image" "$repository" &&
     quorate attest "--builder=$QUORATE_JOB_BUILDER" "--result=$built/result" "--built-image=$built/image" \
-      "--system=$QUORATE_JOB_SYSTEM" "--target=${QUORATE_JOB_PACKAGE:-$package}" \
+      "--platform=$QUORATE_JOB_SYSTEM" "--target=${QUORATE_JOB_PACKAGE:-$package}" \
       "--policy=$QUORATE_JOB_POLICY" ${QUORATE_JOB_KEY:+"--key=$QUORATE_JOB_KEY"} \
       -- "$repository@$(cat quorate-digest)" ||
     failed=$?

@@ -136,7 +136,7 @@ fn forgejo_and_gitea_sign_with_a_key() {
             "uses: https://github.com/OWNER/quorate/.forgejo/actions/build@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
             "uses: https://github.com/OWNER/quorate/.forgejo/actions/image@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
             &format!("registry: '{host}'\n"),
-            "--from-tags \"$CANDIDATE$REF_SUFFIX\" --arch amd64,arm64\n",
+            "--from-tags \"$CANDIDATE$REF_SUFFIX\" --suffix amd64,arm64\n",
             "uses: https://github.com/OWNER/quorate/.github/actions/late-votes@5f1c2d9e8b7a6f5e4d3c2b1a09f8e7d6c5b4a392\n",
         ] {
             let is_build = "github.event_name == 'push' || !github.event.inputs.release && startsWith(github.ref, 'refs/tags/')";

@@ -64,3 +64,10 @@ fn nothing_is_written_without_the_git_tag() {
     run_init(&checkout, "github.com/OWNER/quorate", &["--offline"]).exits(2).notes("needs a commit");
     assert_eq!(checkout.files(), files);
 }
+
+#[test]
+fn the_jobs_need_the_version_of_this_program() {
+    let script = include_str!("../../../.github/actions/setup/version.sh");
+    let line = concat!("needed_version=", env!("CARGO_PKG_VERSION"));
+    assert!(script.lines().any(|found| found == line), "write `{line}` in .github/actions/setup/version.sh");
+}

@@ -157,7 +157,7 @@ fn compare_with_manifests(chart: &Chart<'_>) {
     }
     chart.env.write("tuf.json", Tuf::start(&chart.env.bed.trusted_root()).first_root());
     let options = "--cluster cluster.toml --authority hook/ca.crt --tuf-url https://tuf.example/a --tuf-root tuf.json \
-                   --evidence-from ghcr.io/acme/votes --ca-file hook/ca.crt --plain-http one.example --tls localhost \
+                   --votes-from ghcr.io/acme/votes --ca-file hook/ca.crt --plain-http one.example --tls localhost \
                    --token-realm two.example --leave-out kube-flannel --port 10250 --refuse-only-pods --monitor --audit \
                    --repository ghcr.io/acme/web";
     let values = json!({

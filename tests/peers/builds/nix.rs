@@ -274,7 +274,6 @@ fn check_outputs(program: &Path) {
     let overlay = "overlay: (overlay { callPackage = _: _: \"made\"; } { }).quorate";
     assert_eq!(eval("overlays.default", overlay), "made");
     assert_eq!(eval("flakeModules.default", "builtins.isFunction"), true);
-    assert_eq!(eval("lib", "lib: lib.suffix \"aarch64-linux\""), "arm64");
 }
 
 fn check_defaults(program: &Path) {
@@ -650,7 +649,7 @@ fn check_recipes(program: &Path, just: &Path) {
     };
     let push = |system: &str, tag: &str| {
         format!(
-            "quorate [push] [--system] [{system}] [--suffix] [arch] [result-{system}] [ghcr.io/acme/app:{tag}]"
+            "quorate [push] [--platform] [{system}] [--suffix] [arch] [result-{system}] [ghcr.io/acme/app:{tag}]"
         )
     };
     let head = "git [rev-parse] [--verify] [HEAD]".to_owned();
@@ -675,7 +674,7 @@ fn check_recipes(program: &Path, just: &Path) {
                 head.clone(),
                 build("aarch64-linux"),
                 format!(
-                    "quorate [attest] [{candidate}] [--system] [aarch64-linux] [--target] [app-image] \
+                    "quorate [attest] [{candidate}] [--platform] [aarch64-linux] [--target] [app-image] \
                      [--result] [result-aarch64-linux]"
                 ),
             ],
@@ -686,7 +685,7 @@ fn check_recipes(program: &Path, just: &Path) {
                 head.clone(),
                 build("aarch64-linux"),
                 format!(
-                    "quorate [attest] [{candidate}] [--system] [aarch64-linux] [--target] [app-image] \
+                    "quorate [attest] [{candidate}] [--platform] [aarch64-linux] [--target] [app-image] \
                      [--result] [result-aarch64-linux] [--ref] [refs/tags/v*]"
                 ),
             ],

@@ -992,7 +992,9 @@ fn build_program_once(act: &Path) {
         |file: &PathBuf| file.parent().is_some_and(|folder| folder.to_string_lossy().contains("/quorate-"));
     let kept: Vec<PathBuf> = files_below(&checkout.path("artifacts")).into_iter().filter(kept).collect();
     let sum = kept[0].file_name().unwrap().to_str().unwrap().trim_start_matches("quorate-");
-    checkout.variables.extend([("BUILT", sum.to_owned()), ("BUILD_WITH", "cargo".into())]);
+    let suffix = format!(":{sum}");
+    let built = ran.log.split([' ', '=', '\n']).find(|word| word.ends_with(&suffix)).unwrap().to_owned();
+    checkout.variables.extend([("BUILT", built), ("BUILD_WITH", "cargo".into())]);
     let ran = checkout.run("setup.yml").exits(0);
     assert_eq!(times(&ran), 1, "{}", ran.log);
     // A build has left a program named `quorate` on the machine. The job must not use it.
@@ -1026,7 +1028,8 @@ fn assert_copies_accept_only_the_same_program(checkout: &Checkout, sum: &str, pr
         .arg(checkout.path("repository/.github/actions/setup/setup.sh"))
         .env("PATH", checkout.search_path())
         .env("QUORATE_BINARY", quorate_program())
-        .envs([("FOLDER", ""), ("SOURCE", ""), ("KEEP", ""), ("EARLIER", sum)])
+        .envs([("FOLDER", ""), ("SOURCE", ""), ("KEEP", ""), ("EARLIER", &format!("Linux-X64:{sum}"))])
+        .envs([("RUNNER_OS", "Linux"), ("RUNNER_ARCH", "X64")])
         .envs(["TEMP", "GITHUB_PATH", "GITHUB_OUTPUT"].map(|name| (name, checkout.path(name))));
 
     let refusal = ProgramOutput::from_command(&mut setup).exits(2).stdout;

@@ -277,7 +277,7 @@ impl<'a> ForgeProject<'a> {
         let copies = workflow[start..end].replace("amd64", "arm64").replace("x86_64", "aarch64");
         self.write(WORKFLOW, &[&workflow[..end], &copies, &workflow[end..]].concat());
         self.edit(WORKFLOW, "needs: [image-amd64]", "needs: [image-amd64, image-arm64]");
-        self.edit(WORKFLOW, "--arch amd64", "--arch amd64,arm64");
+        self.edit(WORKFLOW, "--suffix amd64", "--suffix amd64,arm64");
         // The second builder now votes while the job waits.
         self.edit(WORKFLOW, "--wait 1s", "--wait 2h");
     }

@@ -1,7 +1,7 @@
 //! A stand-in for the two addresses of GitLab's API that jobs use. It serves the jobs that gitlab-ci-local has run.
 //!
-//! In GitLab's source, they are in `lib/api/ci/pipelines.rb` and `lib/api/ci/runner.rb`. The fields of a job and their order
-//! are in `lib/api/entities/ci/job_basic.rb`.
+//! In GitLab's source, they are in `lib/api/ci/pipelines.rb` and `lib/api/ci/runner.rb`. The fields of a job are in
+//! `lib/api/entities/ci/job_basic.rb`.
 
 use std::fs;
 use std::path::PathBuf;

@@ -25,6 +25,7 @@ pub(crate) mod nix_matrix;
 pub(crate) mod page_upload;
 pub(crate) mod printed_jobs;
 pub(crate) mod private_repository;
+pub(crate) mod program_version;
 mod raised_quorum;
 pub(crate) mod staging;
 mod untidy_project;

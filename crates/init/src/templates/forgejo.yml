@@ -107,7 +107,7 @@ jobs:
       - if: env.TASK == 'build'
         run: echo "REF_SUFFIX=-$(printf %.50s "${GITHUB_REF#refs/*/}" | tr -c 'A-Za-z0-9._' -)" >>"$GITHUB_ENV"
       - if: env.TASK == 'build'
-        run: quorate assemble "$CANDIDATE$REF_SUFFIX" --tag "__commit_prefix__$COMMIT" --from-tags "$CANDIDATE$REF_SUFFIX" --arch __suffixes__
+        run: quorate assemble "$CANDIDATE$REF_SUFFIX" --tag "__commit_prefix__$COMMIT" --from-tags "$CANDIDATE$REF_SUFFIX" --suffix __suffixes__
       - if: env.TASK == 'withdrawal'
         run: quorate verify "$CANDIDATE"
       - if: env.TASK == 'build'
