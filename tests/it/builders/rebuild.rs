@@ -735,21 +735,16 @@ fn the_signing_half_follows_no_link_out_of_a_build() {
 }
 
 #[test]
-fn the_script_of_earlier_releases_works_without_a_policy() {
+fn a_builder_without_a_policy_votes_once() {
     let project = new_project();
     let commit = publish_and_vote(&project, "v1.0.0");
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples/rebuilder/rebuild");
+    let line = "quorate rebuild \"$IMAGE\" --source https://github.com/acme/app --ref 'refs/tags/v*' \
+                --platform x86_64-linux --since any --newest 10 --package packages.SYSTEM.app-image \
+                --target app --state state --key basement.key";
     for expected in ["v1.0.0 voted", "v1.0.0 already"] {
-        let mut script =
-            project.rebuilder_command(&script, &["refs/tags/v*", "x86_64-linux", "--key", "basement.key"]);
-        script.env_remove("QUORATE_POLICY").env_remove("QUORATE_SINCE").env("QUORATE_TARGET", "app");
-        script.env("SOURCE", "https://github.com/acme/app").env("IMAGE", project.env.repository());
-        assert_eq!(
-            list_build_statuses(
-                &ProgramOutput::from_command(script.env("ATTRIBUTE", "packages.SYSTEM.app-image")).exits(0)
-            ),
-            [expected]
-        );
+        let mut shell = project.rebuilder_command("sh".as_ref(), &["-c", line]);
+        shell.env_remove("QUORATE_POLICY").env_remove("QUORATE_SINCE").env("IMAGE", project.env.repository());
+        assert_eq!(list_build_statuses(&ProgramOutput::from_command(&mut shell).exits(0)), [expected]);
     }
     assert!(project.is_approved(&commit));
     assert_eq!(project.read("builds.log"), ".#packages.x86_64-linux.app-image\n");

@@ -159,21 +159,13 @@ fn each_printed_builder_checks_the_source() {
     let has_check = |text: &str| text.contains("--signed-by") || text.contains("--on-branch");
     let mut builders = 0;
     for (file, text) in texts {
-        // The script of the timers gets its variables from this file.
-        let settings = if file.ends_with("rebuilder/rebuild") {
-            read("examples/rebuilder/rebuild.env")
-        } else {
-            text.clone()
-        };
-        let has_variable = settings.lines().any(|line| {
+        let has_variable = text.lines().any(|line| {
             ["QUORATE_SIGNED_BY", "QUORATE_ON_BRANCH"].iter().any(|name| line.trim().starts_with(name))
         });
 
-        // `quorate-rebuild.service` and the NixOS module take further options from these settings.
-        let options = text.lines().filter(|line| line.contains("OPTIONS=") || line.contains("extraArgs = "));
-        let commands =
-            list_builder_commands(&text).into_iter().filter(|command| !command.ends_with("$OPTIONS"));
-        for command in commands.chain(options.map(str::to_owned)) {
+        // The NixOS module takes further options from this setting.
+        let options = text.lines().filter(|line| line.contains("extraArgs = "));
+        for command in list_builder_commands(&text).into_iter().chain(options.map(str::to_owned)) {
             assert!(has_variable || has_check(&command), "{file}: {command}");
             builders += 1;
         }
