@@ -19,13 +19,13 @@ use bytes::Bytes;
 use futures_util::future::{join, join_all};
 use futures_util::{StreamExt as _, stream};
 use hyper::{Method, StatusCode};
-use quorate::attestation::SigstoreTrust;
-use quorate::edge::kept::Folder as VoteFolder;
-use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
-use quorate::edge::server::Asked as ServerRequest;
-use quorate::ops::admit::{Guard as AdmissionGuard, Rules as AdmissionRules};
-use quorate::webhook::Webhook as AdmissionWebhook;
+use quorate_admission::AdmissionWebhook;
+use quorate_admission::admit::AdmissionGuard;
+use quorate_admission::rules::AdmissionRules;
+use quorate_admission::server::ServerRequest;
+use quorate_admission::vote_store::VoteFolder;
 use quorate_bed::{Fault, FaultAction, client, round_trip_depth};
+use quorate_clients::registry::{Registry, RegistryClientOptions};
 use quorate_support::TestEnv;
 use quorate_support::hostile_tenant::{HANGING_TAG_PREFIX, HostileReview, list_hostile_reviews};
 use quorate_support::peers::large_chart::{CHART_IMAGES, LargeChart, REGISTRY_DELAY};
@@ -35,6 +35,7 @@ use quorate_support::waiting::poll_until;
 use quorate_support::webhook_client::{WEBHOOK_SERVICE_NAME, WebhookClient, client_trusting, pod_with_image};
 use quorate_support::webhook_replica::WebhookReplica;
 use quorate_types::oci::media_type::INDEX;
+use quorate_verify::attestation::SigstoreTrust;
 use serde_json::{Value, json};
 use voters::Voters;
 
@@ -139,14 +140,14 @@ fn measure_cached_review(env: &TestEnv, image: &str) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let path = env.path("quorate.toml");
-        let policy = quorate::edge::files::policy(&path).unwrap();
+        let policy = quorate_system::files::read_policy(&path).unwrap();
         let trust = SigstoreTrust::from_json(&fs::read(env.path("root.json")).unwrap()).unwrap();
         let trusts = [("default".to_owned(), trust)].into_iter().collect();
         let rules = AdmissionRules { policy, cluster: None, trusts, evidence_from: Vec::new() };
         let folder = VoteFolder::open(&env.path("known")).unwrap();
         let guard =
             AdmissionGuard::new(rules, Registry::new(RegistryClientOptions::default()).unwrap(), folder);
-        let webhook = AdmissionWebhook::new(guard, Box::new(|line| drop(line.to_string())));
+        let webhook = AdmissionWebhook::new(guard, Box::new(|line| drop(line.to_string())), false);
         let body = Bytes::from(review_body(image));
         let ask = async || {
             let (path, query) = ("/validate".to_owned(), "timeout=10s".to_owned());

@@ -13,19 +13,19 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use quorate::attestation::provider::RING;
-use quorate::attestation::verify::verify_attestation;
-use quorate::attestation::{
+use quorate_clients::sigstore::signer::KeyPair;
+use quorate_storage::tree::compute_nar_hash;
+use quorate_types::nix::NarHash;
+use quorate_types::oci::media_type;
+use quorate_types::oci::{Descriptor, Digest, ImageIndex, Manifest, Repository};
+use quorate_verify::attestation::envelope;
+use quorate_verify::attestation::provider::RING;
+use quorate_verify::attestation::verify::verify_attestation;
+use quorate_verify::attestation::{
     AcceptedSigner, BuildContent, BuildPredicate, BuildRemarks, Bundle, PublicKey, SigstoreTrust, Statement,
     StatementClaim, TransparencyRequirement,
 };
-use quorate::edge::image::tree::nar_hash as compute_nar_hash;
-use quorate::edge::sigstore::signer::KeyPair;
-use quorate::nix::NarHash;
-use quorate::oci::{Descriptor, Digest, ImageIndex, Manifest, Repository};
-use quorate::policy::{Candidate, ImageEvidence, Policy, ReleaseExpectations, decide};
-use quorate_types::oci::media_type;
-use quorate_verify::attestation::envelope;
+use quorate_verify::policy::{Candidate, ImageEvidence, Policy, ReleaseExpectations, decide};
 use ring::digest::{Context, SHA256};
 use sigstore_crypto::{CryptoProvider, HashContext, SigningScheme};
 use sigstore_types::HashAlgorithm;

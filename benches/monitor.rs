@@ -11,11 +11,11 @@ use std::fs;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate::attestation::PublicKey;
-use quorate::oci::Digest;
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::timed::{self, Measurement};
 use quorate_support::{GITHUB_ISSUER, SOURCE, TestEnv, clean_command};
+use quorate_types::oci::Digest;
+use quorate_verify::attestation::PublicKey;
 use serde_json::Value;
 
 const ENTRIES: u64 = 1 << 20;

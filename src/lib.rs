@@ -2,7 +2,7 @@
 //!
 //! # Verify an image
 //!
-//! [`Verifier`] makes the check of `quorate verify`. Its errors are [`quorate::error::Error`](quorate_core::error::Error).
+//! [`Verifier`] makes the check of `quorate verify`. Its errors are [`quorate::error::Error`](error::Error).
 //! For other tasks, run the program with `--output json`.
 //!
 //! ```no_run
@@ -21,8 +21,7 @@
 //!
 //! # Stability
 //!
-//! [`Verifier`] and the items that versions up to 0.3.0 documented keep working. These pages do not show the earlier items.
-//! Crates such as `quorate-verify` are internal.
+//! The items on these pages keep working. Crates such as `quorate-verify` are internal.
 //!
 //! # Glossary
 //!
@@ -65,29 +64,21 @@
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
-#[cfg(feature = "cli")]
+// Only for `main.rs` and the quickstart.
 #[cfg_attr(not(internal_docs), doc(hidden))]
 pub mod cli;
-mod compat;
-#[cfg(all(test, feature = "cli"))]
+#[cfg(test)]
 mod generated;
-#[cfg(feature = "cli")]
-#[cfg_attr(not(internal_docs), doc(hidden))]
-pub mod ops;
-#[cfg(feature = "cli")]
+mod ops;
 mod verifier;
 
-#[cfg(feature = "cli")]
-#[doc(hidden)]
-pub use compat::{edge, webhook};
-#[doc(hidden)]
-pub use compat::{page, report};
-#[doc(hidden)]
-pub use quorate_core::{
-    anchor, attestation, cluster, error, monitor, nix, oci, policy, project, reason, tlog,
-};
-#[cfg(feature = "cli")]
+pub use quorate_types::oci::Reference;
 pub use verifier::Verifier;
+
+/// The errors of [`Verifier`].
+pub mod error {
+    pub use quorate_types::error::{Error, ErrorKind};
+}
 
 /// Installs ring as the source of cryptography for signatures, and for TLS unless the process has a TLS provider. To be
 /// called once before anything else; further calls do nothing. [`Verifier`] calls it.
@@ -101,8 +92,5 @@ pub use verifier::Verifier;
 /// # Errors
 /// If the process has installed another provider for the `sigstore-*` crates.
 pub fn init() -> Result<(), error::Error> {
-    #[cfg(feature = "cli")]
-    return quorate_clients::install_crypto_providers();
-    #[cfg(not(feature = "cli"))]
-    return quorate_verify::attestation::provider::install_ring_provider();
+    quorate_clients::install_crypto_providers()
 }

@@ -13,11 +13,11 @@ use std::{env, fs, thread};
 use alloy_primitives::{B256, keccak256};
 use data_encoding::HEXLOWER;
 use libtest_mimic::{Arguments, Failed, Trial};
-use quorate::oci::Digest;
 use quorate_bed::client;
 use quorate_support::peers::process::free_address;
 use quorate_support::waiting::{poll_until, wait_for_message, wait_until};
 use quorate_support::{AMD64, Release, TestEnv, clean_command};
+use quorate_types::oci::Digest;
 use quorate_verify::anchor::contract;
 use quorate_verify::anchor::contract::ProvenContractState;
 use serde_json::{Value, json};
@@ -216,10 +216,10 @@ fn refuse_altered_proofs(tools: &Path) {
     let receipt = chain.send_transaction(Some(&address), &call_data(&env, &release)).unwrap();
     let root = receipt["logs"][0]["topics"][1].as_str().unwrap().trim_start_matches("0x").to_owned();
     let root = Digest::from_hex(&root).unwrap();
-    let policy =
-        quorate::policy::Policy::parse(&fs::read_to_string(env.path("quorate.toml")).unwrap(), |path| {
-            fs::read(env.path(path)).map_err(|error| error.to_string())
-        });
+    let policy = quorate_verify::policy::Policy::parse(
+        &fs::read_to_string(env.path("quorate.toml")).unwrap(),
+        |path| fs::read(env.path(path)).map_err(|error| error.to_string()),
+    );
     let policy = policy.unwrap();
     let repository = env.repository().parse().unwrap();
     let pinned = policy.contracts_for(&repository)[0];
@@ -288,8 +288,8 @@ impl SeededRandom {
 /// Submits random votes in random order. The contract must accept a release only if two distinct operators have signed
 /// each part, and must return the expected Merkle root.
 fn count_random_votes(tools: &Path) {
-    use quorate::attestation::PublicKey;
     use quorate_verify::anchor::vote;
+    use quorate_verify::attestation::PublicKey;
     use quorate_verify::tlog::merkle;
     use ring::rand::SystemRandom;
     use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, KeyPair as _};

@@ -12,10 +12,10 @@ use std::sync::Once;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate::attestation::provider::RING;
-use quorate::attestation::verify::verify_attestation;
-use quorate::attestation::{AcceptedSigner, Bundle, PublicKey, SigstoreTrust};
-use quorate::reason::Reason;
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::provider::RING;
+use quorate_verify::attestation::verify::verify_attestation;
+use quorate_verify::attestation::{AcceptedSigner, Bundle, PublicKey, SigstoreTrust};
 use serde_json::{Value, json};
 use sigstore_crypto::{CryptoProvider, HashContext, Result, SigningScheme};
 use sigstore_types::HashAlgorithm;

@@ -32,7 +32,7 @@ check_toolchain() {
 # Prints each file that ends in `.sh`, or whose first line names a shell. The files of the gate are checked with `.ci/run`.
 list_scripts() {
     local file first_line
-    git ls-files -- ':!.ci/gate' ':!fuzz/seeds' ':!tests/released' | while IFS= read -r file; do
+    git ls-files -- ':!.ci/gate' ':!fuzz/seeds' ':!tests/stored' | while IFS= read -r file; do
         IFS= read -r -n 100 first_line <"$file" || :
         if [[ $file == *.sh || $first_line =~ ^#!.*[/\ ](ba)?sh($|\ ) ]]; then echo "$file"; fi
     done
@@ -79,7 +79,7 @@ check_picture() {
     diff docs/pictures/refusal.svg "$scratch/refusal.svg"
 }
 
-# This also checks the library without its default features. Nothing is linked, so libFuzzer need not be compiled.
+# Nothing is linked, so libFuzzer need not be compiled.
 check_fuzz_targets() {
     CUSTOM_LIBFUZZER_PATH=/dev/null cargo check --locked --manifest-path fuzz/Cargo.toml
 }
@@ -109,7 +109,7 @@ test_at() {
         skip_stage "no mount namespace with an overlay: $obstacle"
     fi
     expect_result "$SOME_PASSED" .ci/test-at "$1" --test it -- \
-        released:: checks::page:: registry::tls:: votes::keyless:: votes::tuf_trusted_root::
+        stored:: checks::page:: registry::tls:: votes::keyless:: votes::tuf_trusted_root::
     expect_result "$SOME_PASSED" .ci/test-at "$1" --package quorate-verify --lib -- attestation::
     expect_result "$SOME_PASSED" .ci/test-at "$1" --package quorate-clients --lib -- sigstore:: http::certificates::
 }
@@ -208,7 +208,7 @@ with_contract() {
     made contract "$CONTRACT/package-lock.json" -- make_node_modules "$CONTRACT"
     QUORATE_CONTRACT_TOOLS="$made/node_modules" \
         expect_result "$SOME_PASSED; 0 failed; 0 ignored" test_with_contract_feature --test contract
-    expect_result '2 passed' test_with_contract_feature --test it -- released::stored_files_open released::the_command_line
+    expect_result '2 passed' test_with_contract_feature --test it -- stored::stored_files_open released::the_command_line
     expect_result "$SOME_PASSED" test_with_contract_feature --package quorate-verify --lib contract
 }
 
@@ -293,7 +293,7 @@ print_version() {
 # Installs `quorate` from a crate and from a repository, for the stage `elsewhere`. Debug builds take a fifth of the time.
 install_with_cargo() {
     local here="$PWD" away="$scratch/away" built="${CARGO_TARGET_DIR:-$PWD/target}/elsewhere" version install name crate=()
-    local libraries=(quorate-{admission,clients,cluster,core,diagnosis,image,init,judge}
+    local libraries=(quorate-{admission,clients,cluster,diagnosis,image,init,judge}
         quorate-{rebuild,report,storage,system,terminal,types,verify,version})
     version="$(print_version)"
     install=(cargo install "${UNOPTIMISED[@]}" --debug --locked --target-dir "$built")

@@ -9,10 +9,10 @@ use std::io::{BufRead as _, BufReader};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use quorate::oci::NixSystem;
 use quorate_bed::{Registry, RegistryOptions, client};
 use quorate_support::upstream::UpstreamProject;
 use quorate_support::{AMD64, ProgramOutput, SOURCE, clean_command};
+use quorate_types::oci::NixSystem;
 use serde_json::Value;
 use tokio::runtime::Runtime;
 
@@ -106,7 +106,7 @@ fn publish_candidates(voters: &mut Voters, systems: &[NixSystem], git_tags: &[Gi
             &host,
             &path,
             &format!("git-{commit}"),
-            quorate::oci::media_type::INDEX,
+            quorate_types::oci::media_type::INDEX,
             &index,
         );
         assert_eq!(status.unwrap(), 201);

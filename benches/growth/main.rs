@@ -15,11 +15,11 @@ use std::cell::LazyCell;
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
-use quorate::oci::NixSystem;
 use quorate_bed::image::{build_archive, layered_archive, numbers_layer};
 use quorate_bed::{RegistryOptions, client};
+use quorate_clients::registry::{Registry, RegistryClientOptions};
 use quorate_support::{COMMIT, NAR_HASH, TestEnv, timed};
+use quorate_types::oci::NixSystem;
 use status::Images;
 use tokio::runtime::Runtime;
 use voters::Voters;

@@ -5,18 +5,20 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use futures_util::{StreamExt as _, stream};
-use quorate::attestation::{BuildContent, BuildPredicate, BuildRemarks, Bundle, Statement, StatementClaim};
-use quorate::edge::registry::Registry;
-use quorate::edge::sigstore::signer::KeyPair;
-use quorate::nix::NarHash;
-use quorate::oci::{Descriptor, Digest, ImageIndex, NixSystem, Repository};
-use quorate::policy::Policy;
 use quorate_bed::client;
 use quorate_bed::image::Image;
+use quorate_clients::registry::Registry;
+use quorate_clients::sigstore::signer::KeyPair;
 use quorate_support::{COMMIT, SOURCE};
+use quorate_types::nix::NarHash;
 use quorate_types::oci::annotation;
 use quorate_types::oci::media_type;
+use quorate_types::oci::{Descriptor, Digest, ImageIndex, NixSystem, Repository};
 use quorate_verify::attestation::envelope;
+use quorate_verify::attestation::{
+    BuildContent, BuildPredicate, BuildRemarks, Bundle, Statement, StatementClaim,
+};
+use quorate_verify::policy::Policy;
 
 const CONCURRENT_VOTES: usize = 8;
 

@@ -1,5 +1,5 @@
 #![no_main]
 
-libfuzzer_sys::fuzz_target!(init: quorate::init().unwrap(), |bytes: &[u8]| {
+libfuzzer_sys::fuzz_target!(init: quorate_fuzz_checks::init(), |bytes: &[u8]| {
     quorate_fuzz_checks::image_causes(bytes);
 });

@@ -36,6 +36,8 @@ pub(super) struct RunSettings {
     pub(super) shows_progress: bool,
     /// Whether all warnings follow the report, because a success would hide them.
     pub(super) warns_last: bool,
+    /// Whether the command starts despite an error in `CommandSession::variable_check`, and reports it in its own way.
+    pub(super) checks_variables_itself: bool,
     /// The repository that the request is about, for commands in hints.
     pub(super) repository: Option<Repository>,
 }
@@ -48,6 +50,7 @@ impl RunSettings {
             time_limit: timeout,
             shows_progress: true,
             warns_last: false,
+            checks_variables_itself: false,
             repository: None,
         }
     }

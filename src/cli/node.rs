@@ -125,7 +125,9 @@ impl CliCommand for NodeArgs {
         let timeout = defaults.time_limit.unwrap_or(Duration::from_secs(timeouts::NODE_SECONDS));
         // containerd waits only a little longer.
         let time_limit = Some(timeout.saturating_sub(Duration::from_secs(1)));
-        RunSettings { time_limit, shows_progress: false, ..defaults }
+        // The mode of a node decides whether an error in its settings stops a pull.
+        let checks_variables_itself = matches!(self.action, NodeSubcommand::Verify(_));
+        RunSettings { time_limit, shows_progress: false, checks_variables_itself, ..defaults }
     }
 
     async fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
@@ -342,6 +344,8 @@ impl NodeVerifyArgs {
         file: Option<&ClusterFile>,
         session: &CommandSession,
     ) -> Result<ImageDecision, Error> {
+        session.variable_check.clone()?;
+
         let start = Instant::now();
         let timeout = session.timeout_or(timeouts::NODE_SECONDS);
         let pulled = self.parse_pulled_image()?;

@@ -68,13 +68,7 @@ struct NewPolicyArgs {
     #[arg(long, value_name = "FILE", required = true, value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_PUBLIC_KEY")]
     public_key: Vec<SeparatedList<PathBuf>>,
     /// Platforms of each release
-    #[arg(
-        long,
-        alias = "platforms",
-        value_name = "PLATFORM",
-        default_value = "amd64,arm64",
-        env = "QUORATE_POLICY_PLATFORM"
-    )]
+    #[arg(long, value_name = "PLATFORM", default_value = "amd64,arm64", env = "QUORATE_POLICY_PLATFORM")]
     platform: Vec<SeparatedList<PlatformArg>>,
     /// Number of operators that must agree [default: all]
     #[arg(long, value_name = "N", env = "QUORATE_POLICY_QUORUM")]

@@ -21,7 +21,8 @@ use super::output::ReportOutputs;
 use super::session::CommandSession;
 use super::typed_command::TypedCommand;
 use super::usage_tips::improve_tips;
-use super::{AnyCommand, Cli, former_names, help, node};
+use super::variables::refuse_former_variables;
+use super::{AnyCommand, Cli, help, node};
 
 /// The process ends this long after its time limit. Requests end first, with a more precise error.
 const TIME_LIMIT_MARGIN: Duration = Duration::from_secs(2);
@@ -32,11 +33,10 @@ pub fn main(arguments: impl IntoIterator<Item = OsString>) -> ExitCode {
 }
 
 /// Runs the command line, with the text that `--version` prints, and returns the exit code.
-#[doc(hidden)]
 pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: &'static str) -> ExitCode {
     let arguments = Vec::from_iter(arguments);
     let typed = TypedCommand::new(&arguments);
-    let ParsedArguments { cli: Cli { options, command }, key_check } =
+    let ParsedArguments { cli: Cli { options, command }, key_check, variable_check } =
         match parse_arguments(arguments, version) {
             Ok(parsed) => parsed,
             Err(code) => return code,
@@ -60,12 +60,13 @@ pub fn run_with_version(arguments: impl IntoIterator<Item = OsString>, version: 
         repository,
         held_warnings,
         selected_commit: Mutex::default(),
+        variable_check,
     };
     let mut outputs = ReportOutputs::new(&session, ci);
     let complete_hint = |error: Error| error.with_user_options(&session.typed.to_user_options());
     let finished = key_check
         .and_then(|()| outputs.check_writable(settings.report_file.as_deref()))
-        .and_then(|()| former_names::refuse_conflicting_variables())
+        .and_then(|()| if settings.checks_variables_itself { Ok(()) } else { session.variable_check.clone() })
         .and_then(|()| crate::init())
         .and_then(|()| run_command(&command, &settings, &session))
         .map(|output| CommandOutput { error: output.error.map(complete_hint), ..output })
@@ -100,6 +101,7 @@ struct ParsedArguments {
     cli: Cli,
     /// An error if an option has a private key. It is reported in the format that the other options select.
     key_check: Result<(), Error>,
+    variable_check: Result<(), Error>,
 }
 
 /// Parses the arguments. If they name no command to run, it prints the help or the error, and returns the exit code.
@@ -112,8 +114,7 @@ fn parse_arguments(
     let has_no_arguments = arguments.len() < 2;
     let has_argument = |word: &str| arguments.iter().any(|argument| argument == word);
     let is_short_help = has_no_arguments || has_argument("-h");
-    let command = former_names::accept_former_names(Cli::with_help(is_short_help).version(version));
-    let mut command = hide_variable_values(command);
+    let mut command = hide_variable_values(Cli::with_help(is_short_help).version(version));
     if !is_short_help && (has_argument("--help") || has_argument("help")) {
         command = help::arrange_long_help(command);
     }
@@ -124,8 +125,11 @@ fn parse_arguments(
 
     let matches = command.try_get_matches_from_mut(&arguments);
     let key_check = refuse_private_keys(&arguments, &command, matches.as_ref());
-    let error = match matches.and_then(|matches| Cli::from_arg_matches(&matches)) {
-        Ok(cli) => return Ok(ParsedArguments { cli, key_check }),
+    let error = match matches.and_then(|matches| Ok((Cli::from_arg_matches(&matches)?, matches))) {
+        Ok((cli, matches)) => {
+            let variable_check = refuse_former_variables(&command, &matches);
+            return Ok(ParsedArguments { cli, key_check, variable_check });
+        }
         Err(error) => error,
     };
 
@@ -134,7 +138,12 @@ fn parse_arguments(
         return Err(error.print().map_or(to_exit_code(ErrorKind::Undecided), |()| ExitCode::SUCCESS));
     }
 
-    let error = match key_check {
+    // A former variable may be the reason why a required option is missing.
+    let variable_check = || {
+        let matches = Cli::with_help(false).ignore_errors(true).try_get_matches_from(&arguments);
+        matches.map_or(Ok(()), |matches| refuse_former_variables(&command, &matches))
+    };
+    let error = match key_check.and_then(|()| variable_check()) {
         Ok(()) => hide_login(improve_tips(error)),
         Err(refusal) => {
             let hint = refusal.hint_text().unwrap_or_default();
@@ -208,7 +217,7 @@ mod tests {
     /// A run only checks the command that it parses. This checks all commands.
     #[test]
     fn the_command_line_passes_the_checks_of_clap() {
-        let build = |is_short| former_names::accept_former_names(Cli::with_help(is_short));
+        let build = Cli::with_help;
         build(true).debug_assert();
         build(false).debug_assert();
         help::arrange_long_help(build(false)).debug_assert();

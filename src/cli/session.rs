@@ -23,13 +23,13 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::policy::Policy;
 use quorate_verify::policy::advice::list_load_warnings;
 
-use super::former_names::is_variable_set;
 use super::new_policy_hint::format_new_policy_commands;
 use super::option_files::format_path;
 use super::policy_url::refuse_policy_url;
 use super::selected_commit::SelectedCommit;
 use super::typed_command::TypedCommand;
-use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_timeout};
+use super::value_parsers::{PATH_SEPARATORS, SeparatedList, flatten_lists, list_parser, parse_duration};
+use super::variables::is_variable_set;
 
 /// Options of every command.
 #[derive(Args)]
@@ -75,7 +75,7 @@ pub(super) struct GlobalArgs {
     #[arg(long, global = true, value_enum, default_value_t, value_name = "WHEN", env = "QUORATE_CI")]
     pub(super) ci: ci::CiOutputMode,
     /// Time limit, such as `90s` or `10m`
-    #[arg(long, global = true, value_name = "DURATION", env = "QUORATE_TIMEOUT", value_parser = parse_timeout)]
+    #[arg(long, global = true, value_name = "DURATION", env = "QUORATE_TIMEOUT", value_parser = parse_duration)]
     pub(super) timeout: Option<Duration>,
 }
 
@@ -101,6 +101,8 @@ pub(super) struct CommandSession {
     pub(super) held_warnings: Mutex<Option<Vec<String>>>,
     /// The commit of `--policy-ref` or `--fetch-policy`, once the run has selected it.
     pub(super) selected_commit: Mutex<Option<Arc<SelectedCommit>>>,
+    /// An error if the former variable of an option has a value.
+    pub(super) variable_check: Result<(), Error>,
 }
 
 impl Messages for CommandSession {

@@ -13,9 +13,9 @@ use quorate_system::files;
 use quorate_types::oci::Reference;
 
 use super::Cli;
-use super::former_names::is_variable_set;
 use super::option_files::format_path;
 use super::value_parsers::parse_image_name;
+use super::variables::is_variable_set;
 
 /// The options that another command needs to reach the same registry and the same verdict.
 const SHARED_OPTIONS: [&str; 16] = [
@@ -78,7 +78,6 @@ impl TypedCommand {
     pub(super) fn to_user_options(&self) -> UserOptions {
         let mut options = Vec::new();
         for (name, value) in list_options(&self.words).filter(|(name, value)| !may_be_secret(name, value)) {
-            let name = if name == "--evidence-from" { "--votes-from" } else { name };
             if let Some(name) = SHARED_OPTIONS.into_iter().find(|shared| *shared == name) {
                 options.push(CommandOption { name, value: Some(value.to_owned()) });
             }
@@ -113,7 +112,7 @@ impl TypedCommand {
     }
 
     fn add_log_keys(&self, options: UserOptions) -> UserOptions {
-        let keys = self.list_values(&["--release-log-key", "--anchor"]);
+        let keys = self.list_values(&["--release-log-key"]);
         let are_known = !keys.is_empty() || is_variable_set("QUORATE_RELEASE_LOG_KEY");
         if !are_known || keys.iter().any(|key| may_be_secret("--release-log-key", key)) {
             return options;
@@ -233,7 +232,7 @@ fn may_be_secret(option: &str, value: &str) -> bool {
     let is_variable = |name: &str| !name.is_empty() && std::env::var_os(name).is_some();
 
     match option {
-        "--key" | "--identity-token" | "--release-log-key" | "--anchor" => {
+        "--key" | "--identity-token" | "--release-log-key" => {
             let path = value.strip_prefix("program:").unwrap_or(value);
             !value.strip_prefix("env:").is_some_and(is_variable) && !Path::new(path).exists()
         }
@@ -269,7 +268,7 @@ mod tests {
     #[test]
     fn a_printed_command_gets_the_shared_options_that_it_accepts() {
         let options = typed(
-            "q promote r.example/app:1 --tls=a --dry-run --evidence-from b --tag c --offline --policy p --key c2VjcmV0 \
+            "q promote r.example/app:1 --tls=a --dry-run --votes-from b --tag c --offline --policy p --key c2VjcmV0 \
              --creds-env user:password",
         );
         let format = |subcommand| options.to_user_options().format(PrintedCommand::new(subcommand, "app:1"));

@@ -129,14 +129,6 @@ pub(super) fn parse_duration(text: &str) -> Result<Duration, &'static str> {
         .ok_or("use a duration of at most one day, such as `90s`, `30m` or `1h 30m`")
 }
 
-/// Reads a value of `--timeout`. As in released versions, a number without a unit counts seconds.
-pub(super) fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
-    match text.parse() {
-        Ok(seconds @ ..=MAX_TIMEOUT_SECONDS) => Ok(Duration::from_secs(seconds)),
-        _ => parse_duration(text),
-    }
-}
-
 /// The address of a web page. It must not contain a login, because it is published.
 pub(super) fn parse_page_url(text: &str) -> Result<url::Url, &'static str> {
     let url = text.parse::<url::Url>().ok().filter(|url| matches!(url.scheme(), "https" | "http"));
@@ -163,22 +155,14 @@ mod tests {
     }
 
     #[test]
-    fn only_a_timeout_needs_no_unit() {
+    fn a_duration_needs_a_unit() {
         for (text, seconds) in
             [("90s", 90), ("1m", 60), ("1h 30m", 5_400), ("1.5h", 5_400), ("PT2M", 120), ("1d", 86_400)]
         {
-            assert_eq!(
-                [parse_duration(text), parse_timeout(text)],
-                [Ok(Duration::from_secs(seconds)); 2],
-                "{text}"
-            );
+            assert_eq!(parse_duration(text), Ok(Duration::from_secs(seconds)), "{text}");
         }
-        for seconds in [0, 90, 86_400] {
-            assert_eq!(parse_timeout(&seconds.to_string()), Ok(Duration::from_secs(seconds)));
-            assert!(parse_duration(&seconds.to_string()).is_err());
-        }
-        for bad in ["", "86401", "25h", "-1m", "1mo", "soon"] {
-            assert!(parse_timeout(bad).is_err(), "{bad}");
+        for bad in ["", "0", "90", "25h", "-1m", "1mo", "soon"] {
+            assert!(parse_duration(bad).is_err(), "{bad}");
         }
     }
 

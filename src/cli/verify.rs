@@ -92,7 +92,6 @@ enum VoteSourceArg {
     #[default]
     Registry,
     /// Only the offline bundle that `quorate pack --attach` attached, which needs the fewest requests
-    #[value(alias = "pack")]
     OfflineBundle,
 }
 

@@ -20,12 +20,10 @@ use quorate_types::oci::{
 };
 
 use super::difference::{ComparedImage, ImageComparison, LayerLocation};
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::compare::*;
 
 /// Where to read an image or an index.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum CompareSource {
+pub(crate) enum CompareSource {
     /// A registry, or an OCI image layout.
     Place(ImageLocation),
     /// The output of a build.
@@ -37,7 +35,7 @@ pub enum CompareSource {
 ///
 /// # Errors
 /// If one of them cannot be read.
-pub async fn compare_images(
+pub(crate) async fn compare_images(
     registry: &Registry,
     one: &CompareSource,
     other: &CompareSource,

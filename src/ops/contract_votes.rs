@@ -21,13 +21,13 @@ use quorate_verify::policy::{Policy, Verdict, VerdictPurpose, VoteStatus};
 
 /// A transaction that makes a contract store a release.
 #[derive(Debug)]
-pub struct ContractCall {
+pub(crate) struct ContractCall {
     /// The address of the contract.
-    pub to: [u8; 20],
+    pub(crate) to: [u8; 20],
     /// The ID of the chain.
-    pub chain: u64,
+    pub(crate) chain: u64,
     /// The call data.
-    pub data: Vec<u8>,
+    pub(crate) data: Vec<u8>,
 }
 
 /// Builds the transactions that make the contracts of a policy store a release.
@@ -36,7 +36,7 @@ pub struct ContractCall {
 ///
 /// # Errors
 /// If nothing was decided, or too few votes are signed for contracts.
-pub async fn build_contract_calls(
+pub(crate) async fn build_contract_calls(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
@@ -201,7 +201,7 @@ fn collect_contract_votes(
 ///
 /// # Errors
 /// If fewer operators have such keys than the quorum needs.
-pub fn plan_contract_creation(
+pub(crate) fn plan_contract_creation(
     policy: &Policy,
     quorum: usize,
 ) -> Result<(ContractCreation, Vec<String>), Error> {

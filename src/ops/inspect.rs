@@ -21,28 +21,29 @@ use quorate_verify::attestation::{Bundle, BundleRejection, NamedTrusts};
 use quorate_verify::policy::Policy;
 use tokio::sync::OnceCell;
 
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::inspect::*;
 use quorate_judge::image_parts::{
     VOTE_PREDICATE_TYPES, accepted_predicate_types, fetch_required_manifest, verify_any_bundle,
 };
 
 /// An image to inspect.
 #[derive(Debug)]
-pub struct InspectRequest {
+pub(crate) struct InspectRequest {
     /// The image. A tag is resolved once.
-    pub image: Reference,
+    pub(crate) image: Reference,
     /// Names the builders. It also names the slots of the votes that have tags.
-    pub policy: Option<Policy>,
+    pub(crate) policy: Option<Policy>,
     /// The trusted keys and authorities. Statements are verified only if there is a policy, too.
-    pub trusts: Option<NamedTrusts>,
+    pub(crate) trusts: Option<NamedTrusts>,
 }
 
 /// Reads an image, its votes and other attached artifacts.
 ///
 /// # Errors
 /// If a part could not be read.
-pub async fn inspect_image(registry: &Registry, request: &InspectRequest) -> Result<InspectReport, Error> {
+pub(crate) async fn inspect_image(
+    registry: &Registry,
+    request: &InspectRequest,
+) -> Result<InspectReport, Error> {
     let repository = &request.image.repository;
     let policy_and_trusts = request.policy.as_ref().zip(request.trusts.as_ref());
     let slots = request.policy.as_ref().map(Policy::slots);

@@ -2,30 +2,28 @@
 //!
 //! A command fetches data, has `judge` decide, acts on the decision, and returns a report.
 
-pub mod anchor;
-pub mod assemble;
+pub(crate) mod anchor;
+pub(crate) mod assemble;
 mod attachments;
-pub mod attest;
-pub mod audit;
-pub mod compare;
+pub(crate) mod attest;
+pub(crate) mod audit;
+pub(crate) mod compare;
 #[cfg(feature = "anchor-evm")]
-pub mod contract_votes;
+pub(crate) mod contract_votes;
 mod difference;
 mod early_stop;
-pub mod init;
-pub mod inspect;
-pub mod monitor;
-pub mod pack;
+pub(crate) mod init;
+pub(crate) mod inspect;
+pub(crate) mod monitor;
+pub(crate) mod pack;
 pub(crate) mod parent_index;
-pub mod promote;
+pub(crate) mod promote;
 pub(crate) mod publish;
-pub mod push;
+pub(crate) mod push;
 pub(crate) mod rebuild;
-pub mod record;
-pub mod sign;
+pub(crate) mod record;
+pub(crate) mod sign;
 pub(crate) mod status;
-pub mod verify;
+pub(crate) mod verify;
 mod vote_copy;
-pub mod withdraw;
-
-pub use crate::compat::ops::root::*;
+pub(crate) mod withdraw;

@@ -15,9 +15,6 @@ use quorate_types::reason::Reason;
 use quorate_verify::attestation::{CommitHash, NamedTrusts};
 use quorate_verify::policy::{Policy, RequiredQuorum, VerdictOutcome, VerdictPurpose};
 
-pub use crate::compat::ops::pack::*;
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::pack::*;
 use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_judge::image_parts::{fetch_required_manifest, verify_bundle_signer};
 use quorate_judge::log_check::{RegistryLogSource, ReleaseLogCheck, check_release_logs};
@@ -25,17 +22,17 @@ use quorate_judge::requirements::{build_requirements, refuse_quorum_below_policy
 
 /// An offline bundle to make.
 #[derive(Debug)]
-pub struct PackRequest {
+pub(crate) struct PackRequest {
     /// The image. A tag is resolved once.
-    pub image: Reference,
+    pub(crate) image: Reference,
     /// Further repositories from which votes are read.
-    pub evidence_from: Vec<Repository>,
+    pub(crate) evidence_from: Vec<Repository>,
     /// Stricter requirements than those of the policy.
-    pub raised: Option<RequiredQuorum>,
+    pub(crate) raised: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
-    pub commit: Option<CommitHash>,
+    pub(crate) commit: Option<CommitHash>,
     /// Whether to attach the offline bundle to the image.
-    pub attach: bool,
+    pub(crate) attach: bool,
 }
 
 /// Makes an offline bundle, if the votes in it meet the quorum. `write_bundle` gets its content before anything is written to the

@@ -19,8 +19,6 @@ use quorate_verify::attestation::{
 use quorate_verify::policy::{Approval, Builder, Candidate, Policy};
 
 use super::sign::{BundleTarget, SigningContext, attach_bundle, find_legacy_signatures, slot_for_builder};
-#[doc(hidden)]
-pub use crate::compat::{ops::record::*, renamed::ops::record::*};
 use quorate_judge::context::JudgingContext;
 
 /// The slot of the record in registries without the referrers API.
@@ -127,7 +125,7 @@ fn unrecorded_promotion_error(error: Error) -> Error {
 ///
 /// # Errors
 /// If the signer can be a builder of the policy.
-pub fn check_signer_is_not_builder(policy: &Policy, signer: &AcceptedSigner) -> Result<(), Error> {
+pub(crate) fn check_signer_is_not_builder(policy: &Policy, signer: &AcceptedSigner) -> Result<(), Error> {
     let matches_signer = |builder: &&Builder| {
         builder.credentials.iter().any(|credential| credential.may_sign.overlaps(signer))
     };

@@ -25,9 +25,6 @@ use quorate_verify::attestation::verify::check_before_logging;
 use quorate_verify::attestation::{AcceptedSigner, PublicKey, Signer, SigstoreTrust};
 use sigstore_types::{DsseEnvelope, SignatureContent, TransparencyLogEntry};
 
-#[doc(hidden)]
-pub use crate::compat::{ops::sign::*, renamed::ops::sign::*};
-
 /// How often to sign a statement, if log responses are lost or certificates expire.
 const MAX_SIGNING_ATTEMPTS: usize = 3;
 /// If the clock of this machine is behind the clock of a log by up to this time, `attest` waits.
@@ -44,7 +41,7 @@ pub(crate) struct SigningContext<'a> {
 }
 
 /// The signing method.
-pub enum SigningMethod {
+pub(crate) enum SigningMethod {
     /// A private key.
     Key(KeyPair),
     /// An external signing program.
@@ -62,7 +59,7 @@ pub(super) enum SigningKey<'a> {
 
 impl SigningMethod {
     /// The public key; `None` for keyless signing.
-    pub fn public_key(&self) -> Option<&PublicKey> {
+    pub(crate) fn public_key(&self) -> Option<&PublicKey> {
         match self {
             Self::Key(pair) => Some(pair.public()),
             Self::Program(program) => Some(program.public()),
@@ -393,7 +390,7 @@ fn legacy_signature_warning(tag: &Tag) -> String {
 ///
 /// # Errors
 /// If the name is not a valid slot.
-pub fn slot_for_builder(builder: &str) -> Result<Slot, Error> {
+pub(crate) fn slot_for_builder(builder: &str) -> Result<Slot, Error> {
     Slot::from_builder_name(builder).map_err(|error| {
         Error::invalid_request(format!("the builder's name `{builder}` cannot be a slot"))
             .caused_by(error)

@@ -14,8 +14,6 @@ use quorate_types::oci::{
 };
 use quorate_verify::policy::model::version::ReleaseVersion;
 
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::withdraw::*;
 use quorate_judge::image_parts::fetch_required_manifest;
 
 /// The most version tags that are read to find the tags of an image.
@@ -30,7 +28,7 @@ const VERSION_TAGS_TIMEOUT: Duration = Duration::from_secs(5);
 ///
 /// # Errors
 /// If the registry could not be read, or the reference is not an image.
-pub async fn fetch_config_digests(
+pub(crate) async fn fetch_config_digests(
     registry: &Registry,
     image: &Reference,
 ) -> Result<(Digest, Vec<(Option<Platform>, Digest)>), Error> {

@@ -18,4 +18,5 @@ mod registry;
 mod released;
 mod runtime;
 mod source_code;
+mod stored;
 mod votes;

@@ -100,7 +100,6 @@ impl AdmissionGuard {
     }
 
     /// Like [`Self::new`], with the rules of each project.
-    #[doc(hidden)]
     pub fn for_projects(
         rules: &ByProject<Arc<AdmissionRules>>,
         registry: Registry,
@@ -137,12 +136,7 @@ impl AdmissionGuard {
         self.votes.take_storage_error()
     }
 
-    /// Replaces the rules from the next request on. All votes are verified again.
-    pub fn replace_rules(&self, rules: AdmissionRules) {
-        self.replace_project_rules(&Arc::new(rules).into());
-    }
-
-    /// Like [`Self::replace_rules`]. Only the votes of the projects with other rules are verified again.
+    /// Replaces the rules from the next request on. Only the votes of the projects with other rules are verified again.
     pub(super) fn replace_project_rules(&self, rules: &ByProject<Arc<AdmissionRules>>) {
         let mut current = lock_for_writing(&self.rules);
         *current = current.begin_next(rules);
@@ -152,18 +146,6 @@ impl AdmissionGuard {
     /// Reloads logins, and forgets the detected features of registries.
     pub fn reset_registry_state(&self) {
         self.votes.reset_client();
-    }
-
-    /// The answer for each image of an object, within `time_limit`.
-    pub async fn decide_workload<'a>(
-        self: &Arc<Self>,
-        workload: &'a Workload,
-        namespace: &str,
-        time_limit: Duration,
-    ) -> (Arc<AdmissionRules>, Vec<DecidedImage<'a>>) {
-        let requester = Requester::new(Caller::ApiServer, namespace, time_limit);
-        let WorkloadDecisions { rules, decisions, .. } = self.decide_images(workload, requester).await;
-        (rules.common().clone(), decisions)
     }
 
     pub(super) async fn decide_images<'a>(

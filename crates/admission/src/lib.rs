@@ -17,8 +17,6 @@ pub mod metrics;
 mod namespace_share;
 pub mod policies;
 mod refresh;
-#[doc(hidden)]
-pub mod released;
 mod reload;
 mod requester;
 mod retention;
@@ -107,12 +105,8 @@ pub struct AdmissionWebhook {
 }
 
 impl AdmissionWebhook {
-    /// Like [`AdmissionWebhook::new`]. With `refuses_only_pods`, objects that create Pods only get warnings.
-    pub(crate) fn with_refusal_scope(
-        guard: Arc<AdmissionGuard>,
-        log_review: ReviewLogger,
-        refuses_only_pods: bool,
-    ) -> Arc<Self> {
+    /// With `refuses_only_pods`, objects that create Pods only get warnings.
+    pub fn new(guard: Arc<AdmissionGuard>, log_review: ReviewLogger, refuses_only_pods: bool) -> Arc<Self> {
         Arc::new(Self {
             guard,
             metrics: WebhookMetrics::default(),

@@ -87,7 +87,7 @@ pub async fn serve_webhook(
 
     // The webhook keeps running if stdout is closed.
     let log: ReviewLogger = Box::new(move |line| drop(printer.print_result(&line.to_string())));
-    let webhook = AdmissionWebhook::with_refusal_scope(guard, log, request.refuses_only_pods);
+    let webhook = AdmissionWebhook::new(guard, log, request.refuses_only_pods);
     webhook.set_root_problems(&problems);
     webhook.metrics.set_certificate_expiry(certificate.expiry_unix_time());
     if let Some((store, namespace)) = store.as_ref().zip(request.vote_store_namespace) {

@@ -16,8 +16,6 @@ pub mod kubernetes;
 pub mod notify;
 pub mod parallel;
 pub mod registry;
-#[doc(hidden)]
-pub mod released;
 pub mod sigstore;
 
 use quorate_types::error::Error;

@@ -135,7 +135,6 @@ impl ContainerdConfig {
 
     /// The folders in which containerd looks for the mirrors and certificates of a registry. The first
     /// folder that exists applies.
-    #[doc(hidden)]
     pub fn host_config_folders(&self, host: &str) -> Vec<String> {
         let escaped = host.rsplit_once(':').map(|(name, port)| format!("{name}_{port}_"));
         let names: Vec<&str> = escaped.as_deref().into_iter().chain([host, "_default"]).collect();
@@ -144,7 +143,6 @@ impl ContainerdConfig {
     }
 
     /// The sandbox image, if no rule or exemption matches it.
-    #[doc(hidden)]
     pub fn find_uncovered_sandbox_image(&self, is_covered: impl Fn(&Repository) -> bool) -> Option<&str> {
         let name = self.sandbox.as_deref()?;
         (!expand_image_name(name).is_ok_and(|image| is_covered(&image.repository))).then_some(name)

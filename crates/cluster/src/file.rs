@@ -187,7 +187,6 @@ impl ClusterSettings {
     /// Parses a `cluster.toml` with projects, for the repositories outside all of them. `None` if it has no projects.
     ///
     /// No policy takes part, so none can make the file invalid (invariant 53).
-    #[doc(hidden)]
     pub fn parse_with_projects(file: &str) -> Result<Option<Self>, PolicyError> {
         let raw = RawClusterSettings::parse(file)?;
         if raw.project.is_empty() { Ok(None) } else { Self::from_raw(file, raw, &[]).map(Some) }
@@ -231,36 +230,30 @@ impl ClusterSettings {
         })
     }
 
-    #[doc(hidden)]
     pub fn projects(&self) -> &Arc<ProjectList> {
         &self.projects
     }
 
     /// These settings for the policy of one of their projects.
-    #[doc(hidden)]
     pub fn for_project(&self, project: &Arc<Project>) -> Self {
         Self { project: Some(project.clone()), ..self.clone() }
     }
 
     /// The project of [`Self::for_project`].
-    #[doc(hidden)]
     pub fn project(&self) -> Option<&Project> {
         self.project.as_deref()
     }
 
-    #[doc(hidden)]
     pub fn project_name(&self) -> Option<&str> {
         self.project().map(Project::name)
     }
 
     /// Whether the policy that these settings accompany may answer for `repository`.
-    #[doc(hidden)]
     pub fn is_responsible_for(&self, repository: &Repository) -> bool {
         self.projects.find_owner(repository).map(|owner| owner.name()) == self.project_name()
     }
 
     /// The warnings about the rules and exemptions that have no effect for the project's `policy`.
-    #[doc(hidden)]
     pub fn list_project_warnings(&self, policy: &Policy) -> Vec<String> {
         let Some(project) = self.project() else { return Vec::new() };
 
@@ -308,7 +301,6 @@ impl ClusterSettings {
     }
 
     /// The mirrors from which images are read.
-    #[doc(hidden)]
     pub fn mirrors(&self) -> Arc<RegistryMirrors> {
         self.mirrors.clone()
     }

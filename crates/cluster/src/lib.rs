@@ -68,8 +68,6 @@ pub mod project;
 pub mod project_files;
 mod project_root;
 pub mod provider;
-#[doc(hidden)]
-pub mod released;
 pub mod review;
 pub mod upgrade;
 pub mod yaml;

@@ -108,7 +108,6 @@ impl ImagePull {
     }
 
     /// The name with the requested tag, if there is one, and the digest.
-    #[doc(hidden)]
     pub fn to_full_name(&self) -> String {
         match (&self.tag, &self.image.target) {
             (Some(tag), TagOrDigest::Digest(digest)) => format!("{}:{tag}@{digest}", self.image.repository),

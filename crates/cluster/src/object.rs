@@ -92,7 +92,6 @@ pub struct ImageUse {
     pub running: Option<RunningImageId>,
     /// Whether the running image never stands in for the name: the name has a digest, differs from the name in `status`,
     /// or is in an object that no cluster has printed.
-    #[doc(hidden)]
     pub can_start: bool,
 }
 
@@ -151,6 +150,12 @@ impl ImageRole {
 /// When the text cannot be read, or a document has no `kind`.
 pub fn parse_objects(text: &str) -> Result<KubernetesObjects, KubernetesObjectError> {
     let (objects, skipped) = parse_objects_and_list_skipped(text, false)?;
+    require_no_skipped_documents(text, &objects, &skipped).map(|()| objects)
+}
+
+/// Like [`parse_objects`], but also finds the byte range of each image in JSON.
+pub fn parse_objects_with_spans(text: &str) -> Result<KubernetesObjects, KubernetesObjectError> {
+    let (objects, skipped) = parse_objects_and_list_skipped(text, true)?;
     require_no_skipped_documents(text, &objects, &skipped).map(|()| objects)
 }
 
@@ -502,7 +507,6 @@ impl ImageUse {
     }
 
     /// The tag that the name has without its digest. The default is `latest`.
-    #[doc(hidden)]
     pub fn tag_without_digest(&self) -> Option<Reference> {
         expand_image_name(self.written.split('@').next()?).ok()
     }
@@ -547,7 +551,6 @@ mod tests {
     use std::fmt::Write as _;
 
     use super::*;
-    use crate::released::parse_objects_with_spans;
 
     /// Each object with the images that it uses: `kind namespace/name: role image…`.
     fn summarize_workloads(text: &str) -> Vec<String> {

@@ -83,7 +83,7 @@ impl ImagePins {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::released::parse_objects_with_spans;
+    use crate::object::parse_objects_with_spans;
 
     fn pin_all_images(text: &str) -> Result<String, PinError> {
         let mut pins = ImagePins::default();

@@ -123,7 +123,6 @@ impl Annotations {
     }
 
     /// The keys of the annotations whose values have lost a login.
-    #[doc(hidden)]
     pub fn list_edited_keys(&self) -> BTreeSet<&str> {
         let of_descriptors = self.edited_descriptor_keys.iter().map(|(_, key)| key);
         self.edited_index_keys.iter().chain(of_descriptors).map(String::as_str).collect()

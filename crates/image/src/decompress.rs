@@ -73,7 +73,6 @@ impl<W: Write> Decompressor<W> {
     }
 
     /// Starts the stream of a layer, which a container runtime must decode in the same way (invariant 12).
-    #[doc(hidden)]
     pub fn for_layer(format: CompressionFormat, output: W) -> Self {
         match format {
             CompressionFormat::Zstd => Self::Zstd(Box::new(ZstdDecoder::for_layer(output))),

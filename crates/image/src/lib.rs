@@ -15,7 +15,6 @@ pub mod hashing;
 pub mod nix;
 pub mod place;
 pub mod release;
-mod released;
 mod zstd;
 
 pub use annotations::Annotations;

@@ -72,7 +72,6 @@ impl ImageLocation {
     }
 
     /// Another image in the same store.
-    #[doc(hidden)]
     pub fn at_digest(&self, digest: Digest) -> Self {
         match self {
             Self::Registry(reference) => Self::Registry(reference.repository.at_digest(digest)),

@@ -288,13 +288,11 @@ impl SourceImage {
 
 impl SourceImage {
     /// The platform under which an index lists the image.
-    #[doc(hidden)]
     pub fn platform(&self) -> &Platform {
         &self.platform
     }
 
     /// A sentence for the user, if nothing shows the variant of this `arm` image.
-    #[doc(hidden)]
     pub fn describe_guessed_variant(&self) -> Option<String> {
         self.is_variant_guessed.then(|| {
             format!("`{}` states no variant of `arm`, so it counts as {}", self.place, self.platform)

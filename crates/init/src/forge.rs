@@ -70,14 +70,12 @@ impl Forge {
     }
 
     /// Whether jobs of the project can use the workflows and actions at `workflow_source`.
-    #[doc(hidden)]
     pub fn can_use_workflows(self, repository: &ForgeRepository, workflow_source: &WorkflowSource) -> bool {
         matches!(self, Self::Forgejo | Self::Gitea)
             || workflow_source.repository().host() == repository.host()
     }
 
     /// The name of the forge, which is also the name of its builder in the policy.
-    #[doc(hidden)]
     pub fn builder_name(self) -> &'static str {
         match self {
             Self::GitHub => "github",

@@ -23,7 +23,6 @@ mod policy;
 mod project;
 mod release_branch;
 mod release_tags;
-mod released;
 mod secrets;
 mod tag_options;
 mod tag_rules;

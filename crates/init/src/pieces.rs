@@ -51,7 +51,6 @@ impl FlakePackage {
     }
 
     /// A name for the result of a build command, from the last part of the image's repository.
-    #[doc(hidden)]
     pub fn from_image_name(image: &Repository) -> Self {
         let name = image.path().rsplit('/').next().unwrap_or_default();
         let name: String = name.replace('.', "-").chars().take(MAX_DERIVED_PACKAGE_CHARS).collect();
@@ -59,7 +58,6 @@ impl FlakePackage {
     }
 
     /// The name for a variant of this image.
-    #[doc(hidden)]
     pub fn with_variant(self, variant: Option<&ImageVariant>) -> Self {
         let Some(variant) = variant else { return self };
         let suffix = format!("-{}", variant.as_str().replace('.', "-"));

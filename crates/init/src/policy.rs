@@ -34,7 +34,6 @@ operator = "{operator}"
     }
 
     /// The table `[[image]]` with its tag rules.
-    #[doc(hidden)]
     pub fn generate_image_rule(&self, quorum: u32) -> String {
         let platforms: Vec<String> =
             self.systems.iter().map(|system| system.platform().to_string()).collect();
@@ -131,7 +130,6 @@ refs = {refs:?} # votes that name another branch or git tag do not count
     }
 
     /// The patterns for `san` in the certificates of the jobs.
-    #[doc(hidden)]
     pub fn list_certificate_names(&self) -> Vec<String> {
         let file = match (self.forge, &self.workflow_source) {
             // The certificate names the called workflow. All projects that call it have the same `san`; `sources` tells

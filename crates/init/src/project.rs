@@ -45,7 +45,6 @@ pub struct ProjectSettings {
 
 /// The release workflow that a project has already. The jobs of a further image behave like it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[doc(hidden)]
 pub enum ExistingWorkflows {
     /// It uses the workflows and actions of a `quorate` before 0.4.0, which refuse later inputs.
     Older,
@@ -144,7 +143,6 @@ impl ProjectSettings {
     }
 
     /// Like [`Self::new`]. Without `pieces`, the project gets copies of the workflows and actions.
-    #[doc(hidden)]
     pub fn from_required_settings(
         RequiredSettings { forge, home, image, systems, package, flake_outputs }: RequiredSettings,
         pieces: Option<WorkflowSource>,
@@ -208,29 +206,24 @@ impl ProjectSettings {
     }
 
     /// Sets the form of the git tags that start a release.
-    #[doc(hidden)]
     pub fn with_git_tags(self, git_tags: GitTagFormat) -> Self {
         Self { git_tags, ..self }
     }
 
-    #[doc(hidden)]
     pub fn with_branch(self, branch: Option<ReleaseBranch>) -> Self {
         Self { branch, ..self }
     }
 
     /// The branch that `latest` follows, instead of the git tags.
-    #[doc(hidden)]
     pub fn branch(&self) -> Option<&ReleaseBranch> {
         self.branch.as_ref()
     }
 
-    #[doc(hidden)]
     pub fn releases_git_tags(&self) -> bool {
         self.git_tags.is_released_with(self.branch())
     }
 
     /// The types of GitHub's event `release`, if it starts the jobs instead of the push of a git tag.
-    #[doc(hidden)]
     pub fn release_event_types(&self) -> Option<&[&'static str]> {
         self.git_tags.release_event_types().filter(|_| self.releases_git_tags())
     }
@@ -242,7 +235,6 @@ impl ProjectSettings {
     }
 
     /// The refs that are released, as a phrase.
-    #[doc(hidden)]
     pub fn describe_release_refs(&self) -> String {
         let mut refs = Vec::new();
         if let Some(branch) = &self.branch {
@@ -254,23 +246,19 @@ impl ProjectSettings {
         refs.join(" and ")
     }
 
-    #[doc(hidden)]
     pub fn with_workflow_path(self, workflow_path: &'static str) -> Self {
         Self { workflow_path, ..self }
     }
 
-    #[doc(hidden)]
     pub fn workflow_path(&self) -> &'static str {
         self.workflow_path
     }
 
-    #[doc(hidden)]
     pub fn flake_outputs(&self) -> Option<&FlakeOutputs> {
         self.flake_outputs.as_ref()
     }
 
     /// Whether the builders need more than the target of the votes to find the image in the flake.
-    #[doc(hidden)]
     pub fn has_own_installables(&self) -> bool {
         self.flake_outputs().is_some_and(|outputs| outputs.as_package().as_ref() != Some(&self.package))
     }
@@ -281,7 +269,6 @@ impl ProjectSettings {
     }
 
     /// Whether the images are built on machines of different systems.
-    #[doc(hidden)]
     pub fn has_several_hosts(&self) -> bool {
         self.systems.windows(2).any(|pair| self.host_system(pair[0]) != self.host_system(pair[1]))
     }
@@ -291,42 +278,35 @@ impl ProjectSettings {
         self.flake_outputs().map_or(system, |outputs| outputs.find_host(system)).as_str()
     }
 
-    #[doc(hidden)]
     pub fn with_transparency(self, transparency: Option<TransparencyLevel>) -> Self {
         Self { transparency, ..self }
     }
 
-    #[doc(hidden)]
     pub fn transparency(&self) -> Option<TransparencyLevel> {
         self.transparency
     }
 
     /// Whether the votes go into the public log, although the owner has not chosen it.
-    #[doc(hidden)]
     pub fn uses_public_log_by_default(&self) -> bool {
         self.transparency.is_none() && !self.extras.signing_config
     }
 
     /// Sets the text before the version in the tags of the image. It is ignored if it is not the start of a tag.
-    #[doc(hidden)]
     pub fn with_image_tag_prefix(self, prefix: &str) -> Self {
         let is_valid = format!("{prefix}1").parse::<Tag>().is_ok();
         Self { image_tag_prefix: if is_valid { prefix.to_owned() } else { String::new() }, ..self }
     }
 
     /// The tag of the image for a version.
-    #[doc(hidden)]
     pub fn image_tag(&self, version: &str) -> String {
         format!("{}{version}{}", self.image_tag_prefix, self.variant_suffix())
     }
 
     /// `latest_tag` is `latest`, or one of the variant's [own names](ImageVariant::list_latest_tags) for it.
-    #[doc(hidden)]
     pub fn with_variant(self, variant: Option<ImageVariant>, latest_tag: String) -> Self {
         Self { variant, latest_tag, ..self }
     }
 
-    #[doc(hidden)]
     pub fn variant(&self) -> Option<&ImageVariant> {
         self.variant.as_ref()
     }
@@ -336,34 +316,28 @@ impl ProjectSettings {
     }
 
     /// The tag that follows the newest release.
-    #[doc(hidden)]
     pub fn latest_tag(&self) -> &str {
         &self.latest_tag
     }
 
     /// The text before the commit in the tags of candidates. The variants of a commit must not replace each other.
-    #[doc(hidden)]
     pub fn commit_prefix(&self) -> String {
         format!("git{}-", self.variant_suffix())
     }
 
-    #[doc(hidden)]
     pub fn with_description(self, description: Option<String>) -> Self {
         Self { description, ..self }
     }
 
-    #[doc(hidden)]
     pub fn with_existing_workflows(self, existing_workflows: ExistingWorkflows) -> Self {
         Self { existing_workflows, ..self }
     }
 
-    #[doc(hidden)]
     pub fn with_previous_adopted(self, adopts_previous: bool) -> Self {
         Self { adopts_previous, ..self }
     }
 
     /// The value of `--adopt` in the jobs.
-    #[doc(hidden)]
     pub fn adopted_image(&self) -> Option<AdoptedImage> {
         if self.adopts_previous {
             Some(AdoptedImage::Previous)
@@ -377,25 +351,21 @@ impl ProjectSettings {
     }
 
     /// Whether the workflow has the steps for versions whose last vote is late. The builds of a branch have no version.
-    #[doc(hidden)]
     pub fn has_scheduled_job(&self) -> bool {
         self.releases_git_tags() && !self.has_older_workflows()
     }
 
     /// Whether the workflow has these steps, but no schedule starts them. With one builder, no vote can be late.
-    #[doc(hidden)]
     pub fn lacks_schedule(&self) -> bool {
         self.has_scheduled_job() && self.existing_workflows == ExistingWorkflows::Unscheduled
     }
 
     /// Whether the project had a release workflow before, for another image.
-    #[doc(hidden)]
     pub fn is_further_image(&self) -> bool {
         self.workflow_path != self.forge.release_workflow_path()
     }
 
     /// The label of the runner that builds for a system, on GitLab, Forgejo and Gitea.
-    #[doc(hidden)]
     pub fn runner_label(&self, system: NixSystem) -> String {
         if self.forge == Forge::GitLab || self.build_command().is_none() {
             format!("nix-{}", self.host_system(system))
@@ -405,25 +375,21 @@ impl ProjectSettings {
     }
 
     /// Whether the jobs use the file [`TRUSTED_ROOT_PATH`](crate::TRUSTED_ROOT_PATH).
-    #[doc(hidden)]
     pub fn has_trusted_root(&self) -> bool {
         self.extras.trusted_root
     }
 
     /// Whether the jobs use the file [`SIGNING_CONFIG_PATH`](crate::SIGNING_CONFIG_PATH).
-    #[doc(hidden)]
     pub fn has_signing_config(&self) -> bool {
         self.extras.signing_config
     }
 
     /// Sets the source that GitLab jobs compile if they can neither find nor download `quorate`.
-    #[doc(hidden)]
     pub fn with_program_source(self, program_source: Option<WorkflowSource>) -> Self {
         Self { program_source, ..self }
     }
 
     /// The value of `uses` for a GitHub action of quorate.
-    #[doc(hidden)]
     pub fn action_reference(&self, name: &str) -> String {
         match &self.workflow_source {
             Some(pieces) => {
@@ -434,19 +400,16 @@ impl ProjectSettings {
     }
 
     /// The target of the votes.
-    #[doc(hidden)]
     pub fn vote_target(&self) -> &str {
         self.package.as_str()
     }
 
     /// Whether the jobs sign with a key.
-    #[doc(hidden)]
     pub fn has_key(&self) -> bool {
         self.extras.key.is_some()
     }
 
     /// The form of the git tags that start a release.
-    #[doc(hidden)]
     pub fn git_tags(&self) -> &GitTagFormat {
         &self.git_tags
     }
@@ -458,7 +421,6 @@ impl ProjectSettings {
 
     /// Whether the build command runs a container tool, but does not write the image to `$RESULT`. Scripts are not
     /// inspected.
-    #[doc(hidden)]
     pub fn build_lacks_result(&self) -> bool {
         self.extras.build.as_deref().is_some_and(|build| {
             let runs_tool =
@@ -468,7 +430,6 @@ impl ProjectSettings {
     }
 
     /// Whether the build command runs Nix. Scripts are not inspected.
-    #[doc(hidden)]
     pub fn build_runs_nix(&self) -> bool {
         let mut words = self.build_command().unwrap_or_default().split([' ', '(', ';', '&', '`']);
         words.any(|word| ["nix", "nix-build", "nix-shell"].contains(&word))
@@ -480,25 +441,21 @@ impl ProjectSettings {
     }
 
     /// The repository of the image.
-    #[doc(hidden)]
     pub fn image(&self) -> &Repository {
         &self.image
     }
 
     /// The systems of each release.
-    #[doc(hidden)]
     pub fn systems(&self) -> &[NixSystem] {
         &self.systems
     }
 
     /// The build command, or `None` for a flake.
-    #[doc(hidden)]
     pub fn build_command(&self) -> Option<&str> {
         self.extras.build.as_deref()
     }
 
     /// Whether the project has copies of the workflows and actions.
-    #[doc(hidden)]
     pub fn has_workflow_copies(&self) -> bool {
         self.workflow_source.is_none()
     }

@@ -63,11 +63,6 @@ impl TagReader<'_> {
         Ok(JudgedImage { verdict: Box::pin(check).await?.verdict, ..judged })
     }
 
-    /// The result of `verify` by the votes only.
-    pub async fn check_votes(self, image: RawManifest) -> Result<Verdict, Error> {
-        Ok(self.judge_as_check(image).await?.verdict)
-    }
-
     async fn judge_as_check(self, image: RawManifest) -> Result<JudgedImage, Error> {
         let expected = ReleaseExpectations { tag: Some(self.tag.clone()), ..ReleaseExpectations::default() };
         Box::pin(self.context.fetch_and_judge(self.repository.into(), image, &expected)).await

@@ -110,9 +110,17 @@ fn open_folder(parent: BorrowedFd<'_>, name: impl rustix::path::Arg + Copy) -> S
 mod tests {
     use std::os::unix::fs::{PermissionsExt as _, symlink};
 
-    use quorate_system::messages::TextCallback;
+    use quorate_system::messages::{MessageLevel, Messages};
 
     use super::*;
+
+    struct FailOnMessage;
+
+    impl Messages for FailOnMessage {
+        fn send_message(&self, _: MessageLevel, text: &str) {
+            panic!("{text}");
+        }
+    }
 
     #[test]
     fn deep_and_closed_folders_are_removed_but_no_target_of_a_link() {
@@ -136,7 +144,7 @@ mod tests {
         }
 
         for path in [&build, &link, &build] {
-            discard_folder(path, &TextCallback(|warning: &str| panic!("{warning}"))).unwrap();
+            discard_folder(path, &FailOnMessage).unwrap();
         }
         assert_eq!(fs::read_dir(&parent).unwrap().count(), 1);
         assert!(kept.join("file").exists());

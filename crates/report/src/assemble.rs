@@ -53,7 +53,6 @@ pub struct AssembledIndex {
     /// Problems that did not stop the command.
     pub warnings: Vec<String>,
     /// The sentence about an `arm` image that is only listed as arm/v7 because nothing shows its variant.
-    #[doc(hidden)]
     pub guessed_variant: Option<String>,
 }
 
@@ -65,7 +64,6 @@ impl AssembledIndex {
     }
 
     /// A warning for each problem that did not stop the command.
-    #[doc(hidden)]
     pub fn list_warnings(&self) -> Vec<String> {
         self.warnings.iter().cloned().chain(describe_skipped_attachments(&self.attachments)).collect()
     }

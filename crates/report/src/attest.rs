@@ -68,13 +68,10 @@ pub struct SignedVoteReport {
     /// The place in the registry, if this run attached the statement.
     pub attached: Option<AttachedBundleReport>,
     /// The verified statement, which a policy can judge.
-    #[doc(hidden)]
     pub attestation: Box<Attestation>,
     /// The bundle, which the trust of a policy can verify.
-    #[doc(hidden)]
     pub bundle_bytes: Vec<u8>,
     /// Why the policy of this run counts neither this vote nor an equal earlier one.
-    #[doc(hidden)]
     pub rejection: Option<OwnVoteRejection>,
 }
 
@@ -103,22 +100,17 @@ pub struct BuildMismatch {
     /// What to do next.
     pub hint: &'static str,
     /// The system of the build.
-    #[doc(hidden)]
     pub system: NixSystem,
     /// The name of the built image, if the builder has named one.
-    #[doc(hidden)]
     pub built_image: Option<String>,
     /// How the pushed image (`ours`) and the built image (`theirs`) differ, if both could be read.
-    #[doc(hidden)]
     pub comparison: Option<PlatformDifferences>,
     /// The commit of the pushed image, if its quorum states another one than the build.
-    #[doc(hidden)]
     pub other_commit: Option<CommitHash>,
 }
 
 impl BuildMismatch {
     /// Whether the pushed image is broken or unsupported, so that it is not known whether the build differs from it.
-    #[doc(hidden)]
     pub fn is_unusable_image(&self) -> bool {
         use BuildMismatchCode::{ConfigDiffers, Equivocation, LayerDiffers, LayersDiffer, PlatformDiffers};
 
@@ -345,7 +337,6 @@ pub fn render_attest_json(reports: &[AttestOutcome]) -> Value {
 
 impl AttestOutcome {
     /// The signed vote. `None` for a dissent, which has to meet fewer requirements.
-    #[doc(hidden)]
     pub fn as_vote_mut(&mut self) -> Option<&mut SignedVoteReport> {
         let (Self::Attested(vote) | Self::Already(vote)) = self else { return None };
         (vote.statement.claim == StatementClaim::Build).then_some(vote)

@@ -35,7 +35,6 @@ pub struct AuditResult {
     /// The policy, or the policies of all projects.
     pub policy: Digest,
     /// The name and the policy of each project of the cluster file.
-    #[doc(hidden)]
     pub projects: Vec<(String, Digest)>,
     /// The cluster file, if there is one.
     pub cluster: Option<Digest>,
@@ -57,10 +56,8 @@ pub struct AuditedImage {
     /// The full name of the image, or the text of the object if it is not a valid name.
     pub image: String,
     /// The name in the object, if it is valid. Unlike `image`, it has the tag of `IMAGE:TAG@DIGEST`.
-    #[doc(hidden)]
     pub written_name: Option<ImageName>,
     /// The project of the cluster file that has the image's repository.
-    #[doc(hidden)]
     pub project: Option<String>,
     /// The image that a node reports as running.
     pub running: Option<RunningImageId>,
@@ -77,7 +74,6 @@ pub struct AuditedImage {
 }
 
 impl AuditedImage {
-    #[doc(hidden)]
     pub fn judged_name(&self) -> Option<ImageName> {
         Some(ImageName { reference: self.by.clone()?, pinned_tag: self.pinned_tag.clone() })
     }

@@ -20,7 +20,6 @@ const DO_NOT_USE: &str = "do not use this image unless the project's current pol
 
 impl VerifiedImage {
     /// The error if the image is not approved, with advice for a reader who cannot vote.
-    #[doc(hidden)]
     pub fn to_refusal_error(&self) -> Option<Error> {
         let options = &self.user_options;
         let hint = advise_image_user(&self.verdict, &self.notes)?;

@@ -77,7 +77,6 @@ pub struct InspectedBundle {
     /// The statement, if it could be read.
     pub statement: Option<Statement>,
     /// The SHA-256 of the signed statement, which a waiver names.
-    #[doc(hidden)]
     pub statement_digest: Option<Digest>,
     /// Whether the statement is verified.
     pub standing: BundleVerification,

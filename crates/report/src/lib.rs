@@ -41,7 +41,6 @@ pub mod push;
 pub mod rebuild;
 pub mod rebuild_check;
 mod refusal_advice;
-mod released;
 mod render;
 pub mod resolve;
 pub mod split;

@@ -4,7 +4,6 @@ use std::fmt::Write as _;
 
 use quorate_types::error::Error;
 use quorate_types::text::is_hidden_char;
-use quorate_verify::policy::Verdict;
 
 use crate::document::{ReportTable, TableCell, VerdictDocument};
 use crate::style::ReportHeadline;
@@ -40,12 +39,6 @@ impl ReportHeadline {
     pub(crate) fn to_markdown(&self) -> String {
         format!("### {} {}\n", self.symbol(), escape_markdown(&self.result))
     }
-}
-
-/// The result in Markdown: the headline, the next step, the table, and the reason of each rejected vote.
-#[doc(hidden)]
-pub fn render_verdict_markdown(verdict: &Verdict) -> String {
-    render_document_markdown(&VerdictDocument::from_verdict(verdict))
 }
 
 /// Adds the error of a run and its hint to a summary, unless the summary has this hint.

@@ -45,7 +45,6 @@ pub struct MonitorReport {
     /// Errors of registries and other services.
     pub trouble: Vec<Error>,
     /// The repositories in `names` that have denied access. A signature that was not found may be there.
-    #[doc(hidden)]
     pub denied_repositories: Vec<Repository>,
 }
 
@@ -65,7 +64,6 @@ pub struct LogScanReport {
     /// Whether the log could be read.
     pub progress: LogScanOutcome,
     /// Whether the index was searched instead of reading the entries. For a new log, `progress` does not show that.
-    #[doc(hidden)]
     pub is_searched: bool,
 }
 
@@ -190,7 +188,6 @@ impl MonitorReport {
     }
 
     /// The first step for a signature that was not found, if a repository has denied access.
-    #[doc(hidden)]
     pub fn advise_login(&self) -> Option<String> {
         let names: Vec<String> = self.denied_repositories.iter().map(|name| format!("`{name}`")).collect();
         let is_needed =

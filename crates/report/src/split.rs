@@ -31,7 +31,6 @@ pub struct PlatformDifferences {
     /// The differences, as far as both images could be read.
     pub differences: Vec<BuildDifference>,
     /// All differences, by cause. It is empty if the images have the same files and configuration.
-    #[doc(hidden)]
     pub causes: Vec<CauseGroup>,
 }
 

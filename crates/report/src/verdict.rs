@@ -42,10 +42,8 @@ pub struct VerifiedImage {
     /// The images in the index, each with its configuration, as far as they could be read.
     pub holds: BTreeMap<Digest, Digest>,
     /// The permission to run the image, if the votes, the release logs and the contracts approve it.
-    #[doc(hidden)]
     pub release: Option<CheckedRelease>,
     /// The options for the commands in the hint of a refusal.
-    #[doc(hidden)]
     pub user_options: UserOptions,
 }
 

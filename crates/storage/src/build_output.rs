@@ -258,7 +258,6 @@ impl BuildOutput {
     }
 
     /// The next step, if the path or one of its folders is a link whose target is missing.
-    #[doc(hidden)]
     pub fn advise_on_broken_link(&self) -> Option<String> {
         let is_broken = |path: &&Path| path.is_symlink() && matches!(path.try_exists(), Ok(false));
         let link = self.path().ancestors().find(is_broken)?;

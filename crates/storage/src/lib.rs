@@ -31,7 +31,6 @@ pub mod layers;
 pub mod layout;
 pub mod outgoing_image;
 pub mod pushed_config;
-mod released;
 mod scratch_file;
 pub mod sending;
 mod store_layer;

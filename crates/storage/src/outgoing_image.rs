@@ -135,7 +135,6 @@ impl OutgoingImage {
     ///
     /// # Errors
     /// The errors of [`Self::from_build_output`].
-    #[doc(hidden)]
     pub async fn list_in_build_output(registry: &Registry, source: &BuildOutput) -> Result<Vec<Self>, Error> {
         let selector = source.image_selector(None);
         let mut images = Vec::new();

@@ -16,8 +16,6 @@ pub mod process;
 pub mod program_messages;
 pub mod progress;
 pub mod recently_used;
-#[doc(hidden)]
-pub mod released;
 mod signals;
 mod signing_variables;
 pub mod sync;

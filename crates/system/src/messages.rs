@@ -46,27 +46,23 @@ impl<M: Messages> Messages for PrintableLines<'_, M> {
     }
 }
 
-/// The callback of a released function. It gets the text of each message, whatever its level is.
-pub struct TextCallback<F>(pub F);
-
-impl<F: Fn(&str)> Messages for TextCallback<F> {
-    fn send_message(&self, _: MessageLevel, text: &str) {
-        (self.0)(text);
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use std::cell::RefCell;
 
     use super::*;
 
-    #[test]
-    fn a_callback_gets_each_level_and_foreign_text_stays_on_its_line() {
-        let received = RefCell::new(Vec::new());
-        let callback = TextCallback(|text: &str| received.borrow_mut().push(text.to_owned()));
+    impl Messages for RefCell<Vec<String>> {
+        fn send_message(&self, _: MessageLevel, text: &str) {
+            self.borrow_mut().push(text.to_owned());
+        }
+    }
 
-        let messages = PrintableLines(&callback);
+    #[test]
+    fn foreign_text_stays_on_its_line() {
+        let received = RefCell::new(Vec::new());
+
+        let messages = PrintableLines(&received);
         messages.progress("building v1");
         messages.note("one\nwarning: two");
         messages.warn("a risk");

@@ -6,7 +6,6 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod progress;
-mod released;
 mod width;
 
 use std::fmt::Write as _;

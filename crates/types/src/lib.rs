@@ -17,7 +17,6 @@ pub mod oci;
 pub mod policy_change;
 pub mod printed_command;
 pub mod reason;
-mod released;
 pub mod text;
 pub mod url_login;
 

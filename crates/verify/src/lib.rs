@@ -16,7 +16,6 @@ pub mod gathered_image;
 pub mod monitor;
 pub mod offline;
 pub mod policy;
-mod released;
 pub mod signers_file;
 pub mod tlog;
 pub mod unread_votes;

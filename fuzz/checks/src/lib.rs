@@ -3,7 +3,7 @@
 //!
 //! `tests/it/interface/fuzz.rs` runs all of them on the seeds, with the toolchain of the project.
 //!
-//! Callers install the cryptographic provider first, with `quorate::init`.
+//! Callers install the cryptographic provider first, with [`init`].
 
 #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic, reason = "a finding is a panic")]
 
@@ -47,6 +47,11 @@ pub use rebuild::{branch_pattern, signers_file};
 
 const KEY: &str = include_str!("../../data/builder.pub");
 const TRUSTED_ROOT: &[u8] = include_bytes!("../../data/trusted_root.json");
+/// Installs the cryptographic provider.
+pub fn init() {
+    quorate_verify::attestation::provider::install_ring_provider().unwrap();
+}
+
 /// The trusted log of releases.
 const LOG_POLICY: &str =
     "log log.example/app+60b23fbf+AXfGyOYo4mUTIrs8Fp5UAOrxfFWOatKQhFMPUKNjlB6q\nquorum none";
@@ -204,11 +209,11 @@ pub fn objects(bytes: &[u8]) -> bool {
     let _ = select_context(&[KubeconfigFile { path: "config".into(), text: text.to_owned() }], None);
     let _ = ProviderRequest::parse(bytes);
     check_list(bytes);
-    let Ok(before) = quorate_cluster::released::parse_objects_with_spans(text) else { return false };
+    let Ok(before) = quorate_cluster::object::parse_objects_with_spans(text) else { return false };
     let (mut pins, digest) = (ImagePins::default(), Digest::of(bytes));
     before.workloads.iter().flat_map(|one| &one.uses).for_each(|one| pins.add(one, digest));
     if let Ok(pinned) = pins.apply_to(text) {
-        let mut after = quorate_cluster::released::parse_objects_with_spans(&pinned).unwrap();
+        let mut after = quorate_cluster::object::parse_objects_with_spans(&pinned).unwrap();
         assert_eq!(before.workloads.len(), after.workloads.len());
         for (before, after) in before.workloads.iter().zip(&mut after.workloads) {
             for (before, after) in before.uses.iter().zip(&after.uses) {

@@ -89,6 +89,6 @@ impl AssembleArgs {
         PrintedCommand::new("assemble", format!("{}:{candidate}", self.target.store))
             .with_arguments(&self.sources)
             .with_options("--from-tags", from_tags)
-            .with_options("--platform", session.typed.list_values(&["--platform", "--platforms"]))
+            .with_options("--platform", session.typed.list_values(&["--platform"]))
     }
 }

@@ -90,7 +90,7 @@ pub(super) struct AssembleArgs {
     #[arg(long, value_name = "TAG", value_parser = parse_base_tag, env = "QUORATE_FROM_TAGS")]
     from_tags: Option<BaseTag>,
     /// Use the images whose tags have these endings, such as `x86_64-linux` [default: `amd64` and so on, for each platform]
-    #[arg(long = "suffix", value_name = "SUFFIX", env = "QUORATE_ASSEMBLE_SUFFIX")]
+    #[arg(long = "suffix", visible_alias = "arch", value_name = "SUFFIX", env = "QUORATE_ASSEMBLE_SUFFIX")]
     suffixes: Vec<SeparatedList<TagSuffix>>,
     /// Folder of files named after the digests of the images
     #[arg(long, value_name = "DIR", env = "QUORATE_DIGESTS")]

@@ -41,7 +41,6 @@ use scope::RebuildScopeArgs;
 use secrets::SecretLocations;
 
 use super::command::{CliCommand, CommandOutput, RunSettings};
-use super::former_names::is_variable_set;
 use super::help::HelpPage;
 use super::option_files::{format_path, read_option_file};
 use super::policy_args::PolicyFileArgs;
@@ -51,6 +50,7 @@ use super::signing::{DEFAULT_PASSPHRASE_VARIABLE, SigningArgs};
 use super::timeouts;
 use super::typed_command::is_switched_on;
 use super::value_parsers::{flatten_lists, parse_image_name};
+use super::variables::is_variable_set;
 use super::vote_signer::{VoteSigner, VoteSignerOptions};
 use crate::ops::attest::{VoteContext, VoteRequest, sign_new_votes};
 use crate::ops::rebuild::{
@@ -317,9 +317,6 @@ impl RebuildArgs {
         let builder = policy.map(|policy| self.find_own_builder(policy, key.as_ref())).transpose()?;
         let scope = self.scope.resolve_scope(policy.zip(builder), self.machine.has_fixed_recipe())?;
         self.source_checks.require_one_source(&scope.projects, policy)?;
-        for warning in self.scope.list_ref_warnings(policy, &scope.projects) {
-            session.warn(&warning);
-        }
         let machine = self.create_machine(policy, &scope.projects, folder.path(), registry, session).await?;
         if !self.dry_run && self.source_checks.admits_unchecked_git_tags(&scope.projects, policy) {
             source_warning.call_once(|| session.warn(UNCHECKED_SOURCE_WARNING));

@@ -14,7 +14,7 @@ use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{NixSystem, Reference, Repository};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::source::{is_same_source, to_source_uri};
-use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
+use quorate_verify::policy::model::git_refs::expand_short_ref;
 use quorate_verify::policy::rebuild::is_copy_of_other_repository;
 use quorate_verify::policy::{Builder, Glob, ImageRule, Policy};
 
@@ -199,24 +199,6 @@ impl RebuildScopeArgs {
             jobs.retain(|job| choices.contains(&PlatformChoice::One(job.system)));
         }
         jobs
-    }
-
-    /// A warning for each value of `--ref` that meant branches in an earlier version.
-    pub(super) fn list_ref_warnings(
-        &self,
-        policy: Option<&Policy>,
-        projects: &[RebuildProject],
-    ) -> BTreeSet<String> {
-        let mut warnings = BTreeSet::new();
-        for project in projects {
-            let git_tags = policy.map(|policy| policy.git_tags_for(&project.repository)).unwrap_or_default();
-            for name in flatten_lists(&self.refs) {
-                warnings.extend(
-                    explain_former_branch(&name, &git_tags).map(|warning| format!("in `--ref`, {warning}")),
-                );
-            }
-        }
-        warnings
     }
 
     fn expand_ref_patterns(

@@ -34,8 +34,6 @@ use self::log_writer::{
 pub(super) use self::promotion::{
     MovingTag, ProtectionGap, ReleaseLogRequest, UnprotectedTag, ensure_release_logged,
 };
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::anchor::*;
 use quorate_judge::context::{JudgedImage, JudgingContext, VotePurpose};
 use quorate_judge::image_parts::fetch_required_manifest;
 use quorate_judge::log_check::{
@@ -49,9 +47,9 @@ const MISSING_LOG_HINT: &str = "the first promotion with `--release-log-key` cre
 const GIVE_UP_WITHOUT_PROGRESS: Duration = Duration::from_secs(20);
 
 /// The keys to sign release logs with.
-pub struct ReleaseLogKeys {
+pub(crate) struct ReleaseLogKeys {
     /// One key for each log.
-    pub keys: Vec<KeyPair>,
+    pub(crate) keys: Vec<KeyPair>,
 }
 
 /// A release log after a run.
@@ -70,7 +68,7 @@ impl ReleaseLogKeys {
     }
 
     /// Whether a key for one of these logs was given.
-    pub fn has_key_for_any(&self, anchors: &[&ReleaseLogRule]) -> bool {
+    pub(crate) fn has_key_for_any(&self, anchors: &[&ReleaseLogRule]) -> bool {
         anchors.iter().any(|anchor| self.find_key(anchor).is_some())
     }
 
@@ -435,7 +433,7 @@ fn parse_proof_layer(layer: &Descriptor) -> Option<InclusionProof> {
 ///
 /// # Errors
 /// If nothing was decided, or a log could not be written.
-pub async fn submit_to_release_logs(
+pub(crate) async fn submit_to_release_logs(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
@@ -464,7 +462,7 @@ pub async fn submit_to_release_logs(
 ///
 /// # Errors
 /// If a log could not be read or written, or too few witnesses signed it.
-pub async fn renew_release_logs(
+pub(crate) async fn renew_release_logs(
     registry: &Registry,
     policy: &Policy,
     log_keys: &ReleaseLogKeys,
@@ -488,7 +486,10 @@ pub async fn renew_release_logs(
 ///
 /// # Errors
 /// If a log is missing, invalid or cannot be read.
-pub async fn fetch_release_log_status(registry: &Registry, policy: &Policy) -> Result<AnchorReport, Error> {
+pub(crate) async fn fetch_release_log_status(
+    registry: &Registry,
+    policy: &Policy,
+) -> Result<AnchorReport, Error> {
     let mut logs = Vec::new();
     for anchor in policy.release_logs() {
         match fetch_release_log(registry, anchor).await {
@@ -512,7 +513,7 @@ pub async fn fetch_release_log_status(registry: &Registry, policy: &Policy) -> R
 ///
 /// # Errors
 /// If a log lacks the image, or could not be read.
-pub async fn fetch_inclusion_proofs(
+pub(crate) async fn fetch_inclusion_proofs(
     registry: &Registry,
     policy: &Policy,
     image: &Reference,

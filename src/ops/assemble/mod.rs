@@ -25,15 +25,13 @@ use self::platform_tags::{check_platform_tags, describe_dropped_platforms};
 use self::sources::{AssembleInputs, MAX_SOURCE_IMAGES, read_sources};
 use super::attachments::attach_index_artifacts;
 use super::early_stop::{RefusalOrError, join_in_order};
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::assemble::*;
 
 /// The maximum number of candidate tags.
 const MAX_CANDIDATE_TAGS: usize = 100;
 
 /// The media type of an index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum IndexType {
+pub(crate) enum IndexType {
     /// An OCI image index.
     Oci,
     /// Docker's manifest list.
@@ -42,31 +40,34 @@ pub enum IndexType {
 
 /// The inputs of `assemble`.
 #[derive(Debug)]
-pub struct AssembleRequest {
+pub(crate) struct AssembleRequest {
     /// The destination of the index.
-    pub store: ImageStore,
+    pub(crate) store: ImageStore,
     /// The tags of the index. Without tags, the index is written only by digest.
-    pub tags: Vec<CandidateTag>,
+    pub(crate) tags: Vec<CandidateTag>,
     /// The images. Images from other locations are copied to the destination.
-    pub sources: Vec<ImageSource>,
+    pub(crate) sources: Vec<ImageSource>,
     /// The required platforms and commit.
-    pub expected: ReleaseRequirements,
+    pub(crate) expected: ReleaseRequirements,
     /// Annotations of the index and its descriptors.
-    pub annotations: Annotations,
+    pub(crate) annotations: Annotations,
     /// The media type of the index. The default is OCI, with a fallback to Docker's type if the registry
     /// refuses an OCI index of Docker manifests.
-    pub index_type: Option<IndexType>,
+    pub(crate) index_type: Option<IndexType>,
     /// Whether to read the layers as well.
-    pub check_content: bool,
+    pub(crate) check_content: bool,
     /// Whether to write nothing.
-    pub dry_run: bool,
+    pub(crate) dry_run: bool,
 }
 
 /// Assembles the index.
 ///
 /// # Errors
 /// When the sources could not be read or the index not be written.
-pub async fn assemble_index(registry: &Registry, request: AssembleRequest) -> Result<AssembleOutcome, Error> {
+pub(crate) async fn assemble_index(
+    registry: &Registry,
+    request: AssembleRequest,
+) -> Result<AssembleOutcome, Error> {
     if request.sources.len() > MAX_SOURCE_IMAGES {
         return Err(Error::invalid_request(format!(
             "{} sources were given, but at most {MAX_SOURCE_IMAGES} are allowed",

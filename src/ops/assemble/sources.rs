@@ -24,11 +24,11 @@ const MISSING_IMAGE_HINT: &str = "check that the build pushes to this repository
 #[derive(Default)]
 pub(in crate::ops) struct AssembleInputs {
     /// The images for the index.
-    pub images: Vec<SourceImage>,
+    pub(crate) images: Vec<SourceImage>,
     /// The entries of source indexes that are not images, with their locations.
-    pub artifacts: Vec<(ImageStore, Descriptor)>,
+    pub(crate) artifacts: Vec<(ImageStore, Descriptor)>,
     /// Images that a source also has with gzip layers.
-    pub recompressed: Vec<Digest>,
+    pub(crate) recompressed: Vec<Digest>,
 }
 
 /// An entry of a source index.

@@ -42,8 +42,6 @@ use self::own_builds::OwnBuilds;
 pub(crate) use self::request::{VoteContext, VoteOptions, VoteRequest, needs_contract_signature};
 use self::uncounted_votes::VoteJudge;
 use self::vote_content::VoteInputs;
-#[doc(hidden)]
-pub use crate::compat::{ops::attest::*, renamed::ops::attest::*};
 
 /// Votes for the builds, or explains how they differ from the pushed image.
 pub(crate) async fn attest_own_builds(

@@ -8,7 +8,7 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::ImageRule;
 use quorate_verify::policy::decision::promotion::parse_commit_in_candidate_tag;
-use quorate_verify::policy::model::git_refs::{expand_short_ref, explain_former_branch};
+use quorate_verify::policy::model::git_refs::expand_short_ref;
 use quorate_verify::policy::model::names::{list_commit_words, list_versions_in_candidate_tag};
 use quorate_verify::policy::model::version::GitTagTemplate;
 use quorate_verify::policy::rebuild::rule_allows_ref;
@@ -44,13 +44,8 @@ impl<'a> VoteRefFinder<'a> {
     /// The full name of a git ref. An unclear name stays as it is, so that it passes neither as a branch nor as a tag.
     pub(super) fn expand_ref(&self, name: String) -> String {
         match expand_short_ref(&name, self.git_tags) {
-            Ok(full) if full == name || name.is_empty() => name,
-            Ok(full) => {
-                if let Some(warning) = explain_former_branch(&name, self.git_tags) {
-                    self.warn(&format!("in `--ref`, {warning}"));
-                }
-                full
-            }
+            Ok(_) if name.is_empty() => name,
+            Ok(full) => full,
             Err(unclear) => {
                 self.warn(&format!("the vote names no branch and no version, because {unclear}"));
                 name

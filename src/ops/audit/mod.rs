@@ -24,8 +24,6 @@ use quorate_verify::policy::Policy;
 
 use super::parent_index::{find_parent_indexes, is_refused_as_platform_image};
 use super::verify::{CheckRequest, check_images};
-#[doc(hidden)]
-pub use crate::compat::{ops::audit::*, renamed::ops::audit::*};
 use quorate_judge::answer::{answer_from_error, describe_verdict};
 
 /// The time limit for one image. A rate limit can require a pause of a minute, and a release log only gets half of this time.
@@ -37,13 +35,13 @@ const MAX_CONCURRENT_PROJECTS: usize = 4;
 
 /// The settings of the cluster.
 #[derive(Debug, Clone, Copy)]
-pub struct AuditRules<'a> {
+pub(crate) struct AuditRules<'a> {
     /// The policy.
-    pub policy: &'a Policy,
+    pub(crate) policy: &'a Policy,
     /// The `cluster.toml`, if there is one.
-    pub cluster: Option<&'a ClusterSettings>,
+    pub(crate) cluster: Option<&'a ClusterSettings>,
     /// The trusted roots of the policy.
-    pub trusts: &'a NamedTrusts,
+    pub(crate) trusts: &'a NamedTrusts,
 }
 
 /// A policy of a cluster with its trusts.

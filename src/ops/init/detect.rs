@@ -3,11 +3,10 @@
 use std::path::PathBuf;
 
 use quorate_init::{
-    BuildChoice, BuildMethod, ExistingCiJobs, FlakeImage, FlakePackage, Forge, ForgeRepository,
-    ForgeRepositoryError, GitTagFormat, ReleaseBranch, SubmodulesAndLfsFiles, find_image_package,
+    BuildChoice, BuildMethod, ExistingCiJobs, FlakeImage, Forge, ForgeRepository, ForgeRepositoryError,
+    GitTagFormat, ReleaseBranch, SubmodulesAndLfsFiles,
 };
 use quorate_system::ci::git;
-use quorate_system::files;
 use quorate_types::error::Error;
 
 use super::private_sigstore::PrivateSigstore;
@@ -15,11 +14,9 @@ use super::search;
 
 /// A git checkout that the files are written for.
 #[derive(Debug, Clone)]
-pub struct ProjectCheckout {
+pub(crate) struct ProjectCheckout {
     /// The top folder.
-    pub top: PathBuf,
-    /// The package of the flake that builds the image, if that is clear.
-    pub package: Option<FlakePackage>,
+    pub(crate) top: PathBuf,
     /// The git tags of its releases.
     pub(crate) tags: GitTagFormat,
 }
@@ -28,7 +25,7 @@ pub struct ProjectCheckout {
 ///
 /// # Errors
 /// If there is none, or git fails.
-pub async fn find_checkout() -> Result<ProjectCheckout, Error> {
+pub(crate) async fn find_checkout() -> Result<ProjectCheckout, Error> {
     let top = git::find_checkout_root()
         .await
         .map_err(|why| Error::undecided("git could not look for a checkout").caused_by(why))?;
@@ -37,22 +34,16 @@ pub async fn find_checkout() -> Result<ProjectCheckout, Error> {
             .hint("run `quorate init` in your project, or run `git init` first")
     })?;
 
-    let flake = files::read_file(&top.join("flake.nix")).unwrap_or_default();
-    let package = find_image_package(&String::from_utf8_lossy(&flake));
     let tags = git::list_git_tags().await;
 
-    Ok(ProjectCheckout {
-        top,
-        package,
-        tags: GitTagFormat::from_existing_tags(tags.iter().map(String::as_str)),
-    })
+    Ok(ProjectCheckout { top, tags: GitTagFormat::from_existing_tags(tags.iter().map(String::as_str)) })
 }
 
 /// The repository of the project, from the remote `origin`.
 ///
 /// # Errors
 /// If there is no such remote, or its web address is unknown.
-pub async fn detect_project_home() -> Result<ForgeRepository, Error> {
+pub(crate) async fn detect_project_home() -> Result<ForgeRepository, Error> {
     const HINT: &str = "name the repository: `--source-uri https://github.com/acme/app`";
 
     let origin = git::find_origin_url().await;

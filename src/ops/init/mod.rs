@@ -16,15 +16,13 @@ mod search;
 mod settings;
 
 pub(crate) use self::detect::DetectedProject;
-pub use self::detect::{ProjectCheckout, detect_project_home, find_checkout};
+pub(crate) use self::detect::{detect_project_home, find_checkout};
 pub(crate) use self::forge_settings::ForgeApi;
 pub(crate) use self::fresh_copies::{FreshCopies, list_forges_with_copies};
 pub(crate) use self::pieces::{ProgramOrigin, pin_published_workflows};
 pub(crate) use self::plan::InitPlan;
-pub use self::plan::{plan_project_files, require_files_absent};
+pub(crate) use self::plan::require_files_absent;
 pub(crate) use self::private_sigstore::PrivateSigstore;
 pub(crate) use self::request::{InitRequest, MissingValue};
 pub(crate) use self::search::{detect_forge, is_named_like_dockerfile};
 pub(crate) use self::settings::InitSettings;
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::init::*;

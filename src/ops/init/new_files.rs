@@ -14,7 +14,7 @@ use quorate_types::error::Error;
 ///
 /// # Errors
 /// When the file exists, or a part of its path is not a folder.
-pub fn check_can_create(checkout_root: &Path, path: &Path) -> Result<(), Error> {
+pub(crate) fn check_can_create(checkout_root: &Path, path: &Path) -> Result<(), Error> {
     let mut current = checkout_root.to_owned();
     for part in path {
         current.push(part);
@@ -39,7 +39,7 @@ pub fn check_can_create(checkout_root: &Path, path: &Path) -> Result<(), Error> 
 ///
 /// # Errors
 /// When a file exists or cannot be written. Then no file is left.
-pub fn create_all_or_none(checkout_root: &Path, new_files: &[GeneratedFile]) -> Result<(), Error> {
+pub(crate) fn create_all_or_none(checkout_root: &Path, new_files: &[GeneratedFile]) -> Result<(), Error> {
     for file in new_files {
         check_can_create(checkout_root, Path::new(file.path))?;
     }

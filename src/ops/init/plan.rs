@@ -312,7 +312,7 @@ fn list_other_builds(
 ///
 /// # Errors
 /// If the policy is not valid, for example because a platform was given twice.
-pub fn plan_project_files(project: &ProjectSettings) -> Result<[GeneratedFile; 2], Error> {
+pub(crate) fn plan_project_files(project: &ProjectSettings) -> Result<[GeneratedFile; 2], Error> {
     let files = project.generate_files();
     let [policy, _] = &files;
     Policy::parse(&policy.text, |file| Err(format!("`{file}` is not expected"))).map_err(|error| {
@@ -325,7 +325,7 @@ pub fn plan_project_files(project: &ProjectSettings) -> Result<[GeneratedFile; 2
 ///
 /// # Errors
 /// If one of them exists.
-pub fn require_files_absent(top: &Path, paths: &[&str]) -> Result<(), Error> {
+pub(crate) fn require_files_absent(top: &Path, paths: &[&str]) -> Result<(), Error> {
     paths.iter().try_for_each(|path| new_files::check_can_create(top, Path::new(path)))
 }
 

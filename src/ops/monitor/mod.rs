@@ -26,8 +26,6 @@ use url::Url;
 
 use self::log_scan::TransparencyLogScan;
 use self::signatures::{self as audit_signatures, SearchFailures};
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::monitor::*;
 use quorate_judge::context::{JudgingContext, VotePurpose};
 
 /// The time between searches for a signature that was not found. Each search reads all images.
@@ -36,32 +34,32 @@ const SEARCH_AGAIN_AFTER: SignedDuration = SignedDuration::from_hours(1);
 const LOG_SWITCHED_OFF_AFTER: SignedDuration = SignedDuration::from_hours(7 * 24);
 
 /// The inputs of `monitor`.
-pub struct MonitorRequest {
+pub(crate) struct MonitorRequest {
     /// The state of the last run.
-    pub state: Option<MonitorState>,
+    pub(crate) state: Option<MonitorState>,
     /// The first entry to read in a log that is not in the state. The default is the end of the log.
-    pub from: Option<u64>,
+    pub(crate) from: Option<u64>,
     /// URLs by log name, which override the URLs in the trusted root.
-    pub addresses: BTreeMap<String, Url>,
+    pub(crate) addresses: BTreeMap<String, Url>,
     /// Checkpoints from other monitors. The current trees must be consistent with them.
-    pub checkpoints: Vec<String>,
+    pub(crate) checkpoints: Vec<String>,
     /// The operators' record of their own signatures.
-    pub record: SignatureRecord,
+    pub(crate) record: SignatureRecord,
     /// Repositories to search in addition to the repositories of the policy.
-    pub places: Vec<Repository>,
+    pub(crate) places: Vec<Repository>,
     /// How long other builders have to agree with an attached vote.
-    pub patience: SignedDuration,
+    pub(crate) patience: SignedDuration,
     /// The delay before a second search for a missing signature. Builders attach a vote shortly after logging
     /// it.
-    pub settle: Duration,
+    pub(crate) settle: Duration,
     /// Whether this is a first run, in which logs without state are expected.
-    pub first: bool,
+    pub(crate) first: bool,
     /// The file to save the state to while logs are read.
-    pub progress: Option<PathBuf>,
+    pub(crate) progress: Option<PathBuf>,
 }
 
 /// Reads the new entries of every log, and accounts for the signatures of builders.
-pub async fn monitor_logs(
+pub(crate) async fn monitor_logs(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,

@@ -70,7 +70,6 @@ pub(crate) use taken_version::find_taken_tag;
 use self::steps::PlannedPromotion;
 use self::taken_version::ReadVersionTags;
 use self::wait::PromotionWait;
-pub use crate::compat::ops::promote::*;
 use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_judge::requirements::build_requirements;
 
@@ -110,21 +109,10 @@ impl From<Error> for PromotionEarlyEnd {
     }
 }
 
-/// Promotes the image.
+/// Promotes the image. A release does not count for a tag whose ceiling it exceeds.
 ///
 /// # Errors
-/// When no decision was reached. Failures after the decision are in the report.
-pub(crate) async fn promote_release(
-    registry: &Registry,
-    policy: &Policy,
-    trusts: &NamedTrusts,
-    request: &PromoteRequest<'_>,
-    messages: &(dyn Messages + Sync),
-) -> Result<PromoteReport, Error> {
-    Box::pin(promote_below_ceilings(registry, policy, trusts, request, TagCeilings::NONE, messages)).await
-}
-
-/// Like [`promote_release`], but a release does not count for a tag whose ceiling it exceeds.
+/// If no decision was reached. Failures after the decision are in the report.
 pub(crate) async fn promote_below_ceilings(
     registry: &Registry,
     policy: &Policy,

@@ -14,17 +14,15 @@ use quorate_storage::outgoing_image::{OutgoingImage, PrepareOptions, not_compres
 use quorate_types::error::Error;
 use quorate_types::oci::reference::ReferenceError;
 use quorate_types::oci::{ImageConfig, NixSystem, Repository, Tag};
-pub use request::{PlatformTagSuffix, PushRequest};
+pub(crate) use request::{PlatformTagSuffix, PushRequest};
 
 use super::early_stop::RefusalOrError;
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::push::*;
 
 /// Sends the image to every target, also after one has failed.
 ///
 /// # Errors
 /// When there is no image, or a tag is not for candidates.
-pub async fn push_image(registry: &Registry, request: &PushRequest) -> Result<PushOutcome, Error> {
+pub(crate) async fn push_image(registry: &Registry, request: &PushRequest) -> Result<PushOutcome, Error> {
     match prepare_and_send_image(registry, request).await {
         Ok(pushed) => Ok(PushOutcome::Pushed(Box::new(pushed))),
         Err(RefusalOrError::Refused(refusal)) => Ok(PushOutcome::Refused(refusal)),

@@ -7,33 +7,33 @@ use quorate_verify::policy::Policy;
 
 /// An image to push, and its targets.
 #[expect(clippy::struct_excessive_bools, reason = "each is an option of its own")]
-pub struct PushRequest {
+pub(crate) struct PushRequest {
     /// The result of the build.
-    pub source: BuildOutput,
+    pub(crate) source: BuildOutput,
     /// Each repository once, with the tags that the image gets there.
-    pub targets: Vec<(Repository, Vec<Tag>)>,
+    pub(crate) targets: Vec<(Repository, Vec<Tag>)>,
     /// The platform suffix to add to each tag.
-    pub suffix: Option<PlatformTagSuffix>,
+    pub(crate) suffix: Option<PlatformTagSuffix>,
     /// The system of the build, if the user named it.
-    pub system: Option<NixSystem>,
+    pub(crate) system: Option<NixSystem>,
     /// How the result of the build is read.
-    pub how: PrepareOptions,
+    pub(crate) how: PrepareOptions,
     /// Whether the user chose no compression. Then layers get gzip, unless the build has its own manifest, or a tag
     /// already names the image in another form.
-    pub usual: bool,
+    pub(crate) usual: bool,
     /// Whether layers are compressed with zstd.
-    pub zstd: bool,
+    pub(crate) zstd: bool,
     /// Whether layers are skipped that this machine has compressed or checked before.
-    pub reuse: bool,
+    pub(crate) reuse: bool,
     /// The policy whose release tags are refused.
-    pub policy: Option<Policy>,
+    pub(crate) policy: Option<Policy>,
     /// Whether to contact no registry.
-    pub dry_run: bool,
+    pub(crate) dry_run: bool,
 }
 
 /// The form of the platform at the end of a tag.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum PlatformTagSuffix {
+pub(crate) enum PlatformTagSuffix {
     /// `amd64`.
     Architecture,
     /// `x86_64-linux`.

@@ -26,9 +26,6 @@ use quorate_verify::offline;
 use quorate_verify::policy::{Policy, ReleaseExpectations, RequiredQuorum, VerdictPurpose, decide};
 
 use self::disagreements::explain_disagreements;
-pub use crate::compat::ops::verify::*;
-#[doc(hidden)]
-pub use crate::compat::renamed::ops::verify::*;
 use quorate_judge::context::{JudgingContext, VotePurpose};
 use quorate_judge::image_parts::{
     locate_manifest, read_parts_without_votes, resolve_current_digest, verify_image_parts,
@@ -69,7 +66,7 @@ impl CheckRequest {
 
 /// Where an image and its votes are read.
 #[derive(Debug, Clone)]
-pub enum VerifySource {
+pub(crate) enum VerifySource {
     /// The registry, with everything that is attached to the image.
     Registry,
     /// Only the offline bundle that is attached to the image.

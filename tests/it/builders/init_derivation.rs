@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use quorate::oci::NixSystem;
-use quorate::project::{Forge, find_image_package};
 use quorate_init::{
     BuildMethod, DerivedSetting, DockerfileBuild, ExistingCiJobs, GitTagFormat, PushingLineKind,
     find_flake_images,
 };
+use quorate_init::{Forge, find_image_package};
+use quorate_types::oci::NixSystem;
 
 const WORKFLOW: &str = ".github/workflows/ship.yml";
 const IMAGE: &str = "ghcr.io/acme/app";

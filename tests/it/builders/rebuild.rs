@@ -8,7 +8,6 @@ use std::process::{Child, Stdio};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate::oci::Digest;
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Fault, Fulcio, Issuer, client, keyless_root};
 use quorate_support::upstream::{UpstreamProject, first_build_detail, list_build_statuses};
@@ -17,6 +16,7 @@ use quorate_support::{
     COMMIT, GITHUB_ISSUER, MAIN_REF, NAR_HASH, ProgramOutput, SOURCE, TestEnv, build_image, clean_command,
     describe_cell,
 };
+use quorate_types::oci::Digest;
 use serde_json::{Value, json};
 
 use super::fake_nix::{FAKE_BUILD, IMAGE, NIX_PRELUDE, new_project, publish_and_vote, publish_candidate};

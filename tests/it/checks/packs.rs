@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::fs;
 
-use quorate::oci::pack::{ImagePart, ImageParts};
 use quorate_bed::image::Image;
 use quorate_bed::{Fault, RegistryOptions, client};
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
 use quorate_types::oci::media_type;
+use quorate_types::oci::pack::{ImagePart, ImageParts};
 use serde_json::{Value, json};
 
 use super::page_cases::record_case;

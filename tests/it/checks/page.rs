@@ -6,15 +6,15 @@ use std::path::PathBuf;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::{SignedDuration, Timestamp};
-use quorate::oci::Digest;
-use quorate::oci::pack::ImageParts;
 use quorate_bed::Tuf;
 use quorate_support::{AMD64, COMMIT, ProgramOutput, Release, SOURCE, TestEnv, describe_cell};
+use quorate_types::oci::Digest;
+use quorate_types::oci::pack::ImageParts;
 use serde_json::{Value, json};
 
 use super::page_cases::{page_data_for, save_case};
-use crate::released::clock::divide_by_clock;
-use crate::released::folders::release_folders;
+use crate::stored::clock::divide_by_clock;
+use crate::stored::folders::release_folders;
 
 const DATA_TAG: &str = r#"<script type="application/json" id="release-v1">"#;
 
@@ -44,7 +44,7 @@ fn read_written_page(env: &TestEnv) -> (String, Value) {
 }
 
 fn compute_view(data: &Value, now: Timestamp) -> Value {
-    serde_json::from_str(&quorate::page::render_view_json(data.to_string().as_bytes(), now)).unwrap()
+    serde_json::from_str(&quorate_report::page::render_view_json(data.to_string().as_bytes(), now)).unwrap()
 }
 
 #[track_caller]

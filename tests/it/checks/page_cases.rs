@@ -7,9 +7,9 @@ use std::path::PathBuf;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
-use quorate::oci::Digest;
-use quorate::oci::pack::ImageParts;
 use quorate_support::TestEnv;
+use quorate_types::oci::Digest;
+use quorate_types::oci::pack::ImageParts;
 use serde_json::{Value, json};
 
 /// The folder for the cases of `crates/page/tests`, if they are wanted.
@@ -37,7 +37,7 @@ pub(super) fn page_data_for(env: &TestEnv, image: &str, pack: &str, policy: &str
     let digest = ImageParts::from_offline_bundle(bundle.clone())
         .map_or(digest.to_owned(), |parts| parts.digest().to_string());
     let mut files = BTreeMap::new();
-    let _ = quorate::edge::files::policy_and(&env.path(policy), |name, bytes| {
+    let _ = quorate_system::files::read_policy_and_files(&env.path(policy), |name, bytes| {
         files.insert(name.to_owned(), STANDARD.encode(bytes));
     });
     let data = json!({

@@ -542,7 +542,8 @@ fn attest_can_state_every_field_that_a_policy_may_require() {
     env.set_rules(&format!("required_fields = [{}]", names.join(", ")));
     assert_eq!(told(0), "counted");
 
-    let bundle = quorate::attestation::Bundle::parse(&fs::read(env.path("bundle.json")).unwrap()).unwrap();
+    let bundle =
+        quorate_verify::attestation::Bundle::parse(&fs::read(env.path("bundle.json")).unwrap()).unwrap();
     let output = bundle.statement().build.to_predicate().unwrap();
     assert_eq!(output["builtAt"], "2026-01-02T03:04:05Z");
     assert_eq!(output["flakeLockHash"], image::digest(b"{}"));

@@ -10,20 +10,20 @@ use std::path::Path;
 use std::sync::OnceLock;
 use std::time::{Duration, SystemTime};
 
-use quorate::attestation::{BuildContent, BuildPredicate, BuildRemarks, Bundle};
-use quorate::edge::registry::{Options as RegistryClientOptions, Referrers, Registry};
-use quorate::edge::sigstore::service::Service as ServiceClient;
-use quorate::edge::sigstore::signer::{KeyPair, KeySource};
-use quorate::edge::sigstore::{log, tsa};
-use quorate::nix::NarHash;
-use quorate::oci::pack::{ImagePart, ImageParts};
-use quorate::oci::{Descriptor, Digest, Manifest, NixSystem, Repository};
 use quorate_bed::image::{self, Image};
 use quorate_bed::{RegistryOptions, client};
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::{Referrers, Registry, RegistryClientOptions};
+use quorate_clients::sigstore::signer::{KeyPair, KeySource};
+use quorate_clients::sigstore::{log, tsa};
 use quorate_support::TestEnv;
+use quorate_types::nix::NarHash;
 use quorate_types::oci::media_type;
+use quorate_types::oci::pack::{ImagePart, ImageParts};
+use quorate_types::oci::{Descriptor, Digest, Manifest, NixSystem, Repository};
 use quorate_vectors::{Case, Claim, ForeignStatement};
 use quorate_verify::attestation::{self, envelope};
+use quorate_verify::attestation::{BuildContent, BuildPredicate, BuildRemarks, Bundle};
 use serde_json::json;
 
 use super::page_cases::{cases_folder, record_case};
@@ -266,7 +266,7 @@ impl CaseRepository<'_> {
         self.env.bed.tsa.set_time(Some(SystemTime::UNIX_EPOCH + Duration::from_secs(seconds)));
         let signer = self.signer(&output.signer);
         let registry = Registry::new(RegistryClientOptions::default()).unwrap();
-        let service = ServiceClient::new(&registry);
+        let service = ServiceClient::with_client(registry.http());
         // A bundle with the annotation of a type that the policy does not name is not even fetched.
         let unsaid = output.kind.is_some() && self.case.expect.ignored.iter().any(|r| r == "predicate-type");
         let annotation = ("dev.sigstore.bundle.predicateType".to_owned(), kind.to_owned());
@@ -277,16 +277,19 @@ impl CaseRepository<'_> {
         self.runtime.block_on(async {
             let message = envelope::pre_auth_encoding(&payload);
             let signature = signer.sign(&message).unwrap();
-            let by = log::By::Key(signer.public());
-            let entry = log::hashedrekord(&service, &rekor.parse().unwrap(), by, &message, &signature)
-                .await
-                .unwrap()
-                .unwrap();
-            let stamp = tsa::stamp(&service, &stamps.parse().unwrap(), &signature).await.unwrap();
+            let by = log::EntryVerifier::Key(signer.public());
+            let submission =
+                log::submit_hashedrekord(&service, &rekor.parse().unwrap(), by, &message, &signature)
+                    .await
+                    .unwrap();
+            let log::LogSubmission::Entry(entry) = submission else {
+                panic!("the log has the entry already")
+            };
+            let stamp = tsa::fetch_timestamp(&service, &stamps.parse().unwrap(), &signature).await.unwrap();
             let bundle = Bundle::from_key_signature(
                 envelope::build_envelope(payload, signature),
                 signer.public(),
-                vec![entry],
+                vec![*entry],
                 vec![stamp],
             );
             let json = bundle.to_json().unwrap();

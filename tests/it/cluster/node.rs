@@ -7,8 +7,8 @@ use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use quorate::cluster::kept::KeptVotes;
 use quorate_bed::{Fault, FaultAction, Registry, RegistryOptions, Tuf, client};
+use quorate_cluster::kept::KeptVotes;
 use quorate_support::waiting::wait_for_expiry;
 use quorate_support::{AMD64, ARM64, OTHER_NAR_HASH, ProgramOutput, TestEnv, quorate_program};
 use quorate_types::oci::media_type;
@@ -106,6 +106,21 @@ fn a_node_pulls_only_approved_images() {
         &[("QUORATE_SETTINGS", "etc"), ("QUORATE_KEEP", "var")],
     );
     assert_eq!(run.exits(1).json()["answer"], "refused");
+}
+
+#[test]
+fn a_former_variable_refuses_images_only_in_enforce_mode() {
+    let node = Node::new();
+    let good = node.env.approved_candidate("git-1", "1");
+    let pull = |value| node.pull_with(&good.reference, &good.digest, &[("QUORATE_EVIDENCE_FROM", value)]);
+    let cause = "QUORATE_EVIDENCE_FROM is now called QUORATE_VOTES_FROM";
+
+    assert!(pull("ghcr.io/acme/votes").exits(0).stdout.contains(cause));
+    assert!(node.next_syslog_line().unwrap().contains(cause));
+
+    node.write("cluster.toml", ENFORCE);
+    assert!(pull("ghcr.io/acme/votes").exits(2).stdout.contains(cause));
+    assert!(pull("").exits(0).stdout.contains("approved"));
 }
 
 #[test]

@@ -195,7 +195,7 @@ fn stored_votes_outlive_the_webhook_and_its_registry() {
     let first = WebhookClient::start(&env);
     block_on(async {
         assert!(!first.review("/mutate", "shop", &pod_with_image(&good.reference)).await["patch"].is_null());
-        let (status, text) = first.get("/heard").await;
+        let (status, text) = first.get("/heard/changes").await;
         assert_eq!(
             (status, text.trim()),
             (405, "the admission webhook only accepts POST requests"),

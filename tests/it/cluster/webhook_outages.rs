@@ -7,8 +7,8 @@ use std::fs;
 use std::process::Command;
 
 use jiff::{SignedDuration, Timestamp};
-use quorate::cluster::kept::KeptVotes;
 use quorate_bed::{Fault, Gate, Tuf};
+use quorate_cluster::kept::KeptVotes;
 use quorate_support::waiting::poll_until;
 use quorate_support::webhook_client::pod_with_image;
 use quorate_support::webhook_replica::WebhookReplica;

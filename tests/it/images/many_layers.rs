@@ -3,9 +3,6 @@
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use quorate::edge::outgoing::Outgoing as OutgoingImage;
-use quorate::edge::registry::Registry as RegistryClient;
-use quorate::oci::Repository;
 use quorate_bed::image::{build_archive, layered_archive};
 use quorate_bed::{Auth, Fault, Gate, RecordedRequest, Registry, RegistryOptions, client};
 use quorate_support::waiting::{wait_until, with_rising_latency};
@@ -197,14 +194,6 @@ fn no_blob_is_uploaded_before_the_tag_is_read() {
     ProgramOutput::wait_for(child).exits(0);
     assert!(list_requests(registry, "POST", UPLOADS).is_empty());
     assert_eq!(env.tag_digest("old"), plain);
-}
-
-/// Programs that use the library spawn these futures. The compiler checks this function.
-#[expect(dead_code, reason = "it only has to compile")]
-fn assert_futures_are_send(image: OutgoingImage, registry: &RegistryClient, repository: &Repository) {
-    fn assert_send(_: impl Send) {}
-    assert_send(image.send_blobs(registry, repository, &[]));
-    assert_send(image.compress_with_gzip(Some((registry, repository))));
 }
 
 #[test]

@@ -5,9 +5,9 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use std::path::Path;
 
 use proptest::prelude::*;
-use quorate::edge::image::tree::nar_hash as compute_nar_hash;
-use quorate::nix::NarHash;
-use quorate::oci::Digest;
+use quorate_storage::tree::compute_nar_hash;
+use quorate_types::nix::NarHash;
+use quorate_types::oci::Digest;
 
 #[derive(Debug, Clone)]
 enum Node {

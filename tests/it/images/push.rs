@@ -6,11 +6,11 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 
-use quorate::edge::image::built::Built as BuildOutput;
-use quorate::edge::image::outgoing::{How as PrepareOptions, Outgoing as OutgoingImage};
-use quorate::edge::registry::{Options as RegistryClientOptions, Registry};
 use quorate_bed::image::{self, Image};
 use quorate_bed::{Fault, client};
+use quorate_clients::registry::{Registry, RegistryClientOptions};
+use quorate_storage::build_output::BuildOutput;
+use quorate_storage::outgoing_image::{OutgoingImage, PrepareOptions};
 use quorate_support::{AMD64, ARM64, COMMIT, TestEnv, build_image};
 use ruzstd::encoding::{CompressionLevel, compress_to_vec};
 use serde_json::{Value, json};

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use quorate_support::{ProgramOutput, TestEnv};
 
-use crate::released::command_line::{all_commands, help, run};
+use super::help_pages::{all_commands, help, run};
 
 #[test]
 fn each_duration_accepts_seconds_and_minutes() {

@@ -6,7 +6,7 @@ use std::process::Output;
 
 use quorate_support::{ProgramOutput, clean_command, quorate_program};
 
-use crate::released::command_line::complete_help;
+use super::help_pages::complete_help;
 
 fn quorate(words: &[&str]) -> Output {
     clean_command(quorate_program()).args(words).output().unwrap()

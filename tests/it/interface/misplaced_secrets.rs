@@ -7,7 +7,7 @@ use data_encoding::BASE64;
 use quorate_bed::{ClosedPort, Fault};
 use quorate_support::{COMMIT, NAR_HASH, ProgramOutput, TestEnv, build_image};
 
-use crate::released::command_line::{all_commands, complete_help};
+use super::help_pages::{all_commands, complete_help};
 
 const TOKEN: &str = "canary-of-a-login";
 

@@ -6,11 +6,11 @@
 use std::fs;
 use std::path::Path;
 
-use quorate::policy::Policy;
 use quorate_bed::Fault;
 use quorate_support::schema::{SCHEMA_ID_PREFIX, read_schemas, schema_file_for, validate_document};
 use quorate_support::source_tree::list_folder;
 use quorate_support::{AMD64, TestEnv};
+use quorate_verify::policy::Policy;
 use serde_json::Value;
 
 #[test]

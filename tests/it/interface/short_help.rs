@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use super::help_pages::{all_commands, run};
 use super::texts::{read, split_into_words};
-use crate::released::command_line::{all_commands, run};
 
 const FIRST_PAGES: [&str; 5] =
     ["README.md", "docs/README.md", "docs/install.md", "docs/first-release.md", "docs/guides/init.md"];

@@ -11,13 +11,13 @@ use base64::engine::general_purpose::STANDARD;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use jiff::{SignedDuration, Timestamp};
-use quorate::oci::Digest;
 use quorate_bed::{
     Auth, Bystander, CannedResponse, ClosedPort, Fault, FaultAction, Registry, RegistryOptions, RekorV1,
     RekorV2, client, image, keyless_root,
 };
 use quorate_support::waiting::poll_until;
 use quorate_support::{AMD64, ProgramOutput, Release, TestEnv, clean_command};
+use quorate_types::oci::Digest;
 use quorate_types::oci::media_type;
 use serde_json::{Value, json};
 

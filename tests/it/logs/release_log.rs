@@ -541,7 +541,7 @@ fn the_policy_decides_if_the_log_cannot_be_reached() {
 
     // Without the proof, the policy decides again.
     let mut parts = read_pack(&log_env.env, "pack.json");
-    parts.children.retain(|_, part| part.media_type != quorate::oci::media_type::LOG_PROOF);
+    parts.children.retain(|_, part| part.media_type != quorate_types::oci::media_type::LOG_PROOF);
     log_env.env.write("pack.json", parts.to_offline_bundle().unwrap().bytes());
     assert_eq!(log_env.env.quorate(&offline).exits(0).json()["notes"][1]["code"], "log-missed");
     record();

@@ -8,14 +8,16 @@ use std::sync::{Arc, OnceLock};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use quorate::attestation::{BuildContent, BuildPredicate, BuildRemarks, Bundle, Statement, StatementClaim};
-use quorate::edge::sigstore::signer::KeyPair;
-use quorate::oci::{Digest, NixSystem};
 use quorate_bed::image::{self, Image};
+use quorate_clients::sigstore::signer::KeyPair;
 use quorate_support::{NAR_HASH, TestEnv};
 use quorate_types::limits::{MAX_BYTES_IN_MEMORY, MAX_REFERRERS};
 use quorate_types::oci::media_type;
+use quorate_types::oci::{Digest, NixSystem};
 use quorate_verify::attestation::envelope;
+use quorate_verify::attestation::{
+    BuildContent, BuildPredicate, BuildRemarks, Bundle, Statement, StatementClaim,
+};
 use serde_json::{Value, json};
 
 use super::memory_limit::{assert_bounded, index_bytes, write_response};

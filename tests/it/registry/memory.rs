@@ -115,7 +115,7 @@ fn json_that_grows_when_it_is_read() {
 fn many_large_children() {
     let env = TestEnv::start();
     // 32 images whose manifests and configurations have the maximum size.
-    let digest = |bytes: &[u8]| quorate::oci::Digest::of(bytes).to_string();
+    let digest = |bytes: &[u8]| quorate_types::oci::Digest::of(bytes).to_string();
     let padding = "a".repeat(4 * MIB - 20_000);
     let pieces: Vec<(String, Vec<u8>)> = (0..32)
         .flat_map(|n| {
@@ -220,8 +220,8 @@ fn a_flood_of_evidence() {
     // Different bundles of the maximum size.
     let release = env.assemble_candidate("candidate", "hello");
     let subject = &release.images[0];
-    let repository: quorate::oci::Repository = env.repository().parse().unwrap();
-    let descriptor = quorate::oci::Descriptor::from_content(image::MANIFEST, &subject.manifest);
+    let repository: quorate_types::oci::Repository = env.repository().parse().unwrap();
+    let descriptor = quorate_types::oci::Descriptor::from_content(image::MANIFEST, &subject.manifest);
     let runtime = tokio::runtime::Runtime::new().unwrap();
     runtime.block_on(async {
         for n in 0..30 {

@@ -1,9 +1,9 @@
 //! Releases on the imitation of Quay.
 
-use quorate::oci::Digest;
 use quorate_bed::{CannedResponse, Fault, FaultAction, Gate, RegistryOptions, RegistryProduct};
 use quorate_clients::registry::Referrers;
 use quorate_support::waiting::poll_until;
+use quorate_types::oci::Digest;
 use serde_json::json;
 use snapbox::str;
 

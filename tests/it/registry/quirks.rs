@@ -1,9 +1,9 @@
 //! Peculiarities of registries that quorate copes with.
 
-use quorate::edge::registry::Error as RegistryError;
-use quorate::oci::Digest;
 use quorate_bed::{CannedResponse, Fault, FaultAction, Registry, RegistryOptions, client, image};
+use quorate_clients::registry::RegistryError;
 use quorate_support::{AMD64, ARM64, Release, TestEnv};
+use quorate_types::oci::Digest;
 use quorate_types::oci::media_type;
 use serde_json::json;
 

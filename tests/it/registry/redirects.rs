@@ -1,8 +1,8 @@
 //! Redirects to other hosts: to a regional registry, as on registry.k8s.io, or to the storage of blobs.
 
-use quorate::edge::registry::Referrers;
 use quorate_bed::waiting::with_rising_timeout;
 use quorate_bed::{CannedResponse, ClosedPort, Fault, FaultAction, Registry, RegistryOptions};
+use quorate_clients::registry::Referrers;
 use quorate_support::{ProgramOutput, TestEnv};
 use quorate_types::oci::Repository;
 

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use quorate::edge::registry::{Error as RegistryError, Untagged as UntagResult};
-use quorate::edge::tags::{CandidateTag, remove_candidate as remove_candidate_tag, write_candidates};
-use quorate::error::Error;
-use quorate::oci::{Digest, ImageIndex, Repository, Tag};
 use quorate_bed::{CannedResponse, Fault, FaultAction, Registry as Bed, RegistryOptions, client};
+use quorate_clients::registry::tag_writer::{CandidateTag, TagRemover, write_candidate_tags};
+use quorate_clients::registry::{RegistryError, UntagResult};
+use quorate_types::error::Error;
 use quorate_types::oci::media_type;
+use quorate_types::oci::{Digest, ImageIndex, Repository, Tag};
 
 use super::support::*;
 
@@ -46,9 +46,11 @@ async fn write_tags(
     bed: &Bed,
     tags: &[CandidateTag],
     index: &ImageIndex,
-) -> Result<(), quorate::error::Error> {
+) -> Result<(), quorate_types::error::Error> {
     let written =
-        write_candidates(&anonymous_client(), &repository(bed), tags, media_type::INDEX, index.bytes()).await;
+        write_candidate_tags(&anonymous_client(), &repository(bed), tags, media_type::INDEX, index.bytes())
+            .await
+            .results;
     assert_eq!(written.len(), tags.len());
     written.into_iter().collect()
 }
@@ -370,9 +372,10 @@ async fn removing_a_tag_keeps_its_manifest() {
     let (registry, repository) = (logged_in_client(&bed), repository(&bed));
     let tag = candidate_tag("v1");
     let other = Digest::of(b"other");
-    let found = remove_candidate_tag(&registry, &repository, &tag, other).await.unwrap();
+    let found = TagRemover::new(&registry, &repository).remove_candidate_tag(&tag, other).await.unwrap();
     assert_eq!(found, UntagResult::Elsewhere(subject.digest));
-    let found = remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap();
+    let found =
+        TagRemover::new(&registry, &repository).remove_candidate_tag(&tag, subject.digest).await.unwrap();
     assert_eq!(found, UntagResult::Done);
     // The manifest is pushed under its digest before the tag is removed.
     let held = format!("PUT /v2/acme/app/manifests/{}", subject.digest);
@@ -382,7 +385,8 @@ async fn removing_a_tag_keeps_its_manifest() {
     assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap(), [].into());
     // One token covers all requests.
     assert_eq!(response_statuses(&bed, "GET", "/token"), [200]);
-    let found = remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap();
+    let found =
+        TagRemover::new(&registry, &repository).remove_candidate_tag(&tag, subject.digest).await.unwrap();
     assert_eq!(found, UntagResult::Absent);
 }
 
@@ -390,7 +394,7 @@ async fn removing_a_tag_keeps_its_manifest() {
 async fn remove_in_vain(bed: &Bed) -> Result<UntagResult, Error> {
     let (subject, registry, repository) = (push_subject(bed), anonymous_client(), repository(bed));
     let tag = candidate_tag("v1");
-    let result = remove_candidate_tag(&registry, &repository, &tag, subject.digest).await;
+    let result = TagRemover::new(&registry, &repository).remove_candidate_tag(&tag, subject.digest).await;
 
     assert_eq!(tag_digest(bed, "v1"), Some(subject.digest.to_string()));
     assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap(), [tag.tag().clone()].into());
@@ -419,8 +423,10 @@ async fn a_registry_that_finds_nothing_to_delete_keeps_one_probe() {
     bed.add_fault(Fault::manifest_unknown().method("DELETE"));
 
     for _ in 0..2 {
-        let result =
-            remove_candidate_tag(&registry, &repository, &candidate_tag("v1"), subject.digest).await.unwrap();
+        let result = TagRemover::new(&registry, &repository)
+            .remove_candidate_tag(&candidate_tag("v1"), subject.digest)
+            .await
+            .unwrap();
         assert!(matches!(&result, UntagResult::Cannot(reply) if reply.status == 404), "{result:?}");
         assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap().len(), 2);
     }
@@ -457,11 +463,11 @@ async fn a_registry_may_delete_only_tags() {
     // The first probe cannot remove its tag, so the second one does.
     bed.add_fault(Fault::status(500).method("DELETE").path(".probe").skip(1).times(4));
     let tag = candidate_tag("v1");
-    remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap_err();
+    TagRemover::new(&registry, &repository).remove_candidate_tag(&tag, subject.digest).await.unwrap_err();
     assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap().len(), 2);
 
     assert_eq!(
-        remove_candidate_tag(&registry, &repository, &tag, subject.digest).await.unwrap(),
+        TagRemover::new(&registry, &repository).remove_candidate_tag(&tag, subject.digest).await.unwrap(),
         UntagResult::Done
     );
     assert_eq!(registry.list_tags(&repository).await.unwrap().unwrap(), [].into());

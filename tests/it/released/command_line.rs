@@ -2,59 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use quorate_support::{clean_command, quorate_program};
-
 use super::facts::{Facts, add_facts};
-use crate::interface::renamed_options::RENAMED;
+use crate::interface::help_pages::{all_commands, complete_help, lines_below, run};
 
 /// In the file of facts, this name replaces the command if all commands have an option.
 const EVERY_COMMAND: &str = "*";
 const COMMAND: &str = "is a command";
-/// The headings above the commands.
-const HEADINGS: [&str; 5] = ["Commands", "Release", "Check", "Cluster", "More"];
-
-pub(crate) fn run(words: &[&str]) -> (String, String) {
-    let output = clean_command(quorate_program()).args(words).output().unwrap();
-    [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap()).into()
-}
-
-pub(crate) fn help(command: &str) -> String {
-    run(&command.split(' ').skip(1).chain(["--help"]).collect::<Vec<_>>()).0
-}
-
-/// The help with all variables, and with the descriptions of the options of every command. It has them while they are set.
-pub(crate) fn complete_help(command: &str) -> String {
-    let brief = help(command);
-    let words = brief.split(|character: char| !character.is_ascii_lowercase() && character != '-');
-    let options = words.filter_map(|word| word.strip_prefix("--"));
-    let variables = options.map(|name| (format!("QUORATE_{}", name.to_uppercase().replace('-', "_")), ""));
-
-    let mut program = clean_command(quorate_program());
-    let output = program.args(command.split(' ').skip(1)).arg("--help").envs(variables).output().unwrap();
-    String::from_utf8(output.stdout).unwrap()
-}
-
-/// The lines of the help below a heading.
-fn lines_below<'a>(help: &'a str, heading: &str) -> impl Iterator<Item = &'a str> {
-    let (_, rest) = help.split_once(&format!("\n{heading}:\n")).unwrap_or_default();
-    rest.lines().take_while(|line| line.is_empty() || line.starts_with(' '))
-}
-
-/// The full name of each command, such as `quorate key generate`.
-pub(crate) fn all_commands() -> Vec<String> {
-    let mut all = vec!["quorate".to_owned()];
-    let mut next = 0;
-    while let Some(command) = all.get(next).cloned() {
-        let help = help(&command);
-        let listed = HEADINGS.into_iter().flat_map(|heading| lines_below(&help, heading));
-        let named = listed.filter(|line| line.starts_with("  ") && !line.starts_with("   "));
-        let names = named.filter_map(|line| line.split_whitespace().next()).filter(|name| *name != "help");
-        all.extend(names.map(|name| format!("{command} {name}")));
-        next += 1;
-    }
-    all
-}
-
 /// The options that can be repeated. `--help` does not show this, but the completions for zsh do.
 fn repeatable_options(command: &str, completions: &str) -> BTreeSet<String> {
     let section = match command.rsplit_once(' ') {
@@ -150,27 +103,6 @@ pub(crate) fn current_facts() -> Facts {
         }
     }
     facts
-}
-
-/// The facts under today's names. `interface::former_names` tests that the released names mean the same.
-pub(crate) fn rename_facts(facts: Facts) -> Facts {
-    let rename = |(thing, what): (String, BTreeSet<String>)| {
-        let Some(renamed) = RENAMED.iter().find(|renamed| what.contains(renamed.former.1)) else {
-            return (thing, what.iter().map(|fact| fact.replace("[SYSTEM=]", "[PLATFORM=]")).collect());
-        };
-
-        let facts = what.iter().map(|fact| fact.replace(renamed.former.1, renamed.today.1));
-        let facts = facts.map(|fact| fact.replace("takes `pack`", "takes `offline-bundle`"));
-        (thing.replace(renamed.former.0, renamed.today.0), facts.collect())
-    };
-    facts.into_iter().map(rename).collect()
-}
-
-/// Whether the command still accepts an option that its help no longer shows.
-pub(crate) fn is_still_accepted(thing: &str) -> bool {
-    let words: Vec<&str> = thing.split(' ').skip(1).collect();
-    let unknown = format!("unexpected argument '{}'", words.last().unwrap_or(&""));
-    words.last().is_some_and(|word| word.starts_with("--")) && !run(&words).1.contains(&unknown)
 }
 
 /// Lists an option only once if all commands have it.

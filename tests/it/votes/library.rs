@@ -1,12 +1,11 @@
-//! `quorate::Verifier` agrees with `quorate verify`, and the earlier functions approve nothing with an incomplete trust.
+//! `quorate::Verifier` agrees with `quorate verify`.
 
 use quorate::Verifier;
-use quorate::attestation::{Bundle, NamedTrusts, SigstoreTrust};
-use quorate::edge::{files, registry};
-use quorate::error::ErrorKind;
-use quorate::ops::verify::{self, VerifyRequest, VerifySource};
+use quorate::error::{Error, ErrorKind};
 use quorate_bed::Fault;
 use quorate_support::{AMD64, OTHER_NAR_HASH, Release, TestEnv};
+use quorate_system::files;
+use quorate_verify::attestation::{Bundle, NamedTrusts, SigstoreTrust};
 
 use crate::runtime::block_on;
 
@@ -25,8 +24,8 @@ fn dissent(env: &TestEnv, release: &Release, more: &[&str]) {
     env.attest(release, "basement", AMD64.1, &[&["--nar-hash", OTHER_NAR_HASH], more].concat()).exits(0);
 }
 
-fn to_exit_code<T>(result: &Result<T, quorate::error::Error>) -> i32 {
-    match result.as_ref().map_err(quorate::error::Error::kind) {
+fn to_exit_code<T>(result: &Result<T, Error>) -> i32 {
+    match result.as_ref().map_err(Error::kind) {
         Ok(_) => 0,
         Err(ErrorKind::No) => 1,
         Err(ErrorKind::Request) => 2,
@@ -34,7 +33,7 @@ fn to_exit_code<T>(result: &Result<T, quorate::error::Error>) -> i32 {
     }
 }
 
-async fn load_verifier(env: &TestEnv) -> Result<Verifier, quorate::error::Error> {
+async fn load_verifier(env: &TestEnv) -> Result<Verifier, Error> {
     Verifier::load_with_trusted_root(env.path("quorate.toml"), env.path("root.json")).await
 }
 
@@ -45,7 +44,7 @@ fn assert_both_exit_with(env: &TestEnv, image: &str, exit_code: i32) {
     assert_eq!(to_exit_code(&result), exit_code, "{result:?}");
 }
 
-/// The default trust, as a caller of the earlier functions creates it.
+/// The default trust, without the requirements of the policy.
 fn load_only_default_trust(env: &TestEnv) -> NamedTrusts {
     quorate::init().unwrap();
     NamedTrusts::from_default_trust(
@@ -53,33 +52,10 @@ fn load_only_default_trust(env: &TestEnv) -> NamedTrusts {
     )
 }
 
-/// Whether `ops::verify::run` approves the release. `None` if it decides nothing.
-fn judge_with_only_default_trust(env: &TestEnv) -> Option<bool> {
-    let trusts = load_only_default_trust(env);
-    let policy = files::policy(&env.path("quorate.toml")).unwrap();
-    let request = VerifyRequest {
-        image: env.reference("1.0.1").parse().unwrap(),
-        source: VerifySource::Registry,
-        evidence_from: Vec::new(),
-        bundles: files::Bundles::default(),
-        platforms: [].into(),
-        raised: None,
-        commit: None,
-        explain: false,
-    };
-
-    let result = block_on(async {
-        let client = registry::Registry::new(registry::Options::default()).unwrap();
-        verify::run(&client, &policy, &trusts, &request).await
-    });
-    result.ok().map(|verified| verified.verdict.approval().is_some())
-}
-
 #[test]
 fn an_approved_image_is_returned_by_its_digest() {
     let (env, release) = released_version();
     assert_both_exit_with(&env, &env.reference("1.0.1"), 0);
-    assert_eq!(judge_with_only_default_trust(&env), Some(true));
 
     // A service verifies in tasks of its own.
     let name = format!("docker://{}/Acme/app:1.0.1", env.host());
@@ -95,12 +71,10 @@ fn a_dissent_refuses_under_any_trust() {
     let (env, release) = released_version();
     dissent(&env, &release, &[]);
     assert_both_exit_with(&env, &env.reference("1.0.1"), 1);
-    assert_eq!(judge_with_only_default_trust(&env), Some(false));
 
     env.edit_policy("\"Acme\"", "\"Acme\"\ntrust = \"lab\"");
     env.add_rules("[trust.lab]\ntrusted_root = \"root.json\"");
     assert_both_exit_with(&env, &env.reference("1.0.1"), 1);
-    assert_eq!(judge_with_only_default_trust(&env), None);
 }
 
 #[test]
@@ -116,11 +90,9 @@ fn the_trusted_root_of_the_policy_applies() {
     env.write("named.json", std::fs::read(env.path("root.json")).unwrap());
     env.add_rules("[trust.default]\ntrusted_root = \"named.json\"");
     assert_both_exit_with(&env, &env.reference("1.0.1"), 0);
-    assert_eq!(judge_with_only_default_trust(&env), Some(true));
 
     env.write("named.json", TestEnv::start().bed.trusted_root().to_string());
     assert_both_exit_with(&env, &env.reference("1.0.1"), 1);
-    assert_eq!(judge_with_only_default_trust(&env), None);
 }
 
 #[test]
@@ -128,7 +100,6 @@ fn the_number_of_logs_in_the_policy_applies() {
     let (env, _) = released_version();
     env.add_rules("[trust.default]\nlogs = 2");
     assert_both_exit_with(&env, &env.reference("1.0.1"), 3);
-    assert_eq!(judge_with_only_default_trust(&env), None);
 }
 
 #[test]
@@ -138,8 +109,9 @@ fn a_weaker_trust_verifies_no_single_bundle() {
     let bundle = Bundle::parse(&std::fs::read(env.path("vote.json")).unwrap()).unwrap();
     let trusts = load_only_default_trust(&env);
     let is_verified = || {
-        let policy = files::policy(&env.path("quorate.toml")).unwrap();
-        quorate::attestation::verify::verify_attestation(&bundle, policy.accepted_signers(&trusts)).is_ok()
+        let policy = files::read_policy(&env.path("quorate.toml")).unwrap();
+        quorate_verify::attestation::verify::verify_attestation(&bundle, policy.accepted_signers(&trusts))
+            .is_ok()
     };
 
     assert!(is_verified());

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use quorate::oci::Descriptor;
 use quorate_bed::{RegistryOptions, client, image};
 use quorate_support::webhook_client::{WebhookClient, pod_with_image};
 use quorate_support::{AMD64, TestEnv};
+use quorate_types::oci::Descriptor;
 use quorate_types::oci::media_type;
 use quorate_verify::attestation::predicate::{BUILD_V1, DISSENT_V1};
 use serde_json::{Value, json};
@@ -104,8 +104,10 @@ fn a_cluster_reads_more_votes_than_its_share_of_the_memory() {
     let subject = &release.images[0];
     for byte in 0..4 {
         let bundle = vec![byte; 600_000];
-        let client =
-            quorate::edge::registry::Registry::new(quorate::edge::registry::Options::default()).unwrap();
+        let client = quorate_clients::registry::Registry::new(
+            quorate_clients::registry::RegistryClientOptions::default(),
+        )
+        .unwrap();
         let subject = Descriptor::from_content(media_type::MANIFEST, &subject.manifest);
         let (repository, slot) = (env.repository().parse().unwrap(), "github".parse().unwrap());
         block_on(client.attach_bundle(true, &repository, &subject, &slot, &bundle, BTreeMap::new())).unwrap();

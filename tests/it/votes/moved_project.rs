@@ -87,7 +87,8 @@ fn only_verified_votes_and_listed_sources_are_joined() {
         let options = ["--source-uri", source, "--vote-out", "vote.json", "--no-attach"];
         env.attest(release, "basement", AMD64.1, &options).exits(0);
         let bundle =
-            quorate::attestation::Bundle::parse(&std::fs::read(env.path("vote.json")).unwrap()).unwrap();
+            quorate_verify::attestation::Bundle::parse(&std::fs::read(env.path("vote.json")).unwrap())
+                .unwrap();
         bundle.statement().build.source_uri.clone().unwrap()
     };
 

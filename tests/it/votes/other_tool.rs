@@ -1,13 +1,13 @@
 //! Attestations that another tool has signed.
 
-use quorate::attestation::Bundle;
-use quorate::edge::registry::Options as RegistryClientOptions;
-use quorate::edge::sigstore::service::Service as ServiceClient;
-use quorate::edge::sigstore::signer::{KeyPair, KeySource};
-use quorate::edge::sigstore::{log, tsa};
-use quorate::oci::{Digest, Manifest};
 use quorate_bed::image;
+use quorate_clients::http::service::ServiceClient;
+use quorate_clients::registry::{Registry, RegistryClientOptions};
+use quorate_clients::sigstore::signer::{KeyPair, KeySource};
+use quorate_clients::sigstore::{log, tsa};
 use quorate_support::TestEnv;
+use quorate_types::oci::{Digest, Manifest};
+use quorate_verify::attestation::Bundle;
 use quorate_verify::attestation::envelope;
 
 /// Signs a statement of another tool with the key of a builder, and attaches it to an image.
@@ -28,20 +28,19 @@ pub(crate) fn attach_statement(
     let payload = payload.to_string().into_bytes();
     let key = KeySource::File(env.path(&format!("{builder}.key")));
     let signer = KeyPair::load(&key, "").unwrap();
-    let service = ServiceClient::new(
-        &quorate::edge::registry::Registry::new(RegistryClientOptions::default()).unwrap(),
-    );
+    let registry = Registry::new(RegistryClientOptions::default()).unwrap();
+    let service = ServiceClient::with_client(registry.http());
     let (rekor, stamps) = (env.bed.log.url().parse().unwrap(), env.bed.tsa.url().parse().unwrap());
     tokio::runtime::Runtime::new().unwrap().block_on(async {
         let message = envelope::pre_auth_encoding(&payload);
         let signature = signer.sign(&message).unwrap();
-        let by = log::By::Key(signer.public());
-        let entry = log::hashedrekord(&service, &rekor, by, &message, &signature).await.unwrap().unwrap();
-        let stamp = tsa::stamp(&service, &stamps, &signature).await.unwrap();
+        let by = log::EntryVerifier::Key(signer.public());
+        let submission = log::submit_hashedrekord(&service, &rekor, by, &message, &signature).await.unwrap();
+        let log::LogSubmission::Entry(entry) = submission else { panic!("the log has the entry already") };
+        let stamp = tsa::fetch_timestamp(&service, &stamps, &signature).await.unwrap();
         let sealed = envelope::build_envelope(payload, signature);
         let bundle =
-            Bundle::from_key_signature(sealed, signer.public(), vec![entry], vec![stamp]).to_json().unwrap();
-        let registry = quorate::edge::registry::Registry::new(RegistryClientOptions::default()).unwrap();
+            Bundle::from_key_signature(sealed, signer.public(), vec![*entry], vec![stamp]).to_json().unwrap();
         let subject = Manifest::parse(image.manifest.clone()).unwrap().descriptor();
         let kind = [("dev.sigstore.bundle.predicateType".to_owned(), predicate_type.to_owned())].into();
         let (repository, slot) = (env.repository().parse().unwrap(), builder.parse().unwrap());

@@ -2,8 +2,8 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use quorate::attestation::{NamedTrusts, SigstoreTrust, TransparencyRequirement};
 use quorate_support::{COMMIT, ProgramOutput, Release, TestEnv, run_git};
+use quorate_verify::attestation::{NamedTrusts, SigstoreTrust, TransparencyRequirement};
 use serde_json::{Value, json};
 
 const ALL_SERVICES: &[&str] = &["QUORATE_TRUSTED_ROOT", "QUORATE_REKOR_URL", "QUORATE_TSA_URL"];

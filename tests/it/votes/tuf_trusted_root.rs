@@ -575,22 +575,24 @@ fn an_unreadable_entry_of_a_trusted_root_is_reported_and_ignored() {
 }
 
 #[test]
-fn the_library_returns_the_signing_config_with_a_filled_cache() {
-    use quorate::edge::registry::{Options, Registry};
-    use quorate::edge::trust::{Roots, TrustSource};
+fn the_loader_returns_the_signing_config_with_a_filled_cache() {
+    use quorate_clients::registry::{Registry, RegistryClientOptions};
+    use quorate_clients::sigstore::trust::{TrustedRootLoader, TrustedRootLocation};
 
     quorate::init().unwrap();
     let env = TestEnv::start();
     let tuf = Tuf::start(&env.bed.trusted_root());
     tuf.publish_signing_config(&serde_json::json!({}));
-    let source = TrustSource::Tuf { url: tuf.url().parse().unwrap(), root: tuf.first_root() };
+    let source = TrustedRootLocation::Tuf { url: tuf.url().parse().unwrap(), root: tuf.first_root() };
 
     tokio::runtime::Runtime::new().unwrap().block_on(async {
-        let registry = Registry::new(Options::default()).unwrap();
-        let loader = Roots::new(&registry, false).with_cache(&env.path("tuf"), std::time::Duration::MAX);
+        let registry = Registry::new(RegistryClientOptions::default()).unwrap();
+        let loader = TrustedRootLoader::with_client(registry.http(), false)
+            .with_cache(&env.path("tuf"), std::time::Duration::MAX);
         for _ in 0..2 {
-            let (_, config) = loader.load_with_signing_config(&source, |_| {}).await.unwrap();
-            assert_eq!(config.as_deref(), Some(&b"{}"[..]));
+            let files =
+                loader.load_files(&source, true, &quorate_system::messages::NoMessages).await.unwrap();
+            assert_eq!(files.signing_config.as_deref(), Some(&b"{}"[..]));
         }
     });
 }

@@ -10,7 +10,6 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use libtest_mimic::Trial;
-use quorate::oci::NixSystem;
 use quorate_bed::RegistryOptions;
 use quorate_bed::image::{Image, minimal_elf};
 use quorate_support::peers::project::{
@@ -19,6 +18,7 @@ use quorate_support::peers::project::{
 use quorate_support::peers::registries::{RealRegistry, RegistryAccess};
 use quorate_support::peers::{Peer, Peers};
 use quorate_support::{ProgramOutput, TestEnv, build_image, clean_command, run_git, variables_of};
+use quorate_types::oci::NixSystem;
 use serde_json::{Value, json};
 
 /// The repository of this project.

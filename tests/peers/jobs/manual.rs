@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use quorate::policy::Glob;
+use quorate_verify::policy::Glob;
 
 const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/docs");
 /// The set-ups of CI jobs that no guide recommends.

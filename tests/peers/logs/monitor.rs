@@ -4,7 +4,6 @@ use std::fs;
 use std::path::Path;
 
 use libtest_mimic::Trial;
-use quorate::attestation::PublicKey;
 use quorate_bed::{Registry, RegistryOptions, client, image};
 use quorate_support::clean_command;
 use quorate_support::peers::process::{ServerProcess, free_address};
@@ -13,6 +12,7 @@ use quorate_support::peers::project::{
 };
 use quorate_support::peers::services::{LOG_ORIGIN, SigstoreServices};
 use quorate_support::peers::{Peer, Peers};
+use quorate_verify::attestation::PublicKey;
 use serde_json::Value;
 
 pub(crate) fn trials(peers: &Peers) -> Vec<Trial> {

@@ -8,12 +8,14 @@ use std::fs;
 use std::path::Path;
 
 use libtest_mimic::Trial;
-use quorate::attestation::identity::{CertificateClaim, SubjectAlternativeName};
-use quorate::attestation::signer::SanPattern;
-use quorate::attestation::verify::{VerifiedSignature, verify_signature};
-use quorate::attestation::{AcceptedSigner, Bundle, CertificateMatcher, RawBundle, Signer, SigstoreTrust};
-use quorate::reason::Reason;
 use quorate_support::peers::{Peer, Peers};
+use quorate_types::reason::Reason;
+use quorate_verify::attestation::identity::{CertificateClaim, SubjectAlternativeName};
+use quorate_verify::attestation::signer::SanPattern;
+use quorate_verify::attestation::verify::{VerifiedSignature, verify_signature};
+use quorate_verify::attestation::{
+    AcceptedSigner, Bundle, CertificateMatcher, RawBundle, Signer, SigstoreTrust,
+};
 use serde_json::Value;
 use sigstore_trust_root::SIGSTORE_PRODUCTION_TRUSTED_ROOT;
 

@@ -14,13 +14,13 @@ use std::{env, fs};
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, STANDARD_NO_PAD, URL_SAFE};
 use libtest_mimic::Trial;
-use quorate::attestation::verify::verify_attestation;
-use quorate::attestation::{
-    AcceptedSigner, Bundle, CertificateIdentity, CertificateMatcher, PublicKey, SigstoreTrust,
-};
 use quorate_support::clean_command;
 use quorate_support::peers::project::combined_output;
 use quorate_support::peers::{Peer, Peers};
+use quorate_verify::attestation::verify::verify_attestation;
+use quorate_verify::attestation::{
+    AcceptedSigner, Bundle, CertificateIdentity, CertificateMatcher, PublicKey, SigstoreTrust,
+};
 use serde_json::{Value, json};
 
 use super::keyless;

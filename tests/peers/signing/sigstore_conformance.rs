@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Parser;
 use p256::ecdsa::signature::hazmat::PrehashVerifier as _;
-use quorate::attestation::provider::RING;
+use quorate_verify::attestation::provider::RING;
 use sigstore_crypto::{CryptoProvider, HashContext, SigningScheme};
 use sigstore_trust_root::{SigstoreInstance, TrustedRoot};
 use sigstore_types::{Artifact, Bundle, DerPublicKey, HashAlgorithm, Sha256Hash};

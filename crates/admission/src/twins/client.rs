@@ -28,14 +28,9 @@ pub(crate) async fn resolve_replica_addresses(name: &str, deadline: Instant) -> 
     addresses.into_iter().take(MAX_REPLICAS).collect()
 }
 
-/// Why a replica returned no data.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum ReplicaError {
-    /// The replica has an older version, which does not know the path.
-    UnknownPath,
-    /// There is no connection, or the response is late, too large or an error.
-    NoAnswer,
-}
+/// There is no connection to a replica, or its response is late, too large or an error.
+#[derive(Debug)]
+pub(crate) struct NoAnswer;
 
 /// A client that proves that it is a replica, and only connects to replicas.
 pub(crate) struct ReplicaClient {
@@ -70,15 +65,14 @@ impl ReplicaClient {
         path: &str,
         max_bytes: usize,
         deadline: Instant,
-    ) -> Result<Vec<u8>, ReplicaError> {
+    ) -> Result<Vec<u8>, NoAnswer> {
         let request = self.http.get(format!("https://{address}{path}"));
         let request = request.timeout(deadline.saturating_duration_since(Instant::now()));
-        let mut response = request.send().await.map_err(|_| ReplicaError::NoAnswer)?;
+        let mut response = request.send().await.map_err(|_| NoAnswer)?;
 
         match response.status().as_u16() {
-            200 => http::read_body(&mut response, max_bytes).await.map_err(|_| ReplicaError::NoAnswer),
-            405 => Err(ReplicaError::UnknownPath),
-            _ => Err(ReplicaError::NoAnswer),
+            200 => http::read_body(&mut response, max_bytes).await.map_err(|_| NoAnswer),
+            _ => Err(NoAnswer),
         }
     }
 }

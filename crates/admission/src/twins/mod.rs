@@ -20,15 +20,13 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::Instant;
 
-use self::client::{ReplicaClient, ReplicaError, resolve_replica_addresses};
+use self::client::{NoAnswer, ReplicaClient, resolve_replica_addresses};
 use super::admit::AdmissionGuard;
 use super::server::ServerIdentity;
 use super::vote_import::{SharedVotes, import_replica_votes};
 
-/// The path of the kept votes, for other replicas: `?page=N`, until a page is empty.
-pub const KEPT_VOTES_PATH: &str = "/heard";
 /// The size limit of a page of cached votes for another replica, in bytes.
-pub const MAX_SHARED_PAGE_BYTES: usize = 32 << 20;
+const MAX_SHARED_PAGE_BYTES: usize = 32 << 20;
 /// The path of the changed files: `?reader=RUN&run=RUN&after=CHANGE`.
 const CHANGES_PATH: &str = "/heard/changes";
 /// Shorter than the time for which a replica accepts requests after SIGTERM.
@@ -72,8 +70,6 @@ pub(super) struct ReplicaSync {
 #[derive(Clone, Copy, Default)]
 struct ReplicaProgress {
     cursor: ChangeCursor,
-    /// For a replica of an older version: whether all of its pages were copied once.
-    has_all_pages: bool,
     /// Whether the replica answered in the last round.
     has_answered: bool,
     /// The number of images that the last round copied.
@@ -142,10 +138,7 @@ impl ReplicaSync {
         deadline: Instant,
     ) {
         progress.copied_images = 0;
-        let result = match self.copy_changes(address, progress, deadline).await {
-            Err(ReplicaError::UnknownPath) => self.copy_pages(address, progress, deadline).await,
-            result => result,
-        };
+        let result = self.copy_changes(address, progress, deadline).await;
         progress.has_answered = result.is_ok() || progress.copied_images > 0;
     }
 
@@ -154,16 +147,15 @@ impl ReplicaSync {
         address: SocketAddr,
         progress: &mut ReplicaProgress,
         deadline: Instant,
-    ) -> Result<(), ReplicaError> {
+    ) -> Result<(), NoAnswer> {
         loop {
             let ChangeCursor { run, change } = progress.cursor;
             let path = format!("{CHANGES_PATH}?reader={}&run={run}&after={change}", self.instance_id);
             let mut header = self.client.fetch_path(address, &path, MAX_SHARED_PAGE_BYTES, deadline).await?;
 
-            let end = header.iter().position(|byte| *byte == b'\n').ok_or(ReplicaError::NoAnswer)?;
+            let end = header.iter().position(|byte| *byte == b'\n').ok_or(NoAnswer)?;
             let files = header.split_off(end + 1);
-            let ChangesHeader { cursor, dissents } =
-                serde_json::from_slice(&header).map_err(|_| ReplicaError::NoAnswer)?;
+            let ChangesHeader { cursor, dissents } = serde_json::from_slice(&header).map_err(|_| NoAnswer)?;
 
             let is_last = files.len() < PAGE_BYTES;
             progress.copied_images += self.import_files(files, dissents).await;
@@ -172,34 +164,6 @@ impl ReplicaSync {
                 return Ok(());
             }
         }
-    }
-
-    /// Copies from a replica of an older version: all pages once, and then the page with the most recent images.
-    async fn copy_pages(
-        &self,
-        address: SocketAddr,
-        progress: &mut ReplicaProgress,
-        deadline: Instant,
-    ) -> Result<(), ReplicaError> {
-        let mut previous = Digest::of(b"");
-        let max_pages = if progress.has_all_pages { 1 } else { usize::MAX };
-        for page in 0..max_pages {
-            let path = format!("{KEPT_VOTES_PATH}?page={page}");
-            // A file may have grown since its page was planned.
-            let files = self.client.fetch_path(address, &path, 2 * MAX_SHARED_PAGE_BYTES, deadline).await?;
-
-            // The oldest version returns its only page again and again.
-            let digest = Digest::of(&files);
-            if files.is_empty() || digest == previous {
-                break;
-            }
-
-            previous = digest;
-            progress.copied_images += self.import_files(files, BTreeSet::new()).await;
-        }
-
-        progress.has_all_pages = true;
-        Ok(())
     }
 
     async fn import_files(&self, files: Vec<u8>, dissents: BTreeSet<Digest>) -> usize {

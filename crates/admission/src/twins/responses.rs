@@ -1,20 +1,17 @@
 //! The responses with kept votes for other replicas.
 
-use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use hyper::StatusCode;
 
-use super::{CHANGES_PATH, ChangeCursor, ChangesHeader, KEPT_VOTES_PATH, MAX_SHARED_PAGE_BYTES, PAGE_BYTES};
+use super::{CHANGES_PATH, ChangeCursor, ChangesHeader, PAGE_BYTES};
 use crate::server::{ServerRequest, ServerResponse};
 use crate::vote_store::VoteFolder;
 
 /// Whether another replica requests kept votes.
 pub(crate) fn is_replica_request(request: &ServerRequest) -> bool {
-    request.by_twin
-        && request.method == hyper::Method::GET
-        && [KEPT_VOTES_PATH, CHANGES_PATH].contains(&&*request.path)
+    request.by_twin && request.method == hyper::Method::GET && request.path == CHANGES_PATH
 }
 
 /// The kept votes for another replica. `instance_id` identifies this process.
@@ -23,13 +20,7 @@ pub(crate) async fn answer_replica(
     instance_id: u64,
     request: ServerRequest,
 ) -> ServerResponse {
-    let read = move || {
-        if request.path == CHANGES_PATH {
-            return encode_vote_changes(&folder, instance_id, &request.query);
-        }
-        let page = request.query.strip_prefix("page=").and_then(|page| page.parse().ok()).unwrap_or(0);
-        read_page(&folder, MAX_SHARED_PAGE_BYTES, page)
-    };
+    let read = move || encode_vote_changes(&folder, instance_id, &request.query);
 
     let body = tokio::task::spawn_blocking(read).await.unwrap_or_default();
     ServerResponse { status: StatusCode::OK, media_type: "application/x-ndjson", body }
@@ -68,35 +59,6 @@ fn encode_vote_changes(folder: &VoteFolder, instance_id: u64, query: &str) -> Ve
     [serde_json::to_vec(&header).unwrap_or_default(), b"\n".to_vec(), page_bytes].concat()
 }
 
-/// A page of the files, each of at most `max_bytes` bytes. The images with the latest reads come first.
-///
-/// An image that is read between two requests moves to the first page. Other images may then be repeated,
-/// but are never missed.
-pub(crate) fn read_page(folder: &VoteFolder, max_bytes: usize, page: usize) -> Vec<u8> {
-    let mut files = folder.list_changes_after(0);
-    files.sort_by_key(|(key, file)| (Reverse(file.last_complete_read), *key));
-
-    let mut number = 0;
-    let mut length = 0;
-    let mut bytes = Vec::new();
-    for (key, file) in files {
-        length += file.bytes;
-        if length > max_bytes {
-            number += 1;
-            length = file.bytes;
-        }
-
-        if number > page {
-            break;
-        }
-        if number == page {
-            let kept = folder.read_votes_by_key(key).ok().flatten();
-            bytes.extend(kept.and_then(|kept| kept.to_bytes().ok()).unwrap_or_default());
-        }
-    }
-    bytes
-}
-
 #[cfg(test)]
 mod tests {
     use std::fs;
@@ -106,6 +68,7 @@ mod tests {
     use quorate_types::oci::pack::ImageParts;
 
     use super::*;
+    use crate::vote_store::{NewVotes, VoteOrigin};
 
     #[test]
     fn a_file_that_could_not_be_read_is_offered_again() {
@@ -118,7 +81,11 @@ mod tests {
             answered: jiff::Timestamp::UNIX_EPOCH,
             tags: [].into(),
         };
-        folder.put(KeptVotes { about, parts }, &BTreeSet::new()).unwrap();
+        let kept = KeptVotes { about, parts };
+        let origin = VoteOrigin::Registry;
+        folder
+            .add_votes(NewVotes { kept, bundles_to_remove: BTreeSet::new(), has_dissent: false, origin })
+            .unwrap();
         let mut cursor = 0;
         let mut count_next_files = || {
             let response = encode_vote_changes(&folder, 1, &format!("reader=2&run=1&after={cursor}"));
@@ -138,29 +105,5 @@ mod tests {
         fs::remove_dir(&file).unwrap();
         fs::write(&file, content).unwrap();
         assert_eq!([count_next_files(), count_next_files()], [1, 0]);
-    }
-
-    #[test]
-    fn pages_have_every_image_once() {
-        let temporary = tempfile::tempdir().unwrap();
-        let folder = VoteFolder::open(temporary.path()).unwrap();
-        for number in 0..5 {
-            let parts = ImageParts::from_root(INDEX, format!("index {number}").into_bytes());
-            let about = KeptVotesHeader {
-                repository: "ghcr.io/acme/app".parse().unwrap(),
-                digest: parts.digest(),
-                answered: jiff::Timestamp::UNIX_EPOCH,
-                tags: [].into(),
-            };
-            folder.put(KeptVotes { about, parts }, &BTreeSet::new()).unwrap();
-        }
-        let all = read_page(&folder, usize::MAX, 0);
-        assert_eq!(KeptVotes::parse_concatenated(&all).count(), 5);
-        let entry_bytes = all.len() / 5;
-        let pages: Vec<Vec<u8>> =
-            (0..4).map(|page| read_page(&folder, 2 * entry_bytes + entry_bytes / 2, page)).collect();
-        let images = pages.iter().map(|page| KeptVotes::parse_concatenated(page).count());
-        assert_eq!(images.collect::<Vec<_>>(), [2, 2, 1, 0]);
-        assert_eq!(pages.concat(), all);
     }
 }

@@ -21,7 +21,7 @@ use program::HelperResults;
 use quorate_types::oci::Repository;
 pub use secret::{Login, Secret};
 pub use source::CredentialSource;
-pub(crate) use source::{CredentialSourceKind, describe_unset_variable};
+pub(crate) use source::describe_unset_variable;
 
 /// The result of a search for credentials.
 #[derive(Debug, Clone)]
@@ -81,13 +81,6 @@ impl Credentials {
     #[must_use]
     pub fn with_source(mut self, source: CredentialSource) -> Self {
         self.named_sources.push(source);
-        self
-    }
-
-    /// Sets a login for `host` that is used if no other source has one.
-    #[must_use]
-    pub fn with_fallback(mut self, host: &str, user: &str, password: Secret) -> Self {
-        self.fallback_logins.insert(host.to_owned(), Login::password(user, password));
         self
     }
 
@@ -188,10 +181,11 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("config.json");
         std::fs::write(&path, DOCKER_CONFIG_JSON).unwrap();
-        let found = Credentials::none()
+        let fallback_logins =
+            [("fall.example".to_owned(), Login::password("fallback", Secret::new("p9")))].into();
+        let found = Credentials { fallback_logins, ..Credentials::none() }
             .with_file(dir.path().join("absent.json"))
             .with_file(path)
-            .with_fallback("fall.example", "fallback", Secret::new("p9"))
             .with_source(CredentialSource::from_login("given.example", "given", Secret::new("p8")))
             .find_login(&repository.parse().unwrap(), true)
             .await;

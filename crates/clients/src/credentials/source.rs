@@ -61,6 +61,14 @@ impl CredentialSource {
         Ok(Self { host, kind: CredentialSourceKind::Given(login) })
     }
 
+    /// The login of a user at one registry, for callers that have it in memory.
+    pub fn from_login(host: &str, user: &str, password: Secret) -> Self {
+        Self {
+            host: Some(host.to_owned()),
+            kind: CredentialSourceKind::Given(Login::password(user, password)),
+        }
+    }
+
     /// `None` if the source is not for this registry.
     pub(super) fn match_host(&self, host: &str) -> Option<HostMatch> {
         match (&self.host, &self.kind) {

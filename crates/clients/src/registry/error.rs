@@ -219,7 +219,6 @@ pub enum RegistryError {
         retry_after: Option<Duration>,
     },
     /// A command that only reports has left the remaining pulls to the next release.
-    #[doc(hidden)]
     #[error("{host} limits pulls, and the remaining pulls are reserved for a release")]
     PullsReserved { host: String },
     /// The registry returned 408 or 5xx in every attempt.
@@ -366,14 +365,12 @@ impl RegistryError {
     /// Whether the registry refuses to serve content until it is scanned, signed or allowed.
     ///
     /// That can pass by itself, but it is no outage: anyone with push access can cause it, to hide a dissent.
-    #[doc(hidden)]
     pub fn is_blocked_read(&self) -> bool {
         let Self::Refused { asked, reply } = self else { return false };
         reply.status == 412 && matches!(&*asked.method, "GET" | "HEAD")
     }
 
     /// Whether anyone with push access can cause this error, so that stored votes must not replace the read.
-    #[doc(hidden)]
     pub fn is_bad_or_blocked_content(&self) -> bool {
         self.is_bad_content() || self.is_blocked_read()
     }

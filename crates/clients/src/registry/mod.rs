@@ -216,7 +216,6 @@ impl Registry {
     }
 
     /// Whether a request to any registry has failed or paused.
-    #[doc(hidden)]
     pub fn has_paused(&self) -> bool {
         lock(&self.shared.hosts).values().any(|host| host.has_paused())
     }
@@ -273,7 +272,6 @@ impl Registry {
 
     /// Counts the registries of a policy and of further repositories, for a run that may come to each of them. Otherwise, a
     /// login without a host would go to the first one.
-    #[doc(hidden)]
     pub fn announce_registries<'a>(
         &self,
         policy: &Policy,
@@ -289,7 +287,6 @@ impl Registry {
     }
 
     /// Whether the user has named a login, but not its registry.
-    #[doc(hidden)]
     pub fn has_login_without_host(&self) -> bool {
         self.shared.credentials.has_source_without_host()
     }

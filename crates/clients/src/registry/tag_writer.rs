@@ -65,7 +65,6 @@ impl CandidateTag {
 
     /// Accepts a tag for a command that names no policy, in a folder whose policy has these rules. Scripts rely on such
     /// a command to create version tags.
-    #[doc(hidden)]
     pub fn beside_policy(tag: Tag, rules: &[&ImageRule]) -> Result<Self, Error> {
         let role = match find_tag_role(&tag, rules) {
             TagRole::Release(_) if is_version_tag(&tag) => TagRole::Version,
@@ -76,7 +75,6 @@ impl CandidateTag {
     }
 
     /// Accepts a tag that `promote --untag` may remove.
-    #[doc(hidden)]
     pub fn for_removal(tag: Tag, rules: &[&ImageRule]) -> Result<Self, Error> {
         match Self::new(tag, rules.iter().copied())? {
             // After its removal, a version could be created again with another image.

@@ -55,7 +55,6 @@ pub enum TrustedRootLocation {
         root: Vec<u8>,
     },
     /// The path and the contents of a file in a git commit.
-    #[doc(hidden)]
     CommittedFile(PathBuf, Vec<u8>),
 }
 
@@ -207,7 +206,6 @@ impl TrustedRootLoader {
     /// # Errors
     /// When the root is unavailable or fails verification. Offline, an invalid cache is an error: the
     /// built-in root does not replace it.
-    #[doc(hidden)]
     pub async fn load_trust(
         &self,
         source: &TrustedRootLocation,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use futures_util::future::{join_all, try_join_all};
 use quorate_bed::image::Image;
-use quorate_clients::registry::{BundleLocation, Registry, RegistryClientOptions};
+use quorate_clients::registry::{BundleLocation, Registry, RegistryClientOptions, UnlistedVotes, VoteSearch};
 use quorate_types::oci::{Descriptor, Repository, Slot, media_type};
 
 const BUILD_PREDICATE: &str = "https://quorate.dev/predicates/build/v1";
@@ -37,8 +37,13 @@ pub(crate) async fn attach_sixteen_at_once(host: &str, name: &str) -> (usize, us
         "there is no referrers API"
     );
     let reader = Registry::new(RegistryClientOptions::default()).unwrap();
-    let found =
-        reader.collect_bundles(&repository, subject.digest, &slots, &[BUILD_PREDICATE]).await.unwrap();
+    let search = VoteSearch {
+        repository: &repository,
+        subject: subject.digest,
+        slots: &slots,
+        predicate_types: &[BUILD_PREDICATE],
+    };
+    let found = reader.read_votes(search, UnlistedVotes::Skip).await.unwrap();
     assert!(found.skipped.is_empty(), "{:?}", found.skipped);
     (found.bundles.len(), attached.iter().filter(|one| !one.notes.is_empty()).count())
 }

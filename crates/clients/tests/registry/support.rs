@@ -12,7 +12,9 @@ use std::time::Duration;
 use quorate_bed::image::Image;
 use quorate_bed::{Auth, CannedResponse, FaultAction, Registry as Bed, RegistryOptions};
 use quorate_clients::credentials::{CredentialSource, Credentials, Secret};
-use quorate_clients::registry::{BundleLocation, Referrers, Registry, RegistryClientOptions, RegistryError};
+use quorate_clients::registry::{
+    BundleLocation, Referrers, Registry, RegistryClientOptions, RegistryError, UnlistedVotes, VoteSearch,
+};
 use quorate_types::oci::{Descriptor, Reference, Repository, Slot, media_type};
 
 pub(crate) const BUILD_PREDICATE: &str = "https://quorate.dev/predicates/build/v1";
@@ -139,8 +141,13 @@ pub(crate) async fn collect_bundle_names(
     slots: &[&str],
 ) -> Result<Vec<String>, RegistryError> {
     let slots: Vec<Slot> = slots.iter().map(|s| slot(s)).collect();
-    let found =
-        registry.collect_bundles(&repository(bed), subject.digest, &slots, &[BUILD_PREDICATE]).await?;
+    let search = VoteSearch {
+        repository: &repository(bed),
+        subject: subject.digest,
+        slots: &slots,
+        predicate_types: &[BUILD_PREDICATE],
+    };
+    let found = registry.read_votes(search, UnlistedVotes::Skip).await?;
     let mut names: Vec<String> = found
         .bundles
         .iter()

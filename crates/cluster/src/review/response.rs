@@ -52,7 +52,6 @@ impl AdmissionResponse {
     }
 
     /// The response of the validating webhook.
-    #[doc(hidden)]
     pub fn for_validation(
         mode: EnforcementMode,
         effect: &AdmissionEffect,
@@ -81,7 +80,6 @@ impl AdmissionResponse {
     }
 
     /// The response of the validating webhook for [`RequestSubject::TooManyImages`](super::RequestSubject::TooManyImages).
-    #[doc(hidden)]
     pub fn for_too_many_images(
         mode: EnforcementMode,
         effect: &AdmissionEffect,

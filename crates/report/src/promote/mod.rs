@@ -47,14 +47,12 @@ pub struct PromoteReport {
     /// The repository of the request. With `--to`, the verdict names the destination.
     pub source: Repository,
     /// The options for the commands in hints and notes.
-    #[doc(hidden)]
     pub user_options: UserOptions,
     /// Whether the caller named the tags.
     pub are_tags_named: bool,
     /// The version in a candidate tag such as `git-v1.4.2`, if the caller names no tags and the votes no git tag.
     pub unvoted_version: Option<ReleaseVersion>,
     /// The git tag of the votes, if other text after its version keeps the release from having one.
-    #[doc(hidden)]
     pub malformed_version_tag: Option<MalformedVersionTag>,
     /// Whether this was a dry run.
     pub dry_run: bool,
@@ -77,10 +75,8 @@ pub struct PromoteReport {
     /// Notes of the steps, such as a limit of the verdict.
     pub remarks: Vec<String>,
     /// Risks that the steps have found, which `--quiet` must not hide.
-    #[doc(hidden)]
     pub risks: Vec<String>,
     /// The tags of a copy that `verify` refuses, such as those of a lower environment, each with the cause.
-    #[doc(hidden)]
     pub tags_refused_by_verify: Vec<(Tag, String)>,
     /// If the release is not approved: tags such as `latest`, with the verdicts on the images that they still name.
     pub unmoved_tags: Vec<(Tag, Verdict)>,
@@ -96,15 +92,12 @@ pub struct TagReport {
     /// The version of that image, if its votes state one.
     pub before_version: Option<ReleaseVersion>,
     /// Whether that image is an approved release that the tag accepts.
-    #[doc(hidden)]
     pub is_before_approved: bool,
     /// The image that the tag names now. Meaningless if the action is `Unknown`.
     pub after: Option<Digest>,
     /// In a dry run, the image on which the real run would leave the tag. Otherwise it equals `after`.
-    #[doc(hidden)]
     pub after_real_run: Option<Digest>,
     /// The version of that image, if the plan gives it the tag.
-    #[doc(hidden)]
     pub after_version: Option<ReleaseVersion>,
     /// The action. It is about the promoted release, so a tag that moves to a newer one counts as skipped.
     pub action: TagAction,
@@ -113,7 +106,6 @@ pub struct TagReport {
     /// Why the tag does not name the release.
     pub refusal: Option<(Reason, String)>,
     /// Whether the plan moves the tag to a newer release than this one.
-    #[doc(hidden)]
     pub is_passed_to_newer_release: bool,
     /// Whether the tag moved from a withdrawn release to a newer release than this one.
     pub has_left_withdrawn_release: bool,
@@ -287,7 +279,6 @@ impl TagReport {
     }
 
     /// Whether the promotion leaves the tag on a new image of its plan, or would do so without `--dry-run`.
-    #[doc(hidden)]
     pub fn is_written(&self) -> bool {
         (self.points_to_release() || self.is_passed_to_newer_release) && self.after_real_run != self.before
     }
@@ -382,7 +373,6 @@ impl PromoteReport {
     }
 
     /// Whether the run has written a tag, a record or a copy, or has reached a release log.
-    #[doc(hidden)]
     pub fn has_written(&self) -> bool {
         let has_record = matches!(self.record, Some(PromotionRecordOutcome::Attached { .. }));
         let has_other_result = has_record || self.copied.is_some() || !self.anchored.is_empty();
@@ -412,7 +402,6 @@ impl PromoteReport {
     }
 
     /// Whether the promotion writes a tag such as `latest`, or would do so without `--dry-run`.
-    #[doc(hidden)]
     pub fn writes_moving_tag(&self) -> bool {
         let kind = |tag: &TagReport| self.verdict.approval()?.permitted_tag_kind(&tag.tag);
         self.tags.iter().any(|tag| tag.is_written() && kind(tag) != Some(TagKind::Immutable))
@@ -450,7 +439,6 @@ impl PromoteReport {
     }
 
     /// The tags that point to the release after this plan, or would if no other tag blocked it.
-    #[doc(hidden)]
     pub fn to_release_tags(&self) -> ReleaseTags {
         let to_release_tag = |tag: &TagReport| {
             let change = match tag.action {

@@ -25,7 +25,6 @@ pub const RELEASE_LINE_RULES_HINT: &str = "without tag rules, a version tag neve
 
 impl PromoteReport {
     /// Advice on the tags and release logs of an approved release. Empty without an approval.
-    #[doc(hidden)]
     pub fn list_notes(&self) -> Vec<String> {
         let mut notes = self.list_release_notes();
         notes.extend(self.advise_on_omitted_tags());
@@ -33,7 +32,6 @@ impl PromoteReport {
     }
 
     /// A warning for each risk, and for each release that gets a tag although the request does not name it.
-    #[doc(hidden)]
     pub fn list_warnings(&self) -> Vec<String> {
         let mut tags_by_release: BTreeMap<(String, Digest), Vec<String>> = BTreeMap::new();
         for tag in self.tags.iter().filter(|tag| tag.moves_to_newer_release()) {

@@ -12,7 +12,6 @@ use crate::verdict::{refusal_reason_and_hint, to_refusal_error_at};
 
 impl PromoteReport {
     /// Why the image or one of its tags is refused.
-    #[doc(hidden)]
     pub fn to_refusal_error(&self, policy: &Policy) -> Error {
         let Some(error) = to_refusal_error_at(&self.verdict, &self.source) else {
             return to_tag_refusal_error(self)

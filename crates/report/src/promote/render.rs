@@ -94,7 +94,6 @@ pub fn render_promote_markdown(report: &PromoteReport) -> String {
 }
 
 /// The page for `--report`.
-#[doc(hidden)]
 pub fn render_promote_html(report: &PromoteReport) -> String {
     let document = report.to_document();
     HtmlWriter::render_page(&format_page_title(&document.headline, &report.verdict), |page| {

@@ -78,7 +78,6 @@ impl UnapprovedImage {
     }
 
     /// The same image, if an `[[image]]` rule without the tag approves it.
-    #[doc(hidden)]
     #[must_use]
     pub fn into_release_of_other_rule(self) -> Self {
         let cause = "it belongs to another `[[image]]` rule".to_owned();
@@ -145,7 +144,6 @@ impl PromoteReport {
 
     /// Whether no release job has moved the tags that cannot leave their unapproved images. The remedy is `--adopt` then,
     /// in `promote` and in `status`. Otherwise, such an image may be a newer release that has lost its approval.
-    #[doc(hidden)]
     pub fn were_blocking_tags_moved_by_hand(&self) -> bool {
         let mut blocked = self.tags.iter().filter(|tag| tag.is_blocked_by_unapproved_image());
         blocked.all(|tag| self.advise_adoption(tag) == AdoptAdvice::Remedy)

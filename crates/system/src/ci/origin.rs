@@ -36,8 +36,6 @@ pub struct BuildOrigin {
     pub source_uri: Option<String>,
     /// The git ref that was built.
     pub git_ref: Option<String>,
-    /// Messages about a checkout that cannot be read, or that has changes. Only the released function fills them in.
-    pub notes: Vec<String>,
 }
 
 /// The cause of the error about a changed checkout: the paths of its changed files, below its top folder.
@@ -139,7 +137,7 @@ pub async fn derive_build_origin(
     let needs_full_ref = given.git_ref.is_none() || given.git_ref.as_deref() == built_name;
     let git_ref = if needs_full_ref { job_ref.or(checkout_ref) } else { given.git_ref };
 
-    Ok(BuildOrigin { commit, sequence, source_uri, git_ref, notes: Vec::new() })
+    Ok(BuildOrigin { commit, sequence, source_uri, git_ref })
 }
 
 /// A warning if the checkout shows that a vote with this origin is unlikely to count together with other votes.

@@ -65,7 +65,6 @@ impl Journal {
     ///
     /// # Errors
     /// Like [`Self::open`].
-    #[doc(hidden)]
     pub fn open_after_any_policy(
         path: &Path,
         subject: JournalSubject<'_>,

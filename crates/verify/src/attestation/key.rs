@@ -114,7 +114,6 @@ impl PublicKey {
     }
 
     /// The coordinates X and Y of a P-256 key, 32 bytes each.
-    #[doc(hidden)]
     pub fn p256_coordinates(&self) -> Option<&[u8]> {
         match &self.0 {
             CurvePoint::P256([_, coordinates @ ..]) => Some(coordinates),

@@ -91,7 +91,6 @@ impl NamedTrusts {
     }
 
     /// Whether the key of the log with this name is valid at any time between `from` and `to`.
-    #[doc(hidden)]
     pub fn is_log_valid_between(&self, name: &str, from: Timestamp, to: Timestamp) -> bool {
         let mut logs = self.iter().flat_map(|trust| &trust.logs).filter(|log| log.name() == name);
         logs.any(|log| {
@@ -123,13 +122,11 @@ impl MonitoredLog<'_> {
     }
 
     /// Whether only entries of a Rekor v2 count.
-    #[doc(hidden)]
     pub fn requires_v2(&self) -> bool {
         self.requires_v2
     }
 
     /// Whether a tree with this [`TreeHead::origin`] can be of this log.
-    #[doc(hidden)]
     pub fn is_possible_origin(&self, origin: &str) -> bool {
         let is_number = !origin.is_empty() && origin.bytes().all(|b| b.is_ascii_digit());
         is_number && !self.is_v2() || self.log.is_possible_origin(origin, true)
@@ -163,7 +160,6 @@ impl MonitoredLog<'_> {
     ///
     /// # Errors
     /// When the checkpoint is of another log, or lacks a valid signature of the log or the witnesses.
-    #[doc(hidden)]
     pub fn verify_checkpoint_with_known_heads(
         &self,
         note: &str,

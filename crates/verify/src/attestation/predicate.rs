@@ -97,7 +97,6 @@ const VOTE_EXTENSION: &str = "quorate.dev/vote";
 
 impl BuildPredicate {
     /// The predicate for a new statement: no URL has a login. Statements that are already signed stay as they are.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_logins(&self) -> Self {
         let mut build = self.clone();
@@ -110,7 +109,6 @@ impl BuildPredicate {
     }
 
     /// A warning for each field in which a URL has a query.
-    #[doc(hidden)]
     pub fn list_query_warnings(&self) -> Vec<String> {
         let BuildRemarks { substituters, invocation, .. } = &self.remarks;
         let fields = [

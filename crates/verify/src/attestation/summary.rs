@@ -87,14 +87,12 @@ pub struct VerificationSummary {
 
 impl VerifierId {
     /// The URI for a new summary, which must not publish a login.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_login(&self) -> Self {
         Self(super::remove_url_logins(&self.0))
     }
 
     /// A warning if the URI has a query.
-    #[doc(hidden)]
     pub fn find_query_warning(&self) -> Option<String> {
         super::url_login::warn_about_query("the URL of `--verifier-id`", &self.0)
     }

@@ -171,21 +171,18 @@ impl SigstoreTrust {
     /// This trust for signing: certificates must be logged only if the trusted root names a certificate transparency
     /// log. Policies with `transparency = "timestamp"` do not need such a log.
     #[must_use]
-    #[doc(hidden)]
     pub fn for_signing(self) -> Self {
         Self { requires_sct: self.has_ct_log, ..self }
     }
 
     /// This trust, which ignores entries of a Rekor v1.
     #[must_use]
-    #[doc(hidden)]
     pub fn require_rekor_v2(self) -> Self {
         Self { requires_rekor_v2: true, ..self }
     }
 
     /// This trust, whose trusted root came from the TUF repository at `url`.
     #[must_use]
-    #[doc(hidden)]
     pub fn with_tuf_url(self, url: Option<&str>) -> Self {
         Self { tuf_url: url.and_then(|url| url.parse().ok()), ..self }
     }
@@ -233,7 +230,6 @@ impl SigstoreTrust {
     }
 
     /// Whether certificates must be in a certificate transparency log.
-    #[doc(hidden)]
     pub fn requires_sct(&self) -> bool {
         self.requires_sct
     }
@@ -244,7 +240,6 @@ impl SigstoreTrust {
     }
 
     /// The ID of the Rekor v2 log that the checkpoint names. Does not verify the log's signature.
-    #[doc(hidden)]
     pub fn find_log_id(&self, checkpoint: &Checkpoint) -> Option<LogId> {
         let is_checkpoint_of = |log: &&TrustedLog| {
             let id = log.id.key_id.as_bytes();
@@ -255,7 +250,6 @@ impl SigstoreTrust {
     }
 
     /// The entries of the trusted root that cannot be read and are ignored, each with the reason.
-    #[doc(hidden)]
     pub fn ignored_entries(&self) -> &[String] {
         &self.ignored_entries
     }

@@ -167,7 +167,6 @@ impl<S> Attestation<S> {
     }
 
     #[cfg(test)]
-    #[doc(hidden)]
     pub fn times(&self) -> &[Timestamp] {
         &self.verified_times
     }

@@ -233,13 +233,11 @@ impl LogKey {
         format!("{body}\n\u{2014} {} {line}\n", self.0.name)
     }
 
-    #[doc(hidden)]
     pub fn key(&self) -> &NoteKey {
         &self.0.key
     }
 
     /// Whether a checkpoint has the log's name and valid signatures of its key.
-    #[doc(hidden)]
     pub fn has_signed(&self, checkpoint: &Checkpoint) -> bool {
         let signatures = self.0.find_signatures(checkpoint);
         let is_valid = |signature: &[u8]| self.0.key.is_valid_signature(checkpoint.signed_data(), signature);
@@ -248,7 +246,6 @@ impl LogKey {
 }
 
 impl Witness {
-    #[doc(hidden)]
     pub fn key(&self) -> &NoteKey {
         &self.0.key
     }
@@ -263,7 +260,6 @@ impl Witness {
 
     /// Checks the witness's cosignatures on a checkpoint. With a cosignature, a witness states that it has
     /// seen no other history of the log.
-    #[doc(hidden)]
     pub fn check_cosignatures(&self, checkpoint: &Checkpoint) -> CosignatureStatus {
         let mut result = CosignatureStatus::Missing;
         if self.0.key.as_ed25519().is_none() {

@@ -37,7 +37,6 @@ pub struct MonitorState {
     /// The findings for which a notification was sent.
     pub told: BTreeSet<String>,
     /// The IDs of known entries in logs that were searched instead of read.
-    #[doc(hidden)]
     pub searched: BTreeSet<LogEntryId>,
 }
 
@@ -60,7 +59,6 @@ pub struct TreeProgress {
 
 impl TreeProgress {
     /// The size and the root of the tree in the checkpoint.
-    #[doc(hidden)]
     pub fn checkpoint_size_and_root(&self) -> Option<(u64, Digest)> {
         let signed = Checkpoint::from_text(&self.checkpoint).ok()?;
         Some((signed.tree_size(), Digest::from_bytes(*signed.root_hash().as_bytes())))

@@ -42,13 +42,11 @@ pub struct ReleaseExpectations {
 
 impl ReleaseExpectations {
     /// The question about a release that `tag` names, or could name: where does it stand for this tag?
-    #[doc(hidden)]
     pub fn for_tagged_release(tag: &Tag) -> Self {
         Self { purpose: VerdictPurpose::Leave(tag.clone()), ..Self::default() }
     }
 
     /// Adds the tag in the name of an image to the expectations of a check.
-    #[doc(hidden)]
     pub fn with_tag_of(self, image: &ImageName) -> Self {
         match &image.pinned_tag {
             Some(tag) => Self { purpose: VerdictPurpose::VerifyPinned(tag.clone()), ..self },
@@ -91,7 +89,6 @@ pub enum VerdictPurpose {
     /// an old release is still a release. An image whose releases are all below `min_sequence` is withdrawn.
     Leave(Tag),
     /// As `Verify`, for an image that is named `IMAGE:TAG@DIGEST`. Only a version or line in the tag is compared.
-    #[doc(hidden)]
     VerifyPinned(Tag),
 }
 

@@ -38,7 +38,6 @@ pub struct WeakSpot {
 }
 
 impl WeakSpot {
-    #[doc(hidden)]
     pub fn new(code: WeakSpotCode, detail: String) -> Self {
         Self { code: code.code(), detail }
     }

@@ -51,7 +51,6 @@ impl Tile {
     }
 
     /// The tile at the same place in a tree of `size`.
-    #[doc(hidden)]
     #[must_use]
     pub fn for_tree_size(&self, size: u64) -> Self {
         let nodes = size >> (TILE_HEIGHT * self.level.unwrap_or_default());

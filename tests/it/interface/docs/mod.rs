@@ -15,11 +15,11 @@ use std::path::Path;
 use pages::{
     FIRST_RELEASE, INDEX, MONITOR, POLICY, README, blocks, chapter, complete_policy, list_pages, path, read,
 };
-use quorate::attestation::Statement;
-use quorate::oci::handover::AssemblyPlan;
-use quorate::policy::Policy;
+use quorate_image::handover::AssemblyPlan;
 use quorate_support::source_tree::{list_files_below, list_folder, list_manual_pages};
 use quorate_support::{clean_command, quorate_program};
+use quorate_verify::attestation::Statement;
+use quorate_verify::policy::Policy;
 use serde_json::Value;
 
 const PREDICATES: &str = "docs/reference/predicates.md";

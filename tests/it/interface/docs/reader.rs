@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate::policy::Glob;
 use quorate_bed::image::{self, Image};
 use quorate_bed::issuer::github_job;
 use quorate_bed::{Bed, Fulcio, Issuer, RegistryOptions, keyless_root};
 use quorate_support::{ProgramOutput, clean_command, quorate_program, run_git};
+use quorate_verify::policy::Glob;
 
 use super::pages::{FIRST_RELEASE, blocks, complete_policy, list_blocks, read};
 

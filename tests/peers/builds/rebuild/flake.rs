@@ -119,7 +119,7 @@ fn the_check_repeats_imports_and_content_addressed_steps() {
 
 fn a_second_build_copies_fetched_inputs() {
     let project = FlakeProject::new();
-    let hash = quorate::oci::Digest::of(b"code\n").to_hex();
+    let hash = quorate_types::oci::Digest::of(b"code\n").to_hex();
     project.write_flake(&format!(
         r#"fetched = stepWith {{ outputHash = "{hash}"; outputHashAlgo = "sha256"; }} "fetched" "echo code >$out";
            app = image "cat ${{step "compiled" "cat ${{fetched}} >$out"}} >program";"#

@@ -57,7 +57,6 @@ fn check_past_entries(setup: &RekorV1Project, thefts: &[Finding<'_>]) {
     assert_eq!(run_monitor(setup, 0, &["monitor.json"])["outcome"], "clear");
 
     let command = read_printed_block("guides/monitor.md", "--from 0");
-    assert_eq!(read_printed_block("../CHANGELOG-earlier.md", "--from 0").trim(), command.trim());
     let arguments: Vec<&str> = command.strip_prefix("quorate ").unwrap().split_whitespace().collect();
     let past = setup.project.run_json(1, &arguments);
     let harmless = ("alone", KEY_BUILDER, only_vote["logIndex"].as_u64().unwrap());

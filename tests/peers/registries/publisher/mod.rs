@@ -14,7 +14,7 @@ use quorate_bed::{Fault, FaultAction};
 use quorate_support::ProgramOutput;
 use quorate_support::peers::{Peer, Peers};
 
-use self::project::{Candidate, EXAMPLE, PublishedProject, RELEASED_SCRIPT, VERSION_RULES};
+use self::project::{Candidate, EXAMPLE, PublishedProject, VERSION_RULES};
 
 const MAIN: &str = "refs/heads/main";
 const BRANCH_RULES: &str = r#"tag = [
@@ -34,7 +34,6 @@ const SCENARIOS: [Scenario; 16] = [
     ("an_idle_run_is_cheap", VERSION_RULES, count_idle_requests),
     ("a_company_copies_a_project_with_old_versions", VERSION_RULES, copy_foreign_project),
     ("a_copy_of_some_versions_is_cheap", VERSION_RULES, copy_some_versions),
-    ("the_released_script_still_works", VERSION_RULES, run_released_script),
     ("a_project_moves_with_its_releases", VERSION_RULES, move_project),
     ("only_the_commit_of_the_git_tag_is_published", VERSION_RULES, replace_commit),
     ("a_withdrawn_version_is_skipped", VERSION_RULES, withdraw_before_publication),
@@ -241,30 +240,6 @@ fn copy_foreign_project(project: &mut PublishedProject) {
     assert_prints(&project.publish_nothing(1, &second), "quorate policy withdraw");
     project.withdraw(&format!("{}@{}", project.build, unvoted.digest));
     project.publish_nothing(0, &second);
-}
-
-/// Projects have copied the script of 0.7.0, so it must work with today's program.
-fn run_released_script(project: &mut PublishedProject) {
-    RELEASED_SCRIPT.clone_into(&mut project.command);
-    let [good, broken] = ["1.0.0", "1.1.0"].map(|version| project.release(version));
-    assert_prints(&project.publish(0, &broken), "versions: 2 in git, 2 of them in");
-    project.publish_nothing(0, &broken);
-
-    let older_line = project.release("0.9.0");
-    project.kill_run_before("0.9", 1);
-    project.publish(0, &broken);
-    assert_public(project, &[("0.9", Some(&older_line))]);
-
-    let late = project.build_commit("refs/tags/v1.2.0");
-    project.vote(&late, "github", &[]);
-    project.force_build_tags(&late, &["1.2.0"]);
-    project.publish_nothing(1, &broken).notes("1 vote is missing");
-    project.git(&["tag", "--delete", "v1.2.0"]);
-
-    project.roll_back("1.0.0");
-    project.publish_nothing(1, &good).notes("quorate policy withdraw");
-    project.withdraw(&format!("{}:1.1.0", project.public));
-    project.publish_nothing(0, &good);
 }
 
 /// The order of the guide: CI has released into the public repository, and then loses its login.

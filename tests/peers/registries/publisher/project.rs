@@ -16,9 +16,6 @@ use quorate_support::{NAR_HASH, ProgramOutput, build_image, clean_command, quora
 use serde_json::Value;
 
 pub(super) const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples/publisher");
-/// The script of 0.7.0, which projects have copied.
-pub(super) const RELEASED_SCRIPT: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/publisher/a5e97e25.sh");
 const BUILD_PATH: &str = "acme/app-build";
 
 pub(super) const VERSION_RULES: &str = r#"tag = [

@@ -20,7 +20,8 @@ pub(super) async fn start_pod(
     let pod = format!("{{ kind: Pod, spec: {{ containers: [{{ image: '{image}' }}] }} }}");
     let pod = parse_objects(&pod).unwrap().workloads.remove(0);
 
-    let (_, decisions) = guard.decide_workload(&pod, "shop", time_limit).await;
+    let decisions =
+        guard.decide_images(&pod, Requester::new(Caller::ApiServer, "shop", time_limit)).await.decisions;
     guard.record_pod_start(&decisions, "shop").await;
     decisions[0].answer
 }

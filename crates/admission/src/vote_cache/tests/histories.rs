@@ -217,7 +217,10 @@ impl SimulatedCluster {
         let pod = parse_objects(&pod).unwrap().workloads.remove(0);
         let guard = &self.replicas[replica].guard;
 
-        let (_, decisions) = guard.decide_workload(&pod, "shop", READ_TIMEOUT).await;
+        let decisions = guard
+            .decide_images(&pod, Requester::new(Caller::ApiServer, "shop", READ_TIMEOUT))
+            .await
+            .decisions;
         if starts_pod {
             guard.record_pod_start(&decisions, "shop").await;
         }

@@ -95,7 +95,7 @@ async fn a_project_keeps_its_memory_and_its_logs_whatever_its_neighbour_changes(
     );
 
     // The waiting reads of a removed project get the rules that have replaced it.
-    guard.replace_rules(shop.rules_with(&[0, 1], ""));
+    guard.replace_project_rules(&Arc::new(shop.rules_with(&[0, 1], "")).into());
     assert!(Arc::ptr_eq(&old_search.find_newest(), &guard.generation()));
 }
 

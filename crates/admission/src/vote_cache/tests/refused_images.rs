@@ -37,7 +37,7 @@ impl RunningImage {
     }
 
     fn change_builders(&self, builders: &[usize]) {
-        self.guard.replace_rules(self.release.rules_with(builders, ""));
+        self.guard.replace_project_rules(&Arc::new(self.release.rules_with(builders, "")).into());
     }
 
     /// Judges the image, and reads it if it is due. Returns whether it was.

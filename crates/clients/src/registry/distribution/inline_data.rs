@@ -11,7 +11,6 @@ use crate::registry::error::RegistryError;
 
 impl RegistryError {
     /// Whether the registry has refused to store a manifest, and may accept it [without `data`](remove_inline_data).
-    #[doc(hidden)]
     pub fn may_refuse_inline_data(&self) -> bool {
         let Self::Refused { asked, reply } = self else { return false };
         let is_manifest_write = &*asked.method == "PUT" && asked.url.contains("/manifests/");

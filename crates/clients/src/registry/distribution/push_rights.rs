@@ -11,7 +11,6 @@ use crate::registry::{Registry, RegistryError};
 
 impl Registry {
     /// Whether the login for a repository names no registry, so that it may belong to another one.
-    #[doc(hidden)]
     pub fn uses_login_without_host(&self, repository: &Repository) -> bool {
         self.shared.credentials.uses_source_without_host(repository.host())
     }

@@ -48,7 +48,6 @@ impl Registry {
 
     /// A client for one image for which a Pod waits. Once the mirror has used five seconds for the image, the origin is asked
     /// too, and the read of the mirror continues.
-    #[doc(hidden)]
     pub fn with_mirror_time_limit(&self) -> Self {
         Self { first_mirror_read: Some(Arc::default()), ..self.clone() }
     }
@@ -59,14 +58,12 @@ impl Registry {
     }
 
     /// When the registry of `repository` or its mirror last returned any status, for any repository.
-    #[doc(hidden)]
     pub fn last_answer_time(&self, repository: &Repository) -> Option<Instant> {
         let of_mirror = self.find_last_answer_of_host(&self.locate_reads(repository));
         of_mirror.max(self.find_last_answer_of_host(repository))
     }
 
     /// Reads an object of `repository` in its mirror, or else at its origin. `read` must not read another repository.
-    #[doc(hidden)]
     pub async fn read_mirror_or_origin<
         T: Send,
         E: Into<Error>,
@@ -80,7 +77,6 @@ impl Registry {
     }
 
     /// Like [`Self::read_mirror_or_origin`], and also returns the client for further reads of the same image.
-    #[doc(hidden)]
     pub async fn find_supplier<T: Send, E: Into<Error>, F: Future<Output = Result<Option<T>, E>> + Send>(
         &self,
         repository: &Repository,

@@ -25,7 +25,6 @@ impl Registry {
     }
 
     /// A client that makes fewer attempts, so that even a short request learns that a registry fails.
-    #[doc(hidden)]
     pub fn with_quick_retries(self) -> Self {
         Self { gives_up_early: true, ..self }
     }

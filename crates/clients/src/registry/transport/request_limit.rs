@@ -16,7 +16,6 @@ use crate::registry::error::RegistryError;
 
 impl Registry {
     /// A client that gives up a request, with its retries, after `limit`.
-    #[doc(hidden)]
     pub fn with_request_limit(&self, limit: Duration) -> Self {
         Self { request_limit: Some(limit), ..self.clone() }
     }

@@ -73,14 +73,12 @@ impl SilentRegistries {
 
 impl Registry {
     /// A client that records silent registries in `silent`, and skips them where a check can do without them.
-    #[doc(hidden)]
     pub fn with_silent_registries(&self, silent: &SilentRegistries) -> Self {
         Self { silent: Some(silent.clone()), ..self.clone() }
     }
 
     /// Runs `read`, which only reads `repository`, unless its registry is silent. A client without
     /// [`SilentRegistries`] always waits for the result.
-    #[doc(hidden)]
     pub async fn read_unless_silent<T>(
         &self,
         repository: &Repository,
@@ -110,7 +108,6 @@ impl Registry {
     }
 
     /// Sends a request to each silent registry.
-    #[doc(hidden)]
     pub async fn probe_silent_registries(&self) {
         let Some(silent) = &self.silent else { return };
         let direct = self.with_mirrors(None);
@@ -119,7 +116,6 @@ impl Registry {
 
     /// Runs a read of a name that the author of a Pod has chosen, and probes its registry and mirror while it waits. So a
     /// name that hangs does not make a working registry look silent.
-    #[doc(hidden)]
     pub async fn read_beside_probes<T>(&self, repository: &Repository, read: BoxFuture<'_, T>) -> T {
         let direct = Self { skips_retries: true, ..self.with_mirrors(None) };
         let mirror = self.find_mirror(repository);

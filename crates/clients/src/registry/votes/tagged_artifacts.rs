@@ -57,7 +57,6 @@ impl Registry {
     /// Changes the release log proofs of an image, and reads them back.
     ///
     /// `merge` gets the attached manifest, and returns the new one, or `None` to keep it. It runs again after a conflict.
-    #[doc(hidden)]
     pub async fn update_proofs(
         &self,
         repository: &Repository,
@@ -107,7 +106,6 @@ impl Registry {
     }
 
     /// Uploads a manifest and its `parts`, and sets the tag.
-    #[doc(hidden)]
     pub async fn push_attachment(
         &self,
         repository: &Repository,

@@ -195,7 +195,6 @@ impl ArchiveReader {
     ///
     /// # Errors
     /// If the archive is truncated, has no such image, or a layer differs from its configuration.
-    #[doc(hidden)]
     pub fn finish_with_all_images(
         self,
         selection: &ArchiveSelection,

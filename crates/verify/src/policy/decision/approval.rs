@@ -109,12 +109,10 @@ impl Approval {
     }
 
     /// The approved versions of the reported commit, each with the git refs by which its votes state it.
-    #[doc(hidden)]
     pub fn refs_by_version(&self) -> &BTreeMap<ReleaseVersion, Vec<String>> {
         &self.refs_by_version
     }
 
-    #[doc(hidden)]
     pub fn other_versions(&self) -> &[OtherVersion] {
         &self.other_versions
     }
@@ -126,7 +124,6 @@ impl Approval {
         self
     }
 
-    #[doc(hidden)]
     pub fn rule_for_tag(&self, tag: &Tag) -> Option<&TagRule> {
         Some(&self.release.confirmed.facts_for_tag(tag)?.rule)
     }
@@ -213,7 +210,6 @@ impl Approval {
     }
 
     /// The version of the image that counts for `tag`.
-    #[doc(hidden)]
     pub fn version_for(&self, tag: &Tag) -> Option<&ReleaseVersion> {
         self.position_for_moves(tag)?.version
     }
@@ -225,13 +221,11 @@ impl Approval {
     }
 
     /// Whether `tag` can tell if this release is older or newer than a release of `version`.
-    #[doc(hidden)]
     pub fn has_order_with(&self, version: Option<&ReleaseVersion>, tag: &Tag) -> bool {
         self.release.confirmed.can_order(tag, [self.version_for(tag), version])
     }
 
     /// Whether `tag` accepts both releases, and this release is known to be the newer one.
-    #[doc(hidden)]
     pub fn is_newer_than(&self, other: &Self, tag: &Tag) -> bool {
         let Some(own) = self.position_for_moves(tag).filter(ReleasePosition::is_comparable) else {
             return false;
@@ -261,7 +255,6 @@ impl Approval {
     }
 
     /// The commits by which the image gets these tags, each with its tags. The reported commit is left out.
-    #[doc(hidden)]
     pub fn other_commits_for<'a>(
         &self,
         tags: impl IntoIterator<Item = &'a Tag>,
@@ -275,7 +268,6 @@ impl Approval {
     }
 
     /// The `listed` tags that may name a newer release that `tag` takes. The highest version comes first.
-    #[doc(hidden)]
     pub fn possibly_newer_tags(&self, tag: &Tag, listed: &BTreeSet<Tag>, scope: TagSearchScope) -> Vec<Tag> {
         let Some(rule) = self.rule_for_tag(tag) else { return Vec::new() };
         let own_version = if rule.kind == TagKind::Newest { self.version_for(tag) } else { None };
@@ -328,7 +320,6 @@ impl Approval {
 
     /// The `listed` tags whose names have a higher version than this release, of the versions that `tag` accepts. The
     /// highest comes first. If the votes state no version, the `requested` tags show it.
-    #[doc(hidden)]
     pub fn list_higher_version_tags(&self, tag: &Tag, requested: &[Tag], listed: &BTreeSet<Tag>) -> Vec<Tag> {
         let Some(rule) = self.rule_for_tag(tag).filter(|rule| rule.feed.accepts_git_tags()) else {
             return Vec::new();
@@ -360,7 +351,6 @@ impl Approval {
     }
 
     /// Such a git tag of the quorum, if the release has no version. The job of another git ref of the commit passes that ref.
-    #[doc(hidden)]
     pub fn find_malformed_version_tag(&self, requested_ref: Option<&str>) -> Option<MalformedVersionTag> {
         let form = &self.release.confirmed.by_rule.first()?.rule.feed.git_tags;
         let is_meant = |git_ref: &&String| requested_ref.is_none_or(|requested| requested == *git_ref);

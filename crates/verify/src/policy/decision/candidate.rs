@@ -119,7 +119,6 @@ impl Candidate {
     }
 
     /// Sets the digests that the tags of the image's versions name, at the source and the destination of a promotion.
-    #[doc(hidden)]
     pub fn set_version_tags(&mut self, tags: BTreeMap<Tag, BTreeSet<Digest>>) {
         self.version_tags = Some(tags);
     }
@@ -133,7 +132,6 @@ impl Candidate {
     }
 
     /// The time that `assemble --commit-time` wrote into the index, in seconds since 1970.
-    #[doc(hidden)]
     pub fn commit_time(&self) -> Option<u64> {
         let Ok(CandidateRoot::Index(index)) = &self.root else { return None };
         let time: Timestamp = index.annotations.get(annotation::CREATED)?.parse().ok()?;
@@ -186,7 +184,6 @@ impl Candidate {
 
     /// Why the image must not be copied. A manifest with a `subject` becomes a referrer of another image, and can make the
     /// list of its votes too large to read.
-    #[doc(hidden)]
     pub fn find_copy_refusal(&self) -> Option<Refusal> {
         let part = match &self.root {
             Ok(CandidateRoot::Index(index)) if index.has_subject() => "the index".to_owned(),

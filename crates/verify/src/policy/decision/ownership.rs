@@ -19,7 +19,6 @@ use crate::policy::question::{CommitHints, ImageEvidence, ReleaseExpectations, V
 impl Candidate {
     /// Counts the version tags of a promoted release as written. So the plan of a promotion is the same before and after its
     /// own writes.
-    #[doc(hidden)]
     pub fn assume_promoted(&mut self, promoted: &Approval) {
         for tag in promoted.list_version_tags() {
             self.add_version_tag(tag, promoted.digest());

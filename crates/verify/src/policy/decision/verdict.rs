@@ -44,25 +44,18 @@ pub struct Verdict {
     /// Statements that are not votes for this image.
     pub ignored: Vec<IgnoredStatement>,
     /// The version of the release. If the release is not approved, it may rest on a single statement.
-    #[doc(hidden)]
     pub version: Option<ReleaseVersion>,
     /// All versions that a vote or dissent states for the commit, also if the request does not mean them.
-    #[doc(hidden)]
     pub commit_versions: Vec<ReleaseVersion>,
     /// The dissents about other releases of the image.
-    #[doc(hidden)]
     pub other_dissents: Vec<OtherDissent>,
     /// The changes of the policy that may get an earlier release approved again.
-    #[doc(hidden)]
     pub repairs: Vec<PolicyRepair>,
     /// What further votes can do. [`Self::vote_outlook`] has it only if nothing else refuses the release.
-    #[doc(hidden)]
     pub outlook: Option<Box<VoteOutlook>>,
     /// Whether the image is only withdrawn because too few operators state a withdrawn commit, and others another commit.
-    #[doc(hidden)]
     pub is_withdrawal_disputed: bool,
     /// The digests that a withdrawal of the image can list.
-    #[doc(hidden)]
     pub images: ReleaseImages,
 }
 
@@ -144,7 +137,6 @@ pub struct BuilderCell {
     /// Whether another statement of the builder could count here.
     pub able: bool,
     /// Whether such a statement would count if the builder signed it now. A key may only become valid later.
-    #[doc(hidden)]
     pub is_able_now: bool,
 }
 
@@ -181,7 +173,6 @@ impl BuilderCell {
     }
 
     /// Whether advice may ask the builder for a vote.
-    #[doc(hidden)]
     pub fn can_vote_now(&self) -> bool {
         self.is_able_now
     }
@@ -189,7 +180,6 @@ impl BuilderCell {
 
 impl Verdict {
     /// Whether a builder disputes any commit of the image. A waived dissent counts, because its waiver ends.
-    #[doc(hidden)]
     pub fn has_any_dispute(&self) -> bool {
         self.has_disputed_platform() || !self.other_dissents.is_empty() || !self.waived.is_empty()
     }
@@ -216,20 +206,17 @@ impl Verdict {
     }
 
     /// Whether the policy withdraws the image itself, or a commit that its quorum states.
-    #[doc(hidden)]
     pub fn is_withdrawn(&self) -> bool {
         !self.is_withdrawal_disputed
             && self.refusals.iter().any(|refusal| refusal.reason == Reason::Withdrawn)
     }
 
     /// Which votes would approve the release, if it only lacks votes.
-    #[doc(hidden)]
     pub fn vote_outlook(&self) -> Option<&VoteOutlook> {
         self.outlook.as_deref().filter(|_| matches!(self.outcome, VerdictOutcome::Short))
     }
 
     /// Why further votes do not help now, although the release lacks votes.
-    #[doc(hidden)]
     pub fn quorum_obstacle(&self) -> Option<&QuorumObstacle> {
         self.vote_outlook()?.obstacle.as_ref()
     }
@@ -240,20 +227,17 @@ impl Verdict {
     }
 
     /// Whether the votes approve the release, and only a release log or a contract lacks it.
-    #[doc(hidden)]
     pub fn only_lacks_log_entry(&self) -> bool {
         !self.refusals.is_empty()
             && self.refusals.iter().all(|refusal| refusal.reason == Reason::AnchorMissing)
     }
 
     /// Whether the quorum is only short because votes have passed the limit on their age.
-    #[doc(hidden)]
     pub fn has_expired_quorum(&self) -> bool {
         self.vote_outlook().is_some_and(|outlook| outlook.has_expired_quorum)
     }
 
     /// Whether the image is refused only because its tag needs another commit, which more votes could approve.
-    #[doc(hidden)]
     pub fn is_refused_for_its_tag(&self) -> bool {
         let is_about_the_tag = |refusal: &Refusal| {
             matches!(refusal.reason, Reason::TagFeed | Reason::TagVersion | Reason::TagPrerelease)

@@ -42,7 +42,6 @@ pub struct VoteGroup {
 }
 
 impl VoteGroup {
-    #[doc(hidden)]
     pub fn from_statement(statement: &Statement) -> Self {
         Self {
             sequence: statement.build.sequence,
@@ -86,7 +85,6 @@ impl VoteGroup {
 
     /// Whether a statement is about this build, under any repository name and source. A signed dissent without a target is
     /// about every target of its commit.
-    #[doc(hidden)]
     pub fn is_same_release(&self, statement: &Statement) -> bool {
         let build = &statement.build;
         (self.sequence, &self.commit) == (build.sequence, &build.commit)
@@ -96,7 +94,6 @@ impl VoteGroup {
 
 impl Statement {
     /// Whether it is a signed dissent without a target.
-    #[doc(hidden)]
     pub fn disputes_every_target(&self) -> bool {
         self.claim != StatementClaim::Build && self.build.target.is_none()
     }

@@ -143,7 +143,6 @@ impl Builder {
     }
 
     /// Whether it has a credential whose signature at `time` would count.
-    #[doc(hidden)]
     pub fn can_sign_at(&self, time: Timestamp) -> bool {
         self.credentials.iter().any(|credential| credential.is_valid_at(time))
     }

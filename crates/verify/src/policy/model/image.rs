@@ -151,7 +151,6 @@ impl OptionalVoteField {
 
 impl ImageRule {
     /// The repositories that the rule applies to.
-    #[doc(hidden)]
     pub fn pattern(&self) -> &RepositoryPattern {
         &self.pattern
     }
@@ -236,7 +235,6 @@ impl ImageRule {
     }
 
     /// The version in a git ref, if the rule accepts votes for this ref.
-    #[doc(hidden)]
     pub fn parse_version_of_ref(&self, git_ref: &str) -> Option<ReleaseVersion> {
         self.git_tags.parse_version(git_ref).filter(|_| self.allows_ref(Some(git_ref)))
     }
@@ -249,7 +247,6 @@ impl ImageRule {
     }
 
     /// The patterns in `refs` of the rule and of its tag rules. A short form comes with its full name.
-    #[doc(hidden)]
     pub fn list_ref_patterns(&self) -> BTreeSet<&str> {
         let of_tags = self.tag_rules.iter().flat_map(|rule| &rule.feed.refs).map(Glob::as_str);
         self.refs.iter().map(String::as_str).chain(of_tags).collect()

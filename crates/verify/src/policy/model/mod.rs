@@ -84,7 +84,6 @@ impl Policy {
     }
 
     /// What the votes for one target must have in common. Each variant of a repository has its own rule.
-    #[doc(hidden)]
     pub fn agreement_for_target(&self, repository: &Repository, target: Option<&str>) -> AgreementLevel {
         let mut rules = self.rules_for_repository(repository);
         rules.retain(|rule| rule.allows_target(target));
@@ -113,7 +112,6 @@ impl Policy {
     }
 
     /// The form of the git tags of a repository. If its rules differ, short refs are read by the default form.
-    #[doc(hidden)]
     pub fn git_tags_for(&self, repository: &Repository) -> GitTagTemplate {
         let mut forms: Vec<_> =
             self.rules_for_repository(repository).into_iter().map(|rule| &rule.git_tags).collect();
@@ -130,7 +128,6 @@ impl Policy {
     ///
     /// # Errors
     /// If a trust is missing or weaker. The dissents of its builders could be lost, or their votes count too easily.
-    #[doc(hidden)]
     pub fn check_trusts(&self, trusts: &NamedTrusts) -> Result<(), Error> {
         for (name, rule) in &self.trusts {
             if let Some(weakness) = rule.find_weakness(trusts.get(name)) {

@@ -160,7 +160,6 @@ impl TagRule {
 
     /// The tag that the rule gives to a release of `version`, if its name is fixed or follows from the
     /// version.
-    #[doc(hidden)]
     pub fn derive_tag(&self, version: Option<&ReleaseVersion>) -> Option<Tag> {
         let name = match &self.tags {
             TagPattern::Glob(glob) => glob.is_exact().then(|| glob.as_str().to_owned()),
@@ -188,7 +187,6 @@ impl BuildFilter {
     }
 
     /// Whether the tag takes some git tags. Otherwise it follows branches, and versions mean nothing to it.
-    #[doc(hidden)]
     pub fn accepts_git_tags(&self) -> bool {
         let git_tags = Glob::new("refs/tags/*");
         self.refs.is_empty() || self.refs.iter().any(|pattern| pattern.overlaps(&git_tags))

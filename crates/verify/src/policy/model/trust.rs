@@ -21,7 +21,6 @@ pub struct TrustRule {
 impl TrustRule {
     /// The trust of this rule, given the JSON of the trusted root that [`Self::source`] names. The program, the webhook and
     /// the release page all create their trusts here.
-    #[doc(hidden)]
     pub fn to_trust(&self, root: &[u8]) -> Result<SigstoreTrust, TrustError> {
         let tuf_url = match &self.source {
             TrustedRootSource::Tuf { url, .. } => Some(url.as_str()),
@@ -33,7 +32,6 @@ impl TrustRule {
     }
 
     /// Why a trust that a caller has created does not do for this rule, if it does not.
-    #[doc(hidden)]
     pub fn find_weakness(&self, trust: Option<&SigstoreTrust>) -> Option<&'static str> {
         let Some(trust) = trust else { return Some("was not loaded") };
 

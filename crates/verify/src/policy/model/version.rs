@@ -128,25 +128,21 @@ impl ReleaseVersion {
     }
 
     /// The version in a tag such as `v1.4.2` or `1.4`.
-    #[doc(hidden)]
     pub fn from_tag(tag: &Tag) -> Option<Self> {
         Self::parse(tag.as_str().strip_prefix('v').unwrap_or(tag.as_str()))
     }
 
     /// Whether it is neither a build number nor the date of a nightly build.
-    #[doc(hidden)]
     pub fn is_usual(&self) -> bool {
         !self.is_single_number() && !self.is_dashed_date()
     }
 
     /// Whether the version is valid in Semantic Versioning.
-    #[doc(hidden)]
     pub fn is_semver(&self) -> bool {
         semver::Version::parse(&self.text).is_ok()
     }
 
     /// Whether it is a date such as `2026-01-05`.
-    #[doc(hidden)]
     pub fn is_dashed_date(&self) -> bool {
         self.spelling == Spelling::DashedDate
     }
@@ -162,7 +158,6 @@ impl ReleaseVersion {
     }
 
     /// The final release that follows a pre-release: 1.5.0 for `1.5.0rc1`.
-    #[doc(hidden)]
     #[must_use]
     pub fn to_final_release(&self) -> Self {
         let length = self.numbers.iter().map(|(_, text)| text.len() + 1).sum::<usize>() - 1;
@@ -171,7 +166,6 @@ impl ReleaseVersion {
 
     /// The version at the end of a name such as `web-v1.4.0`, and where it begins. If there are several
     /// candidates, the one with the most numbers: `1.4.0` in `s3-proxy-1.4.0`, not `3`.
-    #[doc(hidden)]
     pub fn find_in_name(name: &str) -> Option<(usize, Self)> {
         let versions = list_number_starts(name).filter_map(|at| Some((at, Self::parse(&name[at..])?)));
         versions.max_by_key(|(at, version)| (version.numbers.len(), Reverse(*at)))
@@ -193,13 +187,11 @@ impl ReleaseVersion {
     }
 
     /// Whether it has fewer than three numbers, like the line `1.4`.
-    #[doc(hidden)]
     pub fn is_release_line(&self) -> bool {
         self.numbers.len() < 3 && !self.is_prerelease()
     }
 
     /// Whether it is a single number, like a build number.
-    #[doc(hidden)]
     pub fn is_single_number(&self) -> bool {
         self.numbers.len() == 1 && !self.is_prerelease()
     }
@@ -211,7 +203,6 @@ impl ReleaseVersion {
     }
 
     /// Whether both begin with the same two numbers, as 1.4.2 and 1.4.7 do.
-    #[doc(hidden)]
     pub fn shares_minor_line_with(&self, other: &Self) -> bool {
         self.numbers.iter().take(2).eq(other.numbers.iter().take(2))
     }
@@ -223,7 +214,6 @@ impl ReleaseVersion {
 
     /// Whether both are the same version. Unlike `==`, this tells 2.0 from 2.0.0: they have the same order, but the git tag
     /// `v2.0` may move on to 2.0.1.
-    #[doc(hidden)]
     pub fn is_same_as(&self, other: &Self) -> bool {
         self.is_whole_name_of(other) && other.is_whole_name_of(self)
     }

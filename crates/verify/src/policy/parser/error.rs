@@ -82,7 +82,6 @@ pub fn table_error(table: &str, why: impl Into<String>) -> PolicyError {
 
 impl PolicyError {
     /// Adds the line of the table to the error.
-    #[doc(hidden)]
     pub fn with_line(self, line: Option<usize>) -> Self {
         match self {
             Self::Rule { place, why, .. } => Self::Rule { line, place, why },

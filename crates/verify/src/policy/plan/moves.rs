@@ -55,7 +55,6 @@ pub enum CurrentTagTarget {
         digest: Digest,
     },
     /// The tag names a release that is no longer approved. Its position is the newest that a verified statement shows.
-    #[doc(hidden)]
     Former { digest: Digest, sequence: u64, commit: CommitHash, version: Option<ReleaseVersion> },
 }
 
@@ -109,7 +108,6 @@ impl TagMove {
 impl CurrentTagTarget {
     /// What `tag` names, and the verdict on it. If the registry has deleted some images of a release, the others
     /// show which release it was.
-    #[doc(hidden)]
     pub fn judge_tagged_image(
         policy: &Policy,
         candidate: &Candidate,
@@ -147,7 +145,6 @@ impl CurrentTagTarget {
     }
 
     /// The same release, after a check in addition to the votes has refused it.
-    #[doc(hidden)]
     pub fn into_former(self) -> Self {
         match self {
             Self::Release { digest, sequence, commit, version } => {
@@ -178,7 +175,6 @@ impl CurrentTagTarget {
     }
 
     /// The digest that the tag names, if it is not the approved one.
-    #[doc(hidden)]
     pub fn other_digest(&self) -> Option<Digest> {
         match self {
             Self::Absent | Self::Same => None,

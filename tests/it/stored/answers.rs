@@ -274,7 +274,7 @@ fn is_refused_for_time(run: &ProgramOutput) -> bool {
 fn view_page(page: &[u8]) -> Value {
     let data =
         page.split(|byte| *byte == b'<').find_map(|element| element.strip_prefix(&PAGE_TAG.as_bytes()[1..]));
-    let view = quorate::page::render_view_json(data.unwrap(), jiff::Timestamp::now());
+    let view = quorate_report::page::render_view_json(data.unwrap(), jiff::Timestamp::now());
     let view: Value = serde_json::from_str(&view).unwrap();
     json!({ "title": view["title"], "result": view["result"] })
 }

@@ -26,7 +26,7 @@ pub(crate) struct Workspace {
 
 /// The folder with the stored data of all releases.
 pub(crate) fn stored_folder() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released/stored")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/stored")
 }
 
 /// Copies a file, or a folder with its content.

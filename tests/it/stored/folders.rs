@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use super::workspace;
 
 /// The commits of the releases that have a folder of stored files.
-pub(super) const RELEASES: [&str; 8] =
+const RELEASES: [&str; 8] =
     ["af3bda1", "eafd272", "680d4ad", "f11bfe7", "2bfd921", "5dcaff4", "4cb4cfa3", "02426c39"];
 
 /// The folder of each release.
