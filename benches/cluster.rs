@@ -23,7 +23,7 @@ use quorate_admission::AdmissionWebhook;
 use quorate_admission::admit::AdmissionGuard;
 use quorate_admission::rules::AdmissionRules;
 use quorate_admission::server::ServerRequest;
-use quorate_admission::vote_store::VoteFolder;
+use quorate_admission::vote_folder::VoteFolder;
 use quorate_bed::{Fault, FaultAction, client, round_trip_depth};
 use quorate_clients::registry::{Registry, RegistryClientOptions};
 use quorate_support::TestEnv;
@@ -143,7 +143,7 @@ fn measure_cached_review(env: &TestEnv, image: &str) {
         let policy = quorate_system::files::read_policy(&path).unwrap();
         let trust = SigstoreTrust::from_json(&fs::read(env.path("root.json")).unwrap()).unwrap();
         let trusts = [("default".to_owned(), trust)].into_iter().collect();
-        let rules = AdmissionRules { policy, cluster: None, trusts, evidence_from: Vec::new() };
+        let rules = AdmissionRules { policy, cluster: None, trusts, votes_from: Vec::new() };
         let folder = VoteFolder::open(&env.path("known")).unwrap();
         let guard =
             AdmissionGuard::new(rules, Registry::new(RegistryClientOptions::default()).unwrap(), folder);

@@ -25,7 +25,7 @@ use quorate_verify::attestation::{
     AcceptedSigner, BuildContent, BuildPredicate, BuildRemarks, Bundle, PublicKey, SigstoreTrust, Statement,
     StatementClaim, TransparencyRequirement,
 };
-use quorate_verify::policy::{Candidate, ImageEvidence, Policy, ReleaseExpectations, decide};
+use quorate_verify::policy::{ImageEvidence, ImageUnderCheck, Policy, ReleaseExpectations, decide};
 use ring::digest::{Context, SHA256};
 use sigstore_crypto::{CryptoProvider, HashContext, SigningScheme};
 use sigstore_types::HashAlgorithm;
@@ -185,7 +185,7 @@ fn measure_decision(votes: u32, repetition: Repetition) {
     let index = ImageIndex::assemble(vec![child.clone()], BTreeMap::new()).unwrap();
     let repository: Repository = REPOSITORY.parse().unwrap();
     let mut candidate =
-        Candidate::from_manifest_bytes(repository.clone(), media_type::INDEX, index.bytes().to_vec());
+        ImageUnderCheck::from_manifest_bytes(repository.clone(), media_type::INDEX, index.bytes().to_vec());
     candidate.add_manifest(&child, Some(manifest.bytes().to_vec()));
     candidate.add_config(&child, Some(config));
 

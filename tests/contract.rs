@@ -18,8 +18,8 @@ use quorate_support::peers::process::free_address;
 use quorate_support::waiting::{poll_until, wait_for_message, wait_until};
 use quorate_support::{AMD64, Release, TestEnv, clean_command};
 use quorate_types::oci::Digest;
-use quorate_verify::anchor::contract;
-use quorate_verify::anchor::contract::ProvenContractState;
+use quorate_verify::release_log::contract;
+use quorate_verify::release_log::contract::ProvenContractState;
 use serde_json::{Value, json};
 
 fn main() -> ExitCode {
@@ -288,8 +288,8 @@ impl SeededRandom {
 /// Submits random votes in random order. The contract must accept a release only if two distinct operators have signed
 /// each part, and must return the expected Merkle root.
 fn count_random_votes(tools: &Path) {
-    use quorate_verify::anchor::vote;
     use quorate_verify::attestation::PublicKey;
+    use quorate_verify::release_log::vote;
     use quorate_verify::tlog::merkle;
     use ring::rand::SystemRandom;
     use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, KeyPair as _};
@@ -539,6 +539,6 @@ fn check_compiled_contract(tools: &Path) {
     let script = root.join("examples/contract/compile.cjs");
     let output = clean_command("node").arg(script).env("NODE_PATH", tools).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    let committed = fs::read(root.join("crates/verify/src/anchor/Releases.json")).unwrap();
+    let committed = fs::read(root.join("crates/verify/src/release_log/Releases.json")).unwrap();
     assert!(output.stdout == committed, "compile.cjs gives something else than Releases.json");
 }

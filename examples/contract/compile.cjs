@@ -1,4 +1,4 @@
-// Compiles the contract with the `solc` of npm: `node compile.cjs > ../../crates/verify/src/anchor/Releases.json`.
+// Compiles the contract with the `solc` of npm: `node compile.cjs > ../../crates/verify/src/release_log/Releases.json`.
 const { readFileSync } = require("node:fs");
 const { join } = require("node:path");
 const solc = require("solc");

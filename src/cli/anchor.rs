@@ -177,8 +177,8 @@ impl CliCommand for AnchorArgs {
                 registry.announce_registries(&policy, []);
 
                 let keys = load_log_keys(&flatten_lists(&signer.keys), &signer.key_passphrase_env)?;
-                let anchors: Vec<&ReleaseLogRule> = policy.release_logs().iter().collect();
-                let log_keys = check_log_keys(keys, &anchors, session)?;
+                let log_rules: Vec<&ReleaseLogRule> = policy.release_logs().iter().collect();
+                let log_keys = check_log_keys(keys, &log_rules, session)?;
 
                 let renewed = renew_release_logs(&registry, &policy, &log_keys).await?;
                 let notes = renewed.notes.clone();
@@ -223,7 +223,7 @@ async fn submit_images(
         registry.announce_access(&image.repository, Access::Push)?;
     }
 
-    let evidence_from = rules.announce_vote_repositories(&registry)?;
+    let votes_from = rules.announce_vote_repositories(&registry)?;
     let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
 
     let submit_image = async |image: &Reference| {
@@ -232,7 +232,7 @@ async fn submit_images(
         // Each image has its own time limit.
         let registry = registry.with_deadline(session.timeout_or(timeouts::RELEASE_LOG_SECONDS));
         let (verdict, submitted) =
-            submit_to_release_logs(&registry, &policy, &trusts, (image, &evidence_from), &keys).await?;
+            submit_to_release_logs(&registry, &policy, &trusts, (image, &votes_from), &keys).await?;
         to_refusal_error(&verdict).map_or(Ok(submitted.anchored), Err)
     };
 
@@ -272,10 +272,10 @@ async fn build_vote_transactions(
 
     let registry = session.patient_registry_client(timeouts::RELEASE_LOG_SECONDS)?;
     registry.announce_access(&image.repository, Access::Push)?;
-    let evidence_from = rules.announce_vote_repositories(&registry)?;
+    let votes_from = rules.announce_vote_repositories(&registry)?;
     let trusts = rules.trust.load_policy_trusts(&policy, &registry, session).await?;
 
-    let image_and_vote_sources = (image, &evidence_from[..]);
+    let image_and_vote_sources = (image, &votes_from[..]);
     let (verdict, calls) =
         crate::ops::contract_votes::build_contract_calls(&registry, &policy, &trusts, image_and_vote_sources)
             .await?;
@@ -318,8 +318,8 @@ fn open_log_registry(session: &CommandSession, policy: &Policy, access: Access) 
     }
 
     let registry = session.registry_client_for(access, timeouts::RELEASE_LOG_SECONDS)?;
-    for anchor in policy.release_logs() {
-        registry.announce_access(&anchor.reference().repository, access)?;
+    for log_rule in policy.release_logs() {
+        registry.announce_access(&log_rule.reference().repository, access)?;
     }
     Ok(registry)
 }
@@ -355,16 +355,16 @@ fn load_log_key(source: &KeySource, passphrase_variable: &str) -> Result<KeyPair
 /// The keys for these logs. Invalid URLs of witnesses are refused before the first request.
 pub(super) fn check_log_keys(
     keys: Vec<KeyPair>,
-    anchors: &[&ReleaseLogRule],
+    log_rules: &[&ReleaseLogRule],
     session: &CommandSession,
 ) -> Result<ReleaseLogKeys, Error> {
     let log_keys = ReleaseLogKeys { keys };
-    if anchors.is_empty() {
+    if log_rules.is_empty() {
         return Err(Error::invalid_request("the policy has no release log for this image")
             .hint_policy_change(ADD_LOG_HINT));
     }
-    if !log_keys.has_key_for_any(anchors) {
-        let logs: Vec<String> = anchors.iter().map(|anchor| format!("`{}`", anchor.key())).collect();
+    if !log_keys.has_key_for_any(log_rules) {
+        let logs: Vec<String> = log_rules.iter().map(|log_rule| format!("`{}`", log_rule.key())).collect();
         return Err(Error::invalid_request(format!(
             "the key does not belong to the log {}",
             logs.join(", ")
@@ -372,7 +372,7 @@ pub(super) fn check_log_keys(
         .hint("use the key of this log; `quorate anchor key LOG FILE` prints the public line of a key"));
     }
 
-    for configured in anchors.iter().flat_map(|anchor| anchor.log.witnesses()) {
+    for configured in log_rules.iter().flat_map(|log_rule| log_rule.log.witnesses()) {
         let Some(url) = &configured.url else { continue };
         let url = super::signing::parse_service_url(url).map_err(|why| {
             Error::invalid_request(format!(
@@ -383,7 +383,7 @@ pub(super) fn check_log_keys(
         require_secure_url(&url, &session.plain_http_hosts())?;
     }
 
-    if anchors.iter().any(|anchor| anchor.log.witnesses().iter().all(|known| known.url.is_none())) {
+    if log_rules.iter().any(|log_rule| log_rule.log.witnesses().iter().all(|known| known.url.is_none())) {
         return Err(Error::invalid_request("the log file has no URL of a witness")
             .hint("add the URL after the key: `witness NAME KEY https://…`"));
     }

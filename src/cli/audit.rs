@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
-use quorate_admission::api_store::audit_dissents::store_audit_dissents;
 use quorate_admission::policies::{ClusterFile, ClusterPolicies, FetchedRoots, PolicySettings};
+use quorate_admission::vote_store::audit_dissents::store_audit_dissents;
 use quorate_clients::kubernetes::pods::NamespaceFilter;
 use quorate_clients::kubernetes::{KubernetesLogin, check_namespace_name};
 use quorate_clients::registry::{Access, Registry};
@@ -261,13 +261,9 @@ impl AuditArgs {
         let Some(projects) = rules.find_projects(file, session)? else {
             let policy = rules.load_given_policy(session).await?;
             let cluster = file.map(|file| file.parse_for(&policy)).transpose()?;
-            return Ok(PolicySettings {
-                policy,
-                cluster,
-                trust_sources: Vec::new(),
-                evidence_from: Vec::new(),
-            }
-            .into());
+            return Ok(
+                PolicySettings { policy, cluster, trust_sources: Vec::new(), votes_from: Vec::new() }.into()
+            );
         };
 
         let policies = match rules.policy_ref.select_commit(session).await? {
@@ -397,7 +393,7 @@ impl AuditArgs {
         pods: Option<&ClusterPods>,
     ) -> Result<AuditResult, Error> {
         let registry = session.registry_client(timeouts::AUDIT_SECONDS)?;
-        let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
+        let votes_from = self.approval.rules.announce_vote_repositories(&registry)?;
 
         let images =
             workloads.iter().flat_map(|workload| &workload.uses).filter_map(|used| used.image.as_ref().ok());
@@ -410,7 +406,7 @@ impl AuditArgs {
 
         let single;
         let trusted = if policies.project_list().is_empty() {
-            single = PolicySettings { evidence_from, ..policies.others().clone() };
+            single = PolicySettings { votes_from, ..policies.others().clone() };
             let trusts =
                 self.approval.rules.trust.load_policy_trusts(&single.policy, &registry, session).await?;
             TrustedPolicy::new(&single, Ok(trusts)).into()
@@ -444,7 +440,7 @@ impl AuditArgs {
                     &registry,
                     &settings.policy,
                     trusts,
-                    &settings.evidence_from,
+                    &settings.votes_from,
                     VotePurpose::Check,
                 )
             });

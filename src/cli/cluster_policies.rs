@@ -110,7 +110,7 @@ impl<Ref: Args> PolicySourceArgs<Ref> {
     ) -> Result<Option<ProjectsFile<'a>>, Error> {
         let options = SinglePolicyOptions {
             has_root: self.trust.names_root(),
-            has_vote_repositories: !flatten_lists(&self.evidence_from).is_empty(),
+            has_vote_repositories: !flatten_lists(&self.votes_from).is_empty(),
         };
         ProjectsFile::find(file, &options, session)
     }
@@ -145,7 +145,7 @@ impl PolicyFileArgs {
         let settings = PolicySettings {
             cluster: file.map(|file| file.parse_for(&policy)).transpose()?,
             trust_sources: self.trust.list_trust_sources(&policy, session)?,
-            evidence_from: self.announce_vote_repositories(registry)?,
+            votes_from: self.announce_vote_repositories(registry)?,
             policy,
         };
         Ok(settings.into())

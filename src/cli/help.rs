@@ -18,7 +18,7 @@ pub(super) const NETWORK_OPTIONS: &[&str] =
 pub(super) const CI_JOB_OPTIONS: &[&str] = &["ci", "timeout"];
 /// Options that only matter to a command that verifies votes.
 pub(super) const VOTE_OPTIONS: &[&str] =
-    &["trust", "trusted_root", "tuf_url", "tuf_root", "offline", "evidence_from"];
+    &["trust", "trusted_root", "tuf_url", "tuf_root", "offline", "votes_from"];
 
 /// The help of `--policy` for a command that never reads the policy in the current folder.
 pub(super) const POLICY_REQUIRED_HELP: &str = "Policy file (required)";

@@ -134,7 +134,7 @@ impl MonitorArgs {
 
         self.check_log_names(&logs)?;
 
-        let evidence_from = self.rules.announce_vote_repositories(&registry)?;
+        let votes_from = self.rules.announce_vote_repositories(&registry)?;
         for (_, url) in &flatten_lists(&self.log_url) {
             require_secure_url(url, &session.plain_http_hosts())?;
         }
@@ -161,7 +161,7 @@ impl MonitorArgs {
             }
         };
 
-        let (mut state, round) = monitor_logs(&registry, &policy, &trusts, &evidence_from, &request).await;
+        let (mut state, round) = monitor_logs(&registry, &policy, &trusts, &votes_from, &request).await;
         let notified =
             self.notify_new_findings(&ServiceClient::with_client(registry.http()), &mut state, &round).await;
 

@@ -12,7 +12,7 @@ use quorate_admission::containerd::{self, ContainerdHostProbe};
 use quorate_admission::policies::{
     ClusterFile, ClusterPolicies, PolicySettings, ProjectReader, check_local_roots, hash_policies,
 };
-use quorate_admission::vote_store::VoteFolder;
+use quorate_admission::vote_folder::VoteFolder;
 use quorate_admission::{rules, syslog};
 use quorate_clients::credentials::Credentials;
 use quorate_clients::registry::Registry;
@@ -148,7 +148,7 @@ impl NodeSettingsArgs {
         let path = self.rules.policy.clone().unwrap_or_else(|| self.folder.join("quorate.toml"));
         let policy = self.rules.read_pinned_policy(&path, session)?;
         let cluster = file.map(|file| file.parse_for(&policy)).transpose()?;
-        Ok(PolicySettings { policy, cluster, trust_sources: Vec::new(), evidence_from: Vec::new() })
+        Ok(PolicySettings { policy, cluster, trust_sources: Vec::new(), votes_from: Vec::new() })
     }
 
     fn read_all_projects(
@@ -394,17 +394,17 @@ impl NodeVerifyArgs {
         let trust =
             self.settings.trust_args().with_root_cache(self.keep.join("tuf"), TRUSTED_ROOT_REFRESH_AFTER);
 
-        let (trusts, evidence_from) = if settings.project().is_some() {
+        let (trusts, votes_from) = if settings.project().is_some() {
             refuse_login_without_host(&registry)?;
             let trusts = settings.load_trusts(&trust.root_loader(&root_client), session).await;
-            (trusts.map_err(|error| settings.to_root_error(error))?, settings.evidence_from)
+            (trusts.map_err(|error| settings.to_root_error(error))?, settings.votes_from)
         } else {
             let trusts = trust.load_policy_trusts(&settings.policy, &root_client, session).await?;
             (trusts, self.settings.rules.announce_vote_repositories(&registry)?)
         };
 
         let PolicySettings { policy, cluster, .. } = settings;
-        let rules = rules::AdmissionRules { policy, cluster, trusts, evidence_from };
+        let rules = rules::AdmissionRules { policy, cluster, trusts, votes_from };
         Ok(AdmissionGuard::new(rules, registry, VoteFolder::open(&self.keep.join("heard"))?))
     }
 

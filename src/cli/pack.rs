@@ -83,8 +83,12 @@ impl CliCommand for PackArgs {
 
         let request = PackRequest {
             image: self.image.reference.clone(),
-            evidence_from: self.approval.rules.announce_vote_repositories(&registry)?,
-            raised: self.approval.resolve_raised_quorum(&policy, repository, &VerdictPurpose::Verify)?,
+            votes_from: self.approval.rules.announce_vote_repositories(&registry)?,
+            raised_quorum: self.approval.resolve_raised_quorum(
+                &policy,
+                repository,
+                &VerdictPurpose::Verify,
+            )?,
             commit: self.approval.expect_commit.0.clone(),
             attach: self.attach,
         };

@@ -38,8 +38,8 @@ pub(super) struct PolicySourceArgs<Ref: Args = PolicyRefArg> {
     /// Also read votes from this repository
     ///
     /// A builder stores them there with `--votes-to`. May be repeated.
-    #[arg(long = "votes-from", value_name = "REPOSITORY", value_parser = list_parser(NAME_SEPARATORS, parse_image_name::<Repository>), env = "QUORATE_VOTES_FROM")]
-    pub(super) evidence_from: Vec<SeparatedList<Repository>>,
+    #[arg(long, value_name = "REPOSITORY", value_parser = list_parser(NAME_SEPARATORS, parse_image_name::<Repository>), env = "QUORATE_VOTES_FROM")]
+    pub(super) votes_from: Vec<SeparatedList<Repository>>,
 }
 
 /// The same options without `--policy-ref`, for services.
@@ -134,7 +134,7 @@ impl<Ref: Args> PolicySourceArgs<Ref> {
 
     /// The further repositories with votes.
     pub(super) fn announce_vote_repositories(&self, registry: &Registry) -> Result<Vec<Repository>, Error> {
-        let repositories = flatten_lists(&self.evidence_from);
+        let repositories = flatten_lists(&self.votes_from);
         check_evidence_from(&repositories)?;
         for repository in &repositories {
             registry.announce_access(repository, Access::Pull)?;

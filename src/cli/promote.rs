@@ -194,7 +194,7 @@ impl PromoteArgs {
             registry.announce_access(&self.image.reference.repository, Access::Pull)?;
         }
         registry.announce_access(destination, access)?;
-        let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
+        let votes_from = self.approval.rules.announce_vote_repositories(&registry)?;
 
         let raised_quorum = self.approval.resolve_raised_quorum(
             &policy,
@@ -214,7 +214,7 @@ impl PromoteArgs {
             log_keys: log_keys.as_ref(),
             image: self.image.reference.clone(),
             pinned_tag: self.image.pinned_tag.clone(),
-            evidence_from,
+            votes_from,
             to: self.to.clone(),
             tags: flatten_lists(&self.tags),
             no_attachments: self.no_attachments,

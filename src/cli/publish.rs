@@ -110,7 +110,7 @@ impl CliCommand for PublishArgs {
         let registry = session.patient_registry_client(timeouts::CHECK_SECONDS)?;
         registry.announce_access(&self.build, Access::Pull)?;
         registry.announce_access(&self.to, if self.dry_run { Access::Pull } else { Access::Push })?;
-        let evidence_from = self.rules.announce_vote_repositories(&registry)?;
+        let votes_from = self.rules.announce_vote_repositories(&registry)?;
         let trusts = self.rules.trust.load_policy_trusts(&policy, &registry, session).await?;
 
         let services =
@@ -136,7 +136,7 @@ impl CliCommand for PublishArgs {
             },
             interrupt: &session.interrupt,
             messages: session,
-            evidence_from,
+            votes_from,
             quorum: self.quorum.0,
             environment: self.environment.clone(),
             adopt: flatten_lists(&self.adopt),

@@ -84,7 +84,7 @@ impl CliCommand for StatusArgs {
         let job = self.job.read_job_options()?;
 
         let registry = session.registry_client(timeouts::AUDIT_SECONDS)?;
-        let evidence_from = self.rules.announce_vote_repositories(&registry)?;
+        let votes_from = self.rules.announce_vote_repositories(&registry)?;
         let trusts = self.rules.trust.load_policy_trusts(&policy, &registry, session).await?;
         let new_trusts = match &new_policy {
             Some(new_policy) => {
@@ -99,7 +99,7 @@ impl CliCommand for StatusArgs {
         let snapshot = &registry.with_snapshot(files::cache_folder("manifests"));
         let (checks, new_checks) = (SharedChecks::default(), SharedChecks::default());
         let to_context = |policy, trusts, checks| {
-            JudgingContext::new(snapshot, policy, trusts, &evidence_from, VotePurpose::Check)
+            JudgingContext::new(snapshot, policy, trusts, &votes_from, VotePurpose::Check)
                 .with_shared_checks(checks)
         };
         let run = StatusRun {

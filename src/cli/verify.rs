@@ -65,11 +65,11 @@ pub(super) struct VerifyArgs {
     votes_in: VoteSourceArg,
     /// Check an offline bundle of `quorate pack`, without a network
     #[arg(
-        long, value_name = "FILE", conflicts_with_all = ["layout", "evidence_from"], env = "QUORATE_OFFLINE_BUNDLE"
+        long, value_name = "FILE", conflicts_with_all = ["layout", "votes_from"], env = "QUORATE_OFFLINE_BUNDLE"
     )]
     offline_bundle: Option<PathBuf>,
     /// Check an image in an OCI layout, without a network. `--votes` names the votes
-    #[arg(long, value_name = "FOLDER", conflicts_with = "evidence_from", env = "QUORATE_LAYOUT")]
+    #[arg(long, value_name = "FOLDER", conflicts_with = "votes_from", env = "QUORATE_LAYOUT")]
     layout: Option<PathBuf>,
     /// Also read this vote (a Sigstore bundle), or a folder of votes (`*.json`)
     #[arg(long, value_name = "FILE|FOLDER", value_parser = list_parser(PATH_SEPARATORS, parse_path), env = "QUORATE_VOTES")]
@@ -98,7 +98,7 @@ enum VoteSourceArg {
 impl CliCommand for VerifyArgs {
     const HELP: &[HelpPage] = &[HelpPage::new(
         "verify",
-        &["images", "policy", "fetch_policy", "evidence_from", "expect_commit", "report"],
+        &["images", "policy", "fetch_policy", "votes_from", "expect_commit", "report"],
     )
     .with_policy_help(POLICY_REQUIRED_HELP)];
 
@@ -118,7 +118,7 @@ impl CliCommand for VerifyArgs {
         let bundles = files::read_bundle_files(&flatten_lists(&self.votes))?;
 
         let registry = session.registry_client(timeouts::CHECK_SECONDS)?;
-        let evidence_from = self.approval.rules.announce_vote_repositories(&registry)?;
+        let votes_from = self.approval.rules.announce_vote_repositories(&registry)?;
 
         let trust = if matches!(source, VerifySource::Registry | VerifySource::AttachedPack) {
             for image in &self.images {
@@ -132,7 +132,7 @@ impl CliCommand for VerifyArgs {
         let verifier = trust.load_verifier(policy, registry.clone(), session).await?;
 
         let build_request =
-            |image| self.build_request(image, verifier.policy(), &source, &evidence_from, &bundles);
+            |image| self.build_request(image, verifier.policy(), &source, &votes_from, &bundles);
         let requests = self.images.iter().map(build_request).collect();
         let mut answers = verifier.check_images(requests).await;
         for verified in answers.iter_mut().flatten().filter(|verified| verified.verdict.approval().is_none())
@@ -181,7 +181,7 @@ impl VerifyArgs {
             (Some(pack), _) => VerifySource::Pack(files::read_pack(pack)?),
             (None, Some(layout)) => VerifySource::Layout(layout.clone()),
             (None, None) if self.votes_in == VoteSourceArg::OfflineBundle => {
-                if !self.approval.rules.evidence_from.is_empty() {
+                if !self.approval.rules.votes_from.is_empty() {
                     return Err(Error::invalid_request(
                         "`--votes-in offline-bundle` and `--votes-from` cannot be combined",
                     )
@@ -198,13 +198,13 @@ impl VerifyArgs {
         image: &ImageName,
         policy: &Policy,
         source: &VerifySource,
-        evidence_from: &[Repository],
+        votes_from: &[Repository],
         bundles: &BundleFiles,
     ) -> Result<CheckRequest, Error> {
         Ok(CheckRequest {
             image: image.clone(),
             source: source.clone(),
-            further_vote_repositories: evidence_from.to_vec(),
+            further_vote_repositories: votes_from.to_vec(),
             further_vote_files: bundles.clone(),
             only_platforms: flatten_lists(&self.platform).into_iter().map(|platform| platform.0).collect(),
             raised_quorum: self.approval.resolve_raised_quorum(

@@ -12,12 +12,12 @@ use quorate_judge::requirements::build_requirements;
 use quorate_types::error::Error;
 use quorate_types::oci::media_type::{LOG_PROOF, LOG_RECORD};
 use quorate_types::oci::{Descriptor, Digest, Manifest, NixSystem, Reference, Repository};
-use quorate_verify::anchor::contract::ContractCreation;
-use quorate_verify::anchor::release::hash_image_leaf;
-use quorate_verify::anchor::{ReleaseRecord, contract, vote};
 use quorate_verify::attestation::{NamedTrusts, PublicKey, Signer};
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::{Policy, Verdict, VerdictPurpose, VoteStatus};
+use quorate_verify::release_log::contract::ContractCreation;
+use quorate_verify::release_log::release::hash_image_leaf;
+use quorate_verify::release_log::{ReleaseRecord, contract, vote};
 
 /// A transaction that makes a contract store a release.
 #[derive(Debug)]
@@ -40,11 +40,11 @@ pub(crate) async fn build_contract_calls(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    (image, evidence_from): (&Reference, &[Repository]),
+    (image, votes_from): (&Reference, &[Repository]),
 ) -> Result<(Verdict, Vec<ContractCall>), Error> {
     let repository = &image.repository;
     let hints = CommitHints::for_log_entry(&image.clone().into());
-    let context = &JudgingContext::new(registry, policy, trusts, evidence_from, VotePurpose::LastingResult)
+    let context = &JudgingContext::new(registry, policy, trusts, votes_from, VotePurpose::LastingResult)
         .with_commit_hints(&hints);
     let expected = build_requirements(policy, repository, None, None, VerdictPurpose::Verify)?;
 

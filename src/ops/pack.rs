@@ -26,9 +26,9 @@ pub(crate) struct PackRequest {
     /// The image. A tag is resolved once.
     pub(crate) image: Reference,
     /// Further repositories from which votes are read.
-    pub(crate) evidence_from: Vec<Repository>,
+    pub(crate) votes_from: Vec<Repository>,
     /// Stricter requirements than those of the policy.
-    pub(crate) raised: Option<RequiredQuorum>,
+    pub(crate) raised_quorum: Option<RequiredQuorum>,
     /// The commit that the image must be built from.
     pub(crate) commit: Option<CommitHash>,
     /// Whether to attach the offline bundle to the image.
@@ -53,7 +53,7 @@ pub(crate) async fn pack_image(
     let expected = build_requirements(
         policy,
         &request.image.repository,
-        request.raised.as_ref(),
+        request.raised_quorum.as_ref(),
         request.commit.clone(),
         VerdictPurpose::Verify,
     )?;
@@ -62,7 +62,7 @@ pub(crate) async fn pack_image(
     let expected = expected.with_tag_of(&name);
 
     let context =
-        &JudgingContext::new(registry, policy, trusts, &request.evidence_from, VotePurpose::LastingResult);
+        &JudgingContext::new(registry, policy, trusts, &request.votes_from, VotePurpose::LastingResult);
     let image = fetch_required_manifest(registry, &request.image).await?;
     let (mut parts, mut skipped) = context.fetch_image_parts(repository.into(), image).await?;
 

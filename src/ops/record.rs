@@ -16,7 +16,7 @@ use quorate_verify::attestation::verify::verify_signature;
 use quorate_verify::attestation::{
     AcceptedSigner, RawBundle, SigstoreTrust, VerificationSummary, VerifierId,
 };
-use quorate_verify::policy::{Approval, Builder, Candidate, Policy};
+use quorate_verify::policy::{Approval, Builder, ImageUnderCheck, Policy};
 
 use super::sign::{BundleTarget, SigningContext, attach_bundle, find_legacy_signatures, slot_for_builder};
 use quorate_judge::context::JudgingContext;
@@ -38,7 +38,7 @@ pub(crate) struct RecordSigner<'a> {
 pub(super) async fn sign_and_attach_record(
     JudgingContext { registry, policy, .. }: &JudgingContext<'_>,
     approval: &Approval,
-    release: &Candidate,
+    release: &ImageUnderCheck,
     recording: &RecordSigner<'_>,
     dry_run: bool,
     messages: &(dyn Messages + Sync),

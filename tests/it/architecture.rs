@@ -16,7 +16,7 @@ const FORBIDDEN_IMPORTS: &[(&str, &[&str])] = &[
     ("crates/verify/src/tlog", &["crate::policy", "crate::anchor", "crate::monitor"]),
     ("crates/verify/src/policy", &["crate::anchor", "crate::monitor"]),
     ("crates/verify/src/policy/decision", &["policy::plan", "policy::parser"]),
-    ("crates/verify/src/anchor", &["crate::monitor"]),
+    ("crates/verify/src/release_log", &["crate::monitor"]),
     ("crates/verify/src/monitor", &["crate::anchor"]),
     ("crates/cluster", &["quorate_verify::attestation"]),
     ("crates/diagnosis/src/history.rs", &["crate::applied_fixes"]),

@@ -37,7 +37,7 @@ use super::used_images::UsedImages;
 use super::vote_cache::{
     CachedImage, ImageVotes, READ_TIMEOUT, ReadCompleteness, ReadOutcome, RulesGeneration, VoteCache,
 };
-use super::vote_store::VoteFolder;
+use super::vote_folder::VoteFolder;
 
 /// The answer for one image.
 pub struct ImageDecision {

@@ -36,7 +36,7 @@ pub struct WebhookInstallRequest<'a> {
     /// The URL of a TUF repository, and its first root.
     pub tuf: Option<(&'a Url, &'a Path)>,
     /// Further repositories with votes.
-    pub evidence_from: &'a [Repository],
+    pub votes_from: &'a [Repository],
     /// The certificate of the webhook's own authority.
     pub authority_file: Option<&'a Path>,
     pub namespace: &'a str,
@@ -190,8 +190,7 @@ impl WebhookInstallRequest<'_> {
         let cluster = self.cluster.map(|file| file.parse_for(&policy)).transpose()?;
 
         let warnings = Vec::from_iter(list_load_warnings(&policy));
-        let settings =
-            PolicySettings { policy, cluster, trust_sources: Vec::new(), evidence_from: Vec::new() };
+        let settings = PolicySettings { policy, cluster, trust_sources: Vec::new(), votes_from: Vec::new() };
         Ok((settings.into(), warnings))
     }
 
@@ -209,7 +208,7 @@ impl WebhookInstallRequest<'_> {
             options.extend(config_map.add_file_option("--tuf-root", TUF_ROOT_FILE, Some(root))?);
         }
 
-        for repository in self.evidence_from {
+        for repository in self.votes_from {
             options.extend(to_strings(["--votes-from", &repository.to_string()]));
         }
         Ok(options)

@@ -7,8 +7,8 @@ use quorate_judge::log_check::{
 };
 use quorate_types::oci::media_type::LOG_PROOF;
 use quorate_types::oci::pack::{ImagePart, ImageParts};
-use quorate_verify::anchor::log::verify_release_proof;
 use quorate_verify::policy::{Policy, ReleaseLogRule, Verdict};
+use quorate_verify::release_log::log::verify_release_proof;
 use quorate_verify::tlog::InclusionProof;
 
 /// The log proofs among the parts of an image.
@@ -30,12 +30,12 @@ pub(super) async fn add_log_proofs(
     let repository = &verdict.repository;
     let names = collect_repository_names(policy, verdict);
     let known_proofs = collect_log_proofs(parts);
-    let proves = |proof: &InclusionProof, anchor: &ReleaseLogRule| {
-        verify_release_proof(proof, verdict.digest, &names, anchor).is_ok()
+    let proves = |proof: &InclusionProof, log_rule: &ReleaseLogRule| {
+        verify_release_proof(proof, verdict.digest, &names, log_rule).is_ok()
     };
 
     let mut unproven_anchors = policy.release_logs_for(repository);
-    unproven_anchors.retain(|anchor| !known_proofs.iter().any(|proof| proves(proof, anchor)));
+    unproven_anchors.retain(|log_rule| !known_proofs.iter().any(|proof| proves(proof, log_rule)));
     if unproven_anchors.is_empty() {
         return;
     }
@@ -44,15 +44,15 @@ pub(super) async fn add_log_proofs(
     let attached = fetch_attached_proofs(registry, repository, parts.digest()).await.ok().flatten();
     let attached = attached.map(parse_log_proofs).unwrap_or_default();
 
-    for anchor in unproven_anchors {
-        let mut proof_text = attached.iter().find(|proof| proves(proof, anchor)).map(ToString::to_string);
+    for log_rule in unproven_anchors {
+        let mut proof_text = attached.iter().find(|proof| proves(proof, log_rule)).map(ToString::to_string);
         if proof_text.is_none()
             && verdict.approval().is_some()
-            && let Ok(log) = fetch_release_log(registry, anchor).await
+            && let Ok(log) = fetch_release_log(registry, log_rule).await
         {
             let proof =
                 log.find_index(verdict.digest, &names).and_then(|index| log.inclusion_proof(index as u64));
-            proof_text = proof.filter(|proof| proves(proof, anchor)).map(|proof| proof.to_string());
+            proof_text = proof.filter(|proof| proves(proof, log_rule)).map(|proof| proof.to_string());
         }
 
         if let Some(proof_text) = proof_text {

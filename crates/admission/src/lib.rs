@@ -6,7 +6,6 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod admit;
-pub mod api_store;
 pub mod certificate;
 mod cluster_rules;
 pub mod containerd;
@@ -32,6 +31,7 @@ mod tuf_archive;
 pub mod twins;
 mod used_images;
 mod vote_cache;
+pub mod vote_folder;
 mod vote_import;
 pub mod vote_store;
 mod votes_to_keep;

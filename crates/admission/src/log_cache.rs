@@ -14,12 +14,12 @@ use quorate_system::clock;
 use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Reference, Tag};
-use quorate_verify::anchor::ReleaseLog;
 #[cfg(feature = "anchor-evm")]
 use quorate_verify::policy::ContractRule;
 #[cfg(feature = "anchor-evm")]
 use quorate_verify::policy::Policy;
 use quorate_verify::policy::{ReleaseLogRule, Verdict};
+use quorate_verify::release_log::ReleaseLog;
 use quorate_verify::tlog::InclusionProof;
 
 use super::requester::Requester;
@@ -59,10 +59,10 @@ impl ReleaseLogCache {
     async fn get_or_fetch(
         &self,
         registry: Registry,
-        anchor: &ReleaseLogRule,
+        log_rule: &ReleaseLogRule,
         limits: LogCacheLimits,
     ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
-        let cached = lock(&self.0).entry(anchor.key().to_verifier_key()).or_default().clone();
+        let cached = lock(&self.0).entry(log_rule.key().to_verifier_key()).or_default().clone();
         let (old_copy, read) = {
             let mut entry = lock(&cached);
             let old_copy = entry.log.clone().filter(|(_, at)| at.elapsed() < limits.max_age_in_outage);
@@ -74,7 +74,7 @@ impl ReleaseLogCache {
             }
 
             let pending = entry.pending_read.clone().filter(SharedRead::is_pending);
-            let read = pending.unwrap_or_else(|| start_log_read(registry, anchor, cached.clone()));
+            let read = pending.unwrap_or_else(|| start_log_read(registry, log_rule, cached.clone()));
             entry.pending_read = Some(read.clone());
             (old_copy.map(|(log, _)| log), read)
         };
@@ -84,7 +84,7 @@ impl ReleaseLogCache {
             Some(Ok(log)) => return Ok(log),
             Some(Err(unread)) => unread,
             None => {
-                let why = format!("the log `{}` could not be read in time", anchor.key());
+                let why = format!("the log `{}` could not be read in time", log_rule.key());
                 Arc::new(ReleaseLogProblem::Unavailable(
                     Error::outage(why).hint("the next request may find it read"),
                 ))
@@ -102,12 +102,12 @@ impl ReleaseLogCache {
 /// Begins to read a log into the cache.
 fn start_log_read(
     registry: Registry,
-    anchor: &ReleaseLogRule,
+    log_rule: &ReleaseLogRule,
     cached: Arc<Mutex<CachedLog>>,
 ) -> SharedRead<Arc<ReleaseLog>, ReleaseLogProblem> {
-    let anchor = anchor.clone();
+    let log_rule = log_rule.clone();
     let task = async move {
-        let found = fetch_release_log(&registry, &anchor).await.map(Arc::new);
+        let found = fetch_release_log(&registry, &log_rule).await.map(Arc::new);
 
         let mut cached = lock(&cached);
         let is_outage = matches!(&found, Err(ReleaseLogProblem::Unavailable(error)) if error.is_outage());
@@ -144,11 +144,11 @@ pub(super) struct ClusterLogSource<'a> {
 impl ReleaseLogSource for ClusterLogSource<'_> {
     async fn fetch_log(
         &self,
-        anchor: &ReleaseLogRule,
+        log_rule: &ReleaseLogRule,
         lacks_release: bool,
     ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
         if self.kept_proofs.is_some() {
-            let key = anchor.key();
+            let key = log_rule.key();
             let why =
                 format!("the registry cannot be read, and no kept proof shows what the log `{key}` has");
             return Err(ReleaseLogProblem::Unavailable(
@@ -164,7 +164,7 @@ impl ReleaseLogSource for ClusterLogSource<'_> {
             timeout: self.requester.time_left() / 2,
             down_after: self.requester.caller.down_after(false),
         };
-        self.generation.logs.get_or_fetch(registry, anchor, limits).await
+        self.generation.logs.get_or_fetch(registry, log_rule, limits).await
     }
 
     async fn fetch_proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
@@ -247,10 +247,10 @@ mod tests {
         Policy::parse(&policy, read).unwrap()
     }
 
-    fn cache_with_old_log(anchor: &ReleaseLogRule) -> ReleaseLogCache {
+    fn cache_with_old_log(log_rule: &ReleaseLogRule) -> ReleaseLogCache {
         let logs = ReleaseLogCache::default();
         let known = CachedLog { log: Some((Arc::default(), Instant::now())), ..CachedLog::default() };
-        lock(&logs.0).insert(anchor.key().to_verifier_key(), Arc::new(Mutex::new(known)));
+        lock(&logs.0).insert(log_rule.key().to_verifier_key(), Arc::new(Mutex::new(known)));
         logs
     }
 
@@ -260,8 +260,8 @@ mod tests {
         let bed = quorate_bed::Registry::start(RegistryOptions::default());
         bed.add_fault(Fault::new(FaultAction::Hang));
         let policy = policy_with_log(&bed);
-        let anchor = &policy.release_logs()[0];
-        let logs = cache_with_old_log(anchor);
+        let log_rule = &policy.release_logs()[0];
+        let logs = cache_with_old_log(log_rule);
         let registry = Registry::new(RegistryClientOptions::default()).unwrap();
 
         let down_after = Duration::from_secs(600);
@@ -273,7 +273,7 @@ mod tests {
                 timeout: Duration::ZERO,
                 down_after,
             };
-            logs.get_or_fetch(registry.clone(), anchor, limits)
+            logs.get_or_fetch(registry.clone(), log_rule, limits)
         };
         assert!(tokio::time::timeout(Duration::from_millis(100), request()).await.is_err());
 
@@ -286,7 +286,7 @@ mod tests {
         quorate_clients::install_crypto_providers().unwrap();
         let bed = quorate_bed::Registry::start(RegistryOptions::default());
         let policy = policy_with_log(&bed);
-        let anchor = &policy.release_logs()[0];
+        let log_rule = &policy.release_logs()[0];
         let limits = || LogCacheLimits {
             max_age: Duration::ZERO,
             max_age_in_outage: Duration::from_secs(3_600),
@@ -302,11 +302,11 @@ mod tests {
             (Fault::status(403), true),
             (Fault::manifest_unknown(), false),
         ] {
-            let logs = cache_with_old_log(anchor);
+            let logs = cache_with_old_log(log_rule);
             bed.add_fault(fault.clone());
             // The first answer has no influence on the second.
             for _ in 0..2 {
-                let found = logs.get_or_fetch(registry.clone(), anchor, limits()).await;
+                let found = logs.get_or_fetch(registry.clone(), log_rule, limits()).await;
                 assert_eq!(found.is_ok(), is_served, "{fault:?}");
             }
             bed.clear_faults();

@@ -38,7 +38,7 @@ pub struct PolicySettings {
     pub cluster: Option<ClusterSettings>,
     /// The source of each trust, in the order of the policy.
     pub trust_sources: Vec<TrustedRootLocation>,
-    pub evidence_from: Vec<Repository>,
+    pub votes_from: Vec<Repository>,
 }
 
 impl PolicySettings {
@@ -46,12 +46,7 @@ impl PolicySettings {
     pub fn outside_projects(cluster: &ClusterSettings) -> Result<Self, Error> {
         let policy = Policy::parse("version = 1", |_| Err(String::new()))
             .map_err(|error| Error::undecided("a policy without rules is refused").caused_by(error))?;
-        Ok(Self {
-            policy,
-            cluster: Some(cluster.clone()),
-            trust_sources: Vec::new(),
-            evidence_from: Vec::new(),
-        })
+        Ok(Self { policy, cluster: Some(cluster.clone()), trust_sources: Vec::new(), votes_from: Vec::new() })
     }
 
     pub fn project(&self) -> Option<&Project> {
@@ -238,7 +233,7 @@ impl ProjectReader<'_> {
             .map_err(|error| wrap_error(problem(), error))?;
         let cluster = Some(self.cluster.for_project(project));
         Ok((
-            PolicySettings { policy, cluster, trust_sources, evidence_from: project.votes_from().to_vec() },
+            PolicySettings { policy, cluster, trust_sources, votes_from: project.votes_from().to_vec() },
             contents,
         ))
     }

@@ -22,7 +22,7 @@ pub struct AdmissionRules {
     /// The trusted roots of the policy.
     pub trusts: NamedTrusts,
     /// Repositories in which votes are read, too.
-    pub evidence_from: Vec<Repository>,
+    pub votes_from: Vec<Repository>,
 }
 
 /// How many refresh periods fit into `stale`.

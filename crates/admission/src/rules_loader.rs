@@ -234,6 +234,6 @@ impl<'a> AdmissionRulesLoader<'a> {
 }
 
 fn to_rules(settings: &PolicySettings, trusts: NamedTrusts) -> Arc<AdmissionRules> {
-    let PolicySettings { policy, cluster, evidence_from, .. } = settings.clone();
-    Arc::new(AdmissionRules { policy, cluster, trusts, evidence_from })
+    let PolicySettings { policy, cluster, votes_from, .. } = settings.clone();
+    Arc::new(AdmissionRules { policy, cluster, trusts, votes_from })
 }

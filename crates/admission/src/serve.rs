@@ -16,8 +16,6 @@ use quorate_types::error::Error;
 use tokio::sync::oneshot;
 
 use super::admit::AdmissionGuard;
-use super::api_store::KubernetesVoteStore;
-use super::api_store::sync::VoteStoreSync;
 use super::certificate::ServerCertificateFiles;
 use super::refresh::ImageRefresher;
 use super::reload::WebhookReloader;
@@ -25,7 +23,9 @@ use super::rules_loader::{AdmissionRulesLoader, AdmissionRulesSource, LoadedRule
 use super::server::{HttpServer, RequestHandler, ServerIdentity};
 use super::tuf_archive::TufCacheArchive;
 use super::twins::ReplicaSync;
-use super::vote_store::VoteFolder;
+use super::vote_folder::VoteFolder;
+use super::vote_store::KubernetesVoteStore;
+use super::vote_store::sync::VoteStoreSync;
 use super::{AdmissionWebhook, ClusterAccess, ReviewLogger};
 
 /// Accept requests while Kubernetes removes the endpoint.

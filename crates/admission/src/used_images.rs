@@ -14,7 +14,7 @@ use quorate_types::oci::image_name::ImageName;
 
 use super::rules::digest_in;
 use super::vote_cache::RulesGeneration;
-use super::vote_store::VoteFolder;
+use super::vote_folder::VoteFolder;
 
 /// The most names that are refreshed: a tag and a digest for each image of a full store.
 pub(super) const MAX_USED_NAMES: usize = 20_000;

@@ -13,7 +13,7 @@ use quorate_types::oci::pack::ImageParts;
 use quorate_verify::policy::{VerdictPurpose, decide};
 
 use super::rules::AdmissionRules;
-use super::vote_store::{NewVotes, VoteFolder, VoteOrigin};
+use super::vote_folder::{NewVotes, VoteFolder, VoteOrigin};
 use super::votes_to_keep::{has_dissent_or_conflict, select_votes_to_keep};
 
 /// A time that is further in the future is ignored. It would keep old votes usable for too long.
@@ -37,14 +37,14 @@ pub(super) fn import_replica_votes(
     votes: SharedVotes,
 ) -> Result<(), Error> {
     let SharedVotes { mut kept, mut has_dissent } = votes;
-    forget_future_times(&mut kept.about);
+    forget_future_times(&mut kept.header);
 
     let mut bundles_to_remove = BTreeSet::new();
     let lacks_votes =
         |own: &KeptVotes| kept.parts.bundles.keys().any(|digest| !own.parts.bundles.contains_key(digest));
     // Rules that verify no vote cannot tell which votes are needless.
-    if let Some(own) = folder.read_votes(&kept.about.image())?.filter(lacks_votes)
-        && rules.check_can_verify(&kept.about.repository).is_ok()
+    if let Some(own) = folder.read_votes(&kept.header.image())?.filter(lacks_votes)
+        && rules.check_can_verify(&kept.header.repository).is_ok()
     {
         kept.merge(own);
         let verified = verify_kept_votes(rules, &kept);
@@ -66,7 +66,7 @@ pub(super) fn import_foreign_dissent(
     kept: &KeptVotes,
 ) -> Result<(), Error> {
     // After an error, the entry stays in the store, and is imported again.
-    rules.check_can_verify(&kept.about.repository)?;
+    rules.check_can_verify(&kept.header.repository)?;
     let verified = verify_kept_votes(rules, kept);
     if !verified.has_dissent {
         return Ok(());
@@ -90,9 +90,9 @@ pub(super) fn reduce_votes_to_size(rules: &AdmissionRules, kept: &KeptVotes, max
 
 /// An entry with only the index of `kept`. Its time is too old for use in an outage.
 fn copy_without_votes(kept: &KeptVotes) -> KeptVotes {
-    let header = KeptVotesHeader { answered: Timestamp::UNIX_EPOCH, tags: [].into(), ..kept.about.clone() };
+    let header = KeptVotesHeader { answered: Timestamp::UNIX_EPOCH, tags: [].into(), ..kept.header.clone() };
     KeptVotes {
-        about: header,
+        header,
         parts: ImageParts::from_root(&kept.parts.root.media_type, kept.parts.root.bytes.clone()),
     }
 }
@@ -112,7 +112,7 @@ struct VerifiedVotes {
 
 fn verify_kept_votes(rules: &AdmissionRules, kept: &KeptVotes) -> VerifiedVotes {
     let AdmissionRules { policy, trusts, .. } = rules;
-    let repository = &kept.about.repository;
+    let repository = &kept.header.repository;
     let GatheredImage { candidate, evidence, verified_bundles: proven } =
         verify_image_parts(repository, &kept.parts, Vec::new(), policy, trusts);
 

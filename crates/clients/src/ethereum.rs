@@ -9,10 +9,10 @@ use futures_util::stream::FuturesUnordered;
 use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
-use quorate_verify::anchor::contract::{
+use quorate_verify::policy::ContractRule;
+use quorate_verify::release_log::contract::{
     EthereumBlock, ProvenContractState, encode_operator_call, release_storage_slot, verify_state_proof,
 };
-use quorate_verify::policy::ContractRule;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 

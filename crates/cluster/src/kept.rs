@@ -22,7 +22,7 @@ pub const MAX_ENTRY_BYTES: usize = MAX_BYTES;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeptVotes {
     /// The header.
-    pub about: KeptVotesHeader,
+    pub header: KeptVotesHeader,
     /// The manifests and votes of the image.
     pub parts: ImageParts,
 }
@@ -102,7 +102,7 @@ impl KeptVotes {
         let parts = ImageParts::from_offline_bundle(pack.strip_suffix(b"\n").unwrap_or(pack).to_vec())?;
 
         match parts.digest() {
-            digest if digest == header.digest => Ok(Self { about: header, parts }),
+            digest if digest == header.digest => Ok(Self { header, parts }),
             other => Err(PackError::OtherImage(other).into()),
         }
     }
@@ -121,9 +121,9 @@ impl KeptVotes {
     pub fn to_bytes(&self) -> Result<Vec<u8>, PackError> {
         let head = RawKeptVotesHeader {
             media_type: KEPT_VOTES_MEDIA_TYPE.to_owned(),
-            image: self.about.image().to_string(),
-            answered: self.about.answered,
-            tags: self.about.tags.iter().map(|(tag, at)| (tag.to_string(), *at)).collect(),
+            image: self.header.image().to_string(),
+            answered: self.header.answered,
+            tags: self.header.tags.iter().map(|(tag, at)| (tag.to_string(), *at)).collect(),
         };
 
         // Serializing strings and times cannot fail.
@@ -137,20 +137,20 @@ impl KeptVotes {
 
     /// Merges `other` into this entry, if both belong to the same image. No vote is removed.
     pub fn merge(&mut self, other: Self) {
-        if other.about.image() != self.about.image() {
+        if other.header.image() != self.header.image() {
             return;
         }
 
-        self.about.answered = self.about.answered.max(other.about.answered);
-        for (tag, seen_at) in other.about.tags {
-            let last = self.about.tags.entry(tag).or_insert(seen_at);
+        self.header.answered = self.header.answered.max(other.header.answered);
+        for (tag, seen_at) in other.header.tags {
+            let last = self.header.tags.entry(tag).or_insert(seen_at);
             *last = seen_at.max(*last);
         }
 
-        while self.about.tags.len() > MAX_TAGS {
-            let oldest = self.about.tags.iter().min_by_key(|(_, at)| **at);
+        while self.header.tags.len() > MAX_TAGS {
+            let oldest = self.header.tags.iter().min_by_key(|(_, at)| **at);
             let Some(oldest) = oldest.map(|(tag, _)| tag.clone()) else { break };
-            self.about.tags.remove(&oldest);
+            self.header.tags.remove(&oldest);
         }
 
         self.parts.children.extend(other.parts.children);
@@ -173,7 +173,7 @@ mod tests {
             answered: time.parse().unwrap(),
             tags: [(tag.parse().unwrap(), time.parse().unwrap())].into(),
         };
-        KeptVotes { about: header, parts }
+        KeptVotes { header, parts }
     }
 
     const EARLY: &str = "2026-01-01T00:00:00Z";
@@ -187,18 +187,18 @@ mod tests {
         let mut other = late.clone();
         other.merge(early.clone());
         assert_eq!(both, other);
-        assert_eq!((both.parts.bundles.len(), both.about.tags.len()), (2, 2));
-        assert_eq!(both.about.answered, late.about.answered);
+        assert_eq!((both.parts.bundles.len(), both.header.tags.len()), (2, 2));
+        assert_eq!(both.header.answered, late.header.answered);
         // An entry of another image is ignored.
         let mut elsewhere = late.clone();
-        elsewhere.about.repository = "ghcr.io/acme/other".parse().unwrap();
+        elsewhere.header.repository = "ghcr.io/acme/other".parse().unwrap();
         both.merge(elsewhere);
         assert_eq!(both, other);
         for number in 0..100 {
             both.merge(sample_entry(&format!("t{number}"), LATE, "yes"));
         }
-        assert_eq!(both.about.tags.len(), MAX_TAGS);
-        assert!(!both.about.tags.contains_key(&"1.4".parse().unwrap()), "the oldest goes first");
+        assert_eq!(both.header.tags.len(), MAX_TAGS);
+        assert!(!both.header.tags.contains_key(&"1.4".parse().unwrap()), "the oldest goes first");
     }
 
     #[test]

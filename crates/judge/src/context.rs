@@ -63,7 +63,7 @@ pub struct JudgingContext<'a> {
     pub policy: &'a Policy,
     pub trusts: &'a NamedTrusts,
     /// Further repositories from which votes are read.
-    pub evidence_from: &'a [Repository],
+    pub votes_from: &'a [Repository],
     /// The newest release that each moving tag may take. Only `publish` has such limits.
     pub ceilings: &'a TagCeilings,
     purpose: VotePurpose,
@@ -133,14 +133,14 @@ impl<'a> JudgingContext<'a> {
         registry: &Registry,
         policy: &'a Policy,
         trusts: &'a NamedTrusts,
-        evidence_from: &'a [Repository],
+        votes_from: &'a [Repository],
         purpose: VotePurpose,
     ) -> Self {
         Self {
             registry: registry.clone(),
             policy,
             trusts,
-            evidence_from,
+            votes_from,
             ceilings: TagCeilings::NONE,
             purpose,
             origin_wait: OriginWait::Command,
@@ -462,7 +462,7 @@ impl<'a> JudgingContext<'a> {
 
     /// The repositories that may have votes on an image of `repository`.
     pub fn vote_repositories<'r>(&'r self, repository: &'r Repository) -> BTreeSet<&'r Repository> {
-        self.evidence_from.iter().chain([repository]).collect()
+        self.votes_from.iter().chain([repository]).collect()
     }
 
     /// Verifies the bundles of `parts`, and decides.

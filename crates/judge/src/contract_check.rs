@@ -9,10 +9,10 @@ use quorate_types::error::Error;
 use quorate_types::oci::media_type::{LOG_PROOF, LOG_RECORD};
 use quorate_types::oci::{Descriptor, Digest, Manifest};
 use quorate_types::reason::Reason;
-use quorate_verify::anchor::check::{ReleaseLogProblem, collect_repository_names};
-use quorate_verify::anchor::contract::ProvenContractState;
-use quorate_verify::anchor::{ReleaseRecord, RepositoryNameHashes};
 use quorate_verify::policy::{ContractRule, Policy, Refusal, Verdict};
+use quorate_verify::release_log::check::{ReleaseLogProblem, collect_repository_names};
+use quorate_verify::release_log::contract::ProvenContractState;
+use quorate_verify::release_log::{ReleaseRecord, RepositoryNameHashes};
 use quorate_verify::tlog;
 
 use super::image_parts::fetch_attached_proofs;

@@ -10,11 +10,6 @@ use quorate_types::error::Error;
 use quorate_types::oci::media_type::LOG_PROOF;
 use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository, Tag};
 use quorate_types::reason::Reason;
-use quorate_verify::anchor::check::{
-    MAX_NEWER_RELEASES_JUDGED, ReleaseLogQuery, TagToConfirm, can_pass_without_log,
-};
-pub use quorate_verify::anchor::check::{ReleaseLogProblem, collect_repository_names};
-use quorate_verify::anchor::log::{ReleaseLog, ReleaseLogEntry, ReleaseLogError};
 pub use quorate_verify::checked_release::ReleaseLogCheck;
 #[cfg(feature = "anchor-evm")]
 use quorate_verify::checked_release::format_contract_address;
@@ -22,6 +17,11 @@ pub use quorate_verify::offline::{collect_log_proofs, parse_log_proof};
 #[cfg(feature = "anchor-evm")]
 use quorate_verify::policy::ContractRule;
 use quorate_verify::policy::{Policy, Refusal, ReleaseExpectations, ReleaseLogRule, Verdict};
+use quorate_verify::release_log::check::{
+    MAX_NEWER_RELEASES_JUDGED, ReleaseLogQuery, TagToConfirm, can_pass_without_log,
+};
+pub use quorate_verify::release_log::check::{ReleaseLogProblem, collect_repository_names};
+use quorate_verify::release_log::log::{ReleaseLog, ReleaseLogEntry, ReleaseLogError};
 use quorate_verify::tlog::InclusionProof;
 
 use super::context::JudgingContext;
@@ -38,7 +38,7 @@ pub trait ReleaseLogSource: Sync {
     /// release, so a newer copy is needed.
     fn fetch_log(
         &self,
-        anchor: &ReleaseLogRule,
+        log_rule: &ReleaseLogRule,
         lacks_release: bool,
     ) -> impl Future<Output = Result<Arc<ReleaseLog>, ReleaseLogProblem>> + Send;
     /// The log proofs that are attached to an image.
@@ -76,13 +76,13 @@ pub async fn check_release_logs(
 ) -> Result<ReleaseLogCheck, Error> {
     let mut entries = Vec::new();
     let mut unreachable_logs = Vec::new();
-    for anchor in policy.release_logs_for(&verdict.repository.clone()) {
+    for log_rule in policy.release_logs_for(&verdict.repository.clone()) {
         if verdict.approval().is_none() {
             break;
         }
-        match Box::pin(check_release_log(source, policy, anchor, tag, &verdict)).await {
+        match Box::pin(check_release_log(source, policy, log_rule, tag, &verdict)).await {
             Ok(Some(entry)) => entries.push(entry),
-            Ok(None) => unreachable_logs.push(anchor.key().name().to_owned()),
+            Ok(None) => unreachable_logs.push(log_rule.key().name().to_owned()),
             Err(ReleaseLogProblem::Refused(refusal)) => verdict = verdict.with_refusal(refusal),
             Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
         }
@@ -141,15 +141,15 @@ pub async fn check_contracts(
 async fn check_release_log(
     source: &impl ReleaseLogSource,
     policy: &Policy,
-    anchor: &ReleaseLogRule,
+    log_rule: &ReleaseLogRule,
     tag: Option<&Tag>,
     verdict: &Verdict,
 ) -> Result<Option<ReleaseLogEntry>, ReleaseLogProblem> {
-    let query = &ReleaseLogQuery::new(policy, anchor, verdict);
+    let query = &ReleaseLogQuery::new(policy, log_rule, verdict);
     let image = &verdict.repository.at_digest(verdict.digest);
     let tag = tag.and_then(|tag| query.tag_to_confirm(tag));
 
-    let mut log = match source.fetch_log(anchor, false).await {
+    let mut log = match source.fetch_log(log_rule, false).await {
         Ok(log) => log,
         Err(problem) => {
             // An attached proof can replace the log, unless the log must confirm a tag.
@@ -158,7 +158,7 @@ async fn check_release_log(
             return match (query.find_in_proofs(&proofs), problem) {
                 (Some(entry), _) => Ok(Some(entry)),
                 (None, ReleaseLogProblem::Unavailable(error))
-                    if can_pass_without_log(anchor.may_be_missed, &error) =>
+                    if can_pass_without_log(log_rule.may_be_missed, &error) =>
                 {
                     Ok(None)
                 }
@@ -176,7 +176,7 @@ async fn check_release_log(
     // The copy of the log may be old, and lack this release or the first release of this repository.
     let lacks_repository = matches!(tag, Some(TagToConfirm::Mutable(_))) && query.is_mirror(&log);
     if (entry.is_none() || lacks_repository)
-        && let Ok(newer_copy) = source.fetch_log(anchor, true).await
+        && let Ok(newer_copy) = source.fetch_log(log_rule, true).await
     {
         log = newer_copy;
         if entry.is_none() {
@@ -260,8 +260,8 @@ impl<'a> RegistryLogSource<'a> {
         verdict: &Verdict,
     ) -> Result<Vec<InclusionProof>, Error> {
         let mut proofs = Vec::new();
-        for anchor in policy.release_logs_for(&verdict.repository) {
-            let log = self.fetch_log(anchor, false).await.ok();
+        for log_rule in policy.release_logs_for(&verdict.repository) {
+            let log = self.fetch_log(log_rule, false).await.ok();
             let names = collect_repository_names(policy, verdict);
             let fresh_proof =
                 log.and_then(|log| log.inclusion_proof(log.find_index(verdict.digest, &names)? as u64));
@@ -278,24 +278,27 @@ impl<'a> RegistryLogSource<'a> {
     /// Reads the logs in advance, while other data is fetched. A read that fails is
     /// repeated when the log is needed.
     pub async fn prefetch_logs(&self, policy: &Policy, repository: &Repository) {
-        join_all(policy.release_logs_for(repository).into_iter().map(|anchor| self.fetch_log(anchor, false)))
-            .await;
+        join_all(
+            policy.release_logs_for(repository).into_iter().map(|log_rule| self.fetch_log(log_rule, false)),
+        )
+        .await;
     }
 }
 
 impl ReleaseLogSource for RegistryLogSource<'_> {
     async fn fetch_log(
         &self,
-        anchor: &ReleaseLogRule,
+        log_rule: &ReleaseLogRule,
         _: bool,
     ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
-        let cell = self.logs.cell_for(anchor);
+        let cell = self.logs.cell_for(log_rule);
 
         // The rest of the time is for the proofs that are attached to the image.
         let timeout = self.context.registry.time_left() / 2;
         let reading = async {
-            let timeout_message = || format!("the log `{}` could not be read in time", anchor.key());
-            let read = tokio::time::timeout(timeout, fetch_release_log(&self.context.registry, anchor)).await;
+            let timeout_message = || format!("the log `{}` could not be read in time", log_rule.key());
+            let read =
+                tokio::time::timeout(timeout, fetch_release_log(&self.context.registry, log_rule)).await;
             read.unwrap_or_else(|_| Err(ReleaseLogProblem::Unavailable(Error::outage(timeout_message()))))
                 .map(Arc::new)
         };
@@ -341,18 +344,18 @@ pub fn parse_log_proofs(manifest: Vec<u8>) -> Vec<InclusionProof> {
 
 pub async fn fetch_release_log(
     registry: &Registry,
-    anchor: &ReleaseLogRule,
+    log_rule: &ReleaseLogRule,
 ) -> Result<ReleaseLog, ReleaseLogProblem> {
-    fetch_release_log_at(registry, anchor, anchor.reference()).await.map(|(log, _)| log)
+    fetch_release_log_at(registry, log_rule, log_rule.reference()).await.map(|(log, _)| log)
 }
 
 /// Reads a release log that may be under another tag than the policy names. Also returns the digest of its manifest.
 pub async fn fetch_release_log_at(
     registry: &Registry,
-    anchor: &ReleaseLogRule,
+    log_rule: &ReleaseLogRule,
     location: &Reference,
 ) -> Result<(ReleaseLog, Digest), ReleaseLogProblem> {
-    let key = anchor.key();
+    let key = log_rule.key();
     let unavailable = |error: Error| {
         let why = format!("the log `{key}`, which the policy requires, could not be read");
         ReleaseLogProblem::Unavailable(Error::undecided(why).caused_by(error))
@@ -383,5 +386,5 @@ pub async fn fetch_release_log_at(
     });
     let parts = try_join_all(parts).await.map_err(unavailable)?;
     let parts: BTreeMap<Digest, Vec<u8>> = parts.into_iter().flatten().collect();
-    Ok((ReleaseLog::parse(&manifest, &parts, &anchor.log).map_err(invalid)?, manifest.digest()))
+    Ok((ReleaseLog::parse(&manifest, &parts, &log_rule.log).map_err(invalid)?, manifest.digest()))
 }

@@ -17,11 +17,11 @@ pub fn build_requirements(
     commit: Option<CommitHash>,
     purpose: VerdictPurpose,
 ) -> Result<ReleaseExpectations, Error> {
-    let quorum = raised_quorum.map(|bar| bar.quorum);
-    let environment = raised_quorum.and_then(|bar| bar.environment.clone());
+    let quorum = raised_quorum.map(|required_quorum| required_quorum.quorum);
+    let environment = raised_quorum.and_then(|required_quorum| required_quorum.environment.clone());
     let rules = policy.rules_for_repository(repository);
     let policy_quorum = rules.iter().map(|rule| rule.required_quorum(&purpose).quorum).min();
-    let operators = rules.iter().map(|rule| rule.voices).max().unwrap_or_default();
+    let operators = rules.iter().map(|rule| rule.active_operators).max().unwrap_or_default();
 
     if let (Some(requested), Some(least)) = (quorum, policy_quorum) {
         if requested < least {

@@ -9,9 +9,9 @@ use quorate_system::sync::lock;
 use quorate_types::error::Error;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Reference};
-use quorate_verify::anchor::log::ReleaseLog;
 use quorate_verify::attestation::BundleRejection;
-use quorate_verify::policy::{Candidate, ImageEvidence, ReleaseLogRule};
+use quorate_verify::policy::{ImageEvidence, ImageUnderCheck, ReleaseLogRule};
+use quorate_verify::release_log::log::ReleaseLog;
 use tokio::sync::OnceCell;
 
 use super::image_parts::{AnyAttestation, GatheredImage};
@@ -38,7 +38,7 @@ impl RunLogCache {
 pub struct SharedChecks {
     bundles: Mutex<RecentlyUsed<Digest, BundleResult>>,
     /// The key is the hash of the image's name with its tag and digest.
-    tagged_images: Mutex<RecentlyUsed<Digest, Arc<(Candidate, ImageEvidence)>>>,
+    tagged_images: Mutex<RecentlyUsed<Digest, Arc<(ImageUnderCheck, ImageEvidence)>>>,
     pub logs: RunLogCache,
 }
 
@@ -78,7 +78,7 @@ impl SharedChecks {
         tag: &Reference,
         digest: Digest,
         gather: impl Future<Output = Result<GatheredImage, Error>>,
-    ) -> Result<(Candidate, ImageEvidence), Error> {
+    ) -> Result<(ImageUnderCheck, ImageEvidence), Error> {
         let key = Digest::of(format!("{tag}@{digest}").as_bytes());
         if let Some(earlier) = lock(&self.tagged_images).get(key) {
             return Ok((*earlier).clone());

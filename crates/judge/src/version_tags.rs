@@ -7,7 +7,7 @@ use futures_util::future::{try_join, try_join_all};
 use quorate_clients::registry::Registry;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Tag};
-use quorate_verify::policy::Candidate;
+use quorate_verify::policy::ImageUnderCheck;
 use quorate_verify::policy::decision::ownership::list_version_tags_to_read;
 
 use super::context::JudgingContext;
@@ -48,7 +48,7 @@ impl VersionTagReader<'_> {
 }
 
 impl VersionTags {
-    pub fn add_to(&self, candidate: &mut Candidate) {
+    pub fn add_to(&self, candidate: &mut ImageUnderCheck) {
         let mut digests: BTreeMap<Tag, BTreeSet<Digest>> = BTreeMap::new();
         for (tag, digest) in self.at_source.iter().chain(&self.at_destination) {
             digests.entry(tag.clone()).or_default().insert(*digest);

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use quorate_types::oci::{Reference, Repository};
 use quorate_types::text::to_printable_line;
-use quorate_verify::anchor::{ReleaseLogEntry, ReleaseRecord};
+use quorate_verify::release_log::{ReleaseLogEntry, ReleaseRecord};
 use serde_json::Value;
 
 use crate::json::{json_types, to_json_document, to_optional_string};

@@ -8,11 +8,11 @@ use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
 pub use quorate_types::reason::VerdictNoteCode;
 use quorate_types::text::to_printable_line;
-use quorate_verify::anchor::ReleaseLogEntry;
 use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
 use quorate_verify::policy::decision::outlook::QuorumObstacle;
 use quorate_verify::policy::decision::repairs::PolicyRepair;
-use quorate_verify::policy::{Candidate, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus};
+use quorate_verify::policy::{ImageUnderCheck, PlatformRow, Policy, Verdict, VerdictOutcome, VoteStatus};
+use quorate_verify::release_log::ReleaseLogEntry;
 
 use crate::missing_votes::{MissingVotesText, describe_vote_terms, find_missing_votes};
 use crate::printed_command::{KEY_PLACEHOLDER, PrintedCommand, UserOptions};
@@ -51,7 +51,7 @@ impl VerifiedImage {
     /// The result for an image that is named by digest. It adds the notes that follow from the image and the logs.
     pub fn new(
         policy: &Policy,
-        candidate: &Candidate,
+        candidate: &ImageUnderCheck,
         logs: ReleaseLogCheck,
         mut notes: Vec<VerdictNoteCode>,
     ) -> Self {

@@ -4,8 +4,8 @@
 
 use quorate_types::oci::{Digest, Repository};
 
-use crate::anchor::log::ReleaseLogEntry;
 use crate::policy::{ContractRule, Policy, Verdict};
+use crate::release_log::log::ReleaseLogEntry;
 
 /// The result of the release log check.
 pub struct ReleaseLogCheck {

@@ -17,11 +17,11 @@ use crate::attestation::{
     Attestation, Bundle, BundleRejection, CommitHash, NamedTrusts, Provenance, RawBundle, Signer,
 };
 use crate::policy::model::AgreementLevel;
-use crate::policy::{Candidate, ImageEvidence, Policy};
+use crate::policy::{ImageEvidence, ImageUnderCheck, Policy};
 
 /// An image with its verified and rejected statements.
 pub struct GatheredImage {
-    pub candidate: Candidate,
+    pub candidate: ImageUnderCheck,
     pub evidence: ImageEvidence,
     /// The bundles whose attestations are in the evidence.
     pub verified_bundles: Vec<VerifiedBundle>,
@@ -153,7 +153,7 @@ pub fn verify_image_parts_with(
 ) -> GatheredImage {
     let root = &parts.root;
     let mut candidate =
-        Candidate::from_manifest_bytes(repository.clone(), &root.media_type, root.bytes.clone());
+        ImageUnderCheck::from_manifest_bytes(repository.clone(), &root.media_type, root.bytes.clone());
 
     let children = list_child_manifests(parts, policy, repository);
     for child in &children {

@@ -8,7 +8,6 @@
 // No I/O and no clock: see `crates/clippy.toml`.
 #![cfg_attr(not(test), deny(clippy::disallowed_methods, clippy::disallowed_types))]
 
-pub mod anchor;
 pub mod attestation;
 pub mod branch_pattern;
 pub mod checked_release;
@@ -16,6 +15,7 @@ pub mod gathered_image;
 pub mod monitor;
 pub mod offline;
 pub mod policy;
+pub mod release_log;
 pub mod signers_file;
 pub mod tlog;
 pub mod unread_votes;

@@ -6,11 +6,11 @@ use quorate_types::oci::Repository;
 use quorate_types::oci::media_type::LOG_PROOF;
 use quorate_types::oci::pack::ImageParts;
 
-use crate::anchor::check::ReleaseLogQuery;
 use crate::attestation::{BundleRejection, NamedTrusts};
 use crate::checked_release::{ReleaseLogCheck, format_contract_address};
 use crate::gathered_image::{GatheredImage, verify_image_parts};
 use crate::policy::{Policy, ReleaseExpectations, Verdict, decide};
+use crate::release_log::check::ReleaseLogQuery;
 use crate::tlog::InclusionProof;
 
 /// An image to judge without a network, and the rules to judge it by.

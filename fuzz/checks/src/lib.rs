@@ -35,13 +35,13 @@ use quorate_types::nix::Installables;
 use quorate_types::oci::layer::ElfMachineScanner;
 use quorate_types::oci::schema_1::remove_signatures;
 use quorate_types::oci::{Digest, ImageConfig, ImageIndex, Manifest, Repository, Tag};
-use quorate_verify::anchor::{ReleaseLog, ReleaseRecord};
 use quorate_verify::attestation::verify::verify_attestation;
 use quorate_verify::attestation::{
     AcceptedSigner, Bundle, CertificateIdentity, Provenance, PublicKey, SigstoreTrust, Statement,
 };
 use quorate_verify::monitor::{MonitorState, SignatureRecord, entry, gossip};
 use quorate_verify::policy::Policy;
+use quorate_verify::release_log::{ReleaseLog, ReleaseRecord};
 use quorate_verify::tlog::{InclusionProof, LogPolicy, SignedCheckpoint, tiles};
 pub use rebuild::{branch_pattern, signers_file};
 
@@ -263,7 +263,7 @@ pub fn policy(bytes: &[u8]) -> bool {
     for rule in policy.image_rules() {
         let quorum =
             rule.required_quorum(&quorate_verify::policy::VerdictPurpose::Verify).quorum.get() as usize;
-        assert!(quorum <= rule.voices, "{quorum} of {}", rule.voices);
+        assert!(quorum <= rule.active_operators, "{quorum} of {}", rule.active_operators);
     }
     true
 }

@@ -95,7 +95,7 @@ impl WebhookCheckArgs {
         );
         let [policies, new_policies] = Box::pin(load_trusts(&settings, &new, &loader, session)).await?;
         for compared in settings.0.values().chain(new.0.values()) {
-            registry.announce_registries(&compared.policy, &compared.evidence_from);
+            registry.announce_registries(&compared.policy, &compared.votes_from);
         }
 
         let selector = self.namespace_selector.as_deref();

@@ -126,8 +126,8 @@ struct WebhookManifestsArgs {
     #[arg(long, value_name = "FILE", env = "QUORATE_TUF_ROOT", requires = "tuf_url")]
     tuf_root: Option<PathBuf>,
     /// Further repository from which the webhook reads votes. May be repeated
-    #[arg(long = "votes-from", value_name = "REPOSITORY", value_parser = list_parser(NAME_SEPARATORS, parse_image_name::<Repository>), env = "QUORATE_VOTES_FROM")]
-    evidence_from: Vec<SeparatedList<Repository>>,
+    #[arg(long, value_name = "REPOSITORY", value_parser = list_parser(NAME_SEPARATORS, parse_image_name::<Repository>), env = "QUORATE_VOTES_FROM")]
+    votes_from: Vec<SeparatedList<Repository>>,
     /// Certificate authority of the webhook (PEM) [default: the cert-manager Certificate `quorate-webhook`]
     #[arg(long, value_name = "FILE", env = "QUORATE_AUTHORITY")]
     authority: Option<PathBuf>,
@@ -227,12 +227,12 @@ impl WebhookCertificateArgs {
 impl WebhookManifestsArgs {
     fn run(&self, session: &CommandSession) -> Result<CommandOutput, Error> {
         refuse_unused_options(session)?;
-        check_evidence_from(&flatten_lists(&self.evidence_from))?;
+        check_evidence_from(&flatten_lists(&self.votes_from))?;
 
         let cluster_file = read_cluster_file(self.cluster.as_deref())?;
         let options = SinglePolicyOptions {
             has_root: self.trusted_root.is_some() || self.tuf_url.is_some(),
-            has_vote_repositories: !flatten_lists(&self.evidence_from).is_empty(),
+            has_vote_repositories: !flatten_lists(&self.votes_from).is_empty(),
         };
         let has_projects = ProjectsFile::find(cluster_file.as_ref(), &options, session)?.is_some();
         if has_projects && self.monitor {
@@ -248,7 +248,7 @@ impl WebhookManifestsArgs {
             cluster: cluster_file.as_ref(),
             trusted_root: self.trusted_root.as_deref(),
             tuf: self.select_tuf_repository(session)?,
-            evidence_from: &flatten_lists(&self.evidence_from),
+            votes_from: &flatten_lists(&self.votes_from),
             authority_file: self.authority.as_deref(),
             namespace: &self.namespace,
             excluded_namespaces: flatten_lists(&self.leave_out),

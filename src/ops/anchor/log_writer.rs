@@ -22,9 +22,9 @@ use quorate_system::clock;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Manifest, Reference, TagOrDigest};
 use quorate_types::reason::Reason;
-use quorate_verify::anchor::ReleaseRecord;
-use quorate_verify::anchor::log::{ReleaseLog, verify_checkpoint_time};
 use quorate_verify::policy::{AgreementLevel, Refusal, ReleaseLogRule};
+use quorate_verify::release_log::ReleaseRecord;
+use quorate_verify::release_log::log::{ReleaseLog, verify_checkpoint_time};
 use quorate_verify::tlog::SignedCheckpoint;
 use quorate_verify::tlog::policy::PolicyWitness;
 
@@ -37,7 +37,7 @@ const IGNORE_CONFLICTING_WITNESS_AFTER: Duration = Duration::from_secs(5);
 pub(super) struct ReleaseLogWriter<'a> {
     registry: &'a Registry,
     service: ServiceClient,
-    anchor: &'a ReleaseLogRule,
+    log_rule: &'a ReleaseLogRule,
     key_pair: &'a KeyPair,
     /// Witnesses that have seen another history, and when they first reported it since the log last grew.
     pub(super) conflicting_witnesses: BTreeMap<String, Instant>,
@@ -59,7 +59,7 @@ pub(super) struct StoredLog {
 impl StoredLog {
     pub(super) async fn fetch(
         registry: &Registry,
-        anchor: &ReleaseLogRule,
+        log_rule: &ReleaseLogRule,
         may_grow: bool,
     ) -> Result<Self, Error> {
         let read_pending = async {
@@ -67,16 +67,17 @@ impl StoredLog {
                 return Ok(SeenTag::Unread);
             }
             // Like the log, this content gets a memory limit of its own.
-            let found = registry.with_memory_share(1).fetch_tagged_artifact(anchor.pending_reference()).await;
-            let found = found.map_err(|error| log_write_error(anchor, error.into()))?;
+            let found =
+                registry.with_memory_share(1).fetch_tagged_artifact(log_rule.pending_reference()).await;
+            let found = found.map_err(|error| log_write_error(log_rule, error.into()))?;
             Ok(SeenTag::from_read(found.as_deref().map(Digest::of)))
         };
 
         let (current, seen_pending) =
-            join(fetch_log_or_empty(registry, anchor), Box::pin(read_pending)).await;
+            join(fetch_log_or_empty(registry, log_rule), Box::pin(read_pending)).await;
         let (log, seen) = current?;
         let may_have_copy = seen == SeenTag::Absent && !matches!(seen_pending, Ok(SeenTag::Absent));
-        let copy = if may_have_copy { fetch_signed_copy(registry, anchor).await? } else { None };
+        let copy = if may_have_copy { fetch_signed_copy(registry, log_rule).await? } else { None };
         Ok(Self { is_copy: copy.is_some(), log: copy.unwrap_or(log), seen_pending })
     }
 }
@@ -85,9 +86,9 @@ impl StoredLog {
 /// log's tag is late or deleted, because the witnesses would refuse a second history. No check reads it.
 async fn fetch_signed_copy(
     registry: &Registry,
-    anchor: &ReleaseLogRule,
+    log_rule: &ReleaseLogRule,
 ) -> Result<Option<ReleaseLog>, Error> {
-    match Box::pin(fetch_release_log_at(registry, anchor, anchor.pending_reference())).await {
+    match Box::pin(fetch_release_log_at(registry, log_rule, log_rule.pending_reference())).await {
         Ok((copy, _)) => Ok(Some(copy)),
         Err(ReleaseLogProblem::Refused(_)) => Ok(None),
         Err(ReleaseLogProblem::Unavailable(error)) => Err(error),
@@ -125,11 +126,11 @@ impl From<Error> for LogWriteError {
 }
 
 impl<'a> ReleaseLogWriter<'a> {
-    pub(super) fn new(registry: &'a Registry, anchor: &'a ReleaseLogRule, key_pair: &'a KeyPair) -> Self {
+    pub(super) fn new(registry: &'a Registry, log_rule: &'a ReleaseLogRule, key_pair: &'a KeyPair) -> Self {
         Self {
             registry,
             service: ServiceClient::with_client(registry.http()),
-            anchor,
+            log_rule,
             key_pair,
             conflicting_witnesses: BTreeMap::new(),
             failed_witnesses: BTreeMap::new(),
@@ -145,10 +146,11 @@ impl<'a> ReleaseLogWriter<'a> {
         release: Option<&ReleaseRecord>,
         agreement: AgreementLevel,
     ) -> Result<(ReleaseLog, Option<u64>), LogWriteError> {
-        let anchor = self.anchor;
+        let log_rule = self.log_rule;
 
         if is_copy {
-            let note = format!("the log `{}` was absent, so this run continues from its copy", anchor.key());
+            let note =
+                format!("the log `{}` was absent, so this run continues from its copy", log_rule.key());
             self.add_note(note);
             // A run that has failed before a witness answered leaves a copy too, with a release that no log has had.
             if let Some(last) = log.releases().last().filter(|last| Some(*last) != release) {
@@ -168,13 +170,13 @@ impl<'a> ReleaseLogWriter<'a> {
 
         let mut index = release.and_then(|release| find_release_index(&log, release));
         if let (None, Some(release)) = (index, release) {
-            index = Some(add_release(&mut log, release, anchor, agreement)?);
+            index = Some(add_release(&mut log, release, log_rule, agreement)?);
 
             // No content that a witness has signed may be lost, or overwritten by another run.
             let mut pending_log = log.clone();
-            pending_log.add_checkpoint(self.sign_checkpoint(&log)?, anchor, clock::now());
-            self.store_log(anchor.pending_reference(), seen_pending?, &pending_log).await?;
-            match fetch_release_log_at(self.registry, anchor, anchor.pending_reference()).await {
+            pending_log.add_checkpoint(self.sign_checkpoint(&log)?, log_rule, clock::now());
+            self.store_log(log_rule.pending_reference(), seen_pending?, &pending_log).await?;
+            match fetch_release_log_at(self.registry, log_rule, log_rule.pending_reference()).await {
                 Ok((stored, _)) if stored.begins_with(&log) => {}
                 Ok(_) | Err(ReleaseLogProblem::Refused(_)) => return Err(WitnessConflict(None).into()),
                 Err(ReleaseLogProblem::Unavailable(error)) => return Err(error.into()),
@@ -184,12 +186,12 @@ impl<'a> ReleaseLogWriter<'a> {
         }
 
         // Another run may have added releases in the meantime.
-        let (current, seen) = fetch_log_or_empty(self.registry, anchor).await?;
+        let (current, seen) = fetch_log_or_empty(self.registry, log_rule).await?;
         if current.releases().len() > log.releases().len() && current.begins_with(&log) {
             return Ok((current, index));
         }
 
-        self.store_log(anchor.reference(), seen, &log).await?;
+        self.store_log(log_rule.reference(), seen, &log).await?;
         Ok((log, index))
     }
 
@@ -201,19 +203,19 @@ impl<'a> ReleaseLogWriter<'a> {
         release: Option<&ReleaseRecord>,
         agreement: AgreementLevel,
     ) -> Result<ReleaseLog, LogWriteError> {
-        let anchor = self.anchor;
+        let log_rule = self.log_rule;
         let size = log.releases().len();
         let conflict = Err(LogWriteError::Conflict(WitnessConflict(witnessed_size)));
         let missing_count =
             witnessed_size.and_then(|witnessed| usize::try_from(witnessed).ok()?.checked_sub(size));
         let Some(missing_count) = missing_count else { return conflict };
 
-        let pending_log = match fetch_release_log_at(self.registry, anchor, anchor.pending_reference()).await
-        {
-            Ok((pending_log, _)) => pending_log,
-            Err(ReleaseLogProblem::Refused(_)) => ReleaseLog::default(),
-            Err(ReleaseLogProblem::Unavailable(_)) => return conflict,
-        };
+        let pending_log =
+            match fetch_release_log_at(self.registry, log_rule, log_rule.pending_reference()).await {
+                Ok((pending_log, _)) => pending_log,
+                Err(ReleaseLogProblem::Refused(_)) => ReleaseLog::default(),
+                Err(ReleaseLogProblem::Unavailable(_)) => return conflict,
+            };
 
         let mut longer = log.clone();
         if pending_log.begins_with(log) && pending_log.releases().len() >= size + missing_count {
@@ -227,7 +229,7 @@ impl<'a> ReleaseLogWriter<'a> {
             release.filter(|release| missing_count == 1 && find_release_index(log, release).is_none())
         {
             // The interrupted run may have added this very release.
-            add_release(&mut longer, release, anchor, agreement)?;
+            add_release(&mut longer, release, log_rule, agreement)?;
         } else {
             return conflict;
         }
@@ -246,7 +248,7 @@ impl<'a> ReleaseLogWriter<'a> {
     fn note_release_of_other_run(&mut self, release: &ReleaseRecord) {
         self.add_note(format!(
             "the log `{}` now has {} from another run; if that run has ended, promote or withdraw this release",
-            self.anchor.key(),
+            self.log_rule.key(),
             release.index_digest()
         ));
     }
@@ -262,12 +264,12 @@ impl<'a> ReleaseLogWriter<'a> {
     async fn sign_and_cosign(&mut self, log: &mut ReleaseLog) -> Result<(), LogWriteError> {
         let note = self.sign_checkpoint(log)?;
         let note = self.collect_cosignatures(log, note).await?;
-        log.add_checkpoint(note, self.anchor, clock::now());
+        log.add_checkpoint(note, self.log_rule, clock::now());
         Ok(())
     }
 
     fn sign_checkpoint(&self, log: &ReleaseLog) -> Result<SignedCheckpoint, Error> {
-        let key = self.anchor.key();
+        let key = self.log_rule.key();
         let body = log.checkpoint_body(key);
         SignedCheckpoint::parse(&key.format_signed_note(&body, &self.key_pair.sign(body.as_bytes())?))
             .ok_or_else(|| {
@@ -282,7 +284,7 @@ impl<'a> ReleaseLogWriter<'a> {
         log: &ReleaseLog,
         signed: SignedCheckpoint,
     ) -> Result<SignedCheckpoint, LogWriteError> {
-        let anchor = self.anchor;
+        let log_rule = self.log_rule;
         let service = &self.service;
         let ask_witness = |known: &'_ PolicyWitness| {
             let known = known.clone();
@@ -310,7 +312,7 @@ impl<'a> ReleaseLogWriter<'a> {
                     .get(&name)
                     .is_some_and(|at| at.elapsed() > IGNORE_CONFLICTING_WITNESS_AFTER)
         };
-        let with_url = anchor.log.witnesses().iter().filter(|known| known.url.is_some());
+        let with_url = log_rule.log.witnesses().iter().filter(|known| known.url.is_some());
         let witnesses: Vec<&PolicyWitness> = with_url.filter(|known| !is_ignored(known)).collect();
         let mut witnesses = witnesses.into_iter();
 
@@ -319,7 +321,9 @@ impl<'a> ReleaseLogWriter<'a> {
                 Ok(WitnessResponse::Cosigned(line)) => {
                     cosigned =
                         cosigned.with_cosignature(&known.witness, &line).unwrap_or_else(|| cosigned.clone());
-                    Ok(CosignOutcome::Signed { is_enough: verify_checkpoint_time(&cosigned, anchor).is_ok() })
+                    Ok(CosignOutcome::Signed {
+                        is_enough: verify_checkpoint_time(&cosigned, log_rule).is_ok(),
+                    })
                 }
                 Ok(WitnessResponse::Elsewhere(witnessed_size)) => Err(WitnessConflict(witnessed_size)),
                 Err(error) => {
@@ -379,7 +383,7 @@ impl<'a> ReleaseLogWriter<'a> {
         failed.extend(unanswered.into_iter().map(|name| (name, "it did not answer in time".to_owned())));
         self.failed_witnesses.append(&mut failed);
 
-        let Err(why) = verify_checkpoint_time(&cosigned, anchor) else { return Ok(cosigned) };
+        let Err(why) = verify_checkpoint_time(&cosigned, log_rule) else { return Ok(cosigned) };
         if has_conflict {
             // Another run may be ahead. A witness that keeps reporting another history is ignored later.
             return Err(WitnessConflict(None).into());
@@ -388,7 +392,7 @@ impl<'a> ReleaseLogWriter<'a> {
     }
 
     fn too_few_witnesses_error(&self, why: &str) -> Error {
-        let error = Error::undecided(format!("the log `{}`: {why}", self.anchor.key()));
+        let error = Error::undecided(format!("the log `{}`: {why}", self.log_rule.key()));
         let reasons: Vec<String> = self.failed_witnesses.values().cloned().collect();
         let error = if reasons.is_empty() { error } else { error.caused_by(reasons.join("; ")) };
 
@@ -410,14 +414,14 @@ impl<'a> ReleaseLogWriter<'a> {
         seen: SeenTag,
         log: &ReleaseLog,
     ) -> Result<(), LogWriteError> {
-        let (manifest, parts) = to_log_manifest(log, self.anchor)?;
+        let (manifest, parts) = to_log_manifest(log, self.log_rule)?;
 
         let TagOrDigest::Tag(tag) = &location.target else { return Ok(()) };
         let tag = AttachmentTag::new(tag).map_err(Error::from)?;
         match self.registry.push_attachment(&location.repository, tag, seen, &manifest, parts).await {
             Ok(AttachmentWrite::Stored) => Ok(()),
             Ok(AttachmentWrite::Conflict) => Err(LogWriteError::Overtaken),
-            Err(error) => Err(log_write_error(self.anchor, error.into()).into()),
+            Err(error) => Err(log_write_error(self.log_rule, error.into()).into()),
         }
     }
 }
@@ -425,9 +429,9 @@ impl<'a> ReleaseLogWriter<'a> {
 /// The current log, or an empty one if the registry has none, and the state of its tag.
 pub(super) async fn fetch_log_or_empty(
     registry: &Registry,
-    anchor: &ReleaseLogRule,
+    log_rule: &ReleaseLogRule,
 ) -> Result<(ReleaseLog, SeenTag), Error> {
-    match fetch_release_log_at(registry, anchor, anchor.reference()).await {
+    match fetch_release_log_at(registry, log_rule, log_rule.reference()).await {
         Ok((log, digest)) => Ok((log, SeenTag::At(digest))),
         Err(ReleaseLogProblem::Refused(refusal)) if refusal.reason == Reason::AnchorMissing => {
             Ok((ReleaseLog::default(), SeenTag::Absent))
@@ -443,16 +447,16 @@ pub(super) async fn fetch_log_or_empty(
 /// The manifest of a log, and the blobs to upload before it. Fails if the log has too many releases.
 pub(super) fn to_log_manifest(
     log: &ReleaseLog,
-    anchor: &ReleaseLogRule,
+    log_rule: &ReleaseLogRule,
 ) -> Result<(Manifest, Vec<Vec<u8>>), Error> {
     log.to_manifest().map_err(|error| {
-        log_write_error(anchor, Error::undecided(error.to_string()))
+        log_write_error(log_rule, Error::undecided(error.to_string()))
             .hint("create a key for a new log with `quorate anchor key`")
     })
 }
 
-fn log_write_error(anchor: &ReleaseLogRule, cause: Error) -> Error {
-    Error::undecided(format!("the log `{}` could not be written", anchor.key())).caused_by(cause)
+fn log_write_error(log_rule: &ReleaseLogRule, cause: Error) -> Error {
+    Error::undecided(format!("the log `{}` could not be written", log_rule.key())).caused_by(cause)
 }
 
 /// The index of a release that is in a log already.
@@ -464,11 +468,11 @@ pub(super) fn find_release_index(log: &ReleaseLog, release: &ReleaseRecord) -> O
 pub(super) fn add_release(
     log: &mut ReleaseLog,
     release: &ReleaseRecord,
-    anchor: &ReleaseLogRule,
+    log_rule: &ReleaseLogRule,
     agreement: AgreementLevel,
 ) -> Result<u64, Error> {
     let index = log.releases().len();
-    if let Some(Refusal { reason, detail }) = refuse_second_result(log, release, anchor, agreement) {
+    if let Some(Refusal { reason, detail }) = refuse_second_result(log, release, log_rule, agreement) {
         return Err(Error::refusal(format!("{detail} ({reason})")).hint(
             "find out why one build has two results, before the second image is deployed. The log keeps the \
                 first result, so release a new commit",
@@ -483,10 +487,11 @@ pub(super) fn add_release(
 pub(crate) fn refuse_second_result(
     log: &ReleaseLog,
     release: &ReleaseRecord,
-    anchor: &ReleaseLogRule,
+    log_rule: &ReleaseLogRule,
     agreement: AgreementLevel,
 ) -> Option<Refusal> {
     let other = log.find_contradiction(release, agreement)?;
-    let detail = format!("the log `{}` has another result of the same build as entry {other}", anchor.key());
+    let detail =
+        format!("the log `{}` has another result of the same build as entry {other}", log_rule.key());
     Some(Refusal { reason: Reason::AnchorContradiction, detail })
 }

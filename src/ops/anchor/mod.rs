@@ -17,13 +17,13 @@ use quorate_types::oci::media_type::LOG_PROOF;
 use quorate_types::oci::{Descriptor, Digest, Manifest, Reference, Repository};
 use quorate_types::printed_command::{KEY_PLACEHOLDER, PrintedCommand};
 use quorate_types::reason::Reason;
-use quorate_verify::anchor::log::{
-    ReleaseLog, ReleaseLogEntry, verify_checkpoint_time, verify_release_proof,
-};
-use quorate_verify::anchor::{ReleaseRecord, RepositoryNameHashes};
 use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::{AgreementLevel, Policy, ReleaseLogRule, Verdict, VerdictPurpose};
+use quorate_verify::release_log::log::{
+    ReleaseLog, ReleaseLogEntry, verify_checkpoint_time, verify_release_proof,
+};
+use quorate_verify::release_log::{ReleaseRecord, RepositoryNameHashes};
 use quorate_verify::tlog::InclusionProof;
 
 pub(crate) use self::log_writer::refuse_second_result;
@@ -63,25 +63,25 @@ struct WrittenReleaseLog {
 }
 
 impl ReleaseLogKeys {
-    fn find_key(&self, anchor: &ReleaseLogRule) -> Option<&KeyPair> {
-        self.keys.iter().find(|pair| Some(pair.public()) == anchor.key().key().as_ed25519())
+    fn find_key(&self, log_rule: &ReleaseLogRule) -> Option<&KeyPair> {
+        self.keys.iter().find(|pair| Some(pair.public()) == log_rule.key().key().as_ed25519())
     }
 
     /// Whether a key for one of these logs was given.
-    pub(crate) fn has_key_for_any(&self, anchors: &[&ReleaseLogRule]) -> bool {
-        anchors.iter().any(|anchor| self.find_key(anchor).is_some())
+    pub(crate) fn has_key_for_any(&self, log_rules: &[&ReleaseLogRule]) -> bool {
+        log_rules.iter().any(|log_rule| self.find_key(log_rule).is_some())
     }
 
     /// Adds `release` to a log, or only gets witnesses to sign the log again.
     async fn add_or_renew(
         &self,
         registry: &Registry,
-        anchor: &ReleaseLogRule,
+        log_rule: &ReleaseLogRule,
         release: Option<&ReleaseRecord>,
         agreement: AgreementLevel,
     ) -> Result<WrittenReleaseLog, Error> {
         let mut conflict = None;
-        let written = self.add_with_retries(registry, anchor, release, agreement, &mut conflict).await;
+        let written = self.add_with_retries(registry, log_rule, release, agreement, &mut conflict).await;
         // If the time ends during a retry, the cause is the conflict and not the registry.
         written.map_err(|error| match conflict {
             Some(conflict) if registry.time_left().is_zero() => conflict,
@@ -93,12 +93,12 @@ impl ReleaseLogKeys {
     async fn add_with_retries(
         &self,
         registry: &Registry,
-        anchor: &ReleaseLogRule,
+        log_rule: &ReleaseLogRule,
         release: Option<&ReleaseRecord>,
         agreement: AgreementLevel,
         last_conflict: &mut Option<Error>,
     ) -> Result<WrittenReleaseLog, Error> {
-        let key = anchor.key();
+        let key = log_rule.key();
         let mut pauses = ExponentialBuilder::default()
             .with_min_delay(Duration::from_millis(200))
             .with_max_delay(Duration::from_secs(3))
@@ -110,13 +110,13 @@ impl ReleaseLogKeys {
         let mut previous_size = 0;
         let mut last_progress = Instant::now();
         loop {
-            let stored = StoredLog::fetch(registry, anchor, release.is_some()).await?;
+            let stored = StoredLog::fetch(registry, log_rule, release.is_some()).await?;
             let log = &stored.log;
             let size = log.releases().len();
             let existing_index = release.and_then(|release| find_release_index(log, release));
             if let Some(index) = existing_index
                 && !stored.is_copy
-                && (is_recently_witnessed(log, anchor) || self.find_key(anchor).is_none())
+                && (is_recently_witnessed(log, log_rule) || self.find_key(log_rule).is_none())
             {
                 // The log needs no renewal, or this run has no key to renew it.
                 let notes = writer.map(|writer: ReleaseLogWriter<'_>| writer.notes).unwrap_or_default();
@@ -131,14 +131,14 @@ impl ReleaseLogKeys {
             if release.is_none() && size == 0 {
                 return Err(Error::invalid_request(format!(
                     "there is no log `{key}` at `{}`",
-                    anchor.reference()
+                    log_rule.reference()
                 ))
                 .hint(MISSING_LOG_HINT));
             }
 
             let writer = match &mut writer {
                 Some(writer) => writer,
-                none => none.insert(self.create_writer(registry, anchor)?),
+                none => none.insert(self.create_writer(registry, log_rule)?),
             };
             if size > previous_size {
                 writer.conflicting_witnesses.clear();
@@ -158,12 +158,12 @@ impl ReleaseLogKeys {
                     return Ok(WrittenReleaseLog { log, index, action, notes });
                 }
                 Err(LogWriteError::Conflict(WitnessConflict(witnessed_size))) => {
-                    witness_conflict_error(anchor, witnessed_size, size)
+                    witness_conflict_error(log_rule, witnessed_size, size)
                 }
                 Err(LogWriteError::Overtaken) => {
                     // A rate limit may have taken minutes, and the write of the other run is progress.
                     last_progress = Instant::now();
-                    changed_log_error(anchor)
+                    changed_log_error(log_rule)
                 }
                 Err(LogWriteError::Failed(error)) => return Err(error),
             };
@@ -178,8 +178,8 @@ impl ReleaseLogKeys {
         }
     }
 
-    fn missing_key_error(&self, anchor: &ReleaseLogRule) -> Error {
-        let key = anchor.key();
+    fn missing_key_error(&self, log_rule: &ReleaseLogRule) -> Error {
+        let key = log_rule.key();
         let key_count = self.keys.len();
         let why =
             format!("the policy requires the log `{key}`, and its key is not among the {key_count} given");
@@ -190,12 +190,12 @@ impl ReleaseLogKeys {
     fn create_writer<'a>(
         &'a self,
         registry: &'a Registry,
-        anchor: &'a ReleaseLogRule,
+        log_rule: &'a ReleaseLogRule,
     ) -> Result<ReleaseLogWriter<'a>, Error> {
         Ok(ReleaseLogWriter::new(
             registry,
-            anchor,
-            self.find_key(anchor).ok_or_else(|| self.missing_key_error(anchor))?,
+            log_rule,
+            self.find_key(log_rule).ok_or_else(|| self.missing_key_error(log_rule))?,
         ))
     }
 
@@ -214,20 +214,20 @@ impl ReleaseLogKeys {
         let repository = &verdict.repository;
         let release = to_release_record(verdict)?;
 
-        let anchors = policy.release_logs_for(repository);
+        let log_rules = policy.release_logs_for(repository);
         // A log whose key is missing must have the release already. Otherwise no log is written.
-        for anchor in anchors.iter().filter(|anchor| self.find_key(anchor).is_none()) {
-            let (log, _) = fetch_log_or_empty(registry, anchor).await?;
+        for log_rule in log_rules.iter().filter(|log_rule| self.find_key(log_rule).is_none()) {
+            let (log, _) = fetch_log_or_empty(registry, log_rule).await?;
             if find_release_index(&log, &release).is_none() {
-                return Err(self.missing_key_error(anchor));
+                return Err(self.missing_key_error(log_rule));
             }
         }
 
         let mut added = Vec::new();
         let mut logs = Vec::new();
-        for anchor in anchors {
+        for log_rule in log_rules {
             let (entry, log) =
-                self.add_entry(registry, anchor, &release, policy.agreement(repository)).await?;
+                self.add_entry(registry, log_rule, &release, policy.agreement(repository)).await?;
             added.push(entry);
             logs.push(log);
         }
@@ -240,18 +240,18 @@ impl ReleaseLogKeys {
     async fn add_entry(
         &self,
         registry: &Registry,
-        anchor: &ReleaseLogRule,
+        log_rule: &ReleaseLogRule,
         release: &ReleaseRecord,
         agreement: AgreementLevel,
     ) -> Result<(LoggedReleaseReport, ReleaseLog), Error> {
         let WrittenReleaseLog { log, index, action, notes } =
-            Box::pin(self.add_or_renew(registry, anchor, Some(release), agreement)).await?;
+            Box::pin(self.add_or_renew(registry, log_rule, Some(release), agreement)).await?;
 
         let proof = index.and_then(|index| log.inclusion_proof(index));
         let held = proof
             .as_ref()
-            .and_then(|proof| to_witnessed_entry(proof, anchor))
-            .ok_or_else(|| changed_log_error(anchor))?;
+            .and_then(|proof| to_witnessed_entry(proof, log_rule))
+            .ok_or_else(|| changed_log_error(log_rule))?;
         Ok((LoggedReleaseReport { held, action, proof: proof.map(|proof| proof.to_string()), notes }, log))
     }
 
@@ -260,39 +260,39 @@ impl ReleaseLogKeys {
     async fn plan_log_entry(
         &self,
         context: &JudgingContext<'_>,
-        anchor: &ReleaseLogRule,
+        log_rule: &ReleaseLogRule,
         verdict: &Verdict,
         other_commits: &[Verdict],
     ) -> Result<(LoggedReleaseReport, ReleaseLog), Error> {
-        let StoredLog { mut log, is_copy, .. } = StoredLog::fetch(&context.registry, anchor, false).await?;
+        let StoredLog { mut log, is_copy, .. } = StoredLog::fetch(&context.registry, log_rule, false).await?;
         if is_copy {
-            self.find_key(anchor).ok_or_else(|| self.missing_key_error(anchor))?;
+            self.find_key(log_rule).ok_or_else(|| self.missing_key_error(log_rule))?;
         }
         let existing = find_release_index(&log, &to_release_record(verdict)?)
-            .and_then(|index| to_witnessed_entry(&log.inclusion_proof(index)?, anchor));
+            .and_then(|index| to_witnessed_entry(&log.inclusion_proof(index)?, log_rule));
 
         for verdict in other_commits.iter().chain([verdict]) {
             let release = to_release_record(verdict)?;
             if find_release_index(&log, &release).is_none() {
-                self.find_key(anchor).ok_or_else(|| self.missing_key_error(anchor))?;
-                add_release(&mut log, &release, anchor, context.policy.agreement(&verdict.repository))?;
-                to_log_manifest(&log, anchor)?;
+                self.find_key(log_rule).ok_or_else(|| self.missing_key_error(log_rule))?;
+                add_release(&mut log, &release, log_rule, context.policy.agreement(&verdict.repository))?;
+                to_log_manifest(&log, log_rule)?;
             }
         }
 
         let existing = existing.map(|entry| report_without_proof(entry, ReleaseLogAction::Already));
-        Ok((existing.unwrap_or_else(|| report_planned_entry(anchor)), log))
+        Ok((existing.unwrap_or_else(|| report_planned_entry(log_rule)), log))
     }
 }
 
 /// The entry of a proof. `None` if too few witnesses have signed its checkpoint.
-fn to_witnessed_entry(proof: &InclusionProof, anchor: &ReleaseLogRule) -> Option<ReleaseLogEntry> {
+fn to_witnessed_entry(proof: &InclusionProof, log_rule: &ReleaseLogRule) -> Option<ReleaseLogEntry> {
     let checkpoint = proof.signed_checkpoint();
     Some(ReleaseLogEntry {
-        log: anchor.key().name().to_owned(),
+        log: log_rule.key().name().to_owned(),
         index: proof.index(),
         size: checkpoint.tree_size(),
-        seen: verify_checkpoint_time(checkpoint, anchor).ok()?,
+        seen: verify_checkpoint_time(checkpoint, log_rule).ok()?,
     })
 }
 
@@ -304,8 +304,8 @@ fn to_release_record(verdict: &Verdict) -> Result<ReleaseRecord, Error> {
 }
 
 /// A planned entry has only the name of its log. The other values are placeholders.
-fn report_planned_entry(anchor: &ReleaseLogRule) -> LoggedReleaseReport {
-    let log = anchor.key().name().to_owned();
+fn report_planned_entry(log_rule: &ReleaseLogRule) -> LoggedReleaseReport {
+    let log = log_rule.key().name().to_owned();
     let entry = ReleaseLogEntry { log, index: 0, size: 0, seen: Timestamp::UNIX_EPOCH };
     report_without_proof(entry, ReleaseLogAction::Planned)
 }
@@ -314,13 +314,13 @@ fn report_without_proof(held: ReleaseLogEntry, action: ReleaseLogAction) -> Logg
     LoggedReleaseReport { held, action, proof: None, notes: Vec::new() }
 }
 
-fn changed_log_error(anchor: &ReleaseLogRule) -> Error {
-    Error::undecided(format!("the log `{}` changed while it was written", anchor.key()))
+fn changed_log_error(log_rule: &ReleaseLogRule) -> Error {
+    Error::undecided(format!("the log `{}` changed while it was written", log_rule.key()))
         .hint("run the same command again")
 }
 
-fn witness_conflict_error(anchor: &ReleaseLogRule, witnessed_size: Option<u64>, size: usize) -> Error {
-    let key = anchor.key();
+fn witness_conflict_error(log_rule: &ReleaseLogRule, witnessed_size: Option<u64>, size: usize) -> Error {
+    let key = log_rule.key();
     let size_text = witnessed_size.map(|count| format!(" with {count} releases")).unwrap_or_default();
 
     Error::undecided(format!(
@@ -334,9 +334,9 @@ fn witness_conflict_error(anchor: &ReleaseLogRule, witnessed_size: Option<u64>, 
 }
 
 /// Whether witnesses signed the log within half of `max_age`.
-fn is_recently_witnessed(log: &ReleaseLog, anchor: &ReleaseLogRule) -> bool {
-    let seen = log.latest_checkpoint().and_then(|note| verify_checkpoint_time(note, anchor).ok());
-    seen.is_some_and(|seen| clock::now().duration_since(seen) < anchor.max_age / 2)
+fn is_recently_witnessed(log: &ReleaseLog, log_rule: &ReleaseLogRule) -> bool {
+    let seen = log.latest_checkpoint().and_then(|note| verify_checkpoint_time(note, log_rule).ok());
+    seen.is_some_and(|seen| clock::now().duration_since(seen) < log_rule.max_age / 2)
 }
 
 /// Attaches those of `proofs` that show the release in a log of the policy, so that a check of a copy needs no log.
@@ -348,9 +348,9 @@ pub(super) async fn attach_verified_proofs(
 ) -> Result<(), Error> {
     let names = collect_repository_names(context.policy, verdict);
     let mut verified = Vec::new();
-    for anchor in context.policy.release_logs_for(&verdict.repository) {
+    for log_rule in context.policy.release_logs_for(&verdict.repository) {
         verified.extend(proofs.iter().find_map(|proof| {
-            let held = verify_release_proof(proof, subject.digest, &names, anchor).ok()?;
+            let held = verify_release_proof(proof, subject.digest, &names, log_rule).ok()?;
             Some(LoggedReleaseReport {
                 proof: Some(proof.to_string()),
                 ..report_without_proof(held, ReleaseLogAction::Already)
@@ -391,14 +391,14 @@ fn merge_log_proofs(
         old_layers.into_iter().flatten().map(|layer| (parse_proof_layer(&layer), layer)).collect();
 
     let names = collect_repository_names(policy, verdict);
-    let anchors = policy.release_logs_for(repository);
+    let log_rules = policy.release_logs_for(repository);
     let is_attached = |new: &LoggedReleaseReport| {
-        let anchor = anchors.iter().find(|anchor| anchor.key().name() == new.held.log);
+        let log_rule = log_rules.iter().find(|log_rule| log_rule.key().name() == new.held.log);
         let proofs = old_proofs.iter().filter_map(|(proof, _)| proof.as_ref());
-        let has_valid_proof = |anchor| {
-            proofs.clone().any(|proof| verify_release_proof(proof, subject.digest, &names, anchor).is_ok())
+        let has_valid_proof = |log_rule| {
+            proofs.clone().any(|proof| verify_release_proof(proof, subject.digest, &names, log_rule).is_ok())
         };
-        new.action == ReleaseLogAction::Already && anchor.is_some_and(|anchor| has_valid_proof(anchor))
+        new.action == ReleaseLogAction::Already && log_rule.is_some_and(|log_rule| has_valid_proof(log_rule))
     };
     if added.iter().all(is_attached) {
         return Ok(None);
@@ -437,12 +437,12 @@ pub(crate) async fn submit_to_release_logs(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    (image, evidence_from): (&Reference, &[Repository]),
+    (image, votes_from): (&Reference, &[Repository]),
     log_keys: &ReleaseLogKeys,
 ) -> Result<(Verdict, AnchorReport), Error> {
     // Tag rules may need more votes than the quorum, so the log records the highest quorum that the release meets.
     let hints = CommitHints::for_log_entry(&image.clone().into());
-    let context = &JudgingContext::new(registry, policy, trusts, evidence_from, VotePurpose::LastingResult)
+    let context = &JudgingContext::new(registry, policy, trusts, votes_from, VotePurpose::LastingResult)
         .with_commit_hints(&hints);
     let expected = build_requirements(policy, &image.repository, None, None, VerdictPurpose::Verify)?;
 
@@ -469,15 +469,15 @@ pub(crate) async fn renew_release_logs(
 ) -> Result<AnchorReport, Error> {
     let mut logs = Vec::new();
     let mut notes = Vec::new();
-    for anchor in policy.release_logs() {
-        if !log_keys.has_key_for_any(&[anchor]) {
-            notes.push(format!("the log `{}` was not renewed: its key was not given", anchor.key()));
+    for log_rule in policy.release_logs() {
+        if !log_keys.has_key_for_any(&[log_rule]) {
+            notes.push(format!("the log `{}` was not renewed: its key was not given", log_rule.key()));
             continue;
         }
 
-        let mut written = log_keys.add_or_renew(registry, anchor, None, AgreementLevel::Build).await?;
+        let mut written = log_keys.add_or_renew(registry, log_rule, None, AgreementLevel::Build).await?;
         notes.append(&mut written.notes);
-        logs.push(summarize_release_log(policy, anchor, &written.log));
+        logs.push(summarize_release_log(policy, log_rule, &written.log));
     }
     Ok(AnchorReport { logs, anchored: Vec::new(), notes })
 }
@@ -491,9 +491,9 @@ pub(crate) async fn fetch_release_log_status(
     policy: &Policy,
 ) -> Result<AnchorReport, Error> {
     let mut logs = Vec::new();
-    for anchor in policy.release_logs() {
-        match fetch_release_log(registry, anchor).await {
-            Ok(log) => logs.push(summarize_release_log(policy, anchor, &log)),
+    for log_rule in policy.release_logs() {
+        match fetch_release_log(registry, log_rule).await {
+            Ok(log) => logs.push(summarize_release_log(policy, log_rule, &log)),
             Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
             Err(ReleaseLogProblem::Refused(refusal)) => {
                 let error = Error::new(ErrorKind::No, format!("{} ({})", refusal.detail, refusal.reason));
@@ -523,8 +523,8 @@ pub(crate) async fn fetch_inclusion_proofs(
     let names = rules.iter().flat_map(|rule| rule.accepted_names()).chain([&image.repository]).collect();
 
     let mut anchored = Vec::new();
-    for anchor in policy.release_logs_for(&image.repository) {
-        let log = match fetch_release_log(registry, anchor).await {
+    for log_rule in policy.release_logs_for(&image.repository) {
+        let log = match fetch_release_log(registry, log_rule).await {
             Ok(log) => log,
             Err(ReleaseLogProblem::Unavailable(error)) => return Err(error),
             Err(ReleaseLogProblem::Refused(refusal)) => {
@@ -536,7 +536,7 @@ pub(crate) async fn fetch_inclusion_proofs(
         let proof = index.and_then(|index| log.inclusion_proof(index as u64)).ok_or_else(|| {
             Error::refusal(format!(
                 "the log `{}` does not have `{}` ({})",
-                anchor.key(),
+                log_rule.key(),
                 image.repository.at_digest(digest),
                 Reason::AnchorMissing
             ))
@@ -545,13 +545,13 @@ pub(crate) async fn fetch_inclusion_proofs(
                 PrintedCommand::new("anchor submit", image).with_option("--key", KEY_PLACEHOLDER),
             )
         })?;
-        let seen = verify_checkpoint_time(proof.signed_checkpoint(), anchor).map_err(|why| {
-            Error::refusal(format!("the log `{}`: {why} ({})", anchor.key(), Reason::AnchorInvalid))
+        let seen = verify_checkpoint_time(proof.signed_checkpoint(), log_rule).map_err(|why| {
+            Error::refusal(format!("the log `{}`: {why} ({})", log_rule.key(), Reason::AnchorInvalid))
         })?;
 
         let index = proof.index();
         let size = proof.signed_checkpoint().tree_size();
-        let held = ReleaseLogEntry { log: anchor.key().name().to_owned(), index, size, seen };
+        let held = ReleaseLogEntry { log: log_rule.key().name().to_owned(), index, size, seen };
         anchored.push(LoggedReleaseReport {
             held,
             action: ReleaseLogAction::Already,
@@ -562,7 +562,7 @@ pub(crate) async fn fetch_inclusion_proofs(
     Ok(AnchorReport { anchored, ..AnchorReport::default() })
 }
 
-fn summarize_release_log(policy: &Policy, anchor: &ReleaseLogRule, log: &ReleaseLog) -> ReleaseLogStatus {
+fn summarize_release_log(policy: &Policy, log_rule: &ReleaseLogRule, log: &ReleaseLog) -> ReleaseLogStatus {
     let repositories = policy.image_rules().iter().flat_map(|rule| {
         let own = rule.repository().parse::<Repository>().ok();
         rule.accepted_names().iter().cloned().chain(own).collect::<Vec<_>>()
@@ -574,19 +574,19 @@ fn summarize_release_log(policy: &Policy, anchor: &ReleaseLogRule, log: &Release
     };
 
     let head = log.latest_checkpoint();
-    let witnesses = anchor.log.witnesses().iter().map(|known| {
+    let witnesses = log_rule.log.witnesses().iter().map(|known| {
         let signed_at = head.and_then(|head| known.witness.cosigned_at(head.checkpoint()));
         (known.witness.to_string(), signed_at)
     });
-    let seen = head.and_then(|head| verify_checkpoint_time(head, anchor).ok());
+    let seen = head.and_then(|head| verify_checkpoint_time(head, log_rule).ok());
 
     ReleaseLogStatus {
-        log: anchor.key().name().to_owned(),
-        place: anchor.reference().clone(),
+        log: log_rule.key().name().to_owned(),
+        place: log_rule.reference().clone(),
         seen,
-        is_stale: seen.is_none_or(|seen| clock::now().duration_since(seen) > anchor.max_age),
+        is_stale: seen.is_none_or(|seen| clock::now().duration_since(seen) > log_rule.max_age),
         witnesses: witnesses.collect(),
-        settled: log.releases_past_grace_period(anchor, clock::now()).len(),
+        settled: log.releases_past_grace_period(log_rule, clock::now()).len(),
         releases: log.releases().iter().map(|release| (release.clone(), find_repository(release))).collect(),
     }
 }

@@ -11,11 +11,11 @@ use quorate_types::error::Error;
 use quorate_types::oci::{Descriptor, Repository, Tag};
 #[cfg(feature = "anchor-evm")]
 use quorate_types::{error::ErrorKind, reason::Reason};
-use quorate_verify::anchor::ReleaseLog;
-use quorate_verify::anchor::check::ReleaseLogQuery;
-use quorate_verify::anchor::protection::TagProtection;
 use quorate_verify::checked_release::{CheckedRelease, ReleaseLogCheck};
 use quorate_verify::policy::{Policy, ReleaseLogRule, Verdict};
+use quorate_verify::release_log::ReleaseLog;
+use quorate_verify::release_log::check::ReleaseLogQuery;
+use quorate_verify::release_log::protection::TagProtection;
 
 use super::log_writer::{add_release, to_log_manifest};
 use super::{ReleaseLogKeys, attach_verified_proofs, report_planned_entry, report_without_proof};
@@ -75,7 +75,7 @@ pub(crate) async fn ensure_release_logged<'a>(
 ) -> Result<(LoggedPromotion<'a>, Option<CheckedRelease>), Error> {
     let ReleaseLogRequest { verdict, other_commits, subject, dry_run, .. } = *request;
     let policy = context.policy;
-    let anchors = policy.release_logs_for(&verdict.repository);
+    let log_rules = policy.release_logs_for(&verdict.repository);
     let mut check = ReleaseLogCheck::new(verdict.clone());
 
     // Contracts are checked first: the log gets a release only when its tags can move.
@@ -91,14 +91,14 @@ pub(crate) async fn ensure_release_logged<'a>(
     }
 
     match request.keys {
-        _ if anchors.is_empty() => {}
+        _ if log_rules.is_empty() => {}
         None => Box::pin(logged.check_without_keys(context, request)).await?,
         Some(keys) if dry_run => {
-            for anchor in anchors {
+            for log_rule in log_rules {
                 let (entry, log) =
-                    Box::pin(keys.plan_log_entry(context, anchor, verdict, other_commits)).await?;
+                    Box::pin(keys.plan_log_entry(context, log_rule, verdict, other_commits)).await?;
                 logged.entries.push(entry);
-                logged.protect_tags(context, request, anchor, log).await?;
+                logged.protect_tags(context, request, log_rule, log).await?;
             }
             return Ok((logged, None));
         }
@@ -110,8 +110,8 @@ pub(crate) async fn ensure_release_logged<'a>(
                 logged.entries.extend(entries);
                 logs = written;
             }
-            for (anchor, log) in anchors.into_iter().zip(logs) {
-                logged.protect_tags(context, request, anchor, log).await?;
+            for (log_rule, log) in log_rules.into_iter().zip(logs) {
+                logged.protect_tags(context, request, log_rule, log).await?;
             }
         }
     }
@@ -133,17 +133,17 @@ impl<'a> LoggedPromotion<'a> {
 
         let names = collect_repository_names(context.policy, verdict);
         let mut proofs = Vec::new();
-        for anchor in context.policy.release_logs_for(&verdict.repository) {
-            let Ok(log) = source.fetch_log(anchor, false).await else {
+        for log_rule in context.policy.release_logs_for(&verdict.repository) {
+            let Ok(log) = source.fetch_log(log_rule, false).await else {
                 for moving in &request.moving_tags {
-                    self.record_gap(*moving, anchor, ProtectionGap::UnreadLog);
+                    self.record_gap(*moving, log_rule, ProtectionGap::UnreadLog);
                 }
                 continue;
             };
             proofs.extend(
                 log.find_index(verdict.digest, &names).and_then(|index| log.inclusion_proof(index as u64)),
             );
-            self.protect_tags(context, request, anchor, ReleaseLog::clone(&log)).await?;
+            self.protect_tags(context, request, log_rule, ReleaseLog::clone(&log)).await?;
         }
 
         if request.is_copy
@@ -166,31 +166,31 @@ impl<'a> LoggedPromotion<'a> {
         &mut self,
         context: &JudgingContext<'_>,
         request: &ReleaseLogRequest<'a>,
-        anchor: &ReleaseLogRule,
+        log_rule: &ReleaseLogRule,
         mut log: ReleaseLog,
     ) -> Result<(), Error> {
-        let keys = request.keys.filter(|keys| keys.find_key(anchor).is_some());
+        let keys = request.keys.filter(|keys| keys.find_key(log_rule).is_some());
         let agreement = context.policy.agreement(&request.verdict.repository);
 
         for &moving in &request.moving_tags {
-            let protection = ReleaseLogQuery::new(context.policy, anchor, moving.verdict)
+            let protection = ReleaseLogQuery::new(context.policy, log_rule, moving.verdict)
                 .find_tag_protection(&log, moving.tag);
             match (protection, keys) {
                 (None | Some(TagProtection::Logged), _) => {}
                 (Some(TagProtection::NoFittingRef), _) => {
-                    self.record_gap(moving, anchor, ProtectionGap::NoFittingRef);
+                    self.record_gap(moving, log_rule, ProtectionGap::NoFittingRef);
                 }
                 (Some(TagProtection::NeedsEntry(_)), None) => {
-                    self.record_gap(moving, anchor, ProtectionGap::NoKey);
+                    self.record_gap(moving, log_rule, ProtectionGap::NoKey);
                 }
                 (Some(TagProtection::NeedsEntry(release)), Some(_)) if request.dry_run => {
-                    add_release(&mut log, &release, anchor, agreement)?;
-                    to_log_manifest(&log, anchor)?;
-                    self.entries.push(report_planned_entry(anchor));
+                    add_release(&mut log, &release, log_rule, agreement)?;
+                    to_log_manifest(&log, log_rule)?;
+                    self.entries.push(report_planned_entry(log_rule));
                 }
                 (Some(TagProtection::NeedsEntry(release)), Some(keys)) => {
                     let (entry, written) =
-                        keys.add_entry(&context.registry, anchor, &release, agreement).await?;
+                        keys.add_entry(&context.registry, log_rule, &release, agreement).await?;
                     self.entries.push(entry);
                     log = written;
                 }
@@ -199,8 +199,8 @@ impl<'a> LoggedPromotion<'a> {
         Ok(())
     }
 
-    fn record_gap(&mut self, moving: MovingTag<'a>, anchor: &ReleaseLogRule, gap: ProtectionGap) {
-        self.unprotected_tags.push(UnprotectedTag { moving, log: anchor.key().name().to_owned(), gap });
+    fn record_gap(&mut self, moving: MovingTag<'a>, log_rule: &ReleaseLogRule, gap: ProtectionGap) {
+        self.unprotected_tags.push(UnprotectedTag { moving, log: log_rule.key().name().to_owned(), gap });
     }
 }
 

@@ -7,12 +7,12 @@ use quorate_system::files;
 use quorate_types::error::Error;
 use quorate_types::oci::Digest;
 use quorate_types::reason::Reason;
-use quorate_verify::anchor::release::hash_image_leaf;
-use quorate_verify::anchor::vote;
 use quorate_verify::attestation::bundle::Bundle;
 use quorate_verify::attestation::envelope::pre_auth_encoding;
 use quorate_verify::attestation::verify::verify_attestation;
 use quorate_verify::attestation::{AcceptedSigner, Attestation, RawBundle, SigstoreTrust};
+use quorate_verify::release_log::release::hash_image_leaf;
+use quorate_verify::release_log::vote;
 
 use super::earlier_vote::strip_run_details;
 use super::prepared_vote::{PreparedVote, to_signed_vote_report};

@@ -9,9 +9,9 @@ use quorate_storage::layer_cache::LayerCache;
 use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::reason::BuildMismatchCode;
-use quorate_verify::anchor::release::hash_image_leaf;
 use quorate_verify::attestation::{AcceptedSigner, BuildPredicate, NamedTrusts, Statement, StatementClaim};
 use quorate_verify::policy::Policy;
+use quorate_verify::release_log::release::hash_image_leaf;
 
 use super::address::join_existing_votes;
 use super::attached_votes::{fetch_attached_votes, limit_wait_for_votes};

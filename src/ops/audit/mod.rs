@@ -69,7 +69,7 @@ impl<'a> TrustedPolicy<'a> {
         if let Some(failure) = &self.root_failure {
             return Err(failure.clone());
         }
-        let further_vote_repositories = self.settings.evidence_from.clone();
+        let further_vote_repositories = self.settings.votes_from.clone();
         Ok(CheckRequest { further_vote_repositories, ..CheckRequest::new(image.clone()) })
     }
 }

@@ -7,8 +7,8 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_admission::api_store::fetch_kept_parts;
 use quorate_admission::policies::{ClusterPolicies, PolicySettings, ProjectReader};
+use quorate_admission::vote_store::fetch_kept_parts;
 use quorate_clients::kubernetes::pods::{NamespaceFilter, visit_unfinished_pods};
 use quorate_clients::kubernetes::workloads::{fetch_checked_namespaces, visit_workloads};
 use quorate_clients::kubernetes::{KubernetesClient, ResourceCollection};
@@ -117,14 +117,14 @@ impl ComparedSettings {
         let root = locate_installed_root(installed)?;
         let trust_sources = locate_trusted_roots(&policy, || Ok(root.clone()), plain_http)
             .map_err(|error| error.to_string())?;
-        let evidence_from = ["--votes-from", "--evidence-from"]
+        let votes_from = ["--votes-from", "--evidence-from"]
             .into_iter()
             .flat_map(|name| installed.list_option_values(name))
             .map(str::parse);
-        let evidence_from =
-            evidence_from.collect::<Result<Vec<Repository>, _>>().map_err(|error| error.to_string())?;
+        let votes_from =
+            votes_from.collect::<Result<Vec<Repository>, _>>().map_err(|error| error.to_string())?;
 
-        Ok(Self(PolicySettings { policy, cluster, trust_sources, evidence_from }.into()))
+        Ok(Self(PolicySettings { policy, cluster, trust_sources, votes_from }.into()))
     }
 
     /// Whether a webhook with these settings has a copy of each TUF repository that the `new` policy needs.

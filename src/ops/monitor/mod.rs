@@ -63,11 +63,11 @@ pub(crate) async fn monitor_logs(
     registry: &Registry,
     policy: &Policy,
     trusts: &NamedTrusts,
-    evidence_from: &[Repository],
+    votes_from: &[Repository],
     request: &MonitorRequest,
 ) -> (MonitorState, MonitorReport) {
-    registry.announce_registries(policy, evidence_from.iter().chain(&request.places));
-    let context = &JudgingContext::new(registry, policy, trusts, evidence_from, VotePurpose::Check);
+    registry.announce_registries(policy, votes_from.iter().chain(&request.places));
+    let context = &JudgingContext::new(registry, policy, trusts, votes_from, VotePurpose::Check);
     let (monitored_logs, unsupported_logs) = context.trusts.monitored_logs();
     let service = ServiceClient::with_client(registry.http());
     let watch = Arc::new(BuilderWatchList::new(context.policy));

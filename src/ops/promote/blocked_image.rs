@@ -150,14 +150,15 @@ impl PromotionRun<'_> {
 
 /// Whether the registry refused a manifest or blob of this repository, with a status that blocks images.
 fn is_blocking_response(error: &Error, repository: &Repository) -> bool {
-    let Some(RegistryError::Denied { asked, reply, .. } | RegistryError::Refused { asked, reply }) =
-        error.find_cause()
+    let Some(
+        RegistryError::Denied { request_line, reply, .. } | RegistryError::Refused { request_line, reply },
+    ) = error.find_cause()
     else {
         return false;
     };
 
     let is_content = ["manifests", "blobs"]
         .iter()
-        .any(|kind| asked.url.contains(&format!("/v2/{}/{kind}/", repository.path())));
-    BLOCKING_STATUSES.contains(&reply.status) && *asked.host == *repository.host() && is_content
+        .any(|kind| request_line.url.contains(&format!("/v2/{}/{kind}/", repository.path())));
+    BLOCKING_STATUSES.contains(&reply.status) && *request_line.host == *repository.host() && is_content
 }

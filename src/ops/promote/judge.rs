@@ -245,8 +245,8 @@ impl PromotionRun<'_> {
             ImageRepositories { stored_in: &self.request.image.repository, judged_as: destination };
 
         let mut context = self.release_context();
-        let repositories = [context.evidence_from, std::slice::from_ref(destination)].concat();
-        context.evidence_from = &repositories;
+        let repositories = [context.votes_from, std::slice::from_ref(destination)].concat();
+        context.votes_from = &repositories;
         Ok(Box::pin(context.fetch_and_judge(location, image.clone(), &self.expected)).await?.into())
     }
 

@@ -8,7 +8,7 @@ use quorate_types::text::to_printable_line;
 use quorate_verify::policy::plan::later_policy::LaterPolicyCheck;
 use quorate_verify::policy::{DecisionInput, Policy, Refusal};
 
-use super::tag_write::TagWrite;
+use super::tag_state::TagWrite;
 use super::{ApprovedImage, PromotionRun};
 
 /// The policy of the default branch, if the policy of a promotion lacks some of its changes. It approves nothing.

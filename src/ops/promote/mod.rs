@@ -35,8 +35,8 @@ mod preview;
 mod progress;
 mod request;
 mod steps;
-mod tag_write;
-mod tag_writes;
+mod tag_state;
+mod tag_transaction;
 mod taken_version;
 mod unmoved_tags;
 mod untag;
@@ -61,7 +61,7 @@ use quorate_verify::attestation::NamedTrusts;
 use quorate_verify::policy::decision::promotion::CommitHints;
 use quorate_verify::policy::plan::ceilings::TagCeilings;
 use quorate_verify::policy::{
-    Approval, Candidate, ImageEvidence, Policy, ReleaseExpectations, TagKind, VerdictPurpose,
+    Approval, ImageEvidence, ImageUnderCheck, Policy, ReleaseExpectations, TagKind, VerdictPurpose,
 };
 pub(crate) use request::PromoteRequest;
 use serde_json::json;
@@ -89,7 +89,7 @@ struct PromotionRun<'a> {
 /// An image that tags may move to.
 struct ApprovedImage {
     approval: Approval,
-    candidate: Candidate,
+    candidate: ImageUnderCheck,
     evidence: ImageEvidence,
 }
 
@@ -154,7 +154,7 @@ pub(crate) async fn continue_promotion(
         &registry.with_download_cache(),
         policy,
         trusts,
-        &request.evidence_from,
+        &request.votes_from,
         VotePurpose::LastingResult,
     );
     let copy_totals = progress.copy_totals.clone();

@@ -3,7 +3,7 @@
 use quorate_judge::context::JudgedImage;
 use quorate_judge::version_tags::{VersionTagReader, VersionTags};
 use quorate_report::printed_command::PrintedCommand;
-use quorate_verify::policy::{Candidate, OtherVersion};
+use quorate_verify::policy::{ImageUnderCheck, OtherVersion};
 
 use super::PromotionRun;
 
@@ -32,7 +32,7 @@ impl PromotionRun<'_> {
     fn describe_untagged_version(
         &self,
         other: &OtherVersion,
-        candidate: &Candidate,
+        candidate: &ImageUnderCheck,
         tags: &VersionTags,
     ) -> String {
         let OtherVersion { version, commit, .. } = other;

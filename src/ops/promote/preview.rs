@@ -57,7 +57,7 @@ impl PromoteArguments {
         PromoteRequest {
             image: self.image.clone(),
             pinned_tag: None,
-            evidence_from: Vec::new(),
+            votes_from: Vec::new(),
             to: self.to.clone(),
             no_attachments: false,
             tags: self.tags.clone(),

@@ -31,7 +31,7 @@ pub(crate) struct PromoteRequest<'a> {
     /// The tag of an image that is named `IMAGE:TAG@DIGEST`.
     pub(crate) pinned_tag: Option<Tag>,
     /// Repositories in which votes are read, in addition to the image's repository.
-    pub(crate) evidence_from: Vec<Repository>,
+    pub(crate) votes_from: Vec<Repository>,
     /// The repository to copy the release to and to tag it in, if it is not the image's repository.
     pub(crate) to: Option<Repository>,
     /// Whether a copy of the release leaves its SBOMs, signatures and other attachments behind.
@@ -148,7 +148,7 @@ impl PromoteRequest<'_> {
             .with_options("--to", &self.to)
             .with_options("--expect-commit", &self.commit)
             .with_options("--ref", &self.git_ref)
-            .with_options("--votes-from", &self.evidence_from)
+            .with_options("--votes-from", &self.votes_from)
             .with_options("--tag", tags)
             .with_options("--adopt", &adopt)
     }

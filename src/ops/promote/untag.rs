@@ -8,7 +8,7 @@ use quorate_clients::registry::{Registry, UntagResult};
 use quorate_report::promote::{PromoteReport, TagRemoval, UntagReport};
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Tag};
-use quorate_verify::policy::{Candidate, TagKind};
+use quorate_verify::policy::{ImageUnderCheck, TagKind};
 
 use super::request::PromoteRequest;
 
@@ -16,7 +16,7 @@ use super::request::PromoteRequest;
 pub(super) async fn remove_candidate_tags(
     registry: &Registry,
     request: &PromoteRequest<'_>,
-    release: &Candidate,
+    release: &ImageUnderCheck,
     report: &mut PromoteReport,
 ) {
     let clean_up = CandidateCleanUp {
@@ -67,7 +67,7 @@ impl ImmutableTags {
 struct CandidateCleanUp<'a> {
     registry: &'a Registry,
     remover: TagRemover<'a>,
-    release: &'a Candidate,
+    release: &'a ImageUnderCheck,
     immutable_tags: ImmutableTags,
     dry_run: bool,
 }

@@ -8,7 +8,7 @@ use quorate_system::clock;
 use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::{ReleaseExpectations, Verdict, decide};
 
-use super::tag_write::TagWrite;
+use super::tag_state::TagWrite;
 use super::{ApprovedImage, PromotionRun};
 use crate::ops::anchor::{MovingTag, ProtectionGap, UnprotectedTag};
 

@@ -113,7 +113,7 @@ impl PublishRun<'_> {
     /// Whether an offer of this tag is worth its downloads. The answer only costs the index, and never a reserved pull.
     pub(super) async fn may_have_votes(&self, tag: &Tag) -> bool {
         let request = self.request;
-        let context = self.context(&request.evidence_from, request.step_timeout);
+        let context = self.context(&request.votes_from, request.step_timeout);
         let search = async {
             let root = fetch_required_manifest(&context.registry, &request.build.at_tag(tag.clone())).await?;
             let parts = ImageParts::from_root(&root.media_type, root.bytes);
@@ -136,7 +136,7 @@ impl PublishRun<'_> {
         expected: &ReleaseExpectations,
     ) -> Result<JudgedImage, Error> {
         let request = self.request;
-        let context = self.context(&request.evidence_from, request.step_timeout);
+        let context = self.context(&request.votes_from, request.step_timeout);
         let judged = async {
             let root = fetch_required_manifest(&context.registry, &request.build.at_digest(image)).await?;
             let location = ImageRepositories { stored_in: request.build, judged_as: request.public };

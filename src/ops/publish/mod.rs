@@ -72,7 +72,7 @@ pub(crate) struct PublishRequest<'a> {
     pub(crate) interrupt: &'a Interrupt,
     pub(crate) messages: &'a (dyn Messages + Sync),
     // The options that each promotion gets.
-    pub(crate) evidence_from: Vec<Repository>,
+    pub(crate) votes_from: Vec<Repository>,
     pub(crate) quorum: Option<NonZeroU32>,
     pub(crate) environment: Option<String>,
     pub(crate) adopt: Vec<Digest>,
@@ -215,10 +215,10 @@ impl PublishRun<'_> {
     }
 
     /// A context on the snapshot that reads votes in `evidence_from`. Its time limit begins now.
-    fn context<'s>(&'s self, evidence_from: &'s [Repository], timeout: Duration) -> JudgingContext<'s> {
+    fn context<'s>(&'s self, votes_from: &'s [Repository], timeout: Duration) -> JudgingContext<'s> {
         let PublishRequest { policy, trusts, .. } = self.request;
         let registry = self.snapshot.registry.with_deadline(timeout);
-        JudgingContext::new(&registry, policy, trusts, evidence_from, VotePurpose::Check)
+        JudgingContext::new(&registry, policy, trusts, votes_from, VotePurpose::Check)
             .with_shared_checks(&self.snapshot.checks)
             .with_ceilings(&self.ceilings)
     }
@@ -227,6 +227,6 @@ impl PublishRun<'_> {
     /// outage, but would then miss a late dissent.
     fn list_vote_repositories(&self) -> Vec<Repository> {
         let build = (!self.tags.build.listed.is_empty()).then(|| self.request.build.clone());
-        self.request.evidence_from.iter().cloned().chain(build).collect()
+        self.request.votes_from.iter().cloned().chain(build).collect()
     }
 }

@@ -203,7 +203,7 @@ impl PublishRun<'_> {
     pub(super) async fn promote(&mut self, offered: &Tag, arguments: &PromoteArguments) -> OfferResult {
         let request = self.request;
         let promotion = PromoteRequest {
-            evidence_from: request.evidence_from.clone(),
+            votes_from: request.votes_from.clone(),
             no_attachments: request.no_attachments,
             wait: self.wait,
             step_timeout: request.step_timeout,
@@ -266,7 +266,7 @@ impl PublishRun<'_> {
     }
 
     async fn preview(&self, arguments: &PromoteArguments) -> Result<PromoteReport, Error> {
-        let context = self.context(&self.request.evidence_from, self.request.step_timeout);
+        let context = self.context(&self.request.votes_from, self.request.step_timeout);
         let mut report = Box::pin(preview_promotion(&context, arguments)).await?;
         report.unfinished.take().map_or(Ok(report), Err)
     }

@@ -114,7 +114,7 @@ impl RemedyText<'_, '_> {
                 PrintedCommand::new("explain", reason).to_string(),
             ),
             AlarmRemedy::Vote => {
-                let elsewhere = if run.context.evidence_from.is_empty() && row.has_votes {
+                let elsewhere = if run.context.votes_from.is_empty() && row.has_votes {
                     format!(" {VOTES_ELSEWHERE_ADVICE}.")
                 } else {
                     String::new()

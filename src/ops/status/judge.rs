@@ -168,14 +168,14 @@ impl StatusRun<'_> {
         tag: &Tag,
         shares: usize,
     ) -> bool {
-        let JudgingContext { policy, trusts, evidence_from, .. } = self.context;
+        let JudgingContext { policy, trusts, votes_from, .. } = self.context;
         if policy.release_logs().is_empty() && policy.contracts_for(repository).is_empty() {
             return true;
         }
 
         let registry = self.context.registry.with_memory_share(shares);
         let policy = remove_revocations(policy);
-        let context = JudgingContext::new(&registry, &policy, trusts, evidence_from, VotePurpose::Check);
+        let context = JudgingContext::new(&registry, &policy, trusts, votes_from, VotePurpose::Check);
         let judged = verify_tag(&context, repository, digest, Some(tag)).await;
         judged.is_ok_and(|judged| judged.verdict.approval().is_some())
     }

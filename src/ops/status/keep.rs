@@ -14,7 +14,7 @@ use quorate_types::error::Error;
 use quorate_types::limits::MAX_KEPT_MANIFESTS;
 use quorate_types::oci::{Digest, Repository, Tag, TagOrDigest, media_type};
 use quorate_types::reason::Reason;
-use quorate_verify::anchor::release::ReleaseRecord;
+use quorate_verify::release_log::release::ReleaseRecord;
 use serde::Deserialize;
 
 use super::tags::RepositoryTags;

@@ -55,7 +55,7 @@ impl StatusRun<'_> {
 
     /// The other repositories whose verdicts read the votes in `repository`.
     fn list_readers_of_votes(&self, repository: &Repository) -> BTreeSet<&RepositoryPattern> {
-        let is_read_by_all = self.context.evidence_from.contains(repository);
+        let is_read_by_all = self.context.votes_from.contains(repository);
         let rules = self.contexts().flat_map(|context| context.policy.image_rules());
         let readers = rules.filter(|rule| is_read_by_all || rule.accepted_names().contains(repository));
         let is_itself = |pattern: &RepositoryPattern| matches!(pattern, RepositoryPattern::Exact(own) if own == repository);
@@ -68,7 +68,7 @@ impl StatusRun<'_> {
         let rules = self.context.policy.rules_for_repository(&status.repository);
         let follows_branch = |tag: &Tag| {
             let mut tag_rules = rules.iter().flat_map(|rule| rule.tag_rules());
-            tag_rules.any(|rule| rule.matches(tag) && !rule.feed.accepts_git_tags())
+            tag_rules.any(|rule| rule.matches(tag) && !rule.build_filter.accepts_git_tags())
         };
 
         // Each build may reuse a candidate tag such as `next`.

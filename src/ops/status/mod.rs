@@ -185,7 +185,7 @@ impl<'a> StatusRun<'a> {
     fn find_vote_repositories(&self, repository: &Repository) -> BTreeSet<&'a Repository> {
         let rules = self.contexts().flat_map(|context| context.policy.rules_for_repository(repository));
         let names = rules.flat_map(ImageRule::accepted_names);
-        names.chain(self.context.evidence_from).filter(|other| *other != repository).collect()
+        names.chain(self.context.votes_from).filter(|other| *other != repository).collect()
     }
 }
 

@@ -7,9 +7,9 @@ use quorate_report::promote::{PromoteReport, PromotionOutcome, TagReport};
 use quorate_report::status::{PlannedTag, Promotion};
 use quorate_types::error::Error;
 use quorate_types::reason::Reason;
-use quorate_verify::anchor::release::ReleaseRecord;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
 use quorate_verify::policy::{Refusal, TagKind, Verdict};
+use quorate_verify::release_log::release::ReleaseRecord;
 
 use super::StatusRun;
 use crate::ops::anchor::refuse_second_result;

@@ -12,7 +12,7 @@ use quorate_types::error::Error;
 use quorate_types::limits::{MAX_STATUS_CANDIDATES, MAX_STATUS_OTHER_IMAGES, MAX_STATUS_RELEASES};
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Repository, Tag};
-use quorate_verify::policy::Candidate;
+use quorate_verify::policy::ImageUnderCheck;
 use quorate_verify::policy::alarms::{find_highest_old_version, list_refused_versions};
 use quorate_verify::policy::model::names::NameGuess;
 use quorate_verify::policy::model::version::ReleaseVersion;
@@ -212,8 +212,8 @@ impl StatusRun<'_> {
         let context = self.context.with_memory_share(shares).with_purpose(VotePurpose::LastingResult);
         let root = fetch_required_manifest(&context.registry, &repository.at_digest(image.digest)).await?;
         let parts = ImageParts::from_root(&root.media_type, root.bytes.clone());
-        let time =
-            Candidate::from_manifest_bytes(repository.clone(), &root.media_type, root.bytes).commit_time();
+        let time = ImageUnderCheck::from_manifest_bytes(repository.clone(), &root.media_type, root.bytes)
+            .commit_time();
         if let Some(time) = time.filter(|_| has_candidate_tag(image)) {
             return Ok(ImageProbe::Dated(time));
         }

@@ -53,7 +53,7 @@ impl Node {
     fn last_fetch_time(&self) -> Timestamp {
         let mut files = fs::read_dir(self.env.path("var/heard")).unwrap().map(|entry| entry.unwrap().path());
         let file = files.find(|file| file.extension().is_some_and(|end| end == "kept")).unwrap();
-        KeptVotes::parse(&fs::read(file).unwrap()).unwrap().about.answered
+        KeptVotes::parse(&fs::read(file).unwrap()).unwrap().header.answered
     }
 
     /// Asserts whether the image may be pulled, and why.

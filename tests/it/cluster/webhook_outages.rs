@@ -201,7 +201,7 @@ fn an_exempt_digest_starts_before_its_votes_are_read_and_its_tag_is_kept() {
         let entries = fs::read_dir(env.path("only")).unwrap().map(Result::unwrap);
         let finished = entries.filter(|entry| !entry.file_name().as_encoded_bytes().starts_with(b"."));
         let files = finished.filter_map(|entry| fs::read(entry.path()).ok());
-        files.filter_map(|file| KeptVotes::parse(&file).ok()).any(|kept| !kept.about.tags.is_empty())
+        files.filter_map(|file| KeptVotes::parse(&file).ok()).any(|kept| !kept.header.tags.is_empty())
     });
     drop(replica);
 

@@ -9,7 +9,7 @@ use base64::engine::general_purpose::STANDARD;
 use data_encoding::HEXLOWER;
 use jiff::Timestamp;
 use quorate_bed::image;
-use quorate_verify::anchor::ReleaseRecord;
+use quorate_verify::release_log::ReleaseRecord;
 use quorate_verify::tlog::LogPolicy;
 use ring::rand::SystemRandom;
 use ring::signature::{Ed25519KeyPair, KeyPair as _};
@@ -154,9 +154,9 @@ fn a_log_needs_its_quorum_of_witnesses() {
         (format!("{key}Quorum none"), 2, "not a `log KEY`"),
     ] {
         let found = text.parse::<LogPolicy>().unwrap_err();
-        assert!(found.line == line && found.why.contains(why), "{text}: {found}");
+        assert!(found.line == line && found.problem.contains(why), "{text}: {found}");
     }
     let many: Vec<String> =
         (0..33).map(|n| format!("log {}", NoteSigner::new(&format!("{n}")).verifier_key(1))).collect();
-    assert!(many.join("\n").parse::<LogPolicy>().unwrap_err().why.contains("more than 32 logs"));
+    assert!(many.join("\n").parse::<LogPolicy>().unwrap_err().problem.contains("more than 32 logs"));
 }

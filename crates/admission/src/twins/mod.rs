@@ -170,7 +170,7 @@ impl ReplicaSync {
         let guard = self.guard.clone();
         let import = move || {
             let share =
-                |kept: KeptVotes| SharedVotes { has_dissent: dissents.contains(&kept.about.digest), kept };
+                |kept: KeptVotes| SharedVotes { has_dissent: dissents.contains(&kept.header.digest), kept };
             import_shared_votes(&guard, KeptVotes::parse_concatenated(&files).map(share))
         };
         spawn_blocking(import).await.unwrap_or_default()
@@ -186,7 +186,7 @@ pub(crate) fn import_shared_votes(
 
     let mut imported = 0;
     for votes in images {
-        match import_replica_votes(guard.vote_folder(), rules.rules_for(&votes.kept.about.repository), votes)
+        match import_replica_votes(guard.vote_folder(), rules.rules_for(&votes.kept.header.repository), votes)
         {
             Ok(()) => imported += 1,
             Err(error) => guard.votes.report_storage_error(error),

@@ -7,7 +7,7 @@ use hyper::StatusCode;
 
 use super::{CHANGES_PATH, ChangeCursor, ChangesHeader, PAGE_BYTES};
 use crate::server::{ServerRequest, ServerResponse};
-use crate::vote_store::VoteFolder;
+use crate::vote_folder::VoteFolder;
 
 /// Whether another replica requests kept votes.
 pub(crate) fn is_replica_request(request: &ServerRequest) -> bool {
@@ -47,7 +47,7 @@ fn encode_vote_changes(folder: &VoteFolder, instance_id: u64, query: &str) -> Ve
         let Ok(Some(kept)) = read else { continue };
 
         if summary.has_dissent {
-            header.dissents.insert(kept.about.digest);
+            header.dissents.insert(kept.header.digest);
         }
         page_bytes.extend(kept.to_bytes().unwrap_or_default());
         if page_bytes.len() >= PAGE_BYTES {
@@ -68,20 +68,20 @@ mod tests {
     use quorate_types::oci::pack::ImageParts;
 
     use super::*;
-    use crate::vote_store::{NewVotes, VoteOrigin};
+    use crate::vote_folder::{NewVotes, VoteOrigin};
 
     #[test]
     fn a_file_that_could_not_be_read_is_offered_again() {
         let temporary = tempfile::tempdir().unwrap();
         let folder = VoteFolder::open(temporary.path()).unwrap();
         let parts = ImageParts::from_root(INDEX, b"index".to_vec());
-        let about = KeptVotesHeader {
+        let header = KeptVotesHeader {
             repository: "ghcr.io/acme/app".parse().unwrap(),
             digest: parts.digest(),
             answered: jiff::Timestamp::UNIX_EPOCH,
             tags: [].into(),
         };
-        let kept = KeptVotes { about, parts };
+        let kept = KeptVotes { header, parts };
         let origin = VoteOrigin::Registry;
         folder
             .add_votes(NewVotes { kept, bundles_to_remove: BTreeSet::new(), has_dissent: false, origin })

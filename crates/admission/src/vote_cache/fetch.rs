@@ -30,8 +30,8 @@ use super::registry_state::is_access_failure;
 use super::{PROBE_TIMEOUT, READ_TIMEOUT, VoteCache};
 use crate::kept_proofs;
 use crate::rules::{AdmissionRules, digest_in};
+use crate::vote_folder::{NewVotes, VoteFileRevision, VoteOrigin};
 use crate::vote_import::import_foreign_dissent;
-use crate::vote_store::{NewVotes, VoteFileRevision, VoteOrigin};
 use crate::votes_to_keep::{VoteSelection, has_dissent_or_conflict, select_votes_to_keep};
 
 /// The digest of `image`, if `name` is a tag that points to it, and that digest is exempt.
@@ -233,7 +233,7 @@ impl VoteCache {
             registry,
             &rules.policy,
             &rules.trusts,
-            &rules.evidence_from,
+            &rules.votes_from,
             VotePurpose::Check,
         )
         .with_origin_wait(origin_wait);
@@ -245,7 +245,7 @@ impl VoteCache {
 
         let revision = self.folder.votes_revision(&by_digest);
         let earlier = self.folder.read_votes(&by_digest)?;
-        let last_complete_read = earlier.as_ref().map(|earlier| earlier.about.answered);
+        let last_complete_read = earlier.as_ref().map(|earlier| earlier.header.answered);
         for proof in earlier.iter().flat_map(|earlier| kept_proofs::log_proof_parts(&earlier.parts)) {
             parts.add_child(proof.clone());
         }
@@ -287,13 +287,13 @@ impl VoteCache {
         let selection =
             select_votes_to_keep(&parts, &kept_digests, &gathered.verified_bundles, MAX_ENTRY_BYTES);
         let has_dissent = has_dissent_or_conflict(&verdict, &gathered.verified_bundles);
-        let about = KeptVotesHeader {
+        let header = KeptVotesHeader {
             repository: repository.clone(),
             digest: parts.digest(),
             answered: last_complete_read,
             tags: BTreeMap::new(),
         };
-        let written = self.write_votes(about, &parts, selection, has_dissent).await;
+        let written = self.write_votes(header, &parts, selection, has_dissent).await;
 
         // Another replica may have added votes that this read has not judged.
         let is_judged =
@@ -319,13 +319,13 @@ impl VoteCache {
         repository: &Repository,
         index: &RawManifest,
     ) {
-        if rules.evidence_from.is_empty() {
+        if rules.votes_from.is_empty() {
             return;
         }
         let Some(mut kept) = self.folder.get(&repository.at_digest(index.digest)) else { return };
 
         let none: &[Repository] = &[];
-        let selections: Vec<_> = [none].into_iter().chain(rules.evidence_from.chunks(1)).collect();
+        let selections: Vec<_> = [none].into_iter().chain(rules.votes_from.chunks(1)).collect();
         for others in selections {
             let context =
                 JudgingContext::new(registry, &rules.policy, &rules.trusts, others, VotePurpose::Check);
@@ -344,7 +344,7 @@ impl VoteCache {
     /// Adds the selected votes to the file of an image. `None` if there are none, or if they cannot be written.
     async fn write_votes(
         &self,
-        about: KeptVotesHeader,
+        header: KeptVotesHeader,
         parts: &ImageParts,
         selection: VoteSelection,
         has_dissent: bool,
@@ -354,7 +354,7 @@ impl VoteCache {
             return None;
         }
 
-        let kept = KeptVotes { about, parts: ImageParts { bundles, ..parts.clone() } };
+        let kept = KeptVotes { header, parts: ImageParts { bundles, ..parts.clone() } };
         let votes = NewVotes { kept, bundles_to_remove, has_dissent, origin: VoteOrigin::Registry };
         let folder = self.folder.clone();
         let written = tokio::task::spawn_blocking(move || folder.add_votes(votes)).await.ok()?;
@@ -365,7 +365,7 @@ impl VoteCache {
 /// Adds the manifests of a kept image and of its votes. The manifest of a vote is not kept, but follows from its bundle.
 fn add_kept_manifests(known: &ContentStore, rules: &AdmissionRules, kept: KeptVotes) {
     let gathered =
-        verify_image_parts(&kept.about.repository, &kept.parts, Vec::new(), &rules.policy, &rules.trusts);
+        verify_image_parts(&kept.header.repository, &kept.parts, Vec::new(), &rules.policy, &rules.trusts);
     for vote in gathered.verified_bundles {
         let time = vote.attestation.verified_time_range().map(|(first, _)| first);
         let annotations = annotate_bundle(vote.attestation.predicate_type(), time);

@@ -13,8 +13,8 @@ use quorate_types::oci::image_name::ImageName;
 use tokio::time::{Instant, timeout_at};
 
 use super::{ImageVotes, ReadOutcome, RulesGeneration, VoteCache, is_access_failure};
-use crate::api_store::KubernetesVoteStore;
 use crate::requester::Requester;
+use crate::vote_store::KubernetesVoteStore;
 
 /// The state of a replica until it has all kept votes.
 pub(super) struct FirstImport {

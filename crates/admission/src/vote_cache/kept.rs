@@ -73,12 +73,13 @@ impl VoteCache {
     /// Verifies the votes in the file of an image, which is given by digest.
     fn load_from_folder(&self, rules: &AdmissionRules, image: &Reference) -> Option<Arc<CachedImage>> {
         let revision = self.folder.votes_revision(image);
-        let KeptVotes { about, parts } = self.folder.get(image)?;
+        let KeptVotes { header, parts } = self.folder.get(image)?;
         let gathered =
             verify_image_parts(&image.repository, &parts, Vec::new(), &rules.policy, &rules.trusts);
 
         let completeness = ReadCompleteness::Complete;
-        let source = VoteSource { read_at: None, completeness, last_complete_read: about.answered, revision };
+        let source =
+            VoteSource { read_at: None, completeness, last_complete_read: header.answered, revision };
         Some(CachedImage::new(gathered, &parts, source))
     }
 

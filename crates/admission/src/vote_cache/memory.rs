@@ -16,7 +16,7 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::pack::ImageParts;
 use quorate_types::oci::{Digest, Reference, Tag, TagOrDigest};
 use quorate_verify::policy::{
-    Candidate, ImageEvidence, ReleaseExpectations, Verdict, VerdictPurpose, VoteStatus, decide,
+    ImageEvidence, ImageUnderCheck, ReleaseExpectations, Verdict, VerdictPurpose, VoteStatus, decide,
 };
 use quorate_verify::tlog::InclusionProof;
 use tokio::sync::watch;
@@ -24,7 +24,7 @@ use tokio::sync::watch;
 use crate::log_cache::ReleaseLogCache;
 use crate::rules::{AdmissionRules, digest_in};
 use crate::shared_read::SharedRead;
-use crate::vote_store::hash_reference;
+use crate::vote_folder::hash_reference;
 
 /// Refresh a cached approval in the background after this.
 const APPROVAL_REFRESH_AFTER: Duration = Duration::from_secs(300);
@@ -67,7 +67,7 @@ impl ReadOutcome {
 
 /// An image with its verified votes.
 pub(crate) struct CachedImage {
-    pub(crate) candidate: Candidate,
+    pub(crate) candidate: ImageUnderCheck,
     evidence: ImageEvidence,
     /// Proofs that the image is in the release logs of the policy.
     pub(crate) proofs: Vec<InclusionProof>,

@@ -43,7 +43,7 @@ pub(super) use self::registry_state::is_access_failure;
 use self::registry_state::{Outage, RegistryState};
 use super::requester::Requester;
 use super::rules::{AdmissionRules, digest_in};
-use super::vote_store::VoteFolder;
+use super::vote_folder::VoteFolder;
 
 /// The time limit for reading one image, or one release log.
 pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(60);

@@ -160,10 +160,10 @@ pub enum RegistryError {
     #[error("cannot prepare for TLS: {0}")]
     Setup(String),
     /// There was no connection, or it broke, in every attempt.
-    #[error("{asked}: no answer after {attempts} attempt(s)")]
+    #[error("{request_line}: no answer after {attempts} attempt(s)")]
     Unreachable {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// The number of attempts.
         attempts: u32,
         /// The TLS problem, if it is known.
@@ -173,10 +173,10 @@ pub enum RegistryError {
         source: Box<dyn StdError + Send + Sync>,
     },
     /// A server returned 404, and it is not a working registry.
-    #[error("{asked}: no registry answers at {server}: it returns {reply}, and `/v2/` does not work")]
+    #[error("{request_line}: no registry answers at {server}: it returns {reply}, and `/v2/` does not work")]
     NoRegistry {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// The scheme and host of the server. After a redirect, they differ from the request.
         server: String,
         /// The last response.
@@ -189,28 +189,28 @@ pub enum RegistryError {
         tag: String,
     },
     /// A request, or the whole run, took longer than its limit.
-    #[error("{asked}: {}", if *.whole_run { "no complete answer in time" } else { "no complete answer within the time limit of a request" })]
+    #[error("{request_line}: {}", if *.whole_run { "no complete answer in time" } else { "no complete answer within the time limit of a request" })]
     Timeout {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// Whether the time limit of the whole run was reached.
         whole_run: bool,
     },
     /// The registry returned 401, or a 403 that is not a rate limit.
-    #[error("{asked}: {} denied access: {reply}{}", .asked.describe_server(), .lookup.as_deref().map(|l| format!("; {l}")).unwrap_or_default())]
+    #[error("{request_line}: {} denied access: {reply}{}", .request_line.describe_server(), .lookup.as_deref().map(|l| format!("; {l}")).unwrap_or_default())]
     Denied {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// The response.
         reply: ErrorResponse,
         /// Which credentials were used, or why there were none. It contains no secret.
         lookup: Option<String>,
     },
     /// The registry reported a rate limit, and a longer wait was not possible.
-    #[error("{asked}: too many requests: {reply}, {attempts} attempt(s){}", .retry_after.map(|d| format!(", retry after {} s", d.as_secs())).unwrap_or_default())]
+    #[error("{request_line}: too many requests: {reply}, {attempts} attempt(s){}", .retry_after.map(|d| format!(", retry after {} s", d.as_secs())).unwrap_or_default())]
     Throttled {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// The last response.
         reply: ErrorResponse,
         /// The number of attempts.
@@ -222,46 +222,46 @@ pub enum RegistryError {
     #[error("{host} limits pulls, and the remaining pulls are reserved for a release")]
     PullsReserved { host: String },
     /// The registry returned 408 or 5xx in every attempt.
-    #[error("{asked}: {} failed: {reply}, {attempts} attempt(s)", .asked.describe_server())]
+    #[error("{request_line}: {} failed: {reply}, {attempts} attempt(s)", .request_line.describe_server())]
     Server {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// The last response.
         reply: ErrorResponse,
         /// The number of attempts.
         attempts: u32,
     },
     /// The registry returned a status that the specification does not allow for this request.
-    #[error("{asked}: {} refused the request: {reply}", .asked.describe_server())]
+    #[error("{request_line}: {} refused the request: {reply}", .request_line.describe_server())]
     Refused {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// The response.
         reply: ErrorResponse,
     },
     /// The response does not follow the specification.
-    #[error("{asked}: malformed answer: {why}")]
+    #[error("{request_line}: malformed answer: {problem}")]
     Malformed {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// The problem.
-        why: String,
+        problem: String,
     },
     /// The content has another digest.
-    #[error("{asked}: expected {expected}, the answer is {found}")]
+    #[error("{request_line}: expected {expected}, the answer is {found}")]
     DigestMismatch {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// The requested digest, or the digest that the registry returned.
         expected: Digest,
         /// The digest of the content.
         found: Digest,
     },
     /// The digest is right, but the size differs from the descriptor.
-    #[error("{asked}: expected {expected} bytes, the content has {found}")]
+    #[error("{request_line}: expected {expected} bytes, the content has {found}")]
     SizeMismatch {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// The descriptor's `size`.
         expected: u64,
         /// The size of the content.
@@ -284,22 +284,22 @@ pub enum RegistryError {
         limit: usize,
     },
     /// A redirect or link was refused.
-    #[error("{asked}: a redirect to {to} is not followed: {why}")]
+    #[error("{request_line}: a redirect to {to} is not followed: {problem}")]
     Redirect {
         /// The request.
-        asked: RequestLine,
+        request_line: RequestLine,
         /// The scheme and host of the target.
         to: String,
         /// The reason for the refusal.
-        why: &'static str,
+        problem: &'static str,
     },
     /// No credentials may be sent to the token service, or they could not be used.
-    #[error("credentials for {host}: {why}")]
+    #[error("credentials for {host}: {problem}")]
     Credentials {
         /// The registry.
         host: String,
         /// The reason.
-        why: String,
+        problem: String,
         /// The host of a token service that was not trusted.
         realm: Option<String>,
     },
@@ -366,8 +366,8 @@ impl RegistryError {
     ///
     /// That can pass by itself, but it is no outage: anyone with push access can cause it, to hide a dissent.
     pub fn is_blocked_read(&self) -> bool {
-        let Self::Refused { asked, reply } = self else { return false };
-        reply.status == 412 && matches!(&*asked.method, "GET" | "HEAD")
+        let Self::Refused { request_line, reply } = self else { return false };
+        reply.status == 412 && matches!(&*request_line.method, "GET" | "HEAD")
     }
 
     /// Whether anyone with push access can cause this error, so that stored votes must not replace the read.
@@ -378,41 +378,61 @@ impl RegistryError {
     /// The same error for another caller.
     pub(super) fn duplicate(&self) -> Self {
         match self {
-            Self::Setup(why) => Self::Setup(why.clone()),
-            Self::Unreachable { asked, attempts, tls, source } => {
+            Self::Setup(problem) => Self::Setup(problem.clone()),
+            Self::Unreachable { request_line, attempts, tls, source } => {
                 let source = duplicate_connection_cause(&**source);
-                Self::Unreachable { asked: asked.clone(), attempts: *attempts, tls: *tls, source }
+                Self::Unreachable {
+                    request_line: request_line.clone(),
+                    attempts: *attempts,
+                    tls: *tls,
+                    source,
+                }
             }
-            Self::NoRegistry { asked, server, reply } => {
-                Self::NoRegistry { asked: asked.clone(), server: server.clone(), reply: reply.clone() }
-            }
+            Self::NoRegistry { request_line, server, reply } => Self::NoRegistry {
+                request_line: request_line.clone(),
+                server: server.clone(),
+                reply: reply.clone(),
+            },
             Self::UnreadableTag { tag } => Self::UnreadableTag { tag: tag.clone() },
-            Self::Timeout { asked, whole_run } => {
-                Self::Timeout { asked: asked.clone(), whole_run: *whole_run }
+            Self::Timeout { request_line, whole_run } => {
+                Self::Timeout { request_line: request_line.clone(), whole_run: *whole_run }
             }
-            Self::Denied { asked, reply, lookup } => {
-                Self::Denied { asked: asked.clone(), reply: reply.clone(), lookup: lookup.clone() }
-            }
-            &Self::Throttled { ref asked, ref reply, attempts, retry_after } => {
-                Self::Throttled { asked: asked.clone(), reply: reply.clone(), attempts, retry_after }
-            }
+            Self::Denied { request_line, reply, lookup } => Self::Denied {
+                request_line: request_line.clone(),
+                reply: reply.clone(),
+                lookup: lookup.clone(),
+            },
+            &Self::Throttled { ref request_line, ref reply, attempts, retry_after } => Self::Throttled {
+                request_line: request_line.clone(),
+                reply: reply.clone(),
+                attempts,
+                retry_after,
+            },
             Self::PullsReserved { host } => Self::PullsReserved { host: host.clone() },
-            Self::Server { asked, reply, attempts } => {
-                Self::Server { asked: asked.clone(), reply: reply.clone(), attempts: *attempts }
+            Self::Server { request_line, reply, attempts } => {
+                Self::Server { request_line: request_line.clone(), reply: reply.clone(), attempts: *attempts }
             }
-            Self::Refused { asked, reply } => Self::Refused { asked: asked.clone(), reply: reply.clone() },
-            Self::Malformed { asked, why } => Self::Malformed { asked: asked.clone(), why: why.clone() },
-            Self::DigestMismatch { asked, expected, found } => {
-                Self::DigestMismatch { asked: asked.clone(), expected: *expected, found: *found }
+            Self::Refused { request_line, reply } => {
+                Self::Refused { request_line: request_line.clone(), reply: reply.clone() }
             }
-            Self::SizeMismatch { asked, expected, found } => {
-                Self::SizeMismatch { asked: asked.clone(), expected: *expected, found: *found }
+            Self::Malformed { request_line, problem } => {
+                Self::Malformed { request_line: request_line.clone(), problem: problem.clone() }
+            }
+            Self::DigestMismatch { request_line, expected, found } => Self::DigestMismatch {
+                request_line: request_line.clone(),
+                expected: *expected,
+                found: *found,
+            },
+            Self::SizeMismatch { request_line, expected, found } => {
+                Self::SizeMismatch { request_line: request_line.clone(), expected: *expected, found: *found }
             }
             Self::TooLarge { what, limit } => Self::TooLarge { what: what.clone(), limit: *limit },
             Self::TooMany { what, limit } => Self::TooMany { what: what.clone(), limit: *limit },
-            Self::Redirect { asked, to, why } => Self::Redirect { asked: asked.clone(), to: to.clone(), why },
-            Self::Credentials { host, why, realm } => {
-                Self::Credentials { host: host.clone(), why: why.clone(), realm: realm.clone() }
+            Self::Redirect { request_line, to, problem } => {
+                Self::Redirect { request_line: request_line.clone(), to: to.clone(), problem }
+            }
+            Self::Credentials { host, problem, realm } => {
+                Self::Credentials { host: host.clone(), problem: problem.clone(), realm: realm.clone() }
             }
         }
     }
@@ -460,8 +480,8 @@ impl RegistryError {
         match (self.find_suspect_proxy(), self) {
             (None, _) => hint,
             // After a TLS error or during an upload, the proxy has reached a server.
-            (Some(proxy), Self::Unreachable { asked, source, .. })
-                if find_tls_error(&**source).is_none() && !asked.is_upload() =>
+            (Some(proxy), Self::Unreachable { request_line, source, .. })
+                if find_tls_error(&**source).is_none() && !request_line.is_upload() =>
             {
                 proxy.hint()
             }
@@ -473,16 +493,16 @@ impl RegistryError {
     fn find_suspect_proxy(&self) -> Option<UsedProxy> {
         let url: &str = match self {
             Self::Unreachable { source, .. } => return source.downcast_ref().cloned(),
-            Self::Timeout { asked, .. } => asked.last_url(),
-            Self::Redirect { to, why: UPLOAD_HOST_IS_UNREACHABLE, .. } => to,
+            Self::Timeout { request_line, .. } => request_line.last_url(),
+            Self::Redirect { to, problem: UPLOAD_HOST_IS_UNREACHABLE, .. } => to,
             // Without TLS, a proxy answers instead of the registry.
-            Self::Denied { asked, reply, .. }
-            | Self::Refused { asked, reply }
-            | Self::Server { asked, reply, .. }
-            | Self::NoRegistry { asked, reply, .. }
-                if asked.last_url().starts_with("http://") && reply.codes().next().is_none() =>
+            Self::Denied { request_line, reply, .. }
+            | Self::Refused { request_line, reply }
+            | Self::Server { request_line, reply, .. }
+            | Self::NoRegistry { request_line, reply, .. }
+                if request_line.last_url().starts_with("http://") && reply.codes().next().is_none() =>
             {
-                asked.last_url()
+                request_line.last_url()
             }
             _ => return None,
         };
@@ -491,26 +511,26 @@ impl RegistryError {
 
     /// The next step, if the cause is a certificate, or the target of a redirect.
     fn hint_for_connection(&self) -> Option<String> {
-        let (asked, last_step) = match self {
+        let (request_line, last_step) = match self {
             Self::Unreachable { tls: Some(TlsProblem::UnknownIssuer), .. } => {
                 return Some(PRIVATE_CA_HINT.to_owned());
             }
             Self::Unreachable { source, .. } if is_refused_certificate(&**source) => {
                 return Some(REFUSED_CERTIFICATE_HINT.to_owned());
             }
-            Self::Timeout { asked, whole_run: true } => (asked, "use a longer `--timeout`"),
-            Self::Unreachable { asked, .. }
-            | Self::NoRegistry { asked, .. }
-            | Self::Timeout { asked, .. }
-            | Self::Denied { asked, .. }
-            | Self::Refused { asked, .. } => (asked, "contact the operator of the registry"),
+            Self::Timeout { request_line, whole_run: true } => (request_line, "use a longer `--timeout`"),
+            Self::Unreachable { request_line, .. }
+            | Self::NoRegistry { request_line, .. }
+            | Self::Timeout { request_line, .. }
+            | Self::Denied { request_line, .. }
+            | Self::Refused { request_line, .. } => (request_line, "contact the operator of the registry"),
             _ => return None,
         };
 
-        asked.redirect_origin()?;
+        request_line.redirect_origin()?;
         Some(format!(
             "allow `{}` in your firewall or proxy; if it is allowed, {last_step}",
-            asked.last_host()
+            request_line.last_host()
         ))
     }
 
@@ -518,10 +538,10 @@ impl RegistryError {
         let had_login =
             matches!(self, Self::Denied { lookup: Some(login), .. } if login.starts_with(SENT_WITH_LOGIN));
         match self {
-            Self::Unreachable { asked, tls: None, .. }
-            | Self::Refused { asked, reply: ErrorResponse { status: 499, .. } }
-            | Self::Server { asked, reply: ErrorResponse { status: 408 | 502 | 504, .. }, .. }
-                if asked.is_upload() =>
+            Self::Unreachable { request_line, tls: None, .. }
+            | Self::Refused { request_line, reply: ErrorResponse { status: 499, .. } }
+            | Self::Server { request_line, reply: ErrorResponse { status: 408 | 502 | 504, .. }, .. }
+                if request_line.is_upload() =>
             {
                 SLOW_UPLOAD_HINT.to_owned()
             }
@@ -532,10 +552,10 @@ impl RegistryError {
             Self::Refused { reply: ErrorResponse { status: 413, .. }, .. } => {
                 "the registry, or a proxy in front of it, refuses requests of this size: raise its limit (nginx: `client_max_body_size`)".to_owned()
             }
-            Self::Refused { asked, reply: ErrorResponse { status: 415, .. } } if asked.url.contains("/manifests/") => {
+            Self::Refused { request_line, reply: ErrorResponse { status: 415, .. } } if request_line.url.contains("/manifests/") => {
                 "the registry does not accept this type of manifest: use the OCI format, or allow Docker's format there (zot: `docker2s2` in `http.compat`)".to_owned()
             }
-            Self::Redirect { asked, to, .. } if asked.url.ends_with("/blobs/uploads/") => {
+            Self::Redirect { request_line, to, .. } if request_line.url.ends_with("/blobs/uploads/") => {
                 format!("the registry returns {to} as its address: its proxy must pass on `Host` and `X-Forwarded-Proto`, or its configuration must contain the right address (distribution: `http.host`)")
             }
             // GHCR names the missing permission (<https://github.com/danger/danger-js/issues/1414>).
@@ -549,37 +569,37 @@ impl RegistryError {
             Self::Denied { lookup: Some(login), .. } if login == LOGIN_NOT_REQUESTED => {
                 "if this request needs a login, the registry or its proxy must answer it with 401 and `WWW-Authenticate`: contact the operator of the registry".to_owned()
             }
-            Self::Denied { asked, .. } if asked.host.contains(".dkr.ecr.") => {
-                format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", asked.host)
+            Self::Denied { request_line, .. } if request_line.host.contains(".dkr.ecr.") => {
+                format!("a login of Amazon ECR ends after 12 hours: aws ecr get-login-password | docker login --username AWS --password-stdin {}", request_line.host)
             }
-            Self::Denied { asked, .. } if had_login && asked.url.contains("/referrers/sha256:") => {
-                format!("the login must be allowed to list referrers: if it can pull the image, ask the operator of the registry; otherwise: docker login {}", asked.host)
+            Self::Denied { request_line, .. } if had_login && request_line.url.contains("/referrers/sha256:") => {
+                format!("the login must be allowed to list referrers: if it can pull the image, ask the operator of the registry; otherwise: docker login {}", request_line.host)
             }
             // Harbor and Quay also deny access to a repository that does not exist.
-            Self::Denied { asked, .. } if had_login => {
-                format!("check that the repository exists, and that this login may use it; for another login: docker login {}", asked.host)
+            Self::Denied { request_line, .. } if had_login => {
+                format!("check that the repository exists, and that this login may use it; for another login: docker login {}", request_line.host)
             }
-            Self::Denied { asked, .. } => format!("docker login {}", asked.host),
-            Self::Unreachable { asked, tls: Some(TlsProblem::NotSupported), .. } if is_loopback_host(&asked.host) => {
-                format!("the server does not support TLS; leave out --tls {0}, or use --plain-http {0}", asked.host)
+            Self::Denied { request_line, .. } => format!("docker login {}", request_line.host),
+            Self::Unreachable { request_line, tls: Some(TlsProblem::NotSupported), .. } if is_loopback_host(&request_line.host) => {
+                format!("the server does not support TLS; leave out --tls {0}, or use --plain-http {0}", request_line.host)
             }
-            Self::Unreachable { asked, tls: Some(TlsProblem::NotSupported), .. } => {
-                format!("the server does not support TLS; to use plain http: --plain-http {}", asked.host)
+            Self::Unreachable { request_line, tls: Some(TlsProblem::NotSupported), .. } => {
+                format!("the server does not support TLS; to use plain http: --plain-http {}", request_line.host)
             }
-            Self::Unreachable { asked, .. } => {
-                format!("check the name `{}` and the network, then run the same command again", asked.last_host())
+            Self::Unreachable { request_line, .. } => {
+                format!("check the name `{}` and the network, then run the same command again", request_line.last_host())
             }
-            Self::NoRegistry { asked, .. } => {
-                format!("check the name `{}`; if the registry is stopped behind its proxy, try again later", asked.host)
+            Self::NoRegistry { request_line, .. } => {
+                format!("check the name `{}`; if the registry is stopped behind its proxy, try again later", request_line.host)
             }
             Self::UnreadableTag { .. } => {
                 "try again later; if the image of this tag was deleted, delete the tag too".to_owned()
             }
             // The message of servers written in Go for a request over plain http.
-            Self::Refused { asked, reply }
-                if asked.url.starts_with("http://") && reply.text.contains("HTTPS server") =>
+            Self::Refused { request_line, reply }
+                if request_line.url.starts_with("http://") && reply.text.contains("HTTPS server") =>
             {
-                format!("the server requires TLS: --tls {}", asked.host)
+                format!("the server requires TLS: --tls {}", request_line.host)
             }
             Self::Credentials { realm: Some(realm), .. } => {
                 format!("if {realm} is the registry's token service: --token-realm {realm}")
@@ -598,9 +618,9 @@ impl RegistryError {
             Self::TooLarge { .. } => "check the size of the manifest or blob in the registry".to_owned(),
             Self::TooMany { .. } => "a client may be flooding the repository".to_owned(),
             // For example, `lscr.io` is another name for images on ghcr.io.
-            Self::Redirect { asked, to, why: LEADS_TO_ANOTHER_HOST } => {
+            Self::Redirect { request_line, to, problem: LEADS_TO_ANOTHER_HOST } => {
                 let there = to.split_once("://").map_or(to.as_str(), |(_, there)| there);
-                format!("if the images are there, write `{there}` instead of `{}`", asked.host)
+                format!("if the images are there, write `{there}` instead of `{}`", request_line.host)
             }
             Self::Refused { reply, .. } if !reply.text.is_empty() => STATED_CAUSE_HINT.to_owned(),
             Self::Refused { .. } | Self::Redirect { .. } => "contact the operator of the registry".to_owned(),

@@ -63,7 +63,7 @@ pub use distribution::inline_data::remove_inline_data;
 pub use distribution::manifest::{HeldManifests, RawManifest};
 pub(crate) use distribution::presence::ManifestHead;
 pub use distribution::referrers::Referrers;
-pub use distribution::tag_put::SeenTag;
+pub use distribution::tag_requests::SeenTag;
 pub use distribution::tags::UntagResult;
 pub use error::{ErrorResponse, RegistryError, RequestLine};
 use memory_budget::MemoryBudget;

@@ -17,9 +17,9 @@ use quorate_types::oci::{Digest, Repository, Tag};
 use quorate_verify::checked_release::CheckedRelease;
 use quorate_verify::policy::model::names::is_version_tag;
 use quorate_verify::policy::model::tag_role::{TagRole, find_tag_role};
-use quorate_verify::policy::{Approval, Candidate, ImageRule};
+use quorate_verify::policy::{Approval, ImageRule, ImageUnderCheck};
 
-use super::distribution::tag_put::{SeenTag, TagPutError, TagPutRequest};
+use super::distribution::tag_requests::{SeenTag, TagPutError, TagPutRequest};
 pub use super::distribution::tags::TagRemover;
 use super::transport::write_record::WriteRecord;
 use super::{RawManifest, Registry, RegistryError, UntagResult};
@@ -95,9 +95,9 @@ impl CandidateTag {
         } else {
             None
         };
-        if let Some(why) = refusal {
+        if let Some(problem) = refusal {
             return Err(Error::invalid_request(format!(
-                "this command does not write the tag `{tag}`: {why}"
+                "this command does not write the tag `{tag}`: {problem}"
             ))
             .hint("write a candidate tag such as `git-<commit>`, then `quorate promote` the index"));
         }
@@ -285,7 +285,7 @@ pub struct ReleaseTagWrite<'a> {
     pub release: &'a CheckedRelease,
     /// The tags that the votes give the image.
     pub approval: &'a Approval,
-    pub image: &'a Candidate,
+    pub image: &'a ImageUnderCheck,
     pub tag: &'a Tag,
     pub before: Option<Digest>,
 }
@@ -319,7 +319,7 @@ pub(crate) async fn write_approved_tag(
     approval: &Approval,
     tag: &Tag,
     before: Option<Digest>,
-    image: &Candidate,
+    image: &ImageUnderCheck,
     interrupt: &Interrupt,
 ) -> Result<(), Error> {
     if approval.permitted_tag_kind(tag).is_none() || image.digest() != approval.digest() {

@@ -4,7 +4,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use quorate_types::error::Error;
-use quorate_verify::anchor::ReleaseLog;
+use quorate_verify::release_log::ReleaseLog;
 use quorate_verify::tlog::SignedCheckpoint;
 use quorate_verify::tlog::policy::PolicyWitness;
 use url::Url;

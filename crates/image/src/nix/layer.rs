@@ -27,12 +27,12 @@ const MAX_HEADER_NUMBER: u32 = 0o777_7777;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NixLayerError {
     /// The options of a store path are invalid or unknown.
-    #[error("invalid options for `{path}`: {why}")]
+    #[error("invalid options for `{path}`: {problem}")]
     Options {
         /// The store path.
         path: String,
         /// The problem.
-        why: String,
+        problem: String,
     },
     /// Two different files have the same path in the layer.
     #[error("two different files have the path `{0}`")]
@@ -106,7 +106,7 @@ impl TryFrom<RawStorePath> for StorePath {
 
     fn try_from(raw: RawStorePath) -> Result<Self, NixLayerError> {
         let RawPathOptions { rewrite, perms } = raw.options.unwrap_or_default();
-        let options_error = |why: String| NixLayerError::Options { path: raw.path.clone(), why };
+        let options_error = |problem: String| NixLayerError::Options { path: raw.path.clone(), problem };
         if !raw.path.starts_with('/') {
             return Err(options_error("it is not absolute".to_owned()));
         }
@@ -272,7 +272,7 @@ impl LayerEntries {
         let compiled = match self.last_rewrite.take() {
             Some(last) if last.as_str() == regex => last,
             _ => compile_regex(regex)
-                .map_err(|why| NixLayerError::Options { path: store_path.path.clone(), why })?,
+                .map_err(|problem| NixLayerError::Options { path: store_path.path.clone(), problem })?,
         };
         Ok(self.last_rewrite.insert(compiled).replace_all(source, repl.as_bytes()).into_owned())
     }

@@ -144,10 +144,10 @@ fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule, now: Timestamp) 
     let tags = tags.iter().map(|tag| TagRuleJson {
         tags: tag.tags.to_string(),
         rule: tag.kind.as_str(),
-        quorum: tag.bar.quorum,
-        targets: to_strings(&tag.feed.targets),
-        refs: to_strings(tag.feed.refs.iter().map(Glob::as_str)),
-        versions: to_optional_string(tag.feed.versions.as_ref()),
+        quorum: tag.required_quorum.quorum,
+        targets: to_strings(&tag.build_filter.targets),
+        refs: to_strings(tag.build_filter.refs.iter().map(Glob::as_str)),
+        versions: to_optional_string(tag.build_filter.versions.as_ref()),
     });
     let withdrawn = rule.withdrawn.iter().map(|one| WithdrawnJson {
         configs: to_strings(&one.configs),
@@ -169,7 +169,7 @@ fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule, now: Timestamp) 
         git_tags: rule.git_tags.to_string(),
         withdrawn: withdrawn.collect(),
         quorum: rule.run.quorum,
-        voices: rule.voices,
+        voices: rule.active_operators,
         active_operators: count_active_operators(policy, rule, now),
         distinct_by: rule.distinct_by.iter().map(IndependenceDomain::as_str).collect(),
         environments: &rule.environments,

@@ -82,17 +82,17 @@ fn render_release_logs(text: &mut String, policy: &Policy) {
         text.push_str("\nrelease logs\n");
     }
 
-    for anchor in policy.release_logs() {
-        let log = anchor.key();
-        let age = format_age(anchor.max_age);
-        let patterns = anchor.images.to_pattern_strings();
+    for log_rule in policy.release_logs() {
+        let log = log_rule.key();
+        let age = format_age(log_rule.max_age);
+        let patterns = log_rule.images.to_pattern_strings();
         let images = if patterns.is_empty() { "all images".to_owned() } else { patterns.join(", ") };
 
         let witnesses: Vec<String> =
-            anchor.log.witnesses().iter().map(|known| known.witness.to_string()).collect();
+            log_rule.log.witnesses().iter().map(|known| known.witness.to_string()).collect();
         let witnesses = witnesses.join(", ");
         let required =
-            anchor.log.smallest_quorum_size().map_or("enough".to_owned(), |required| required.to_string());
+            log_rule.log.smallest_quorum_size().map_or("enough".to_owned(), |required| required.to_string());
 
         let line = format!("{log}: for {images}; signed within {age} by {required} of {witnesses}");
         push_wrapped_line(text, "  ", 4, &to_printable_line(&line));
@@ -150,7 +150,7 @@ fn list_rule_settings(rule: &ImageRule, active_operators: usize) -> Vec<(&'stati
     // Unrestricted refs only get advice in this list. Reporting them as a weak spot would make `--strict` refuse policies that
     // it has accepted. `targets` gets no advice, because it would reject each vote that states no target.
     let allows_any_target =
-        rule.targets.is_empty() && rule.tag_rules().iter().any(|tag| tag.feed.targets.is_empty());
+        rule.targets.is_empty() && rule.tag_rules().iter().any(|tag| tag.build_filter.targets.is_empty());
     let targets = if allows_any_target { "any".to_owned() } else { join_set(&rule.targets) };
     let refs = if rule.refs.is_empty() {
         "any, so the image of a branch can be approved; set `refs`".to_owned()
@@ -207,8 +207,8 @@ fn describe_quorum(rule: &ImageRule, active_operators: usize) -> String {
     if let Some(environment) = &rule.run.environment {
         let _ = write!(text, " ({environment})");
     }
-    if active_operators < rule.voices {
-        let _ = write!(text, "; {} more cannot vote now", rule.voices - active_operators);
+    if active_operators < rule.active_operators {
+        let _ = write!(text, "; {} more cannot vote now", rule.active_operators - active_operators);
     }
     text
 }
@@ -253,8 +253,8 @@ fn describe_tag_rules(rule: &ImageRule) -> String {
             TagKind::Newest => "newest",
             TagKind::Forward => "forward",
         };
-        let is_open = tag.feed.targets.is_empty() && tag.feed.accepts_any_ref();
-        let moves = if is_open { moves.to_owned() } else { format!("{moves} from {}", tag.feed) };
+        let is_open = tag.build_filter.targets.is_empty() && tag.build_filter.accepts_any_ref();
+        let moves = if is_open { moves.to_owned() } else { format!("{moves} from {}", tag.build_filter) };
 
         match groups.iter_mut().find(|(known, _)| *known == moves) {
             Some((_, names)) => names.push(tag.tags.to_string()),

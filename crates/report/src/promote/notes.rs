@@ -92,7 +92,7 @@ impl PromoteReport {
         let newest = moved.iter().find(|tag| approval.permitted_tag_kind(tag) == Some(TagKind::Newest));
         // A tag such as `3.1.0-SNAPSHOT` can follow a branch.
         let takes_git_tags = |tag: &&TagReport| {
-            approval.rule_for_tag(&tag.tag).is_none_or(|rule| rule.feed.accepts_git_tags())
+            approval.rule_for_tag(&tag.tag).is_none_or(|rule| rule.build_filter.accepts_git_tags())
         };
         let version =
             self.tags.iter().filter(takes_git_tags).find_map(|tag| ReleaseVersion::from_tag(&tag.tag));

@@ -75,12 +75,12 @@ pub enum ManifestError {
     #[error(transparent)]
     Json(#[from] JsonError),
     /// A field is missing or has the wrong type.
-    #[error("malformed {what}: {why}")]
+    #[error("malformed {what}: {problem}")]
     Malformed {
         /// `manifest` or `configuration`.
         what: &'static str,
         /// The message of the parser.
-        why: String,
+        problem: String,
     },
     /// `schemaVersion` is not 2.
     #[error("the manifest has schema version {0}, not 2")]
@@ -128,7 +128,7 @@ impl Manifest {
     pub fn parse(bytes: Vec<u8>) -> Result<Self, ManifestError> {
         let value = json::parse_strict(&bytes, &MANIFEST_SHAPE)?;
         let raw: RawImageManifest = serde_json::from_value(value)
-            .map_err(|error| ManifestError::Malformed { what: "manifest", why: error.to_string() })?;
+            .map_err(|error| ManifestError::Malformed { what: "manifest", problem: error.to_string() })?;
 
         if raw.schema_version != 2 {
             return Err(ManifestError::SchemaVersion(raw.schema_version));
@@ -161,7 +161,7 @@ impl Manifest {
             annotations: BTreeMap::new(),
         };
         let bytes = serde_json::to_vec(&raw)
-            .map_err(|error| ManifestError::Malformed { what: "manifest", why: error.to_string() })?;
+            .map_err(|error| ManifestError::Malformed { what: "manifest", problem: error.to_string() })?;
 
         Ok(Self {
             digest: Digest::of(&bytes),
@@ -223,7 +223,7 @@ impl Manifest {
             annotations: annotations.clone(),
         };
         let bytes = serde_json::to_vec(&raw)
-            .map_err(|error| ManifestError::Malformed { what: "manifest", why: error.to_string() })?;
+            .map_err(|error| ManifestError::Malformed { what: "manifest", problem: error.to_string() })?;
 
         Ok(Self {
             digest: Digest::of(&bytes),
@@ -275,7 +275,7 @@ impl ImageConfig {
 
     /// Parses an image configuration strictly.
     pub fn parse(bytes: &[u8]) -> Result<Self, ManifestError> {
-        let malformed = |why: String| ManifestError::Malformed { what: "configuration", why };
+        let malformed = |problem: String| ManifestError::Malformed { what: "configuration", problem };
         let value = json::parse_strict(bytes, &CONFIG_SHAPE)?;
         if let Some(field) = ["architecture", "os"].into_iter().find(|field| is_unstated(&value, field)) {
             return Err(ManifestError::Unstated(field));

@@ -101,7 +101,7 @@ pub fn warn_of_unconfirmed_versions(rule: &ImageRule) -> Option<String> {
             TagPattern::Glob(glob) => !glob.is_exact(),
             TagPattern::Named(_) => false,
         };
-        has_many_names && tag.kind == TagKind::Immutable && tag.feed.accepts_any_ref()
+        has_many_names && tag.kind == TagKind::Immutable && tag.build_filter.accepts_any_ref()
     };
 
     let tags = rule.tag_rules();
@@ -117,7 +117,7 @@ pub fn warn_of_unconfirmed_versions(rule: &ImageRule) -> Option<String> {
 
 /// A warning for each tag rule whose range of versions excludes the pre-releases that the rule is meant to accept.
 pub fn warn_of_excluded_prereleases(rule: &ImageRule) -> impl Iterator<Item = String> {
-    rule.tag_rules().iter().filter(|tag| tag.feed.prereleases && tag.feed.versions.is_some()).map(|tag| {
+    rule.tag_rules().iter().filter(|tag| tag.build_filter.prereleases && tag.build_filter.versions.is_some()).map(|tag| {
         format!(
             "the tag `{}` of `{}` has `prereleases = true`, but `versions` excludes pre-releases, unless the range names one of \
              the same version. To follow all pre-releases, replace `versions` with a pattern such as \
@@ -130,7 +130,7 @@ pub fn warn_of_excluded_prereleases(rule: &ImageRule) -> impl Iterator<Item = St
 
 /// How many distinct operators can sign a vote at `now`, on the required platform that has the fewest.
 ///
-/// [`ImageRule::voices`] also counts retired builders, because their earlier votes still approve releases.
+/// [`ImageRule::active_operators`] also counts retired builders, because their earlier votes still approve releases.
 pub fn count_active_operators(policy: &Policy, rule: &ImageRule, now: Timestamp) -> usize {
     let counts = rule.required.values().map(|system| count_for_system(policy, rule, *system, now));
     counts.min().unwrap_or_default()

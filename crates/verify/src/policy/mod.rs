@@ -46,7 +46,7 @@ mod vote_renewal;
 pub mod weak;
 
 pub use decision::approval::{OtherVersion, TagSearchScope};
-pub use decision::candidate::Candidate;
+pub use decision::image_under_check::ImageUnderCheck;
 pub use decision::refusal::Refusal;
 pub use decision::verdict::{Approval, BuilderCell, PlatformRow, Verdict, VerdictOutcome, VoteStatus};
 pub use decision::{DecisionInput, decide};

@@ -4,8 +4,8 @@ use jiff::Timestamp;
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
-use super::decision::candidate::Candidate;
 use super::decision::decide;
+use super::decision::image_under_check::ImageUnderCheck;
 use super::decision::ownership::list_version_tags_of_ref;
 use super::model::Policy;
 use super::model::tag::TagKind;
@@ -16,7 +16,7 @@ use crate::attestation::CommitHash;
 #[derive(Clone, Copy)]
 pub struct ImageUnderTag<'a> {
     pub tag: &'a Tag,
-    pub candidate: &'a Candidate,
+    pub candidate: &'a ImageUnderCheck,
     pub evidence: &'a ImageEvidence,
 }
 

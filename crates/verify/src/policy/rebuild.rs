@@ -12,7 +12,7 @@ use quorate_types::reason::Reason;
 use quorate_types::text::truncate_explanation;
 
 use super::decision::address::ReleaseAddress;
-use super::decision::candidate::{Candidate, PlatformImage};
+use super::decision::image_under_check::{ImageUnderCheck, PlatformImage};
 use super::decision::vote::{NotAVote, ProvenanceVote, Vote, check_revocation};
 use super::model::{ImageRule, Policy};
 use super::question::ImageEvidence;
@@ -99,7 +99,7 @@ pub fn rule_allows_ref(rule: &ImageRule, git_ref: &str) -> bool {
 /// The work for one ref and system. It is empty if the candidate has no image for the system.
 pub fn plan_rebuild_actions(
     policy: &Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     evidence: &ImageEvidence,
     checkout: RefToRebuild<'_>,
     now: Timestamp,
@@ -165,7 +165,7 @@ struct OtherVotes<'a> {
 pub(super) struct RebuildPlanner<'a> {
     policy: &'a Policy,
     rules: Vec<&'a ImageRule>,
-    candidate: &'a Candidate,
+    candidate: &'a ImageUnderCheck,
     pub(super) image: PlatformImage,
     checkout: RefToRebuild<'a>,
     now: Timestamp,
@@ -179,7 +179,7 @@ impl<'a> RebuildPlanner<'a> {
     /// `None` if the candidate has no image for the system.
     pub(super) fn new(
         policy: &'a Policy,
-        candidate: &'a Candidate,
+        candidate: &'a ImageUnderCheck,
         evidence: &'a ImageEvidence,
         checkout: RefToRebuild<'a>,
         now: Timestamp,

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use quorate_types::reason::Reason;
 
 use super::alarms::is_revocation;
-use super::decision::candidate::Candidate;
+use super::decision::image_under_check::ImageUnderCheck;
 use super::decision::vote::Vote;
 use super::model::Policy;
 use super::question::ImageEvidence;
@@ -36,7 +36,7 @@ impl RejectedVote {
 /// The rejected votes of other builders for a checkout. Those that need a fix come first.
 pub fn find_rejected_votes(
     policy: &Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     evidence: &ImageEvidence,
     checkout: RefToRebuild<'_>,
     now: Timestamp,
@@ -104,7 +104,7 @@ pub fn find_rejected_votes(
 fn find_rejection(
     attestation: &Attestation,
     policy: &Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     now: Timestamp,
 ) -> Option<(Reason, String)> {
     let faults = policy.rules_for_repository(candidate.repository()).into_iter().map(|rule| {

@@ -81,7 +81,7 @@ fn report_low_quorums(
         report(WeakSpotCode::QuorumBelowTwo, detail);
     }
 
-    if rule.voices < 2 {
+    if rule.active_operators < 2 {
         report(WeakSpotCode::OneVoice, "only one operator can ever agree on some platform".to_owned());
     }
 
@@ -99,7 +99,7 @@ fn report_unrestricted_votes(rule: &ImageRule, report: &mut impl FnMut(WeakSpotC
         report(WeakSpotCode::NoSources, "builders may agree on a build of any repository".to_owned());
     }
 
-    if rule.refs.is_empty() && rule.tag_rules().iter().any(|tag| !tag.feed.refs.is_empty()) {
+    if rule.refs.is_empty() && rule.tag_rules().iter().any(|tag| !tag.build_filter.refs.is_empty()) {
         report(
             WeakSpotCode::AnyBranch,
             "only tag rules have `refs`, so the image of any branch can run by its digest".to_owned(),
@@ -265,7 +265,7 @@ fn report_monitoring_gaps(policy: &Policy, builder: &Builder, report: &mut impl 
 
 /// Finds the sources, targets and git refs that no vote of a CI job or of `rebuild` can have.
 fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
-    let filters = || rule.tag_rules().iter().map(|tag| &tag.feed);
+    let filters = || rule.tag_rules().iter().map(|tag| &tag.build_filter);
     let mut details = BTreeSet::new();
     let mut report = |field: &str, value: &str, why: &str| {
         details.insert(format!("no vote matches {value:?} in `{field}`: {why}"));
@@ -277,7 +277,7 @@ fn find_unmatchable_values(rule: &ImageRule) -> Vec<WeakSpot> {
         }
     }
 
-    for target in rule.targets.iter().chain(filters().flat_map(|feed| &feed.targets)) {
+    for target in rule.targets.iter().chain(filters().flat_map(|build_filter| &build_filter.targets)) {
         if target.contains('*') {
             report("targets", target, "`*` is not a pattern here; list each target");
         }

@@ -68,8 +68,8 @@ impl SignedCheckpoint {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::anchor::ReleaseLog;
     use crate::policy::tests::samples::SampleLog;
+    use crate::release_log::ReleaseLog;
 
     #[test]
     fn a_checkpoint_is_canonical_text_of_at_most_16_kib() {

@@ -54,12 +54,12 @@ enum WitnessGroupMember {
 
 /// An error in a policy file.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-#[error("line {line}: {why}")]
+#[error("line {line}: {problem}")]
 pub struct LogPolicyError {
     /// The line, counted from 1.
     pub line: usize,
     /// The error on this line.
-    pub why: String,
+    pub problem: String,
 }
 
 impl LogPolicy {
@@ -187,11 +187,12 @@ impl FromStr for LogPolicy {
         let mut parser = LogPolicyParser::default();
         let mut last_line = 0;
         for (line, text) in (1..).zip(text.strip_prefix('\u{feff}').unwrap_or(text).lines()) {
-            parser.parse_line(text).map_err(|why| LogPolicyError { line, why })?;
+            parser.parse_line(text).map_err(|problem| LogPolicyError { line, problem })?;
             last_line = line;
         }
 
-        let error_at_end = |why: &str| LogPolicyError { line: last_line + 1, why: why.to_owned() };
+        let error_at_end =
+            |problem: &str| LogPolicyError { line: last_line + 1, problem: problem.to_owned() };
         if parser.logs.is_empty() {
             return Err(error_at_end("the file has no log: add a line `log KEY`"));
         }
@@ -376,7 +377,7 @@ mod tests {
         let too_many = (4..=MAX_ENTRIES_PER_KIND)
             .map(|n| witness_line(&format!("w{n}"), &n.to_string()))
             .collect::<Vec<_>>();
-        for (lines, line, why) in [
+        for (lines, line, problem) in [
             (witness_line("e", "a").as_str(), 6, "listed twice"),
             (&witness_line("a", "e"), 6, "already defined"),
             (&witness_line("none", "e"), 6, "already defined"),
@@ -393,7 +394,7 @@ mod tests {
             ("", 6, "no quorum"),
         ] {
             let error = parse_with(lines).unwrap_err();
-            assert!(error.line == line && error.why.contains(why), "{lines}: {error}");
+            assert!(error.line == line && error.problem.contains(problem), "{lines}: {error}");
         }
     }
 }

@@ -161,7 +161,7 @@ mod tests {
 
     #[test]
     fn a_malformed_proof_is_refused_with_its_cause() {
-        for (from, to, why) in [
+        for (from, to, problem) in [
             ("@v1", "@v2", "first line"),
             ("index ", "extra ?\nindex ", "`extra` line"),
             ("index ", "index 0", "`index` line"),
@@ -172,7 +172,7 @@ mod tests {
             ("\n\u{2014}", "\n-", "checkpoint is malformed"),
         ] {
             let error = proof_text(1).replace(from, to).parse::<InclusionProof>().unwrap_err();
-            assert!(error.to_string().contains(why), "{from:?} {to:?}: {error}");
+            assert!(error.to_string().contains(problem), "{from:?} {to:?}: {error}");
         }
     }
 
@@ -187,12 +187,12 @@ mod tests {
             text.replace("\nlog", &format!("\nlog{}", "g".repeat(bytes - text.len())))
         };
 
-        for (longest, too_long, why) in [
+        for (longest, too_long, problem) in [
             (with_hashes(64), with_hashes(65), "too many"),
             (with_length(131_072), with_length(131_073), "too long"),
         ] {
             assert_eq!(longest.parse::<InclusionProof>().err(), None);
-            assert!(too_long.parse::<InclusionProof>().unwrap_err().to_string().contains(why));
+            assert!(too_long.parse::<InclusionProof>().unwrap_err().to_string().contains(problem));
         }
     }
 }

@@ -202,7 +202,7 @@ impl VotedImageFixture {
         let trusts = NamedTrusts::from_default_trust(
             SigstoreTrust::new(root.as_bytes(), TransparencyRequirement::None).unwrap(),
         );
-        AdmissionRules { policy, cluster: None, trusts, evidence_from: Vec::new() }
+        AdmissionRules { policy, cluster: None, trusts, votes_from: Vec::new() }
     }
 
     /// A cache that starts with the votes on disk.
@@ -446,7 +446,7 @@ async fn foreign_votes_and_future_times_approve_nothing() {
     import_foreign_dissent(&cache.folder, &rules.rules, &approved.kept).unwrap();
     assert_eq!(cache.folder.count_images(), 0);
     let mut future = approved.clone();
-    future.kept.about.answered = clock::now() + SignedDuration::from_hours(1);
+    future.kept.header.answered = clock::now() + SignedDuration::from_hours(1);
     import_replica_votes(&cache.folder, &rules.rules, future).unwrap();
     assert!(fixture.decide(&cache, &rules).await.is_err());
     import_replica_votes(&cache.folder, &rules.rules, approved).unwrap();
@@ -472,7 +472,7 @@ async fn a_dissent_is_shared_although_another_builder_fills_the_file() {
     let kept = cache.folder.get(&fixture.image).unwrap();
     let reduced = reduce_votes_to_size(&rules.rules, &kept, 100 << 10);
     assert!(
-        reduced.to_bytes().unwrap().len() <= 100 << 10 && reduced.about.answered == Timestamp::UNIX_EPOCH
+        reduced.to_bytes().unwrap().len() <= 100 << 10 && reduced.header.answered == Timestamp::UNIX_EPOCH
     );
     assert!([kept, reduced].iter().all(|kept| kept.parts.bundles.contains_key(&Digest::of(&dissent))));
 }

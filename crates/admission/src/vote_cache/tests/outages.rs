@@ -166,7 +166,7 @@ fn one_repository_that_hangs_takes_its_registry_down_only_once() {
     let [broken, healthy] =
         ["r.test/broken:1", "r.test/healthy:1"].map(|name| name.parse::<ImageName>().unwrap());
     let cause = Arc::new(Error::from(RegistryError::Timeout {
-        asked: RequestLine { method: "GET".into(), url: "".into(), host: "r.test".into() },
+        request_line: RequestLine { method: "GET".into(), url: "".into(), host: "r.test".into() },
         whole_run: false,
     }));
     let list_outages = |last_answer| {
@@ -389,8 +389,8 @@ async fn a_queue_behind_hanging_reads_is_an_outage_of_only_that_registry() {
 #[tokio::test]
 async fn a_closed_repository_for_votes_hides_no_dissent_in_another() {
     let fixture = VotedImageFixture::start().await;
-    let evidence_from = vec![format!("{}/builder", fixture.registry.host()).parse().unwrap()];
-    let rules = RulesGeneration::new(AdmissionRules { evidence_from, ..fixture.rules_with(&[0, 1, 2], "") });
+    let votes_from = vec![format!("{}/builder", fixture.registry.host()).parse().unwrap()];
+    let rules = RulesGeneration::new(AdmissionRules { votes_from, ..fixture.rules_with(&[0, 1, 2], "") });
     let cache = fixture.open_cache();
     assert_eq!(fixture.decide(&cache, &rules).await.unwrap(), Approved);
 

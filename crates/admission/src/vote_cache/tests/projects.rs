@@ -50,7 +50,7 @@ async fn a_vote_repository_that_hangs_takes_no_turn_of_another_project() {
     votes.add_fault(gate.fault());
     let rules = create_rules(&shop, |rules| {
         if rules.project_name() == Some("search") {
-            rules.evidence_from.push(format!("{}/votes", votes.host()).parse().unwrap());
+            rules.votes_from.push(format!("{}/votes", votes.host()).parse().unwrap());
         }
     });
     let guard = start_guard(&shop, &rules);

@@ -68,12 +68,12 @@ impl Registry {
         let request_line = request_line.redirected_to(response.find_other_origin(&host).as_deref());
         let found = Digest::of(&response.body);
         if found != digest {
-            return Err(RegistryError::DigestMismatch { asked: request_line, expected: digest, found });
+            return Err(RegistryError::DigestMismatch { request_line, expected: digest, found });
         }
 
         let length = response.body.len() as u64;
         if let Some(expected) = size.filter(|size| *size != length) {
-            return Err(RegistryError::SizeMismatch { asked: request_line, expected, found: length });
+            return Err(RegistryError::SizeMismatch { request_line, expected, found: length });
         }
 
         self.count_held_bytes(&response.body)?;

@@ -82,7 +82,9 @@ impl Registry {
             // Quay's token service does not know `delete`
             // (<https://github.com/quay/quay/blob/0488c73d82ef/endpoints/v2/v2auth.py>). There, push access is enough
             // to remove a tag (<https://github.com/quay/quay/pull/3128>).
-            Err(RegistryError::Refused { asked, .. }) if !asked.url.contains(&format!("/v2/{path}/")) => {
+            Err(RegistryError::Refused { request_line, .. })
+                if !request_line.url.contains(&format!("/v2/{path}/")) =>
+            {
                 host.drop_delete_access(path);
                 send(Access::Push).await
             }

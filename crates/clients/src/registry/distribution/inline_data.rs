@@ -12,8 +12,8 @@ use crate::registry::error::RegistryError;
 impl RegistryError {
     /// Whether the registry has refused to store a manifest, and may accept it [without `data`](remove_inline_data).
     pub fn may_refuse_inline_data(&self) -> bool {
-        let Self::Refused { asked, reply } = self else { return false };
-        let is_manifest_write = &*asked.method == "PUT" && asked.url.contains("/manifests/");
+        let Self::Refused { request_line, reply } = self else { return false };
+        let is_manifest_write = &*request_line.method == "PUT" && request_line.url.contains("/manifests/");
         let has_other_cause = reply.is_immutable_tag() || is_unknown_blob(self);
         is_manifest_write && matches!(reply.status, 400 | 405) && !has_other_cause
     }

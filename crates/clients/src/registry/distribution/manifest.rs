@@ -50,7 +50,8 @@ pub(in crate::registry) struct FetchedManifest {
 impl FetchedManifest {
     /// Verifies the media type.
     pub(in crate::registry) fn into_manifest(self) -> Result<RawManifest, RegistryError> {
-        let malformed = |why: String| RegistryError::Malformed { asked: self.request_line.clone(), why };
+        let malformed =
+            |problem: String| RegistryError::Malformed { request_line: self.request_line.clone(), problem };
 
         let Some(content_type) = self.content_type.clone() else {
             return Err(malformed("it has no Content-Type".to_owned()));
@@ -188,9 +189,9 @@ impl Registry {
             // The other host has not got the login, so another login would not help.
             Presence::Unknown if response.is_from_other_host => {
                 return Err(RegistryError::Redirect {
-                    asked: request_line,
+                    request_line,
                     to: format_origin(&response.url),
-                    why: LEADS_TO_ANOTHER_HOST,
+                    problem: LEADS_TO_ANOTHER_HOST,
                 });
             }
             Presence::Unknown => {
@@ -211,7 +212,7 @@ impl Registry {
         if let Some(expected) =
             [requested_digest, stated_digest].into_iter().flatten().find(|expected| *expected != found)
         {
-            return Err(RegistryError::DigestMismatch { asked: request_line, expected, found });
+            return Err(RegistryError::DigestMismatch { request_line, expected, found });
         }
 
         let fetched = FetchedManifest { bytes, digest: found, content_type, request_line };
@@ -309,7 +310,7 @@ impl Registry {
         let sent_digest = Digest::of(bytes);
         match parse_digest_header(&response, &request_line)? {
             Some(stated_digest) if stated_digest != sent_digest => Err(RegistryError::DigestMismatch {
-                asked: request_line,
+                request_line,
                 expected: sent_digest,
                 found: stated_digest,
             }),
@@ -352,8 +353,8 @@ pub(super) fn parse_digest_header(
     match value.to_str().ok().and_then(|text| text.parse().ok()) {
         Some(digest) => Ok(Some(digest)),
         None => Err(RegistryError::Malformed {
-            asked: request_line.clone(),
-            why: "Docker-Content-Digest is not a SHA-256 digest".to_owned(),
+            request_line: request_line.clone(),
+            problem: "Docker-Content-Digest is not a SHA-256 digest".to_owned(),
         }),
     }
 }

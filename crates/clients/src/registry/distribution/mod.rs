@@ -13,7 +13,7 @@ mod relay;
 mod retention;
 mod tag_list;
 mod tag_page_size;
-pub(super) mod tag_put;
+pub(super) mod tag_requests;
 pub(super) mod tags;
 mod untag_probe;
 mod upload;

@@ -71,8 +71,8 @@ impl Pagination {
         let next_url = find_next_page(&self.first_request.url, response, request_line)?;
         if next_url.as_ref().is_some_and(|url| self.requested_urls.contains(url)) {
             return Err(RegistryError::Malformed {
-                asked: request_line.clone(),
-                why: "the link to the next page leads back to an earlier page".to_owned(),
+                request_line: request_line.clone(),
+                problem: "the link to the next page leads back to an earlier page".to_owned(),
             });
         }
 
@@ -166,8 +166,8 @@ fn find_next_page(
     request_line: &RequestLine,
 ) -> Result<Option<Url>, RegistryError> {
     let malformed = || RegistryError::Malformed {
-        asked: request_line.clone(),
-        why: "the Link header is malformed".to_owned(),
+        request_line: request_line.clone(),
+        problem: "the Link header is malformed".to_owned(),
     };
 
     let values =
@@ -178,8 +178,8 @@ fn find_next_page(
         }
 
         let next = first_url.join(target).map_err(|_| RegistryError::Malformed {
-            asked: request_line.clone(),
-            why: "the link to the next page is not a valid URL".to_owned(),
+            request_line: request_line.clone(),
+            problem: "the link to the next page is not a valid URL".to_owned(),
         })?;
         let mut next = restore_https(next, first_url);
 
@@ -195,9 +195,9 @@ fn find_next_page(
         let has_login = !next.username().is_empty() || next.password().is_some();
         if is_other_list || has_login {
             return Err(RegistryError::Redirect {
-                asked: request_line.clone(),
+                request_line: request_line.clone(),
                 to: format!("{}://{}", next.scheme(), next.host_str().unwrap_or_default()),
-                why: "the next page of a list must belong to the same list",
+                problem: "the next page of a list must belong to the same list",
             });
         }
         return Ok(Some(next));

@@ -29,17 +29,19 @@ impl Registry {
         host.announce_access(repository.path(), Access::Push);
         let begin = host.new_request(Method::POST, repository.path(), "blobs/uploads/", Access::Push)?;
         let authorization = begin.authorization.clone();
-        let asked = begin.request_line(&host);
+        let request_line = begin.request_line(&host);
 
         // A second empty upload does no harm.
         let answer = match self.send(&host, RegistryRequest { may_retry: true, ..begin }).await {
             Ok(answer) if answer.status.is_success() => answer,
             Ok(answer) => {
-                return match self.error_for_response(&host, repository.path(), asked, &answer).await {
+                return match self.error_for_response(&host, repository.path(), request_line, &answer).await {
                     // Harbor denies every write with this message while it is read-only
                     // (<https://github.com/goharbor/harbor/blob/017132611e0d/src/server/middleware/readonly/readonly.go>).
-                    RegistryError::Denied { asked, reply, .. } if reply.text.contains("read only mode") => {
-                        Err(RegistryError::Refused { asked, reply })
+                    RegistryError::Denied { request_line, reply, .. }
+                        if reply.text.contains("read only mode") =>
+                    {
+                        Err(RegistryError::Refused { request_line, reply })
                     }
                     RegistryError::Denied { .. } => Ok(false),
                     error => Err(error),
@@ -56,7 +58,7 @@ impl Registry {
             Err(error) => return Err(error),
         };
 
-        if let Some(upload) = parse_upload_location(&answer, &host, &asked)?
+        if let Some(upload) = parse_upload_location(&answer, &host, &request_line)?
             && upload.origin() == host.api_url.origin()
         {
             // If this fails, the registry removes the empty upload later.

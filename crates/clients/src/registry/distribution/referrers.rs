@@ -70,7 +70,7 @@ impl Registry {
             pages.follow_next_link(&response, &request_line)?;
             self.count_held_bytes(&response.body)?;
             let entries = parse_index_entries(&response.body)
-                .map_err(|why| RegistryError::Malformed { asked: request_line, why })?;
+                .map_err(|problem| RegistryError::Malformed { request_line, problem })?;
             listed.extend(entries);
             if listed.len() > MAX_REFERRERS {
                 return Err(RegistryError::TooMany { what: list_name, limit: MAX_REFERRERS });

@@ -86,10 +86,10 @@ impl Registry {
 }
 
 /// The error for received bytes whose `digest` or `size` differs from `blob`.
-fn mismatch_error(asked: RequestLine, blob: &Descriptor, digest: Digest, size: u64) -> RegistryError {
+fn mismatch_error(request_line: RequestLine, blob: &Descriptor, digest: Digest, size: u64) -> RegistryError {
     if digest == blob.digest {
-        RegistryError::SizeMismatch { asked, expected: blob.size, found: size }
+        RegistryError::SizeMismatch { request_line, expected: blob.size, found: size }
     } else {
-        RegistryError::DigestMismatch { asked, expected: blob.digest, found: digest }
+        RegistryError::DigestMismatch { request_line, expected: blob.digest, found: digest }
     }
 }

@@ -65,7 +65,8 @@ impl Registry {
         let mut was_page_empty = false;
         while let Some(request) = pages.next_request()? {
             let request_line = request.request_line(&host);
-            let malformed = |why: String| RegistryError::Malformed { asked: request_line.clone(), why };
+            let malformed =
+                |problem: String| RegistryError::Malformed { request_line: request_line.clone(), problem };
             let response = match self.send(&host, request).await {
                 Ok(response) => match response.presence {
                     Presence::Found => Ok(response),

@@ -5,7 +5,7 @@ use quorate_types::oci::{Digest, Repository, Tag};
 use tokio::sync::OnceCell;
 
 use super::deletion::RemovalFailure;
-use super::tag_put::TagPutError;
+use super::tag_requests::TagPutError;
 use super::untag_probe::SafeTagRemoval;
 use crate::registry::Registry;
 use crate::registry::error::{ErrorResponse, RegistryError};

@@ -10,7 +10,7 @@ use ring::rand::{SystemRandom, generate};
 use serde_json::json;
 
 use super::deletion::RemovalFailure;
-use super::tag_put::{SeenTag, TagPutError, TagPutRequest};
+use super::tag_requests::{SeenTag, TagPutError, TagPutRequest};
 use crate::registry::{ErrorResponse, Registry, RegistryError};
 
 const PROBE_TAG_SUFFIX: &str = ".probe";

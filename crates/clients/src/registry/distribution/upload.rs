@@ -128,10 +128,10 @@ impl Registry {
                 }
                 // Another replica may not know the session that the registry has just begun
                 // (<https://github.com/deis/registry/issues/84>).
-                Err(RegistryError::Refused { asked, reply })
+                Err(RegistryError::Refused { request_line, reply })
                     if reply.codes().any(|code| code == OciErrorCode::BlobUploadUnknown) =>
                 {
-                    RegistryError::Refused { asked, reply }
+                    RegistryError::Refused { request_line, reply }
                 }
                 Err(error) => return Err(explain(error.or_earlier_failure(last_failure))),
             };
@@ -177,7 +177,7 @@ impl Registry {
             Ok(response) if response.status == StatusCode::CREATED => {
                 match parse_digest_header(&response, &request_line)? {
                     Some(found) if found != digest => {
-                        Err(RegistryError::DigestMismatch { asked: request_line, expected: digest, found })
+                        Err(RegistryError::DigestMismatch { request_line, expected: digest, found })
                     }
                     _ => {
                         self.confirm_write(&host, into.path(), digest);
@@ -228,8 +228,8 @@ impl Registry {
 
         let mut url = parse_upload_location(&response, host, &first_request_line)?.ok_or_else(|| {
             RegistryError::Malformed {
-                asked: first_request_line.clone(),
-                why: "the upload has no Location".to_owned(),
+                request_line: first_request_line.clone(),
+                problem: "the upload has no Location".to_owned(),
             }
         })?;
 
@@ -306,18 +306,16 @@ fn blame_upload_redirect(
 
     match error {
         // TLS errors have their own hint.
-        RegistryError::Unreachable { asked: ref request_line, tls: None, .. } => {
-            match other_origin(request_line) {
-                Some(to) => RegistryError::Redirect {
-                    asked: first_request_line.clone(),
-                    to,
-                    why: UPLOAD_HOST_IS_UNREACHABLE,
-                },
-                None => error,
-            }
-        }
-        RegistryError::Redirect { asked: request_line, to, why } if other_origin(&request_line).is_some() => {
-            RegistryError::Redirect { asked: first_request_line.clone(), to, why }
+        RegistryError::Unreachable { ref request_line, tls: None, .. } => match other_origin(request_line) {
+            Some(to) => RegistryError::Redirect {
+                request_line: first_request_line.clone(),
+                to,
+                problem: UPLOAD_HOST_IS_UNREACHABLE,
+            },
+            None => error,
+        },
+        RegistryError::Redirect { request_line, to, problem } if other_origin(&request_line).is_some() => {
+            RegistryError::Redirect { request_line: first_request_line.clone(), to, problem }
         }
         error => error,
     }
@@ -357,8 +355,8 @@ pub(super) fn parse_upload_location(
     let url = value.to_str().ok().and_then(|value| response.url.join(value).ok());
     let mut url =
         url.map(|url| restore_https(url, &host.api_url)).ok_or_else(|| RegistryError::Malformed {
-            asked: request_line.clone(),
-            why: "the upload's Location is not a valid URL".to_owned(),
+            request_line: request_line.clone(),
+            problem: "the upload's Location is not a valid URL".to_owned(),
         })?;
 
     if url.origin() != host.api_url.origin() {
@@ -374,7 +372,7 @@ fn check_upload_location(
     host: &RegistryHost,
     request_line: &RequestLine,
 ) -> Result<(), RegistryError> {
-    let why = if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
+    let problem = if !matches!(url.scheme(), "http" | "https") || !url.has_host() {
         "it is not a web address"
     } else if host.api_url.scheme() == "https" && url.scheme() == "http" {
         "the registry sends uploads there, and that leaves https"
@@ -383,7 +381,7 @@ fn check_upload_location(
     } else {
         return Ok(());
     };
-    Err(RegistryError::Redirect { asked: request_line.clone(), to: format_origin(url), why })
+    Err(RegistryError::Redirect { request_line: request_line.clone(), to: format_origin(url), problem })
 }
 
 #[cfg(test)]

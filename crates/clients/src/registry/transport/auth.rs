@@ -208,9 +208,9 @@ impl Registry {
         realm: &str,
         is_anonymous: bool,
     ) -> Result<Url, RegistryError> {
-        let refuse = |why: &str, realm: Option<String>| RegistryError::Credentials {
+        let refuse = |problem: &str, realm: Option<String>| RegistryError::Credentials {
             host: host.name.clone(),
-            why: why.to_owned(),
+            problem: problem.to_owned(),
             realm,
         };
 
@@ -219,7 +219,7 @@ impl Registry {
 
         let check =
             |named: &[String]| realm::check_realm(&host.name, &host.api_url, &url, named, is_anonymous);
-        let Err(why) = check(&self.shared.token_realms) else { return Ok(url) };
+        let Err(problem) = check(&self.shared.token_realms) else { return Ok(url) };
 
         let realm_host = match (url.host_str(), url.port()) {
             (Some(name), Some(port)) => format!("{name}:{port}"),
@@ -228,7 +228,7 @@ impl Registry {
         };
         let helps_to_trust_host = check(std::slice::from_ref(&realm_host)).is_ok();
         Err(refuse(
-            &format!("the registry names a token service that is not trusted, {realm_host}: {why}"),
+            &format!("the registry names a token service that is not trusted, {realm_host}: {problem}"),
             helps_to_trust_host.then_some(realm_host),
         ))
     }
@@ -300,17 +300,19 @@ impl Registry {
 /// The token in the response of a token service, and its lifetime.
 fn parse_token_response(body: &[u8], request_line: RequestLine) -> Result<(Secret, Duration), RegistryError> {
     // The parser's message could contain the token.
-    let token_response: RawTokenResponse = serde_json::from_slice(body).map_err(|_| {
-        RegistryError::Malformed { asked: request_line.clone(), why: "it is not a token response".to_owned() }
-    })?;
+    let token_response: RawTokenResponse =
+        serde_json::from_slice(body).map_err(|_| RegistryError::Malformed {
+            request_line: request_line.clone(),
+            problem: "it is not a token response".to_owned(),
+        })?;
 
     let value = [token_response.token, token_response.access_token]
         .into_iter()
         .flatten()
         .find(|token| !token.is_empty())
         .ok_or_else(|| RegistryError::Malformed {
-            asked: request_line,
-            why: "it contains no token".to_owned(),
+            request_line,
+            problem: "it contains no token".to_owned(),
         })?;
     let lifetime = token_response.expires_in.unwrap_or(DEFAULT_TOKEN_SECONDS).min(MAX_TOKEN_SECONDS);
     Ok((Secret::new(value), Duration::from_secs(lifetime)))
@@ -338,7 +340,7 @@ fn basic_auth_header(
     host.remember_secret(&encoded);
     sensitive_header(&format!("Basic {}", encoded.expose())).ok_or_else(|| RegistryError::Credentials {
         host: host.name.clone(),
-        why: "these credentials are not valid in a header".to_owned(),
+        problem: "these credentials are not valid in a header".to_owned(),
         realm: None,
     })
 }
@@ -346,7 +348,7 @@ fn basic_auth_header(
 fn bearer_auth_header(host: &RegistryHost, token: &Secret) -> Result<HeaderValue, RegistryError> {
     sensitive_header(&format!("Bearer {}", token.expose())).ok_or_else(|| RegistryError::Credentials {
         host: host.name.clone(),
-        why: "the token service returned a token that is not valid in a header".to_owned(),
+        problem: "the token service returned a token that is not valid in a header".to_owned(),
         realm: None,
     })
 }

@@ -126,6 +126,10 @@ impl Registry {
         attempts: u32,
     ) -> Result<RegistryError, RegistryError> {
         let reply = ErrorResponse { status: 404, text: "the new manifest is not visible yet".to_owned() };
-        Ok(RegistryError::Server { asked: self.describe_manifest_request(reference)?, reply, attempts })
+        Ok(RegistryError::Server {
+            request_line: self.describe_manifest_request(reference)?,
+            reply,
+            attempts,
+        })
     }
 }

@@ -59,7 +59,7 @@ impl Registry {
 
         let policy = if request.may_retry { self.retry_policy() } else { RetryPolicy::ONE_ATTEMPT };
         let start = Instant::now();
-        let timeout = || RegistryError::Timeout { asked: request.request_line(host), whole_run: true };
+        let timeout = || RegistryError::Timeout { request_line: request.request_line(host), whole_run: true };
         let attempt = |number| {
             Box::pin(self.limit_attempt(host, start, self.start_attempt(host, &request, number), timeout))
         };
@@ -120,15 +120,15 @@ impl Registry {
             }
             Ok(response) => return Ok(response),
             Err(AttemptError::Final(error)) => (RetryAdvice::Never, error),
-            Err(AttemptError::NoAnswer(asked)) => {
+            Err(AttemptError::NoAnswer(request_line)) => {
                 request.was_unanswered.store(true, Ordering::Relaxed);
-                (self.advise_on_missing_answer(), RegistryError::Timeout { asked, whole_run: false })
+                (self.advise_on_missing_answer(), RegistryError::Timeout { request_line, whole_run: false })
             }
             Err(AttemptError::NoRegistry(response)) => {
                 let server = format_origin(&response.url);
                 let reply = parse_error_response(host, &response);
-                let asked = request.request_line(host);
-                (RetryAdvice::Soon, RegistryError::NoRegistry { asked, server, reply })
+                let request_line = request.request_line(host);
+                (RetryAdvice::Soon, RegistryError::NoRegistry { request_line, server, reply })
             }
             Err(AttemptError::ConnectionBroken { source, proxy }) => {
                 let retry = if is_permanent_error(&source) { RetryAdvice::Never } else { RetryAdvice::Soon };
@@ -136,7 +136,12 @@ impl Registry {
                 let source = to_connection_cause(source, proxy);
                 (
                     retry,
-                    RegistryError::Unreachable { asked: request.request_line(host), attempts, tls, source },
+                    RegistryError::Unreachable {
+                        request_line: request.request_line(host),
+                        attempts,
+                        tls,
+                        source,
+                    },
                 )
             }
         };
@@ -318,8 +323,8 @@ impl Registry {
         .unwrap_or((NetworkScope::Global, NetworkScope::LinkLocalOrReserved));
 
         if !from.can_redirect_to(to) {
-            let why = "a registry may not redirect to an internal address";
-            return Err(redirect_error(request_line, target, why));
+            let problem = "a registry may not redirect to an internal address";
+            return Err(redirect_error(request_line, target, problem));
         }
 
         Ok(match (from, to) {
@@ -385,7 +390,7 @@ impl Registry {
         match tokio::time::timeout(time_limit, response).await {
             Ok(result) => result,
             Err(_) if whole_run => {
-                Err(RegistryError::Timeout { asked: request_line.clone(), whole_run }.into())
+                Err(RegistryError::Timeout { request_line: request_line.clone(), whole_run }.into())
             }
             Err(_) => Err(AttemptError::NoAnswer(request_line.clone())),
         }
@@ -411,8 +416,8 @@ impl Registry {
             let encoding = String::from_utf8_lossy(encoding.as_bytes()).into_owned();
             let encoding = sanitize_server_text(&host.redact_secrets(encoding));
             return Err(RegistryError::Malformed {
-                asked: request_line.clone(),
-                why: format!("it has the Content-Encoding `{encoding}`, which the request did not allow"),
+                request_line: request_line.clone(),
+                problem: format!("it has the Content-Encoding `{encoding}`, which the request did not allow"),
             }
             .into());
         }
@@ -498,8 +503,8 @@ fn parse_redirect_location(
         .and_then(|value| url.join(value).ok())
         .map(|location| restore_https(location, url))
         .ok_or_else(|| RegistryError::Malformed {
-            asked: request_line.clone(),
-            why: "a redirect without a valid Location".to_owned(),
+            request_line: request_line.clone(),
+            problem: "a redirect without a valid Location".to_owned(),
         })?;
 
     if !matches!(location.scheme(), "http" | "https") || !location.has_host() {
@@ -514,8 +519,8 @@ fn parse_redirect_location(
     Ok(location)
 }
 
-fn redirect_error(request_line: &RequestLine, target: &Url, why: &'static str) -> RegistryError {
-    RegistryError::Redirect { asked: request_line.clone(), to: format_origin(target), why }
+fn redirect_error(request_line: &RequestLine, target: &Url, problem: &'static str) -> RegistryError {
+    RegistryError::Redirect { request_line: request_line.clone(), to: format_origin(target), problem }
 }
 
 /// Whether two URLs end alike, as in `manifests/1.0` or `tags/list`. The name of the repository may differ.
@@ -555,18 +560,18 @@ pub(in crate::registry) fn unexpected_status_error(
 ) -> RegistryError {
     let reply = parse_error_response(host, response);
     match response.status.as_u16() {
-        401 | 403 => RegistryError::Denied { asked: request_line, reply, lookup: login_note },
+        401 | 403 => RegistryError::Denied { request_line, reply, lookup: login_note },
         300..=399 => RegistryError::Redirect {
             to: response
                 .header("location")
                 .and_then(|l| Url::parse(l).ok())
                 .map_or_else(|| "another path".to_owned(), |l| format_origin(&l)),
-            asked: request_line,
-            why: "this request follows no redirects",
+            request_line,
+            problem: "this request follows no redirects",
         },
-        429 => RegistryError::Throttled { asked: request_line, reply, attempts: 1, retry_after: None },
-        408 | 500..=599 => RegistryError::Server { asked: request_line, reply, attempts: 1 },
-        _ => RegistryError::Refused { asked: request_line, reply },
+        429 => RegistryError::Throttled { request_line, reply, attempts: 1, retry_after: None },
+        408 | 500..=599 => RegistryError::Server { request_line, reply, attempts: 1 },
+        _ => RegistryError::Refused { request_line, reply },
     }
 }
 
@@ -579,9 +584,9 @@ fn transient_status_error(
 ) -> RegistryError {
     let reply = parse_error_response(host, response);
     if response.is_rate_limit() {
-        RegistryError::Throttled { asked: request_line, reply, attempts, retry_after }
+        RegistryError::Throttled { request_line, reply, attempts, retry_after }
     } else {
-        RegistryError::Server { asked: request_line, reply, attempts }
+        RegistryError::Server { request_line, reply, attempts }
     }
 }
 
@@ -600,10 +605,10 @@ mod tests {
 
     #[test]
     fn https_is_restored_in_urls_of_the_same_registry() {
-        let restore = |restore: &str, asked: &str| {
-            restore_https(restore.parse().unwrap(), &asked.parse().unwrap()).to_string()
+        let restore = |restore: &str, requested: &str| {
+            restore_https(restore.parse().unwrap(), &requested.parse().unwrap()).to_string()
         };
-        for (location, asked, expected) in [
+        for (location, requested, expected) in [
             ("http://r.example/a?b=c", "https://r.example/", "https://r.example/a?b=c"),
             ("http://r.example/a", "https://r.example:5000/", "https://r.example:5000/a"),
             ("http://r.example:5000/a", "https://r.example:5000/", "https://r.example:5000/a"),
@@ -613,7 +618,7 @@ mod tests {
             ("http://other.example/a", "https://r.example/", "http://other.example/a"),
             ("https://other.example/a", "https://r.example/", "https://other.example/a"),
         ] {
-            assert_eq!(restore(location, asked), expected, "{location} {asked}");
+            assert_eq!(restore(location, request_line), expected, "{location} {request_line}");
         }
     }
 }

@@ -7,7 +7,7 @@ use quorate_types::oci::{Descriptor, Digest, Manifest, Repository, Tag};
 
 use crate::registry::Registry;
 use crate::registry::distribution::referrers::Referrers;
-use crate::registry::distribution::tag_put::{SeenTag, TagPutError, TagPutRequest};
+use crate::registry::distribution::tag_requests::{SeenTag, TagPutError, TagPutRequest};
 use crate::registry::error::RegistryError;
 use crate::registry::tag_writer::AttachmentTag;
 

@@ -210,8 +210,8 @@ impl Registry {
             return None;
         }
 
-        let why = self.add_to_referrers_tag(repository, subject, manifests).await.err()?;
-        Some(describe_unlisted_bundle(&why))
+        let problem = self.add_to_referrers_tag(repository, subject, manifests).await.err()?;
+        Some(describe_unlisted_bundle(&problem))
     }
 
     /// Gives a pushed manifest a tag of its slot, unless the referrers API lists it.
@@ -258,8 +258,10 @@ impl Registry {
     }
 }
 
-fn describe_unlisted_bundle(why: &str) -> String {
-    format!("the shared referrers tag was not updated, so other tools may not find this attestation: {why}")
+fn describe_unlisted_bundle(problem: &str) -> String {
+    format!(
+        "the shared referrers tag was not updated, so other tools may not find this attestation: {problem}"
+    )
 }
 
 fn describe_tagged_bundle(

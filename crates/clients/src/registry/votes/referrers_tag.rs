@@ -18,7 +18,7 @@ use crate::http::retry::{RetryAdvice, RetryPolicy};
 use crate::registry::Registry;
 use crate::registry::distribution::manifest::{FetchedManifest, RawManifest};
 use crate::registry::distribution::referrers::parse_index_entries;
-use crate::registry::distribution::tag_put::{SeenTag, TagPutError, TagPutRequest};
+use crate::registry::distribution::tag_requests::{SeenTag, TagPutError, TagPutRequest};
 use crate::registry::error::RegistryError;
 use crate::registry::transport::request::HttpCaches;
 use crate::registry::transport::write_record::WriteRecord;

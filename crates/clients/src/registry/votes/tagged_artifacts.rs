@@ -8,7 +8,7 @@ use quorate_types::oci::{Digest, Manifest, Reference, Repository, Tag};
 
 use crate::http::retry::{RetryAdvice, RetryPolicy};
 use crate::registry::Registry;
-use crate::registry::distribution::tag_put::{SeenTag, TagPutError, TagPutRequest, other_writer_error};
+use crate::registry::distribution::tag_requests::{SeenTag, TagPutError, TagPutRequest, other_writer_error};
 use crate::registry::error::RegistryError;
 use crate::registry::tag_writer::AttachmentTag;
 use crate::registry::transport::host::Access;

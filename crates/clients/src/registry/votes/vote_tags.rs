@@ -14,7 +14,7 @@ use quorate_types::oci::{Digest, Manifest, Repository, Slot, Tag, media_type};
 
 use crate::registry::Registry;
 use crate::registry::distribution::manifest::FetchedManifest;
-use crate::registry::distribution::tag_put::{SeenTag, TagPutError, TagPutRequest};
+use crate::registry::distribution::tag_requests::{SeenTag, TagPutError, TagPutRequest};
 use crate::registry::error::RegistryError;
 
 /// The most bytes of a manifest that contains a bundle as base64.

@@ -78,14 +78,14 @@ pub enum ArchiveError {
         wanted: Digest,
     },
     /// A compressed layer cannot be unpacked.
-    #[error("the layer `{path}` is not valid {one}: {why}")]
+    #[error("the layer `{path}` is not valid {one}: {problem}")]
     Packed {
         /// The path of the layer.
         path: String,
         /// The compression.
         one: &'static str,
         /// The message of the decoder.
-        why: String,
+        problem: String,
     },
     /// `index.json` of the layout is invalid.
     #[error("`index.json`: {0}")]

@@ -248,10 +248,10 @@ impl ArchiveContent {
             Ok(found) => {
                 Err(ArchiveError::Layer { path: truncate_path(path), found: *found, wanted: diff_id })
             }
-            Err(why) => Err(ArchiveError::Packed {
+            Err(problem) => Err(ArchiveError::Packed {
                 path: truncate_path(path),
                 one: file.compression.name(),
-                why: why.clone(),
+                problem: problem.clone(),
             }),
         }
     }

@@ -10,7 +10,6 @@ use serde_json::Value;
 use super::certificate_fixture::{CertificateFixture, Services};
 use super::samples::{IMAGE_NAME, JudgedImage, commit};
 use super::signing::KeyPair;
-use crate::anchor::{ReleaseLog, ReleaseRecord};
 use crate::attestation::Bundle;
 use crate::attestation::verify::verify_attestation;
 use crate::attestation::{
@@ -23,6 +22,7 @@ use crate::policy::own_vote::OwnVoteCheck;
 use crate::policy::tests::samples::{SampleImage, SampleLog, sample_policy, sample_time};
 use crate::policy::tests::vectors::ForeignStatement;
 use crate::policy::{Policy, ReleaseExpectations};
+use crate::release_log::{ReleaseLog, ReleaseRecord};
 
 const LOG: &str = "[[anchor]]\nlog = 'log'\nmax_age = '7d'";
 

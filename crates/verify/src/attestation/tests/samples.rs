@@ -11,7 +11,7 @@ use crate::attestation::verify::verify_attestation;
 use crate::attestation::{
     BuildContent, BuildPredicate, BuildRemarks, Bundle, NamedTrusts, Statement, StatementClaim,
 };
-use crate::policy::{Candidate, ImageEvidence, Policy, ReleaseExpectations, Verdict, decide};
+use crate::policy::{ImageEvidence, ImageUnderCheck, Policy, ReleaseExpectations, Verdict, decide};
 
 pub(super) const IMAGE_NAME: &str = "ghcr.io/acme/app";
 
@@ -49,7 +49,7 @@ pub(super) fn payload(about: &[u8]) -> Vec<u8> {
 /// An image of one platform that a policy judges.
 pub(super) struct JudgedImage {
     built: Image,
-    pub(super) candidate: Candidate,
+    pub(super) candidate: ImageUnderCheck,
 }
 
 impl JudgedImage {
@@ -61,8 +61,11 @@ impl JudgedImage {
         }]);
         let kind = "application/vnd.oci.image.index.v1+json";
         let index = json!({ "schemaVersion": 2, "mediaType": kind, "manifests": manifests }).to_string();
-        let mut candidate =
-            Candidate::from_manifest_bytes(IMAGE_NAME.parse().unwrap(), kind, index.clone().into_bytes());
+        let mut candidate = ImageUnderCheck::from_manifest_bytes(
+            IMAGE_NAME.parse().unwrap(),
+            kind,
+            index.clone().into_bytes(),
+        );
         let child = ImageIndex::parse(index.into_bytes()).unwrap().manifests.remove(0);
         candidate.add_manifest(&child, Some(built.manifest.clone()));
         candidate.add_config(&child, Some(&built.config));

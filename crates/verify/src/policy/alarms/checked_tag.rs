@@ -9,8 +9,8 @@ use quorate_types::reason::Reason;
 use super::refusal_cause::RefusalCause;
 use super::revoked_votes::{RevokedVotes, remove_revocations};
 use super::voted_releases::{Agreement, VotedRelease, list_voted_releases};
-use crate::policy::decision::candidate::Candidate;
 use crate::policy::decision::decide;
+use crate::policy::decision::image_under_check::ImageUnderCheck;
 use crate::policy::decision::verdict::{Approval, Verdict, VerdictOutcome};
 use crate::policy::decision::withdrawn_images::is_withdrawn_by_digest;
 use crate::policy::model::names::{NameGuess, may_be_run_number};
@@ -67,7 +67,7 @@ impl CheckedTag {
     /// `verdict` is the result of `verify` for the candidate under this tag.
     pub fn classify(
         policy: &Policy,
-        candidate: &Candidate,
+        candidate: &ImageUnderCheck,
         evidence: &ImageEvidence,
         now: Timestamp,
         name: &Tag,
@@ -100,7 +100,7 @@ impl CheckedTag {
     /// The facts of a check, except for its revoked votes.
     fn from_verdict(
         policy: &Policy,
-        candidate: &Candidate,
+        candidate: &ImageUnderCheck,
         evidence: &ImageEvidence,
         now: Timestamp,
         name: &Tag,

@@ -16,8 +16,8 @@ use crate::policy::model::builder::Revocation;
 use crate::policy::model::names::NameGuess;
 use crate::policy::model::tag_role::{accepts_prereleases, find_whole_version, is_tag_for_version};
 use crate::policy::{
-    BuilderCell, Candidate, ImageEvidence, PlatformRow, Policy, ReleaseExpectations, Verdict, VerdictOutcome,
-    VoteStatus, decide,
+    BuilderCell, ImageEvidence, ImageUnderCheck, PlatformRow, Policy, ReleaseExpectations, Verdict,
+    VerdictOutcome, VoteStatus, decide,
 };
 
 /// The release of a tag, if it lacks votes and has revoked ones.
@@ -31,7 +31,7 @@ pub struct RevokedVotes {
 impl RevokedVotes {
     pub(super) fn find(
         policy: &Policy,
-        candidate: &Candidate,
+        candidate: &ImageUnderCheck,
         evidence: &ImageEvidence,
         now: Timestamp,
         tag: &Tag,
@@ -90,7 +90,7 @@ fn find_revocation(cell: &BuilderCell) -> Option<Reason> {
 /// The votes whose version fits a tag. Votes without a version only fit a tag such as `1.4` if no others do.
 fn select_votes_for_tag(
     policy: &Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     evidence: &ImageEvidence,
     tag: &Tag,
 ) -> ImageEvidence {

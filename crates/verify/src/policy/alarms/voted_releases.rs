@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use quorate_types::oci::Tag;
 
-use crate::policy::decision::candidate::Candidate;
+use crate::policy::decision::image_under_check::ImageUnderCheck;
 use crate::policy::decision::release_votes::ReleaseVotes;
 use crate::policy::decision::vote::{ProvenanceVote, Vote};
 use crate::policy::decision::withdrawn_images::is_withdrawn_by_digest;
@@ -43,7 +43,7 @@ pub(super) enum Agreement {
 pub(super) fn list_voted_releases(
     policy: &Policy,
     rule: &ImageRule,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     evidence: &ImageEvidence,
     now: Timestamp,
     tag: &Tag,
@@ -59,7 +59,9 @@ pub(super) fn list_voted_releases(
         .filter(|vote| vote.rejection.is_none());
     let votes = ReleaseVotes(votes.map(|vote| (vote.builder.operator.as_str(), vote.statement)).collect())
         .without_dissents()
-        .filter(|vote| tag_rule.is_none_or(|rule| rule.feed.accepts_target(vote.build.target.as_deref())));
+        .filter(|vote| {
+            tag_rule.is_none_or(|rule| rule.build_filter.accepts_target(vote.build.target.as_deref()))
+        });
     let provenances: Vec<_> = (evidence.provenances.iter())
         .filter_map(|attestation| {
             ProvenanceVote::judge_attestation(attestation, policy, rule, repository, now, None).ok()
@@ -91,7 +93,7 @@ pub(super) fn list_voted_releases(
 /// agreement count, so one builder cannot change the spelling of a quorum.
 pub fn find_voted_spelling(
     policy: &Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     evidence: &ImageEvidence,
     now: Timestamp,
     listed: &Tag,

@@ -130,7 +130,7 @@ impl Approval {
 
     /// The requirements of the tags that such a release can have.
     pub fn tag_quorums(&self) -> BTreeSet<&RequiredQuorum> {
-        self.release.confirmed.by_rule.iter().map(|facts| &facts.rule.bar).collect()
+        self.release.confirmed.by_rule.iter().map(|facts| &facts.rule.required_quorum).collect()
     }
 
     /// How many operators had to agree.
@@ -239,7 +239,7 @@ impl Approval {
     pub fn permitted_tag_kind(&self, tag: &Tag) -> Option<TagKind> {
         let rule = self.rule_for_tag(tag)?;
         let is_accepted = matches!(self.position_for_tag(tag), Ok(_) | Err(TagMismatch::Prerelease));
-        (is_accepted && rule.bar.quorum <= self.required_quorum.quorum).then_some(rule.kind)
+        (is_accepted && rule.required_quorum.quorum <= self.required_quorum.quorum).then_some(rule.kind)
     }
 
     /// The tags that the policy gives this release without being asked: those with a fixed name, and those
@@ -282,7 +282,7 @@ impl Approval {
             let Some(other_rule) = self.rule_for_tag(other) else { continue };
             let NameGuess { version, is_ambiguous, .. } = NameGuess::under_rule(other, Some(other_rule));
             let may_be_newer = match &version {
-                _ if other_rule.feed.has_disjoint_targets(&rule.feed) => false,
+                _ if other_rule.build_filter.has_disjoint_targets(&rule.build_filter) => false,
                 None => scope == TagSearchScope::AllTags,
                 // A wrong guess must not hide a release, and a suffix may mark a later build of our version.
                 Some(version) if is_ambiguous && scope == TagSearchScope::AllTags => {
@@ -321,7 +321,7 @@ impl Approval {
     /// The `listed` tags whose names have a higher version than this release, of the versions that `tag` accepts. The
     /// highest comes first. If the votes state no version, the `requested` tags show it.
     pub fn list_higher_version_tags(&self, tag: &Tag, requested: &[Tag], listed: &BTreeSet<Tag>) -> Vec<Tag> {
-        let Some(rule) = self.rule_for_tag(tag).filter(|rule| rule.feed.accepts_git_tags()) else {
+        let Some(rule) = self.rule_for_tag(tag).filter(|rule| rule.build_filter.accepts_git_tags()) else {
             return Vec::new();
         };
         let version_in = |tag: &Tag| {
@@ -352,7 +352,7 @@ impl Approval {
 
     /// Such a git tag of the quorum, if the release has no version. The job of another git ref of the commit passes that ref.
     pub fn find_malformed_version_tag(&self, requested_ref: Option<&str>) -> Option<MalformedVersionTag> {
-        let form = &self.release.confirmed.by_rule.first()?.rule.feed.git_tags;
+        let form = &self.release.confirmed.by_rule.first()?.rule.build_filter.git_tags;
         let is_meant = |git_ref: &&String| requested_ref.is_none_or(|requested| requested == *git_ref);
 
         self.confirmed_refs.iter().filter(is_meant).filter(|_| self.version().is_none()).find_map(|git_ref| {

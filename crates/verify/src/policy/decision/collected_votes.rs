@@ -7,7 +7,7 @@ use quorate_types::oci::{Digest, NixSystem, Platform, Repository};
 use quorate_types::reason::Reason;
 use quorate_types::text::truncate_explanation;
 
-use super::candidate::{Candidate, PlatformImage};
+use super::image_under_check::{ImageUnderCheck, PlatformImage};
 use super::tally::{JudgedGroup, PlatformTally};
 use super::verdict::{BuilderCell, IgnoredStatement, VoteStatus, WaivedStatement};
 use super::vote::{NotAVote, ProvenanceVote, Vote, VoteGroup, is_signed_within_period};
@@ -45,7 +45,7 @@ impl<'a> AwaitedVotes<'a> {
 pub(super) struct CollectedVotes<'a> {
     policy: &'a Policy,
     pub(super) rule: &'a ImageRule,
-    candidate: &'a Candidate,
+    candidate: &'a ImageUnderCheck,
     pub(super) images: &'a BTreeMap<Platform, PlatformImage>,
     awaited: Option<AwaitedVotes<'a>>,
     now: Timestamp,
@@ -74,7 +74,7 @@ impl<'a> CollectedVotes<'a> {
     pub(super) fn new(
         policy: &'a Policy,
         rule: &'a ImageRule,
-        candidate: &'a Candidate,
+        candidate: &'a ImageUnderCheck,
         images: &'a BTreeMap<Platform, PlatformImage>,
         awaited: Option<AwaitedVotes<'a>>,
         now: Timestamp,
@@ -103,8 +103,8 @@ impl<'a> CollectedVotes<'a> {
             {
                 (Reason::VersionMissing, format!("the release is {version}"))
             }
-            AwaitedVotes::WithoutPrerelease(rule) if !rule.feed.accepts_ref(git_ref) => {
-                (Reason::TagFeed, format!("`{}` only takes releases of {}", rule.tags, rule.feed))
+            AwaitedVotes::WithoutPrerelease(rule) if !rule.build_filter.accepts_ref(git_ref) => {
+                (Reason::TagFeed, format!("`{}` only takes releases of {}", rule.tags, rule.build_filter))
             }
             AwaitedVotes::WithoutPrerelease(rule)
                 if git_ref.is_some_and(|name| git_tags.is_prerelease(name)) =>

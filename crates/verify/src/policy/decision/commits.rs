@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_types::oci::{Digest, Platform};
 use quorate_types::reason::Reason;
 
-use super::candidate::PlatformImage;
 use super::collected_votes::CollectedVotes;
+use super::image_under_check::PlatformImage;
 use super::platforms::PlatformRules;
 use super::release::Release;
 use super::stated_facts::JudgedCommits;

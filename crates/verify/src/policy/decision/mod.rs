@@ -2,12 +2,12 @@
 
 pub mod address;
 pub(crate) mod approval;
-pub mod candidate;
 pub mod collected_votes;
 mod commits;
 mod contested_target;
 pub(crate) mod distinct_builders;
 pub mod ended_disputes;
+pub mod image_under_check;
 mod min_sequence;
 mod mixed_versions;
 pub mod new_dissent;
@@ -35,10 +35,10 @@ use quorate_types::oci::{Digest, Platform};
 use quorate_types::reason::Reason;
 
 use self::approval::{Approval, OtherVersion};
-use self::candidate::{Candidate, PlatformImage};
 use self::collected_votes::{AwaitedVotes, CollectedVotes, RowInput};
 use self::commits::{judge_commits, list_other_dissents};
 use self::contested_target::settle_contested_target;
+use self::image_under_check::{ImageUnderCheck, PlatformImage};
 use self::min_sequence::apply_min_sequence;
 use self::outlook_finder::OutlookFinder;
 use self::ownership::limit_to_tagged_versions;
@@ -78,7 +78,7 @@ use crate::attestation::CommitHash;
 /// verdict.
 pub fn decide(
     policy: &Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     evidence: &ImageEvidence,
     now: Timestamp,
     expected: &ReleaseExpectations,
@@ -92,7 +92,7 @@ pub fn decide(
 #[derive(Clone, Copy)]
 pub struct DecisionInput<'a> {
     pub policy: &'a Policy,
-    pub candidate: &'a Candidate,
+    pub candidate: &'a ImageUnderCheck,
     pub evidence: &'a ImageEvidence,
     pub now: Timestamp,
     pub expected: &'a ReleaseExpectations,
@@ -426,7 +426,7 @@ fn find_withdrawal(
 
 fn new_verdict(
     policy: &Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     outcome: VerdictOutcome,
     refusals: Vec<Refusal>,
 ) -> Verdict {

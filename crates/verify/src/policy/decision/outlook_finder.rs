@@ -68,7 +68,7 @@ impl<'a> OutlookFinder<'a> {
     fn list_stated_targets(&self) -> BTreeSet<(CommitHash, Option<String>)> {
         let tag_rules = || self.expected.named_tags().iter().filter_map(|tag| self.rule.find_tag_rule(tag));
         (self.collected.list_stated_builds())
-            .filter(|build| tag_rules().all(|rule| rule.feed.accepts_target(build.target.as_deref())))
+            .filter(|build| tag_rules().all(|rule| rule.build_filter.accepts_target(build.target.as_deref())))
             .map(|build| (build.commit.clone(), build.target.clone()))
             .collect()
     }
@@ -231,8 +231,8 @@ impl<'a> OutlookFinder<'a> {
         if tags.is_empty() && self.list_possible_rules().len() == 1 {
             // The tag of a stricter environment does not keep a release from the tags of a lower one.
             let is_due = |rule: &&TagRule| {
-                rule.feed.accepts_target(target)
-                    && self.list_rows().all(|(row, _)| rule.bar.quorum.get() as usize <= row.need)
+                rule.build_filter.accepts_target(target)
+                    && self.list_rows().all(|(row, _)| rule.required_quorum.quorum.get() as usize <= row.need)
             };
             tags.extend(
                 self.rule.tag_rules().iter().filter(is_due).filter_map(|rule| rule.derive_tag(version)),

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use quorate_types::oci::{Repository, Tag};
 
 use super::approval::Approval;
-use super::candidate::Candidate;
+use super::image_under_check::ImageUnderCheck;
 use super::release::Release;
 use super::release_votes::ReleaseVotes;
 use crate::policy::model::tag::derive_version_tags;
@@ -16,7 +16,7 @@ use crate::policy::model::version::ReleaseVersion;
 use crate::policy::model::{ImageRule, Policy};
 use crate::policy::question::{CommitHints, ImageEvidence, ReleaseExpectations, VerdictPurpose};
 
-impl Candidate {
+impl ImageUnderCheck {
     /// Counts the version tags of a promoted release as written. So the plan of a promotion is the same before and after its
     /// own writes.
     pub fn assume_promoted(&mut self, promoted: &Approval) {
@@ -30,7 +30,7 @@ impl Candidate {
 #[derive(Clone, Copy)]
 pub(crate) struct IndexOwnership<'a> {
     rule: &'a ImageRule,
-    candidate: &'a Candidate,
+    candidate: &'a ImageUnderCheck,
     /// The time in the index, if it is the sequence of one of the commits.
     owner_sequence: Option<u64>,
 }
@@ -47,7 +47,7 @@ impl<'a> IndexOwnership<'a> {
     /// `sequences` has the sequence of each commit with a vote or dissent.
     pub(crate) fn new(
         rule: &'a ImageRule,
-        candidate: &'a Candidate,
+        candidate: &'a ImageUnderCheck,
         mut sequences: impl Iterator<Item = u64>,
     ) -> Self {
         let time = candidate.commit_time();
@@ -114,7 +114,7 @@ impl<'a> IndexOwnership<'a> {
 pub(super) fn limit_to_tagged_versions(
     releases: Vec<Release>,
     rule: &ImageRule,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     expected: &ReleaseExpectations,
     hints: &CommitHints,
 ) -> Vec<Release> {
@@ -135,10 +135,10 @@ pub(super) fn limit_to_tagged_versions(
     releases.into_iter().map(limit).collect()
 }
 
-/// The tags that [`Candidate::set_version_tags`] needs. If the votes leave no choice, no tag must be read.
+/// The tags that [`ImageUnderCheck::set_version_tags`] needs. If the votes leave no choice, no tag must be read.
 pub fn list_version_tags_to_read(
     policy: &Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     evidence: &ImageEvidence,
 ) -> BTreeSet<Tag> {
     let mut commits = BTreeSet::new();
@@ -163,7 +163,7 @@ pub fn list_version_tags_to_read(
 /// The votes and dissents that builders of the policy signed about the images of an index, whether they count or not.
 pub(crate) fn list_builder_statements<'a>(
     policy: &'a Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     evidence: &'a ImageEvidence,
 ) -> ReleaseVotes<'a> {
     let images: BTreeSet<_> = candidate.manifest_descriptors().iter().map(|image| image.digest).collect();

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_types::oci::{NixSystem, Platform};
 use quorate_types::reason::Reason;
 
-use super::candidate::{Candidate, PlatformImage, buildkit_attestation_note};
+use super::image_under_check::{ImageUnderCheck, PlatformImage, buildkit_attestation_note};
 use super::refusal::Refusal;
 use super::tally::{BuilderVoteResult, PlatformTally};
 use crate::policy::model::ImageRule;
@@ -34,7 +34,7 @@ enum VerdictScope {
 impl<'a> PlatformRules<'a> {
     pub(super) fn new(
         rule: &'a ImageRule,
-        candidate: &Candidate,
+        candidate: &ImageUnderCheck,
         images: &BTreeMap<Platform, PlatformImage>,
         expected: &'a ReleaseExpectations,
     ) -> Self {

@@ -211,7 +211,7 @@ impl ReleaseFacts {
         let Some(TagRuleFacts { rule, mixed_versions: Some(votes), .. }) = self.facts_for_check(tag) else {
             return false;
         };
-        !votes.has_quorum_for(tag, |version| !rule.feed.git_tags.is_binding(version))
+        !votes.has_quorum_for(tag, |version| !rule.build_filter.git_tags.is_binding(version))
     }
 
     /// The position that decides whether `tag` moves. If a commit has both a date and another version, and the two have
@@ -229,7 +229,7 @@ impl ReleaseFacts {
             facts.rule.accepted_version(tag, true, std::slice::from_ref(*version)) == Ok(Some(*version))
         };
         let mut accepted = facts.versions.iter().rev().filter(is_accepted);
-        let other = accepted.find(|version| !facts.rule.feed.git_tags.can_order(version, highest));
+        let other = accepted.find(|version| !facts.rule.build_filter.git_tags.can_order(version, highest));
         ReleasePosition { version: other.or(Some(highest)), ..position }
     }
 
@@ -238,7 +238,7 @@ impl ReleaseFacts {
         let (Some(facts), [Some(one), Some(other)]) = (self.facts_for_tag(tag), versions) else {
             return true;
         };
-        facts.rule.kind != TagKind::Newest || facts.rule.feed.git_tags.can_order(one, other)
+        facts.rule.kind != TagKind::Newest || facts.rule.build_filter.git_tags.can_order(one, other)
     }
 
     /// The facts with which a check compares `tag`.
@@ -311,11 +311,14 @@ impl ReleaseFacts {
         let (reason, detail) = match mismatch {
             TagMismatch::NoRule => return None,
             TagMismatch::BuildFilter => {
-                let feed = &facts.rule.feed;
-                let advice = advise_on_short_refs(feed.refs.iter().map(Glob::as_str), &feed.git_tags);
+                let build_filter = &facts.rule.build_filter;
+                let advice =
+                    advise_on_short_refs(build_filter.refs.iter().map(Glob::as_str), &build_filter.git_tags);
                 (
                     Reason::TagFeed,
-                    format!("`{tag}` only takes releases of {feed}, and too few votes state that{advice}"),
+                    format!(
+                        "`{tag}` only takes releases of {build_filter}, and too few votes state that{advice}"
+                    ),
                 )
             }
             TagMismatch::Version if facts.has_version_of_tag(tag) => (

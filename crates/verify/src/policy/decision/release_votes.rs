@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::candidate::Candidate;
+use super::image_under_check::ImageUnderCheck;
 use super::vote::ProvenanceVote;
 use crate::attestation::{BuildPredicate, Statement, StatementClaim};
 
@@ -40,7 +40,7 @@ impl<'a> ReleaseVotes<'a> {
     /// The lowest number of operators among the images of the candidate.
     pub(crate) fn count_on_each_image(
         &self,
-        candidate: &Candidate,
+        candidate: &ImageUnderCheck,
         further: &[&ProvenanceVote<'a>],
     ) -> usize {
         let counts = candidate.manifest_descriptors().iter().map(|image| {

@@ -6,7 +6,7 @@ use quorate_types::oci::Platform;
 use quorate_types::reason::Reason;
 use serde_json::Value;
 
-use super::candidate::{PlatformImage, is_for_buildkit_attestation};
+use super::image_under_check::{PlatformImage, is_for_buildkit_attestation};
 use super::vote::VoteGroup;
 use crate::policy::model::ImageRule;
 use crate::policy::{DecisionInput, Verdict, VerdictOutcome, Waiver};

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
-use super::candidate::Candidate;
+use super::image_under_check::ImageUnderCheck;
 use super::ownership::{IndexOwnership, VersionTagTarget};
 use super::refusal::Refusal;
 use super::release::{Release, ReleaseFacts, ReleaseSortKey};
@@ -30,7 +30,7 @@ use crate::policy::question::{CommitHints, ReleaseExpectations, VerdictPurpose};
 /// A request, and the releases of its image.
 pub(super) struct ReleaseSelector<'a> {
     rule: &'a ImageRule,
-    candidate: &'a Candidate,
+    candidate: &'a ImageUnderCheck,
     pub(super) releases: &'a [Release],
     expected: &'a ReleaseExpectations,
     hints: &'a CommitHints,
@@ -122,7 +122,7 @@ impl<'a> ReleaseSelector<'a> {
     /// Finds the releases that the options and tags of a request name.
     pub(super) fn resolve_names(
         rule: &'a ImageRule,
-        candidate: &'a Candidate,
+        candidate: &'a ImageUnderCheck,
         releases: &'a [Release],
         expected: &'a ReleaseExpectations,
         hints: &'a CommitHints,
@@ -492,7 +492,7 @@ impl<'a> ReleaseSelector<'a> {
     /// Whether the request is about the image under a tag that follows branches. Git tags must not change its position.
     fn is_under_branch_tag(&self) -> bool {
         let VerdictPurpose::Leave(tag) = &self.expected.purpose else { return false };
-        self.rule.find_tag_rule(tag).is_some_and(|rule| !rule.feed.accepts_git_tags())
+        self.rule.find_tag_rule(tag).is_some_and(|rule| !rule.build_filter.accepts_git_tags())
     }
 
     fn is_promotion(&self) -> bool {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use quorate_types::oci::Platform;
 
-use super::candidate::PlatformImage;
 use super::distinct_builders::count_distinct_builders;
+use super::image_under_check::PlatformImage;
 use super::mixed_versions::MixedVersions;
 use super::release::{Maturity, RegularQuorum, Release, ReleaseFacts, TagRuleFacts};
 use super::tally::{CountedVote, GroupOutcome, JudgedGroup, PlatformTally};
@@ -182,9 +182,10 @@ impl<'a> ReleaseFinder<'a> {
 
         TagRuleFacts {
             rule: rule.clone(),
-            has_quorum: counted.has_quorum(rule.bar.quorum.get() as usize, |_| true),
-            passes_build_filter: has_accepted_ref && rule.feed.accepts_target(group.target.as_deref()),
-            accepts_ref_without_version: rule.feed.accepts_any_ref()
+            has_quorum: counted.has_quorum(rule.required_quorum.quorum.get() as usize, |_| true),
+            passes_build_filter: has_accepted_ref
+                && rule.build_filter.accepts_target(group.target.as_deref()),
+            accepts_ref_without_version: rule.build_filter.accepts_any_ref()
                 || accepted.has_quorum(quorum_for_refs, |vote| {
                     vote.git_ref.is_none_or(|name| self.lacks_version(name))
                 }),
@@ -200,15 +201,16 @@ impl<'a> ReleaseFinder<'a> {
     /// The facts as they would be if each of these git refs had the quorum.
     fn stated_facts(&self, rule: &Arc<TagRule>, group: &VoteGroup, refs: &BTreeSet<&str>) -> TagRuleFacts {
         let accepted: BTreeSet<&str> =
-            refs.iter().copied().filter(|git_ref| rule.feed.accepts_ref(Some(git_ref))).collect();
-        let has_accepted_ref = rule.feed.accepts_any_ref() || !accepted.is_empty();
+            refs.iter().copied().filter(|git_ref| rule.build_filter.accepts_ref(Some(git_ref))).collect();
+        let has_accepted_ref = rule.build_filter.accepts_any_ref() || !accepted.is_empty();
         let versions = parse_versions(self.rule, &accepted);
 
         TagRuleFacts {
             rule: rule.clone(),
             has_quorum: true,
-            passes_build_filter: has_accepted_ref && rule.feed.accepts_target(group.target.as_deref()),
-            accepts_ref_without_version: rule.feed.accepts_any_ref()
+            passes_build_filter: has_accepted_ref
+                && rule.build_filter.accepts_target(group.target.as_deref()),
+            accepts_ref_without_version: rule.build_filter.accepts_any_ref()
                 || accepted.iter().any(|git_ref| self.lacks_version(git_ref)),
             is_sequence_confirmed: true,
             nameable_versions: (rule.tags == TagPattern::Version).then(|| versions.clone()),
@@ -270,13 +272,14 @@ impl<'a> ReleaseFinder<'a> {
     /// The votes and the quorum for facts that forbid a tag. They ignore dissents, age and options, so that a stricter
     /// input never hides such a fact.
     fn votes_that_restrict_tags(&self, rule: &TagRule, votes: &'a JudgedGroup<'a>) -> (VoteSet<'a>, usize) {
-        let quorum = self.policy_quorum.min(rule.bar.quorum.get() as usize);
+        let quorum = self.policy_quorum.min(rule.required_quorum.quorum.get() as usize);
         (self.select_votes(votes, |tally| &tally.cast_votes), quorum)
     }
 
     /// The quorum of a tag rule, which may be lower than the quorum of other tags of the release.
     fn quorum_for_tag_rule(&self, rule: &TagRule, raised: Option<NonZeroU32>) -> usize {
-        let quorum = raised.map_or(rule.bar.quorum, |raised| raised.max(rule.bar.quorum));
+        let quorum =
+            raised.map_or(rule.required_quorum.quorum, |raised| raised.max(rule.required_quorum.quorum));
         self.release_quorum.min(quorum.get() as usize)
     }
 
@@ -307,7 +310,7 @@ impl<'a> VoteSet<'a> {
     /// Only the votes for git refs that a tag rule accepts. So a git tag never changes the order of a branch.
     fn accepted_by(mut self, rule: &TagRule) -> Self {
         for votes in &mut self.by_platform {
-            votes.retain(|vote| rule.feed.accepts_ref(vote.git_ref));
+            votes.retain(|vote| rule.build_filter.accepts_ref(vote.git_ref));
         }
         self
     }

@@ -6,8 +6,8 @@ use quorate_types::nix::NarHash;
 use quorate_types::oci::{Digest, NixSystem, Platform};
 use quorate_types::reason::Reason;
 
-use super::candidate::PlatformImage;
 use super::distinct_builders::count_distinct_builders;
+use super::image_under_check::PlatformImage;
 use super::vote::{PROVENANCE_NOTE, ProvenanceVote, Vote};
 use crate::attestation::summary::InputAttestation;
 use crate::attestation::{BuildContent, StatementClaim};

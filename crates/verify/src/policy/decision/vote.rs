@@ -711,7 +711,7 @@ mod tests {
         ForeignStatement, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit,
         sample_key, sample_nar_hash,
     };
-    use crate::policy::{Candidate, ImageEvidence, ReleaseExpectations, decide};
+    use crate::policy::{ImageEvidence, ImageUnderCheck, ReleaseExpectations, decide};
 
     #[test]
     fn only_a_provenance_may_name_its_builder_as_the_certificate_does() {
@@ -754,7 +754,7 @@ mod tests {
         let image = SamplePlatformImage::new("app", 1, "linux/amd64");
         let mut entry = descriptor_json(media_type::MANIFEST, &image.manifest);
         entry["platform"] = platform_json("linux/amd64");
-        let mut candidate = Candidate::from_manifest_bytes(
+        let mut candidate = ImageUnderCheck::from_manifest_bytes(
             "ghcr.io/acme/app".parse().unwrap(),
             media_type::INDEX,
             index_bytes(&[entry]),

@@ -8,13 +8,13 @@ use std::collections::BTreeSet;
 
 use quorate_types::oci::{Digest, NixSystem};
 
-use super::candidate::Candidate;
+use super::image_under_check::ImageUnderCheck;
 use crate::policy::model::{Policy, Withdrawal};
 
 /// The withdrawal that lists the configuration of the candidate's image for a system.
 pub fn find_platform_withdrawal<'a>(
     policy: &'a Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     system: NixSystem,
 ) -> Option<&'a Withdrawal> {
     policy.rules_for_repository(candidate.repository()).into_iter().find_map(|rule| {
@@ -24,7 +24,7 @@ pub fn find_platform_withdrawal<'a>(
 }
 
 /// Whether the policy lists the candidate's index, or the configuration of each of its manifests.
-pub fn is_withdrawn_by_digest(policy: &Policy, candidate: &Candidate) -> bool {
+pub fn is_withdrawn_by_digest(policy: &Policy, candidate: &ImageUnderCheck) -> bool {
     let configs = candidate.config_digests();
     let is_listed = |digest: &Digest| policy.find_withdrawal(digest).is_some();
     let images = candidate.manifest_descriptors();
@@ -50,7 +50,7 @@ pub enum SafeWithdrawal {
 }
 
 impl ReleaseImages {
-    pub fn from_candidate(candidate: &Candidate) -> Self {
+    pub fn from_candidate(candidate: &ImageUnderCheck) -> Self {
         let manifests = candidate.manifest_descriptors().iter().map(|image| image.digest);
         Self::from_manifests(candidate.digest(), manifests.chain(candidate.config_digests().into_values()))
     }

@@ -72,7 +72,7 @@ pub struct ImageRule {
     /// Whether every builder of a platform must vote.
     pub hear_all: bool,
     /// How many distinct operators can agree on every required platform.
-    pub voices: usize,
+    pub active_operators: usize,
     /// The sources that may be built. Empty: any.
     pub sources: BTreeSet<String>,
     /// The flake attributes that may be built. Empty: any.
@@ -216,12 +216,14 @@ impl ImageRule {
         let is_allowed =
             self.allows_target(target) && self.allows_ref(git_ref) && self.allows_sequence(sequence);
         // Without environments, a lower quorum only shows that the policy has changed since the release.
-        let is_for_lower_environment = !self.environments.is_empty() && quorum < rule.bar.quorum.get();
+        let is_for_lower_environment =
+            !self.environments.is_empty() && quorum < rule.required_quorum.quorum.get();
         if !is_allowed || is_for_lower_environment {
             return None;
         }
 
-        let passes_build_filter = rule.feed.accepts_target(target) && rule.feed.accepts_ref(git_ref);
+        let passes_build_filter =
+            rule.build_filter.accepts_target(target) && rule.build_filter.accepts_ref(git_ref);
         let stated = git_ref.and_then(|git_ref| self.git_tags.parse_version(git_ref));
         let version = rule.accepted_version(tag, passes_build_filter, stated.as_slice()).ok()?;
 
@@ -248,7 +250,7 @@ impl ImageRule {
 
     /// The patterns in `refs` of the rule and of its tag rules. A short form comes with its full name.
     pub fn list_ref_patterns(&self) -> BTreeSet<&str> {
-        let of_tags = self.tag_rules.iter().flat_map(|rule| &rule.feed.refs).map(Glob::as_str);
+        let of_tags = self.tag_rules.iter().flat_map(|rule| &rule.build_filter.refs).map(Glob::as_str);
         self.refs.iter().map(String::as_str).chain(of_tags).collect()
     }
 
@@ -277,12 +279,13 @@ impl ImageRule {
     /// The quorum that `purpose` requires. For several tags it is the strictest one. A tag without a rule
     /// needs the quorum for running the image.
     pub fn required_quorum(&self, purpose: &VerdictPurpose) -> &RequiredQuorum {
-        let quorum_of_tag = |tag: &Tag| self.find_tag_rule(tag).map_or(&self.run, |rule| &rule.bar);
+        let quorum_of_tag =
+            |tag: &Tag| self.find_tag_rule(tag).map_or(&self.run, |rule| &rule.required_quorum);
         match purpose {
             VerdictPurpose::Verify | VerdictPurpose::VerifyPinned(_) => &self.run,
             // The lowest quorum of all tags. Each tag is checked against its own quorum later.
             VerdictPurpose::Promote(tags) if tags.is_empty() => {
-                self.tag_rules.iter().map(|rule| &rule.bar).min().unwrap_or(&self.run)
+                self.tag_rules.iter().map(|rule| &rule.required_quorum).min().unwrap_or(&self.run)
             }
             VerdictPurpose::Promote(tags) => tags.iter().map(quorum_of_tag).max().unwrap_or(&self.run),
             VerdictPurpose::Leave(tag) => quorum_of_tag(tag),

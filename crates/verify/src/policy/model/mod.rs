@@ -1,10 +1,10 @@
 //! The policy as the decision uses it. Its types cannot contain an invalid policy.
 
-mod anchor;
 pub mod builder;
 pub mod git_refs;
 mod image;
 pub mod names;
+mod release_log;
 pub mod tag;
 pub mod tag_role;
 pub mod time_values;
@@ -14,12 +14,12 @@ mod withdrawal;
 
 use std::collections::BTreeMap;
 
-pub(crate) use anchor::RepositoryScope;
-pub use anchor::{ContractRule, ReleaseLogRule};
 pub use image::{AgreementLevel, ImageRule, OptionalVoteField, Withdrawal};
 use jiff::Timestamp;
 use quorate_types::error::Error;
 use quorate_types::oci::{Digest, Repository, Slot, Tag};
+pub(crate) use release_log::RepositoryScope;
+pub use release_log::{ContractRule, ReleaseLogRule};
 pub use trust::{TransparencyLevel, TrustRule, TrustedRootSource};
 pub(crate) use withdrawal::{ImageDigests, ReleaseIdentity};
 

@@ -45,9 +45,9 @@ pub struct TagRule {
     /// How the tags may move.
     pub kind: TagKind,
     /// The quorum that a release needs to have these tags.
-    pub bar: RequiredQuorum,
+    pub required_quorum: RequiredQuorum,
     /// The builds whose releases the tags take.
-    pub feed: BuildFilter,
+    pub build_filter: BuildFilter,
     /// Patterns of other rules that take precedence for their tags, such as `{version}-cuda` over
     /// `{version}`.
     pub(crate) overriding_patterns: Vec<TagPattern>,
@@ -138,7 +138,7 @@ impl TagRule {
 
     /// Whether the rule takes a release of this version.
     pub(crate) fn accepts_version(&self, version: &ReleaseVersion) -> bool {
-        (!version.is_prerelease() || self.accepts_prereleases()) && self.feed.accepts_version(version)
+        (!version.is_prerelease() || self.accepts_prereleases()) && self.build_filter.accepts_version(version)
     }
 
     /// Whether the names of the tags follow from a version, as in `{major}.{minor}`.
@@ -147,7 +147,7 @@ impl TagRule {
     }
 
     pub(crate) fn accepts_prereleases(&self) -> bool {
-        self.kind != TagKind::Newest || self.feed.prereleases
+        self.kind != TagKind::Newest || self.build_filter.prereleases
     }
 
     /// The version in the name of a tag, if the name contains a whole one.
@@ -316,8 +316,8 @@ pub(crate) fn default_version_rule(quorum: &RequiredQuorum, git_tags: &GitTagTem
     TagRule {
         tags: TagPattern::Version,
         kind: TagKind::Immutable,
-        bar: quorum.clone(),
-        feed: BuildFilter { git_tags: git_tags.clone(), ..BuildFilter::default() },
+        required_quorum: quorum.clone(),
+        build_filter: BuildFilter { git_tags: git_tags.clone(), ..BuildFilter::default() },
         overriding_patterns: Vec::new(),
     }
 }
@@ -340,7 +340,7 @@ pub(crate) fn derive_version_tags<'a>(
     version: &ReleaseVersion,
 ) -> Vec<Tag> {
     let mut tags = Vec::new();
-    for tag_rule in rules.into_iter().filter(|tag_rule| tag_rule.feed.accepts_target(target)) {
+    for tag_rule in rules.into_iter().filter(|tag_rule| tag_rule.build_filter.accepts_target(target)) {
         let names = match &tag_rule.tags {
             TagPattern::Named(template) => Vec::from_iter(template.format_tag(version)),
             TagPattern::Version | TagPattern::Glob(_) => vec![version.to_string(), format!("v{version}")],
@@ -377,20 +377,20 @@ mod tests {
 
     #[test]
     fn a_feed_selects_refs_and_versions() {
-        let feed = |refs: &[&str], versions: &str| BuildFilter {
+        let build_filter = |refs: &[&str], versions: &str| BuildFilter {
             refs: refs.iter().map(|glob| Glob::new(glob)).collect(),
             versions: (!versions.is_empty()).then(|| versions.parse().unwrap()),
             ..BuildFilter::default()
         };
-        for (feed, yes, no) in [
-            (feed(&[], ""), vec![None, Some("refs/heads/main")], vec![]),
+        for (build_filter, yes, no) in [
+            (build_filter(&[], ""), vec![None, Some("refs/heads/main")], vec![]),
             (
-                feed(&["refs/tags/v*"], ""),
+                build_filter(&["refs/tags/v*"], ""),
                 vec![Some("refs/tags/v1"), Some("refs/tags/vnext")],
                 vec![None, Some(""), Some("refs/tags/1"), Some("x/refs/tags/v1"), Some("refs/heads/v1")],
             ),
             (
-                feed(&[], ">=1, <2"),
+                build_filter(&[], ">=1, <2"),
                 vec![Some("refs/tags/v1.0.0"), Some("refs/tags/1.9.3"), Some("refs/tags/v1.2.3+build")],
                 vec![
                     None,
@@ -404,16 +404,16 @@ mod tests {
                 ],
             ),
             (
-                feed(&["refs/tags/v*"], "^1"),
+                build_filter(&["refs/tags/v*"], "^1"),
                 vec![Some("refs/tags/v1.0.0")],
                 vec![Some("refs/tags/1.0.0"), Some("refs/tags/v2.0.0")],
             ),
         ] {
             for git_ref in yes {
-                assert!(feed.accepts_ref(git_ref), "{feed} {git_ref:?}");
+                assert!(build_filter.accepts_ref(git_ref), "{build_filter} {git_ref:?}");
             }
             for git_ref in no {
-                assert!(!feed.accepts_ref(git_ref), "{feed} {git_ref:?}");
+                assert!(!build_filter.accepts_ref(git_ref), "{build_filter} {git_ref:?}");
             }
         }
     }

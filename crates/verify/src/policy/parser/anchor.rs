@@ -74,7 +74,7 @@ impl RawAnchor {
 
         let images = images.unwrap_or_default().into_iter().map(|text| {
             RepositoryPattern::parse(&text)
-                .map_err(|why| table_error(table, format!("images: {text:?}: {why}")))
+                .map_err(|problem| table_error(table, format!("images: {text:?}: {problem}")))
         });
         let images = RepositoryScope(images.collect::<Result<_, _>>()?);
         let max_age = max_age.0;
@@ -116,7 +116,7 @@ fn read_log_policy(
     file: &str,
     mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
 ) -> Result<(LogPolicy, LogKey, [Reference; 2]), PolicyError> {
-    let to_error = |why: String| table_error(table, why);
+    let to_error = |problem: String| table_error(table, problem);
     let bytes = read_file(file).map_err(to_error)?;
     let text = String::from_utf8(bytes).map_err(|_| to_error(format!("`{file}` is not text")))?;
     let log: LogPolicy = text.parse().map_err(|error| to_error(format!("`{file}`: {error}")))?;
@@ -125,9 +125,9 @@ fn read_log_policy(
         return Err(to_error(format!("`{file}` has several logs, but each `[[anchor]]` is for one log")));
     };
     if !log.requires_witnesses() {
-        let why =
+        let problem =
             "`quorum none` is not allowed: without witnesses, the log can show each client another history";
-        return Err(to_error(format!("`{file}`: {why}")));
+        return Err(to_error(format!("`{file}`: {problem}")));
     }
 
     let name = key.name();

@@ -127,8 +127,9 @@ fn parse_builder_systems(table: &str, names: &[String]) -> Result<BTreeSet<NixSy
         return Err(table_error(table, "systems: the list is empty, so the builder could never vote"));
     }
 
-    let parse =
-        |name| NixSystem::from_any_name(name).map_err(|why| table_error(table, format!("systems: {why}")));
+    let parse = |name| {
+        NixSystem::from_any_name(name).map_err(|problem| table_error(table, format!("systems: {problem}")))
+    };
     names.iter().map(String::as_str).map(parse).collect()
 }
 
@@ -252,9 +253,9 @@ fn find_only_issuer(builder_name: &str, credentials: &[BuilderCredential]) -> Op
 /// The slots of a builder. By default, it has one slot that is named after it.
 fn parse_slots(table: &str, builder_name: &str, slots: &[String]) -> Result<Vec<Slot>, PolicyError> {
     if slots.is_empty() {
-        let why = "name: it becomes a part of registry tags, so use at most 32 ASCII letters, digits, spaces and `._-`, or \
+        let problem = "name: it becomes a part of registry tags, so use at most 32 ASCII letters, digits, spaces and `._-`, or \
                    add a line such as `slots = [\"home\"]`";
-        return Ok(vec![Slot::from_builder_name(builder_name).map_err(|_| table_error(table, why))?]);
+        return Ok(vec![Slot::from_builder_name(builder_name).map_err(|_| table_error(table, problem))?]);
     }
 
     slots
@@ -283,7 +284,7 @@ impl RawBuilderKey {
         let pem = if self.key.contains("-----BEGIN") {
             &self.key
         } else {
-            file = read_key_file(&self.key).map_err(|why| table_error(table, why))?;
+            file = read_key_file(&self.key).map_err(|problem| table_error(table, problem))?;
             &file
         };
 

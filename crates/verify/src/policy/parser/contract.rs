@@ -43,9 +43,9 @@ impl RawContractFields {
         images: RepositoryScope,
     ) -> Result<ContractRule, PolicyError> {
         if !cfg!(feature = "anchor-evm") {
-            let why =
+            let problem =
                 "this build of quorate does not support contracts; build it with `--features anchor-evm`";
-            return Err(table_error(table, why));
+            return Err(table_error(table, problem));
         }
 
         let missing_field_error = |name: &str| table_error(table, format!("a contract needs `{name}`"));

@@ -13,14 +13,14 @@ pub enum PolicyError {
     #[error("{0}")]
     Toml(#[from] toml::de::Error),
     /// A table with an invalid or contradictory value.
-    #[error("{}{place}: {why}", .line.map(|line| format!("line {line}: ")).unwrap_or_default())]
+    #[error("{}{place}: {problem}", .line.map(|line| format!("line {line}: ")).unwrap_or_default())]
     Rule {
         /// The line of the field, or else the line on which its table begins. The first line is 1.
         line: Option<usize>,
         /// The table, such as `[[builder]] garnix`.
         place: String,
         /// The problem.
-        why: String,
+        problem: String,
     },
 }
 
@@ -56,8 +56,8 @@ fn describe_without_line(text: &str, error: &toml::de::Error) -> Option<PolicyEr
     let column = text.get(..offset)?.rsplit('\n').next()?.chars().count() + 1;
     let words =
         error.message().split(' ').map(|word| if word.contains("://") { "with a URL," } else { word });
-    let why = words.collect::<Vec<_>>().join(" ");
-    Some(PolicyError::Rule { line: Some(number), place: format!("column {column}"), why })
+    let problem = words.collect::<Vec<_>>().join(" ");
+    Some(PolicyError::Rule { line: Some(number), place: format!("column {column}"), problem })
 }
 
 fn find_invisible_character(text: &str) -> Option<PolicyError> {
@@ -69,30 +69,30 @@ fn find_invisible_character(text: &str) -> Option<PolicyError> {
         (1..).zip(code.chars()).find(|(_, c)| !c.is_ascii() && (c.is_whitespace() || is_hidden_char(*c)))?;
 
     let name = if character == '\u{a0}' { "a no-break space" } else { "an invisible character" };
-    let why = format!("this is {name} (U+{:04X}); replace it with a plain space", u32::from(character));
-    Some(PolicyError::Rule { line: Some(number), place: format!("column {column}"), why })
+    let problem = format!("this is {name} (U+{:04X}); replace it with a plain space", u32::from(character));
+    Some(PolicyError::Rule { line: Some(number), place: format!("column {column}"), problem })
 }
 
-pub fn table_error(table: &str, why: impl Into<String>) -> PolicyError {
+pub fn table_error(table: &str, problem: impl Into<String>) -> PolicyError {
     // The description of a table quotes its repository, which may have a password by mistake.
     let place =
         table.split_once(' ').filter(|(_, name)| contains_login(name)).map_or(table, |(kind, _)| kind);
-    PolicyError::Rule { line: None, place: place.to_owned(), why: why.into() }
+    PolicyError::Rule { line: None, place: place.to_owned(), problem: problem.into() }
 }
 
 impl PolicyError {
     /// Adds the line of the table to the error.
     pub fn with_line(self, line: Option<usize>) -> Self {
         match self {
-            Self::Rule { place, why, .. } => Self::Rule { line, place, why },
+            Self::Rule { place, problem, .. } => Self::Rule { line, place, problem },
             toml @ Self::Toml(_) => toml,
         }
     }
 
     /// Moves the line of the error from its table to the field that its message begins with, if the table has the field.
     pub(super) fn point_at_field(self, policy_text: &str) -> Self {
-        let Self::Rule { line: Some(table_line), why, .. } = &self else { return self };
-        let field = why.trim_start_matches('`').split([':', '`', ' ']).next().unwrap_or_default();
+        let Self::Rule { line: Some(table_line), problem, .. } = &self else { return self };
+        let field = problem.trim_start_matches('`').split([':', '`', ' ']).next().unwrap_or_default();
 
         let lines = (1..).zip(policy_text.lines().map(str::trim_start)).skip(*table_line);
         let mut lines = lines.take_while(|(_, line)| !line.starts_with('['));

@@ -192,7 +192,8 @@ impl RawImageRule {
         earlier_rules: &[ImageRule],
     ) -> Result<ImageRule, PolicyError> {
         let types = self.parse_predicate_types(table)?;
-        let pattern = RepositoryPattern::parse(&self.repository).map_err(|why| table_error(table, why))?;
+        let pattern =
+            RepositoryPattern::parse(&self.repository).map_err(|problem| table_error(table, problem))?;
         let accepted_names = self.parse_accepted_names(table, &pattern)?;
 
         let mut seen = BTreeSet::new();
@@ -268,7 +269,7 @@ impl RawImageRule {
             distinct_by: self.distinct_by,
             agree: self.agree,
             hear_all: self.hear_all,
-            voices: fewest_voices,
+            active_operators: fewest_voices,
             sources: self.sources.iter().map(|named| normalize_source(named).into_owned()).collect(),
             targets: self.targets.into_iter().collect(),
             refs: refs.into_iter().collect(),
@@ -290,7 +291,7 @@ impl RawImageRule {
         pattern: &RepositoryPattern,
     ) -> Result<BTreeSet<Repository>, PolicyError> {
         let parse = |name: &String| {
-            name.parse::<Repository>().map_err(|why| table_error(table, format!("names: {why}")))
+            name.parse::<Repository>().map_err(|problem| table_error(table, format!("names: {problem}")))
         };
         let names = self.names.iter().map(parse).collect::<Result<_, _>>()?;
 
@@ -319,7 +320,7 @@ impl RawImageRule {
 
         let all_have_source = types.iter().all(|kind| Provenance::type_has_source(kind));
         let needs_full_votes = self.hear_all || self.min_sequence > 0 || !self.since.is_empty();
-        let why = match (types.is_empty(), self.unbound) {
+        let problem = match (types.is_empty(), self.unbound) {
             (true, true) => "unbound: it has no effect without `types`",
             (false, false) => {
                 "types: these statements have no `configDigest`, so they only count with `unbound = true`"
@@ -332,7 +333,7 @@ impl RawImageRule {
             }
             (true, false) | (false, true) => return Ok(types),
         };
-        Err(table_error(table, why))
+        Err(table_error(table, problem))
     }
 }
 

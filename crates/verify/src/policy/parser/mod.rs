@@ -59,7 +59,7 @@ fn point_to_image_table(error: PolicyError, text: &str) -> PolicyError {
         PolicyError::Toml(toml) => {
             (toml.span().and_then(|span| line_at_offset(text, span.start)), toml.message())
         }
-        PolicyError::Rule { line, why, .. } => (*line, why.as_str()),
+        PolicyError::Rule { line, problem, .. } => (*line, problem.as_str()),
     };
     let is_image_field = |field: &&str| {
         field.chars().all(|c| c.is_ascii_lowercase() || c == '_')
@@ -70,8 +70,8 @@ fn point_to_image_table(error: PolicyError, text: &str) -> PolicyError {
     let field = message.strip_prefix(UNKNOWN_FIELD).and_then(|rest| rest.split('`').next());
     let Some(field) = field.filter(is_image_field) else { return error };
 
-    let why = format!("{message}. If it is for the image, move it directly below `[[image]]`");
-    PolicyError::Rule { line, place: format!("`{field}`"), why }
+    let problem = format!("{message}. If it is for the image, move it directly below `[[image]]`");
+    PolicyError::Rule { line, place: format!("`{field}`"), problem }
 }
 
 impl Policy {
@@ -107,7 +107,7 @@ impl Policy {
         let line_at = |at| line_at_offset(text, at);
         let mut digest_input = text.as_bytes().to_vec();
         let mut read_and_pin = |path: &str| {
-            let bytes = read_file(path).map_err(|why| format!("cannot read `{path}`: {why}"))?;
+            let bytes = read_file(path).map_err(|problem| format!("cannot read `{path}`: {problem}"))?;
             digest_input.extend_from_slice(format!("{path}\0{}\0", bytes.len()).as_bytes());
             digest_input.extend_from_slice(&bytes);
             Ok(bytes)
@@ -190,12 +190,12 @@ fn parse_image_tables(
             && let Some(untimed_builder) =
                 builders.iter().find(|builder| has_no_verified_time(trusts, builder))
         {
-            let why = format!(
+            let problem = format!(
                 "the rule needs a verified time, but the trust of [[builder]] {:?} has \
                  `transparency = \"none\"`, where no time is verified",
                 untimed_builder.name
             );
-            return Err(table_error(&table, why).with_line(line));
+            return Err(table_error(&table, problem).with_line(line));
         }
 
         images.push(image);
@@ -244,7 +244,7 @@ fn parse_anchor_tables(
             anchor::ParsedAnchor::Log(anchor) => &anchor.images,
             anchor::ParsedAnchor::Contract(contract) => &contract.images,
         };
-        let refuse = |why: String| Err(table_error(&table, why).with_line(line));
+        let refuse = |problem: String| Err(table_error(&table, problem).with_line(line));
         if let Some(unused) = scope.find_unused_pattern(images) {
             return refuse(format!("images: the policy has no `[[image]]` for `{unused}`"));
         }

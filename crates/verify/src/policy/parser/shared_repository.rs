@@ -27,8 +27,8 @@ pub(super) fn check_no_overlap(
         if let Some((ours, theirs)) =
             image.tag_rules.iter().find_map(|tag| Some((tag, find_conflict(&tag.tags)?)))
         {
-            let why = format!("the tag rules `{}` and `{}` match the same tags", ours.tags, theirs.tags);
-            return Err(table_error(table, format!("{}, but {why}", message_start())));
+            let problem = format!("the tag rules `{}` and `{}` match the same tags", ours.tags, theirs.tags);
+            return Err(table_error(table, format!("{}, but {problem}", message_start())));
         }
     }
     Ok(())

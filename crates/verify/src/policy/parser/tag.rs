@@ -46,8 +46,9 @@ pub(super) fn parse_git_tag_template(table: &str, text: Option<&str>) -> Result<
     let Some(text) = text else { return Ok(GitTagTemplate::default()) };
     let text = text.strip_prefix("refs/tags/").unwrap_or(text);
     GitTagTemplate::parse(text).ok_or_else(|| {
-        let why = format!("git_tags: {text:?} must have `{{version}}` once, such as \"web-v{{version}}\"");
-        table_error(table, why)
+        let problem =
+            format!("git_tags: {text:?} must have `{{version}}` once, such as \"web-v{{version}}\"");
+        table_error(table, problem)
     })
 }
 
@@ -65,8 +66,8 @@ pub(super) fn parse_tag_rules(
         tag.parse(table, quorum, git_tags)
     });
     let mut rules = parsed.collect::<Result<Vec<_>, _>>()?;
-    if let Some(why) = describe_unreachable_rule(&rules, targets, refs) {
-        return Err(table_error(table, format!("tag: {why}")));
+    if let Some(problem) = describe_unreachable_rule(&rules, targets, refs) {
+        return Err(table_error(table, format!("tag: {problem}")));
     }
 
     let templates: Vec<TagPattern> = rules
@@ -86,7 +87,7 @@ pub(super) fn parse_tag_rules(
 
 /// Why one of the tag rules can never apply, if there is one.
 fn describe_unreachable_rule(rules: &[TagRule], targets: &[String], refs: &[String]) -> Option<String> {
-    for (at, TagRule { tags: pattern, feed, .. }) in rules.iter().enumerate() {
+    for (at, TagRule { tags: pattern, build_filter, .. }) in rules.iter().enumerate() {
         if let Some(earlier) = rules.iter().take(at).find(|earlier| earlier.tags.is_superset_of(pattern)) {
             let wide = &earlier.tags;
             return Some(format!(
@@ -95,7 +96,7 @@ fn describe_unreachable_rule(rules: &[TagRule], targets: &[String], refs: &[Stri
         }
 
         if !targets.is_empty()
-            && let Some(target) = feed.targets.iter().find(|target| !targets.contains(target))
+            && let Some(target) = build_filter.targets.iter().find(|target| !targets.contains(target))
         {
             return Some(format!(
                 "`{pattern}` takes builds of {target:?}, but `targets` of the image does not list it"
@@ -104,16 +105,20 @@ fn describe_unreachable_rule(rules: &[TagRule], targets: &[String], refs: &[Stri
 
         let can_match_ref = |git_ref: &String| {
             let allowed_ref = Glob::new(git_ref);
-            let has_overlap = feed.refs.is_empty() || feed.refs.iter().any(|own| own.overlaps(&allowed_ref));
+            let has_overlap = build_filter.refs.is_empty()
+                || build_filter.refs.iter().any(|own| own.overlaps(&allowed_ref));
             // The versions that a pattern will match are not known yet.
-            if allowed_ref.is_exact() { feed.accepts_ref(Some(git_ref)) } else { has_overlap }
+            if allowed_ref.is_exact() { build_filter.accepts_ref(Some(git_ref)) } else { has_overlap }
         };
-        let is_reachable = refs.is_empty() || feed.accepts_any_ref() || refs.iter().any(can_match_ref);
+        let is_reachable =
+            refs.is_empty() || build_filter.accepts_any_ref() || refs.iter().any(can_match_ref);
         // A policy that 0.3.0 accepted still loads, and gets a warning.
-        let mut patterns = refs.iter().map(String::as_str).chain(feed.refs.iter().map(Glob::as_str));
-        if !is_reachable && !patterns.any(|name| explain_former_branch(name, &feed.git_tags).is_some()) {
+        let mut patterns = refs.iter().map(String::as_str).chain(build_filter.refs.iter().map(Glob::as_str));
+        if !is_reachable
+            && !patterns.any(|name| explain_former_branch(name, &build_filter.git_tags).is_some())
+        {
             return Some(format!(
-                "`{pattern}` takes releases of {feed}, but `refs` of the image allows none of them"
+                "`{pattern}` takes releases of {build_filter}, but `refs` of the image allows none of them"
             ));
         }
     }
@@ -121,8 +126,9 @@ fn describe_unreachable_rule(rules: &[TagRule], targets: &[String], refs: &[Stri
 }
 
 fn parse_version_range(table: &str, range: &str) -> Result<semver::VersionReq, PolicyError> {
-    semver::VersionReq::parse(range)
-        .map_err(|why| table_error(table, format!("tag: versions: {range:?} is not a version range: {why}")))
+    semver::VersionReq::parse(range).map_err(|problem| {
+        table_error(table, format!("tag: versions: {range:?} is not a version range: {problem}"))
+    })
 }
 
 impl RawTagRule {
@@ -164,8 +170,8 @@ impl RawTagRule {
         let git_tags = git_tags.clone();
         let targets = self.targets.into_iter().collect();
 
-        let feed = BuildFilter { targets, refs, versions, git_tags, prereleases: self.prereleases };
-        Ok(TagRule { tags, kind, bar: quorum, feed, overriding_patterns: Vec::new() })
+        let build_filter = BuildFilter { targets, refs, versions, git_tags, prereleases: self.prereleases };
+        Ok(TagRule { tags, kind, required_quorum: quorum, build_filter, overriding_patterns: Vec::new() })
     }
 }
 
@@ -173,8 +179,8 @@ impl RawWithdrawal {
     pub(super) fn parse(self, table: &str) -> Result<Withdrawal, PolicyError> {
         let Self { configs, commit, reason } = self;
         if configs.is_empty() {
-            let why = "withdrawn: `configs` is empty; list the configuration digests of the images";
-            return Err(table_error(table, why));
+            let problem = "withdrawn: `configs` is empty; list the configuration digests of the images";
+            return Err(table_error(table, problem));
         }
         check_name(table, "withdrawn: reason", &reason)?;
         Ok(Withdrawal { configs: configs.into_iter().collect(), commit, reason })

@@ -40,7 +40,7 @@ impl RawTrust {
         table: &str,
         mut read_file: impl FnMut(&str) -> Result<Vec<u8>, String>,
     ) -> Result<TrustRule, PolicyError> {
-        let mut load = |path: &str| read_file(path).map_err(|why| table_error(table, why));
+        let mut load = |path: &str| read_file(path).map_err(|problem| table_error(table, problem));
         let source = match (self.trusted_root, self.tuf.as_deref(), self.tuf_root) {
             (None, None, None) => TrustedRootSource::Given,
             (Some(path), None, None) => TrustedRootSource::Json(load(&path)?),
@@ -81,8 +81,8 @@ impl RawTrust {
                         format!("{field}: a bundle has at most {MAX_LOGS} log entries"),
                     ));
                 }
-                let witnesses =
-                    parse_witness_quorum(self.witnesses, keys).map_err(|why| table_error(table, why))?;
+                let witnesses = parse_witness_quorum(self.witnesses, keys)
+                    .map_err(|problem| table_error(table, problem))?;
                 TransparencyRequirement::Rekor { logs, witnesses }
             }
             (_, Some(field)) => {

@@ -6,7 +6,7 @@ use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
 use crate::attestation::{BuildPredicate, CommitHash};
-use crate::policy::decision::candidate::{Candidate, is_for_buildkit_attestation};
+use crate::policy::decision::image_under_check::{ImageUnderCheck, is_for_buildkit_attestation};
 use crate::policy::decision::ownership::{IndexOwnership, list_builder_statements};
 use crate::policy::decision::release_votes::ReleaseVotes;
 use crate::policy::decision::verdict::{Verdict, VerdictOutcome};
@@ -42,7 +42,7 @@ struct BuildPosition {
 /// The newest release that the verified statements about an unapproved image show. `None` if it has no vote.
 pub(super) fn find_former_release(
     policy: &Policy,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     evidence: &ImageEvidence,
     tag: &Tag,
 ) -> Option<FormerRelease> {
@@ -54,8 +54,8 @@ pub(super) fn find_former_release(
         return None;
     }
 
-    let quorum = tag_rule.bar.quorum.get() as usize;
-    let statements = if tag_rule.feed.accepts_git_tags() {
+    let quorum = tag_rule.required_quorum.quorum.get() as usize;
+    let statements = if tag_rule.build_filter.accepts_git_tags() {
         without_unreleased_versions(&statements, rule, candidate, quorum)
     } else {
         statements
@@ -66,11 +66,11 @@ pub(super) fn find_former_release(
         let ranked = builds.iter().map(|build| {
             let git_ref = build.git_ref.as_deref();
             let stated = git_ref.and_then(|git_ref| rule.git_tags.parse_version(git_ref));
-            let stated = stated.filter(|_| tag_rule.feed.accepts_git_tags());
+            let stated = stated.filter(|_| tag_rule.build_filter.accepts_git_tags());
             let can_own_index =
                 ownership.can_belong_to(build.sequence, build.target.as_deref(), stated.as_slice());
 
-            let has_accepted_ref = tag_rule.feed.accepts_ref(git_ref);
+            let has_accepted_ref = tag_rule.build_filter.accepts_ref(git_ref);
             let version = stated.filter(|_| has_accepted_ref);
             let position = BuildPosition {
                 is_accepted_by_tag: tag_rule
@@ -104,7 +104,7 @@ pub(super) fn find_former_release(
 fn without_unreleased_versions<'a>(
     statements: &ReleaseVotes<'a>,
     rule: &ImageRule,
-    candidate: &Candidate,
+    candidate: &ImageUnderCheck,
     quorum: usize,
 ) -> ReleaseVotes<'a> {
     let ownership = IndexOwnership::new(rule, candidate, std::iter::empty());

@@ -6,7 +6,7 @@ use quorate_types::reason::Reason;
 
 use super::former_release::{FormerRelease, find_former_release};
 use crate::attestation::CommitHash;
-use crate::policy::decision::candidate::Candidate;
+use crate::policy::decision::image_under_check::ImageUnderCheck;
 use crate::policy::decision::release::ReleasePosition;
 use crate::policy::decision::verdict::{Approval, Verdict};
 use crate::policy::decision::{DecisionInput, ExtraRequirements};
@@ -110,14 +110,14 @@ impl CurrentTagTarget {
     /// show which release it was.
     pub fn judge_tagged_image(
         policy: &Policy,
-        candidate: &Candidate,
+        candidate: &ImageUnderCheck,
         evidence: &ImageEvidence,
         now: Timestamp,
         tag: &Tag,
     ) -> (Self, Verdict) {
         let expected = &ReleaseExpectations::for_tagged_release(tag);
         let hints = CommitHints { is_under_tag: true, ..CommitHints::default() };
-        let judge = |candidate: &Candidate| {
+        let judge = |candidate: &ImageUnderCheck| {
             let input = DecisionInput { policy, candidate, evidence, now, expected };
             input.decide(&hints, ExtraRequirements::default()).verdict
         };
@@ -373,9 +373,9 @@ mod tests {
         let repository: quorate_types::oci::Repository = "ghcr.io/acme/app".parse().unwrap();
         let commit = "a".repeat(40).parse().unwrap();
         let group = VoteGroup { sequence, commit, name: repository.clone(), source: None, target: None };
-        let bar = RequiredQuorum { quorum: std::num::NonZeroU32::MIN, environment: None };
+        let required_quorum = RequiredQuorum { quorum: std::num::NonZeroU32::MIN, environment: None };
         let versions: Vec<ReleaseVersion> = ReleaseVersion::parse(version).into_iter().collect();
-        let rules = default_tag_rules(&bar, &GitTagTemplate::default());
+        let rules = default_tag_rules(&required_quorum, &GitTagTemplate::default());
         let by_rule = rules.into_iter().map(|rule| TagRuleFacts {
             rule: rule.into(),
             has_quorum: true,
@@ -398,7 +398,7 @@ mod tests {
             repository,
             digest: Digest::of(format!("{version} {sequence}").as_bytes()),
             policy_digest: Digest::of(b"policy"),
-            required_quorum: bar,
+            required_quorum,
             release: Release {
                 has_cast_quorum: true,
                 group,

@@ -81,13 +81,13 @@ impl TagRoute {
         let (image, rule) = find_release_rule(rules, tag)?;
         let leads_rule = |other: &TagRule| {
             other.kind == TagKind::Immutable
-                && other.feed.accepts_git_tags()
-                && other.bar == rule.bar
-                && !other.feed.has_disjoint_targets(&rule.feed)
+                && other.build_filter.accepts_git_tags()
+                && other.required_quorum == rule.required_quorum
+                && !other.build_filter.has_disjoint_targets(&rule.build_filter)
         };
 
         Some(match &rule.tags {
-            _ if !rule.feed.accepts_git_tags() => Self::Alone,
+            _ if !rule.build_filter.accepts_git_tags() => Self::Alone,
             _ if rule.kind == TagKind::Immutable => Self::ByName,
             _ if !image.tag_rules().iter().any(leads_rule) => Self::Alone,
             TagPattern::Named(_) => Self::WithVersions,
@@ -172,7 +172,7 @@ fn skip_unknown_name(
 ) -> Option<SkippedTag> {
     let (_, rule) = find_release_rule(names.rules, tag)?;
     let cause = match &version {
-        Some(version) if !rule.feed.accepts_version(version) => return None,
+        Some(version) if !rule.build_filter.accepts_version(version) => return None,
         Some(line) if is_line_of_any(line, built_versions) => {
             (!rule.is_template()).then_some(OfferSkipCause::NameUnconfirmed)?
         }
@@ -191,7 +191,7 @@ pub fn is_channel(rules: &[&ImageRule], tag: &Tag) -> bool {
 
 /// Whether `versions` in the rule of this tag leaves the version out.
 pub(super) fn is_excluded(rules: &[&ImageRule], tag: &Tag, version: &ReleaseVersion) -> bool {
-    find_release_rule(rules, tag).is_some_and(|(_, rule)| !rule.feed.accepts_version(version))
+    find_release_rule(rules, tag).is_some_and(|(_, rule)| !rule.build_filter.accepts_version(version))
 }
 
 /// Whether a name such as `1.6` is the line of a released version such as 1.6.0, and so no version of its own.

@@ -59,13 +59,13 @@ impl<'a> PreviousReleaseSearch<'a> {
         let is_of_other_variant =
             find_release_rule(self.rules, tag).is_some_and(|(other_image, version_rule)| {
                 !std::ptr::eq(other_image, image_rule)
-                    || version_rule.feed.has_disjoint_targets(&moving_rule.feed)
+                    || version_rule.build_filter.has_disjoint_targets(&moving_rule.build_filter)
             });
         // Beside versions, build numbers and dates belong to nightly builds.
         let has_order = version.is_usual() == self.new_version.is_usual()
-            && moving_rule.feed.git_tags.can_order(&version, self.new_version);
-        let is_accepted =
-            moving_rule.feed.accepts_git_tags() && moving_rule.takes_version(self.moving_tag, &version);
+            && moving_rule.build_filter.git_tags.can_order(&version, self.new_version);
+        let is_accepted = moving_rule.build_filter.accepts_git_tags()
+            && moving_rule.takes_version(self.moving_tag, &version);
         (is_accepted && has_order && !is_of_other_variant).then_some(version)
     }
 }

@@ -184,7 +184,7 @@ impl<'a> Publisher<'a> {
     /// # Errors
     /// If the answer depends on an unreadable tag.
     pub fn was_published(&self, approval: &Approval, tag: &ReleaseTag) -> Result<bool, Error> {
-        let find_quorum = |name: &Tag| self.find_rule(name).map(|rule| rule.bar.quorum);
+        let find_quorum = |name: &Tag| self.find_rule(name).map(|rule| rule.required_quorum.quorum);
         let shows_release = |public: &Tag| {
             let in_name = match ReleaseTag::new(approval, public.clone(), TagChange::Keep).form {
                 TagForm::Version => self.names.find_version(public),
@@ -276,7 +276,7 @@ impl<'a> Publisher<'a> {
     /// Whether a tag moves from version to version, and so can have a ceiling.
     pub fn follows_versions(&self, tag: &Tag) -> bool {
         self.find_rule(tag)
-            .is_some_and(|rule| rule.kind != TagKind::Immutable && rule.feed.accepts_git_tags())
+            .is_some_and(|rule| rule.kind != TagKind::Immutable && rule.build_filter.accepts_git_tags())
     }
 
     /// Whether the ceiling of a tag is worth the download of its image. A repository can have hundreds of lines, so a line
@@ -318,7 +318,7 @@ impl<'a> Publisher<'a> {
             ceiling.is_held = versions.iter().any(|(other, version)| {
                 *version > ceiling.version
                     && rule.takes_version(tag, version)
-                    && !other.feed.has_disjoint_targets(&rule.feed)
+                    && !other.build_filter.has_disjoint_targets(&rule.build_filter)
             });
         }
     }
@@ -338,8 +338,9 @@ impl<'a> Publisher<'a> {
     fn only_follows_git_tags(&self, tag: &Tag) -> bool {
         let branches = Glob::new("refs/heads/*");
         TagRoute::find(self.names.rules, tag) == Some(TagRoute::WithVersionsOrAlone)
-            && self.find_rule(tag).is_some_and(|TagRule { feed, .. }| {
-                !feed.accepts_any_ref() && !feed.refs.iter().any(|pattern| pattern.overlaps(&branches))
+            && self.find_rule(tag).is_some_and(|TagRule { build_filter, .. }| {
+                !build_filter.accepts_any_ref()
+                    && !build_filter.refs.iter().any(|pattern| pattern.overlaps(&branches))
             })
     }
 
@@ -364,6 +365,6 @@ fn judge_refusal(verdict: &Verdict, needs_votes: bool) -> OfferStep {
 
 /// The version of a release, unless `tag` follows a branch. The head of a branch can have a version too.
 fn find_version_under<'a>(approval: &'a Approval, tag: &Tag) -> Option<&'a ReleaseVersion> {
-    let rule = approval.rule_for_tag(tag).filter(|rule| rule.feed.accepts_git_tags())?;
+    let rule = approval.rule_for_tag(tag).filter(|rule| rule.build_filter.accepts_git_tags())?;
     if rule.kind == TagKind::Newest { approval.version_for(tag) } else { approval.version() }
 }

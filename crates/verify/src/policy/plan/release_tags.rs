@@ -153,9 +153,9 @@ impl VersionTagName {
 
         let takes_version = |rule: &&TagRule| {
             rule.kind != TagKind::Immutable
-                && rule.feed.accepts_git_tags()
+                && rule.build_filter.accepts_git_tags()
                 && rule.accepts_version(&version)
-                && !rule.feed.has_disjoint_targets(&own_rule.feed)
+                && !rule.build_filter.has_disjoint_targets(&own_rule.build_filter)
         };
         let moving_rules = image_rule.tag_rules().iter().filter(takes_version);
         let moving_tags = moving_rules.filter_map(|rule| rule.derive_tag(Some(&version))).collect();

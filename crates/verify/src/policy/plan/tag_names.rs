@@ -74,13 +74,13 @@ impl<'a> TagNames<'a> {
         if rule.kind != TagKind::Immutable {
             return None;
         }
-        if !rule.feed.accepts_git_tags() {
+        if !rule.build_filter.accepts_git_tags() {
             if list_commit_words(tag.as_str()).any(is_commit_hash) {
                 return Some(TagName::Commit);
             }
             // Beside the tags of versions, a build of `main` must not be named `v8.8.8`.
             let has_versions = (image.tag_rules().iter())
-                .any(|other| other.kind == TagKind::Immutable && other.feed.accepts_git_tags());
+                .any(|other| other.kind == TagKind::Immutable && other.build_filter.accepts_git_tags());
             return (has_versions && is_final_version_tag(tag)).then_some(TagName::Unknown(None));
         }
 

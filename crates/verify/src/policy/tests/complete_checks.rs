@@ -6,12 +6,12 @@ use quorate_types::error::{Error, ErrorKind};
 use quorate_types::oci::Repository;
 
 use super::samples::{SampleImage, SampleLog, sample_policy, sample_time};
-use crate::anchor::ReleaseLogEntry;
 use crate::checked_release::ReleaseLogCheck;
 use crate::monitor::repositories::{find_judged_repository, list_policy_repositories};
 use crate::policy::model::{ContractRule, RepositoryScope};
 use crate::policy::requested_quorum::{RequestedQuorum, advise_on_lower_environment};
 use crate::policy::{Policy, ReleaseExpectations, Verdict, VerdictPurpose};
+use crate::release_log::ReleaseLogEntry;
 use crate::unread_votes::{
     UnreadVotes, can_decide_locally, is_pending, is_valid_without_unread_votes, lacks_votes,
 };

@@ -5,7 +5,7 @@ use quorate_types::reason::Reason;
 use serde_json::Value;
 
 use super::vectors::{SamplePlatformImage, descriptor_json, index_bytes};
-use crate::policy::Candidate;
+use crate::policy::ImageUnderCheck;
 
 fn with_subject(document: &[u8]) -> Vec<u8> {
     let mut document: Value = serde_json::from_slice(document).unwrap();
@@ -24,8 +24,11 @@ fn neither_an_index_nor_a_manifest_with_a_subject_is_copied() {
         (with_subject(&index_of(&plain)), &plain, Some("the index".to_owned())),
         (index_of(&referrer), &referrer, Some(format!("the manifest {}", Digest::of(&referrer)))),
     ] {
-        let mut candidate =
-            Candidate::from_manifest_bytes("ghcr.io/acme/app".parse().unwrap(), media_type::INDEX, index);
+        let mut candidate = ImageUnderCheck::from_manifest_bytes(
+            "ghcr.io/acme/app".parse().unwrap(),
+            media_type::INDEX,
+            index,
+        );
         candidate.add_manifest(&candidate.manifest_descriptors()[0].clone(), Some(manifest.clone()));
 
         let detail = part

@@ -23,7 +23,7 @@ use crate::attestation::{
 use crate::policy::decision::promotion::{CommitHints, decide_promotion};
 use crate::policy::model::OptionalVoteField;
 use crate::policy::{
-    Builder, Candidate, DecisionInput, ImageEvidence, ImageRule, Policy, ReleaseExpectations, Verdict,
+    Builder, DecisionInput, ImageEvidence, ImageRule, ImageUnderCheck, Policy, ReleaseExpectations, Verdict,
     VerdictPurpose,
 };
 use crate::unread_votes::is_pending;
@@ -152,7 +152,7 @@ fn build_image(system: NixSystem) -> SamplePlatformImage {
 struct Trial<'a> {
     policy: &'a Policy,
     rule: &'a ImageRule,
-    candidate: Candidate,
+    candidate: ImageUnderCheck,
     evidence: ImageEvidence,
     expected: ReleaseExpectations,
 }
@@ -166,7 +166,7 @@ impl<'a> Trial<'a> {
         });
         let repository = rule.repository().replace('*', "app").parse().unwrap();
         let index = index_bytes(&entries.collect::<Vec<_>>());
-        let mut candidate = Candidate::from_manifest_bytes(repository, media_type::INDEX, index);
+        let mut candidate = ImageUnderCheck::from_manifest_bytes(repository, media_type::INDEX, index);
         for (child, system) in candidate.manifest_descriptors().to_vec().iter().zip(rule.required.values()) {
             let image = build_image(*system);
             candidate.add_manifest(child, Some(image.manifest));

@@ -16,15 +16,15 @@ use super::vectors::{
     ForeignStatement, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit,
     sample_key, sample_nar_hash,
 };
-use crate::anchor::ReleaseRecord;
 use crate::attestation::{
     Attestation, BuildContent, BuildPredicate, BuildRemarks, BundleRejection, Provenance, Statement,
     StatementClaim,
 };
 use crate::policy::{
-    Candidate, ImageEvidence, Policy, PolicyError, ReleaseExpectations, Verdict, VerdictOutcome, VoteStatus,
-    decide,
+    ImageEvidence, ImageUnderCheck, Policy, PolicyError, ReleaseExpectations, Verdict, VerdictOutcome,
+    VoteStatus, decide,
 };
+use crate::release_log::ReleaseRecord;
 
 const REPOSITORY: &str = "ghcr.io/acme/app";
 const SOURCE: &str = "https://git.example/app";
@@ -307,7 +307,7 @@ impl DecisionScenario {
         }
     }
 
-    fn candidate(&self) -> Candidate {
+    fn candidate(&self) -> ImageUnderCheck {
         let images: Vec<_> =
             self.index_platforms().iter().map(|p| (PLATFORMS[*p], image_for_platform(*p, 1))).collect();
         let entries: Vec<_> = images
@@ -324,7 +324,7 @@ impl DecisionScenario {
             media_type::INDEX
         };
         let mut candidate =
-            Candidate::from_manifest_bytes(REPOSITORY.parse().unwrap(), stated, index_bytes(&entries));
+            ImageUnderCheck::from_manifest_bytes(REPOSITORY.parse().unwrap(), stated, index_bytes(&entries));
         for (at, descriptor) in candidate.manifest_descriptors().to_vec().into_iter().enumerate() {
             let image = &images[at].1;
             candidate.add_manifest(&descriptor, Some(image.manifest.clone()));

@@ -11,7 +11,7 @@ use super::vectors::{
 };
 use crate::attestation::Attestation;
 use crate::policy::rebuild::{RebuildAction, RefToRebuild, plan_rebuild_actions};
-use crate::policy::{Candidate, Policy, ReleaseExpectations, VerdictPurpose};
+use crate::policy::{ImageUnderCheck, Policy, ReleaseExpectations, VerdictPurpose};
 
 const IMAGE: &str =
     "version = 1\n[[image]]\nrepository = \"ghcr.io/acme/app\"\nplatforms = [\"linux/amd64\"]\nquorum = 2\n";
@@ -321,7 +321,7 @@ fn a_manifest_or_configuration_with_the_right_digest_must_still_parse() {
     ] {
         let mut entry = descriptor_json(media_type::MANIFEST, &manifest);
         entry["platform"] = platform_json("linux/amd64");
-        let mut candidate = Candidate::from_manifest_bytes(
+        let mut candidate = ImageUnderCheck::from_manifest_bytes(
             "ghcr.io/acme/app".parse().unwrap(),
             media_type::INDEX,
             index_bytes(&[entry]),
@@ -339,8 +339,11 @@ fn a_manifest_or_configuration_with_the_right_digest_must_still_parse() {
 #[test]
 fn an_image_without_an_index_is_only_advised_single_for_one_platform() {
     let manifest = SamplePlatformImage::new("app", 1, "linux/amd64").manifest;
-    let candidate =
-        Candidate::from_manifest_bytes("ghcr.io/acme/app".parse().unwrap(), media_type::MANIFEST, manifest);
+    let candidate = ImageUnderCheck::from_manifest_bytes(
+        "ghcr.io/acme/app".parse().unwrap(),
+        media_type::MANIFEST,
+        manifest,
+    );
     let image = SampleImage { candidate, ..SampleImage::new("app", &["1 main main"]) };
 
     for (platforms, detail) in

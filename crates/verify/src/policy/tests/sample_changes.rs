@@ -8,7 +8,7 @@ use super::vectors::{
     ForeignStatement, SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_key,
 };
 use crate::attestation::{Attestation, Statement};
-use crate::policy::Candidate;
+use crate::policy::ImageUnderCheck;
 
 /// The lines of an `[[image]]` that let provenances count.
 pub(super) const WITH_PROVENANCES: &str = "types = ['https://slsa.dev/provenance/v1']\nunbound = true";
@@ -113,7 +113,8 @@ impl SampleImage {
 
         let mut both = Self::new("app", commits);
         let repository = both.candidate.repository().clone();
-        both.candidate = Candidate::from_manifest_bytes(repository, media_type::INDEX, index_bytes(&entries));
+        both.candidate =
+            ImageUnderCheck::from_manifest_bytes(repository, media_type::INDEX, index_bytes(&entries));
         for (child, (_, image)) in both.candidate.manifest_descriptors().to_vec().iter().zip(&images) {
             both.candidate.add_manifest(child, Some(image.manifest.clone()));
             both.candidate.add_config(child, Some(&image.config));

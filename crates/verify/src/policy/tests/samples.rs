@@ -10,11 +10,11 @@ use super::vectors::{
     SamplePlatformImage, descriptor_json, index_bytes, platform_json, sample_commit, sample_key,
     sample_nar_hash,
 };
-use crate::anchor::ReleaseLog;
 use crate::attestation::{
     Attestation, BuildContent, BuildPredicate, BuildRemarks, LogKey, PublicKey, Statement, StatementClaim,
 };
-use crate::policy::{Candidate, DecisionInput, ImageEvidence, Policy, ReleaseExpectations};
+use crate::policy::{DecisionInput, ImageEvidence, ImageUnderCheck, Policy, ReleaseExpectations};
+use crate::release_log::ReleaseLog;
 use crate::tlog::SignedCheckpoint;
 
 const REPOSITORY: &str = "ghcr.io/acme/app";
@@ -113,7 +113,7 @@ impl SampleLog {
 
 /// An image with votes.
 pub(crate) struct SampleImage {
-    pub candidate: Candidate,
+    pub candidate: ImageUnderCheck,
     pub evidence: ImageEvidence,
 }
 
@@ -145,7 +145,7 @@ impl SampleImage {
             index["annotations"][annotation::CREATED] =
                 Timestamp::from_second(time.try_into().unwrap()).unwrap().to_string().into();
         }
-        let mut candidate = Candidate::from_manifest_bytes(
+        let mut candidate = ImageUnderCheck::from_manifest_bytes(
             REPOSITORY.parse().unwrap(),
             media_type::INDEX,
             index.to_string().into_bytes(),

@@ -23,7 +23,7 @@ use crate::attestation::{
     StatementClaim,
 };
 use crate::policy::{
-    Candidate, ImageEvidence, Policy, ReleaseExpectations, TagKind, Verdict, VerdictPurpose, decide,
+    ImageEvidence, ImageUnderCheck, Policy, ReleaseExpectations, TagKind, Verdict, VerdictPurpose, decide,
 };
 
 const REPOSITORY: &str = "ghcr.io/acme/app";
@@ -163,7 +163,8 @@ fn random_case(rng: &mut SeededRng) -> Option<(Value, Verdict)> {
         4 => bytes = replace_first(&bytes, "{", "{\"annotations\":{\"any\":\"thing\"},"),
         _ => {}
     }
-    let mut candidate = Candidate::from_manifest_bytes(repository.parse().unwrap(), stated, bytes.clone());
+    let mut candidate =
+        ImageUnderCheck::from_manifest_bytes(repository.parse().unwrap(), stated, bytes.clone());
     let (mut manifests, mut configs) = (serde_json::Map::new(), serde_json::Map::new());
     for descriptor in candidate.manifest_descriptors().to_vec() {
         let Some(image) = images.iter().find(|image| image.image.digest() == descriptor.digest) else {

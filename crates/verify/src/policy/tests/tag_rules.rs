@@ -92,7 +92,7 @@ fn the_builds_that_a_tag_takes_are_described_in_words() {
         ("versions = '^1'\nrefs = ['refs/tags/v*']", "refs/tags/v*, of the versions ^1"),
     ] {
         let rule = parse_rule(&format!("[[image.tag]]\nname = 'latest'\nrule = 'newest'\n{fields}"));
-        assert_eq!(rule.tag_rules()[0].feed.to_string(), expected);
+        assert_eq!(rule.tag_rules()[0].build_filter.to_string(), expected);
     }
 }
 

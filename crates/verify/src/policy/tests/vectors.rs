@@ -17,7 +17,9 @@ use crate::attestation::{
     Attestation, BuildContent, BuildPredicate, BuildRemarks, BundleRejection, CommitHash, Provenance,
     PublicKey, Statement,
 };
-use crate::policy::{Candidate, ImageEvidence, Policy, ReleaseExpectations, Verdict, VerdictPurpose, decide};
+use crate::policy::{
+    ImageEvidence, ImageUnderCheck, Policy, ReleaseExpectations, Verdict, VerdictPurpose, decide,
+};
 
 /// Fails if cases were lost.
 const MIN_CASES: usize = 200;
@@ -343,7 +345,7 @@ fn image_for_case(case: &Case, image: &str, push: u32, system: &str) -> SamplePl
     SamplePlatformImage::new(image, push, &platform)
 }
 
-fn candidate_for_case(case: &Case) -> Candidate {
+fn candidate_for_case(case: &Case) -> ImageUnderCheck {
     const DEFAULT_SYSTEM: &str = "x86_64-linux";
     let mut entries = Vec::new();
     let mut contents = Vec::new();
@@ -363,7 +365,7 @@ fn candidate_for_case(case: &Case) -> Candidate {
         (None, _) => index_bytes(&entries),
     };
     let mut candidate =
-        Candidate::from_manifest_bytes(case.repository.parse().unwrap(), &case.media_type, bytes);
+        ImageUnderCheck::from_manifest_bytes(case.repository.parse().unwrap(), &case.media_type, bytes);
     for descriptor in candidate.manifest_descriptors().to_vec() {
         let Some((child, pushed)) = contents.iter().find(|(_, p)| p.digest() == descriptor.digest) else {
             continue;

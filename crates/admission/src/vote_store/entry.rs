@@ -14,7 +14,7 @@ use quorate_types::oci::{Digest, Reference};
 use serde::{Deserialize, Serialize};
 
 use crate::server::ReplicaKey;
-use crate::vote_store::hash_reference;
+use crate::vote_folder::hash_reference;
 
 /// The size limit of `data`. An object in etcd has at most 1.5 MiB.
 pub(super) const MAX_DATA_BYTES: usize = 1 << 20;

@@ -6,10 +6,10 @@ use quorate_types::oci::{Digest, Tag, media_type};
 use quorate_types::reason::Reason;
 
 use super::{edit_votes, judge, log_of, record, sign};
-use crate::anchor::check::{ReleaseLogQuery, TagToConfirm, can_pass_without_log};
-use crate::anchor::{ReleaseLog, ReleaseLogEntry, ReleaseRecord};
 use crate::policy::tests::samples::{SampleImage, SampleLog, sample_time};
-use crate::policy::{Candidate, Policy, ReleaseExpectations, Verdict};
+use crate::policy::{ImageUnderCheck, Policy, ReleaseExpectations, Verdict};
+use crate::release_log::check::{ReleaseLogQuery, TagToConfirm, can_pass_without_log};
+use crate::release_log::{ReleaseLog, ReleaseLogEntry, ReleaseRecord};
 use crate::tlog::{LogPolicy, SignedCheckpoint};
 
 const TAG_RULES: &str = r#"tag = [
@@ -242,7 +242,7 @@ fn neither_a_registry_nor_a_builder_keeps_an_old_tag_valid() {
 
     assert_eq!(confirm(None), "undecided", "no index");
     let mut fix = SampleImage::new("fix", &[V143]);
-    fix.candidate = Candidate::from_manifest_bytes(
+    fix.candidate = ImageUnderCheck::from_manifest_bytes(
         fix.candidate.repository().clone(),
         media_type::INDEX,
         fix.candidate.bytes().to_vec(),

@@ -18,7 +18,7 @@ use super::import::import_entry_into;
 use crate::rules::AdmissionRules;
 use crate::server::ServerIdentity;
 use crate::tuf_archive::TufCacheArchive;
-use crate::vote_store::{VoteFolder, hash_reference};
+use crate::vote_folder::{VoteFolder, hash_reference};
 
 /// The time limit of a request. A watch only has to begin within it.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);

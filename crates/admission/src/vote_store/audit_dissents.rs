@@ -18,7 +18,7 @@ use quorate_verify::policy::ReleaseExpectations;
 use super::client::{ApiStoreError, entries_in};
 use super::entry::{MAX_DATA_BYTES, VoteStoreObject, image_entry_name};
 use crate::vote_cache::READ_TIMEOUT;
-use crate::vote_store::hash_reference;
+use crate::vote_folder::hash_reference;
 use crate::votes_to_keep::{has_dissent_or_conflict, select_votes_to_keep};
 
 /// How often a write is tried while replicas change the same entry.
@@ -93,13 +93,13 @@ async fn store_dissent(
         return Ok(());
     }
 
-    let about = KeptVotesHeader {
+    let header = KeptVotesHeader {
         repository: image.repository.clone(),
         digest: parts.digest(),
         answered: Timestamp::UNIX_EPOCH,
         tags: BTreeMap::new(),
     };
-    let content = KeptVotes { about, parts }
+    let content = KeptVotes { header, parts }
         .to_bytes()
         .map_err(|error| Error::undecided("the votes are too large").caused_by(error))?;
     let has_dissent = true;

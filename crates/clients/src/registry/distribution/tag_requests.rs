@@ -176,9 +176,9 @@ impl Registry {
 
 pub(in crate::registry) fn other_writer_error(repository: &Repository, tag: &Tag) -> RegistryError {
     let url = format!("{repository}:{tag}");
-    let asked = RequestLine { method: "GET".into(), url: url.into(), host: repository.host().into() };
-    let why = "the tag names an unexpected manifest; another client writes it too".to_owned();
-    RegistryError::Malformed { asked, why }
+    let request_line = RequestLine { method: "GET".into(), url: url.into(), host: repository.host().into() };
+    let problem = "the tag names an unexpected manifest; another client writes it too".to_owned();
+    RegistryError::Malformed { request_line, problem }
 }
 
 #[cfg(test)]

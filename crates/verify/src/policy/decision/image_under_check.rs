@@ -19,12 +19,12 @@ const MAX_QUOTED_TYPE_CHARS: usize = 100;
 /// The image that is judged. Content is added while it is fetched. Content that is missing when the decision
 /// is made refuses the image.
 #[derive(Debug, Clone)]
-pub struct Candidate {
+pub struct ImageUnderCheck {
     repository: Repository,
     media_type: String,
     bytes: Vec<u8>,
     digest: Digest,
-    root: Result<CandidateRoot, Refusal>,
+    root: Result<ImageRoot, Refusal>,
     children: BTreeMap<Digest, FetchedChild>,
     /// Whether images that the registry does not have refuse nothing.
     ignores_deleted_children: bool,
@@ -34,7 +34,7 @@ pub struct Candidate {
 
 /// An index, or one image without an index.
 #[derive(Debug, Clone)]
-enum CandidateRoot {
+enum ImageRoot {
     Index(ImageIndex),
     /// The descriptor of the image itself.
     Single(Descriptor),
@@ -85,14 +85,14 @@ fn parse_index(stated_type: &str, bytes: &[u8]) -> Result<ImageIndex, Refusal> {
     Ok(index)
 }
 
-impl Candidate {
+impl ImageUnderCheck {
     /// Reads the manifest or index that the registry returned with the media type `stated_type`.
     pub fn from_manifest_bytes(repository: Repository, stated_type: &str, bytes: Vec<u8>) -> Self {
         let digest = Digest::of(&bytes);
         let root = if media_type::is_index(stated_type) {
-            parse_index(stated_type, &bytes).map(CandidateRoot::Index)
+            parse_index(stated_type, &bytes).map(ImageRoot::Index)
         } else if media_type::is_manifest(stated_type) {
-            Ok(CandidateRoot::Single(Descriptor::from_content(stated_type, &bytes)))
+            Ok(ImageRoot::Single(Descriptor::from_content(stated_type, &bytes)))
         } else {
             let printable_type: String =
                 stated_type.chars().filter(|c| !c.is_control()).take(MAX_QUOTED_TYPE_CHARS).collect();
@@ -133,7 +133,7 @@ impl Candidate {
 
     /// The time that `assemble --commit-time` wrote into the index, in seconds since 1970.
     pub fn commit_time(&self) -> Option<u64> {
-        let Ok(CandidateRoot::Index(index)) = &self.root else { return None };
+        let Ok(ImageRoot::Index(index)) = &self.root else { return None };
         let time: Timestamp = index.annotations.get(annotation::CREATED)?.parse().ok()?;
         time.as_second().try_into().ok()
     }
@@ -160,19 +160,19 @@ impl Candidate {
 
     /// Whether it is a well-formed index.
     pub(super) fn is_index(&self) -> bool {
-        matches!(self.root, Ok(CandidateRoot::Index(_)))
+        matches!(self.root, Ok(ImageRoot::Index(_)))
     }
 
     /// Whether it is one image without an index.
     pub fn is_single(&self) -> bool {
-        matches!(self.root, Ok(CandidateRoot::Single(_)))
+        matches!(self.root, Ok(ImageRoot::Single(_)))
     }
 
     /// The descriptors of the manifests to fetch. An image without an index is its own only manifest.
     pub fn manifest_descriptors(&self) -> &[Descriptor] {
         match &self.root {
-            Ok(CandidateRoot::Index(index)) => &index.manifests,
-            Ok(CandidateRoot::Single(itself)) => std::slice::from_ref(itself),
+            Ok(ImageRoot::Index(index)) => &index.manifests,
+            Ok(ImageRoot::Single(itself)) => std::slice::from_ref(itself),
             Err(_) => &[],
         }
     }
@@ -186,7 +186,7 @@ impl Candidate {
     /// list of its votes too large to read.
     pub fn find_copy_refusal(&self) -> Option<Refusal> {
         let part = match &self.root {
-            Ok(CandidateRoot::Index(index)) if index.has_subject() => "the index".to_owned(),
+            Ok(ImageRoot::Index(index)) if index.has_subject() => "the index".to_owned(),
             _ => format!(
                 "the manifest {}",
                 self.parsed_manifests().find(|manifest| manifest.subject.is_some())?.digest()
@@ -257,7 +257,7 @@ impl Candidate {
 
         match &self.root {
             Err(refusal) => refusals.push(refusal.clone()),
-            Ok(CandidateRoot::Single(_)) if single_rule.is_none() => refusals.push(Refusal {
+            Ok(ImageRoot::Single(_)) if single_rule.is_none() => refusals.push(Refusal {
                 reason: Reason::NotAnIndex,
                 detail: if rule.is_some_and(|rule| rule.required.len() > 1) {
                     "it is the image of one platform, and the policy requires several"
@@ -409,7 +409,7 @@ mod tests {
     fn refusal_reasons(stated_type: &str, entries: &[Value], manifest: &[u8], config: &[u8]) -> Vec<Reason> {
         let bytes = index_bytes(entries);
         let mut candidate =
-            Candidate::from_manifest_bytes("ghcr.io/acme/app".parse().unwrap(), stated_type, bytes);
+            ImageUnderCheck::from_manifest_bytes("ghcr.io/acme/app".parse().unwrap(), stated_type, bytes);
         if let [child] = candidate.manifest_descriptors().to_vec().as_slice()
             && candidate.add_manifest(child, Some(manifest.to_vec())).is_some()
         {
@@ -473,7 +473,7 @@ mod tests {
     }
 
     /// An index with this manifest for each of the platforms. No configuration was fetched.
-    fn index_of(manifest: &[u8], platforms: &[&str]) -> Candidate {
+    fn index_of(manifest: &[u8], platforms: &[&str]) -> ImageUnderCheck {
         let entry = |platform: &&str| {
             let mut entry = descriptor_json(media_type::MANIFEST, manifest);
             entry["platform"] = platform_json(platform);
@@ -486,11 +486,11 @@ mod tests {
         candidate
     }
 
-    fn read(stated_type: &str, bytes: &[u8]) -> Candidate {
-        Candidate::from_manifest_bytes("ghcr.io/acme/app".parse().unwrap(), stated_type, bytes.to_vec())
+    fn read(stated_type: &str, bytes: &[u8]) -> ImageUnderCheck {
+        ImageUnderCheck::from_manifest_bytes("ghcr.io/acme/app".parse().unwrap(), stated_type, bytes.to_vec())
     }
 
-    fn first_refusal(candidate: &Candidate) -> Refusal {
+    fn first_refusal(candidate: &ImageUnderCheck) -> Refusal {
         candidate.check_platform_images(None).1.remove(0)
     }
 

@@ -10,12 +10,12 @@ use quorate_types::oci::Digest;
 use serde_json::{Value, json};
 
 use super::vote::generate_key;
-use crate::anchor::contract::{
+use crate::policy::tests::samples::sample_policy;
+use crate::policy::tests::vectors::sample_key;
+use crate::release_log::contract::{
     EthereumBlock, ProvenContractState, encode_creation_code, encode_operator_call, encode_release_call,
     plan_contract_creation, verify_state_proof,
 };
-use crate::policy::tests::samples::sample_policy;
-use crate::policy::tests::vectors::sample_key;
 
 /// The address of the contract in the policy.
 const ADDRESS: [u8; 20] = [7; 20];

@@ -1,10 +1,10 @@
 //! Which entry a release log needs to protect a moving tag.
 
 use super::{log_of, record};
-use crate::anchor::check::ReleaseLogQuery;
-use crate::anchor::protection::TagProtection;
 use crate::policy::ReleaseExpectations;
 use crate::policy::tests::samples::{SampleImage, SampleLog};
+use crate::release_log::check::ReleaseLogQuery;
+use crate::release_log::protection::TagProtection;
 
 const LATEST: &str = "{ name = 'latest', rule = 'newest' }";
 const EDGE: &str = "{ name = 'edge', rule = 'forward', refs = ['main', 'next'] }";

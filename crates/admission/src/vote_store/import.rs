@@ -7,8 +7,8 @@ use quorate_types::oci::Repository;
 use super::entry::{VoteStoreObject, parse_image_key};
 use crate::rules::AdmissionRules;
 use crate::server::ReplicaKey;
+use crate::vote_folder::{VoteFolder, hash_reference};
 use crate::vote_import::{SharedVotes, import_foreign_dissent, import_replica_votes};
-use crate::vote_store::{VoteFolder, hash_reference};
 
 pub(super) struct EntryImport {
     /// The votes of the entry, if a replica wrote it.
@@ -34,17 +34,17 @@ pub(super) fn import_entry_into<'a>(
     let content = entry.decode_content().unwrap_or_default();
     let key = parse_image_key(&entry.metadata.name);
     let kept =
-        KeptVotes::parse(&content).ok().filter(|kept| Some(hash_reference(&kept.about.image())) == key);
+        KeptVotes::parse(&content).ok().filter(|kept| Some(hash_reference(&kept.header.image())) == key);
 
     let has_dissent = entry.claims_dissent();
     let (authentic, result) = match kept {
         Some(kept) if entry.is_authentic(replica_key) => {
-            let rules = select_rules(&kept.about.repository);
+            let rules = select_rules(&kept.header.repository);
             let votes = SharedVotes { kept, has_dissent };
             (Some(votes.clone()), import_replica_votes(folder, rules, votes))
         }
         Some(kept) if has_dissent => {
-            (None, import_foreign_dissent(folder, select_rules(&kept.about.repository), &kept))
+            (None, import_foreign_dissent(folder, select_rules(&kept.header.repository), &kept))
         }
         _ => (None, Ok(())),
     };

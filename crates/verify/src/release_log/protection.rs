@@ -71,10 +71,10 @@ impl ReleaseLogQuery<'_> {
 /// make checks refuse a tag that no promotion can move.
 fn has_quorum_for_each_rule(approval: &Approval, tag: &Tag, entry: &ReleaseRecord) -> bool {
     approval.release_for_tag(tag).confirmed.by_rule.iter().all(|facts| {
-        let feed = &facts.rule.feed;
+        let build_filter = &facts.rule.build_filter;
         let is_affected = facts.rule.kind != TagKind::Immutable
-            && feed.accepts_target(entry.target())
-            && feed.accepts_ref(entry.git_ref());
+            && build_filter.accepts_target(entry.target())
+            && build_filter.accepts_ref(entry.git_ref());
         !is_affected || facts.passes_build_filter
     })
 }

@@ -11,9 +11,9 @@ use quorate_types::oci::{Digest, Repository};
 use serde_json::{Value, json};
 
 use super::{edit_votes, judge};
-use crate::anchor::release::{ReleaseRecord, ReleaseRecordError, hash_image_leaf};
 use crate::policy::tests::samples::{SampleImage, sample_policy};
 use crate::policy::{AgreementLevel, PlatformRow, ReleaseExpectations};
+use crate::release_log::release::{ReleaseRecord, ReleaseRecordError, hash_image_leaf};
 use crate::tlog::merkle;
 
 const VECTORS_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/anchor/releases.json");

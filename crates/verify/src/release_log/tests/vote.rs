@@ -5,8 +5,8 @@ use quorate_types::oci::Digest;
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_ASN1_SIGNING, EcdsaKeyPair, KeyPair as _};
 
-use crate::anchor::vote::{encode_contract_signature, verify_contract_vote};
 use crate::attestation::PublicKey;
+use crate::release_log::vote::{encode_contract_signature, verify_contract_vote};
 
 pub(super) fn generate_key() -> (EcdsaKeyPair, PublicKey) {
     let (algorithm, random) = (&ECDSA_P256_SHA256_ASN1_SIGNING, SystemRandom::new());

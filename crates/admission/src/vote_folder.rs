@@ -278,7 +278,7 @@ impl VoteFolder {
         self.find_tag_digest(tag).is_some_and(|(kept, _)| kept == digest)
             || self
                 .get(&tag.repository.at_digest(digest))
-                .is_some_and(|kept| kept.about.tags.contains_key(name))
+                .is_some_and(|kept| kept.header.tags.contains_key(name))
     }
 
     /// When a registry last returned all votes on an image. For a tag, the time of its kept digest counts too.
@@ -295,7 +295,7 @@ impl VoteFolder {
     /// Records a tag in the file of an image, if there is such a file.
     pub(super) fn add_tag(&self, image: &Reference, tag: Tag, time: Timestamp) -> Result<(), Error> {
         let Some(mut kept) = self.read_votes(image)? else { return Ok(()) };
-        kept.about.tags = [(tag, time)].into();
+        kept.header.tags = [(tag, time)].into();
         // Another write may remove some of these votes first.
         kept.parts.bundles.clear();
 
@@ -307,7 +307,7 @@ impl VoteFolder {
     /// Adds votes to the stored votes on the same image.
     pub(crate) fn add_votes(&self, new: NewVotes) -> Result<VoteFileRevision, Error> {
         let NewVotes { kept: new, bundles_to_remove, has_dissent, origin } = new;
-        let image = new.about.image();
+        let image = new.header.image();
         let key = hash_reference(&image);
 
         let _write_guard = lock(&self.write_lock);
@@ -351,8 +351,10 @@ impl VoteFolder {
         }
 
         let mut index = self.lock_index();
-        let number = index
-            .record_change(&merged.about, &VoteFileChange { bytes: bytes.len(), has_dissent, has_new_parts });
+        let number = index.record_change(
+            &merged.header,
+            &VoteFileChange { bytes: bytes.len(), has_dissent, has_new_parts },
+        );
         self.shrink_to_size_limit(&mut index);
 
         self.changed.notify_one();
@@ -375,7 +377,7 @@ impl VoteFolder {
     fn read_vote_file(&self, key: Digest) -> std::io::Result<Option<KeptVotes>> {
         match files::read_file(&self.path.join(vote_file_name(key, VOTES_SUFFIX))) {
             Ok(bytes) => {
-                Ok(KeptVotes::parse(&bytes).ok().filter(|kept| hash_reference(&kept.about.image()) == key))
+                Ok(KeptVotes::parse(&bytes).ok().filter(|kept| hash_reference(&kept.header.image()) == key))
             }
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(error),
@@ -389,10 +391,10 @@ impl VoteFolder {
 
 /// Whether `kept` has votes, proofs or tags that `other` lacks, or a later time.
 pub(super) fn has_newer_content(kept: &KeptVotes, other: &KeptVotes) -> bool {
-    let other_time = |tag| other.about.tags.get(tag);
+    let other_time = |tag| other.header.tags.get(tag);
     has_new_parts(kept, other)
-        || kept.about.answered > other.about.answered
-        || kept.about.tags.iter().any(|(tag, at)| other_time(tag).is_none_or(|before| at > before))
+        || kept.header.answered > other.header.answered
+        || kept.header.tags.iter().any(|(tag, at)| other_time(tag).is_none_or(|before| at > before))
 }
 
 fn has_new_parts(kept: &KeptVotes, other: &KeptVotes) -> bool {
@@ -441,13 +443,13 @@ mod tests {
         let mut index = VoteFolderIndex::default();
         for (second, has_dissent) in (0..).zip([true, false, false]) {
             let answered = Timestamp::from_second(second).unwrap();
-            let about = KeptVotesHeader {
+            let header = KeptVotesHeader {
                 repository: format!("ghcr.io/acme/{second}").parse().unwrap(),
                 digest: Digest::of(b""),
                 answered,
                 tags: [("latest".parse().unwrap(), answered)].into(),
             };
-            index.record_change(&about, &VoteFileChange { bytes: 1, has_dissent, has_new_parts: true });
+            index.record_change(&header, &VoteFileChange { bytes: 1, has_dissent, has_new_parts: true });
         }
 
         let removed = index.shrink_to(2);

@@ -6,9 +6,11 @@ use jiff::SignedDuration;
 use quorate_types::oci::{Descriptor, Digest, Manifest, media_type};
 
 use super::{judge, log_of, record, sign};
-use crate::anchor::log::{MAX_RECORDS, ReleaseLog, ReleaseLogError, TAG_GRACE_PERIOD, verify_release_proof};
-use crate::anchor::{ReleaseRecord, RepositoryNameHashes};
 use crate::policy::tests::samples::{SampleLog, sample_time};
+use crate::release_log::log::{
+    MAX_RECORDS, ReleaseLog, ReleaseLogError, TAG_GRACE_PERIOD, verify_release_proof,
+};
+use crate::release_log::{ReleaseRecord, RepositoryNameHashes};
 use crate::tlog::{InclusionProof, merkle};
 
 const COMMIT: &str = "1 main main";

@@ -25,8 +25,8 @@ use crate::admit::AdmissionGuard;
 use crate::retention::{RankedEntries, RetentionFacts, RetentionLimits};
 use crate::server::ReplicaKey;
 use crate::tuf_archive::TufCacheArchive;
+use crate::vote_folder::{self, VoteFolder, has_newer_content};
 use crate::vote_import::{SharedVotes, reduce_votes_to_size};
-use crate::vote_store::{self, VoteFolder, has_newer_content};
 
 /// The most images in the store. Their size has the same limit as the folder of a replica.
 const MAX_IMAGES: usize = 10_000;
@@ -284,7 +284,7 @@ impl VoteStoreSync {
         let retention = if let Some(votes) = &authentic {
             RetentionFacts {
                 has_dissent: votes.has_dissent,
-                last_used: votes.kept.about.answered,
+                last_used: votes.kept.header.answered,
                 bytes: content_bytes,
                 is_foreign: false,
             }
@@ -393,7 +393,7 @@ impl VoteStoreSync {
         let stale = self.webhook.guard.rules().cluster.as_ref().map(ClusterSettings::stale_period);
         let unused = DROP_UNUSED_AFTER.max(stale.unwrap_or_default());
         let used_since = clock::now().checked_sub(unused).unwrap_or(Timestamp::MIN);
-        RetentionLimits { max_images: MAX_IMAGES, max_bytes: vote_store::MAX_FOLDER_BYTES, used_since }
+        RetentionLimits { max_images: MAX_IMAGES, max_bytes: vote_folder::MAX_FOLDER_BYTES, used_since }
     }
 
     /// Imports the current entry of an image, and replaces it if the folder has more.
@@ -490,7 +490,7 @@ fn encode_votes(
     key: Digest,
     mut votes: SharedVotes,
 ) -> Result<Option<(VoteStoreObject, SharedVotes)>, Error> {
-    let image = votes.kept.about.image();
+    let image = votes.kept.header.image();
     let too_large =
         || Error::undecided(format!("the votes on `{image}` are too large for the Kubernetes API"));
     let encode = |votes: &SharedVotes| {
@@ -517,7 +517,7 @@ fn encode_votes(
         return Ok(None);
     }
 
-    let tags = votes.kept.about.tags.keys().map(|tag| image.repository.at_tag(tag.clone()));
+    let tags = votes.kept.header.tags.keys().map(|tag| image.repository.at_tag(tag.clone()));
     entry.metadata.labels = tags.map(|tag| (tag_label(&tag), String::new())).collect();
     Ok(Some((entry, votes)))
 }
