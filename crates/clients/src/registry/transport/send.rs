@@ -618,7 +618,7 @@ mod tests {
             ("http://other.example/a", "https://r.example/", "http://other.example/a"),
             ("https://other.example/a", "https://r.example/", "https://other.example/a"),
         ] {
-            assert_eq!(restore(location, request_line), expected, "{location} {request_line}");
+            assert_eq!(restore(location, requested), expected, "{location} {requested}");
         }
     }
 }
