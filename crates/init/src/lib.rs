@@ -45,9 +45,7 @@ pub use forge::{Forge, SIGNING_RUNNER_LABEL, UnknownForgeError};
 pub use home::{ForgeRepository, ForgeRepositoryError};
 pub use linked_sources::SubmodulesAndLfsFiles;
 pub use pieces::{FlakePackage, FlakePackageError, WorkflowSource, WorkflowSourceError};
-pub use project::{
-    ExistingWorkflows, OptionalProjectSettings, ProjectError, ProjectSettings, RequiredSettings,
-};
+pub use project::{BasicSettings, ExistingWorkflows, ProjectError, ProjectSettings};
 pub use release_branch::ReleaseBranch;
 pub use release_tags::GitTagFormat;
 pub use secrets::CiSecret;
@@ -68,7 +66,7 @@ pub const SIGNING_CONFIG_PATH: &str = "signing_config.json";
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GeneratedFile {
     /// The path from the top of the checkout.
-    pub path: &'static str,
+    pub path: String,
     /// The contents of the file.
     pub text: String,
 }
@@ -77,8 +75,11 @@ impl ProjectSettings {
     /// The policy and the release workflow.
     pub fn generate_files(&self) -> [GeneratedFile; 2] {
         [
-            GeneratedFile { path: POLICY_PATH, text: self.generate_policy() },
-            GeneratedFile { path: self.workflow_path, text: workflow::generate_release_workflow(self) },
+            GeneratedFile { path: POLICY_PATH.to_owned(), text: self.generate_policy() },
+            GeneratedFile {
+                path: self.workflow_path.clone(),
+                text: workflow::generate_release_workflow(self),
+            },
         ]
     }
 }

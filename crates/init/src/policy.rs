@@ -61,7 +61,7 @@ refs = {refs:?} # votes that name another branch or git tag do not count
             refs = self.list_release_refs(),
             git_tags = self.git_tags.policy_line(),
         );
-        if self.extras.build.is_some() {
+        if self.build.is_some() {
             rule.push_str(
                 "agree = \"image\" # builders must agree on the image; their archives may differ\n",
             );
@@ -97,7 +97,7 @@ refs = {refs:?} # votes that name another branch or git tag do not count
 
     /// The lines of the policy with the builder's key or certificate identity.
     fn builder_identity_lines(&self) -> String {
-        if let Some(key) = &self.extras.key {
+        if let Some(key) = &self.key {
             return format!("{KEY_COMMENT}key = \"\"\"\n{}\"\"\"\n", key.to_pem());
         }
 

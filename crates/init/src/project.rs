@@ -1,7 +1,7 @@
 //! The settings of a project, from which its policy and its jobs are generated.
 
 use quorate_types::nix::Installable;
-use quorate_types::oci::{Digest, NixSystem, Reference, Repository, Tag};
+use quorate_types::oci::{NixSystem, Reference, Repository, Tag};
 use quorate_verify::attestation::PublicKey;
 use quorate_verify::policy::TransparencyLevel;
 use quorate_verify::policy::plan::adoption::AdoptedImage;
@@ -24,11 +24,15 @@ pub struct ProjectSettings {
     pub(crate) workflow_source: Option<WorkflowSource>,
     /// The source of quorate that jobs with copies can compile.
     pub(crate) program_source: Option<WorkflowSource>,
-    pub(crate) extras: OptionalProjectSettings,
+    pub(crate) key: Option<PublicKey>,
+    pub(crate) job_image: Option<Reference>,
+    pub(crate) build: Option<String>,
+    pub(crate) has_trusted_root: bool,
+    pub(crate) has_signing_config: bool,
     pub(crate) git_tags: GitTagFormat,
     pub(crate) branch: Option<ReleaseBranch>,
     pub(crate) flake_outputs: Option<FlakeOutputs>,
-    pub(crate) workflow_path: &'static str,
+    pub(crate) workflow_path: String,
     /// The text before the version in the tags of the image.
     pub(crate) image_tag_prefix: String,
     /// `None` if the owner has not chosen a level.
@@ -39,15 +43,12 @@ pub struct ProjectSettings {
     /// The description of the index.
     pub(crate) description: Option<String>,
     pub(crate) existing_workflows: ExistingWorkflows,
-    /// Whether the jobs have `--adopt previous`, instead of the digest in `extras`.
-    adopts_previous: bool,
+    adopted_image: Option<AdoptedImage>,
 }
 
 /// The release workflow that a project has already. The jobs of a further image behave like it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ExistingWorkflows {
-    /// It uses the workflows and actions of a `quorate` before 0.4.0, which refuse later inputs.
-    Older,
     /// It succeeds while a version waits for votes, and leaves that version to its schedule.
     AllowsPending,
     Scheduled,
@@ -56,9 +57,9 @@ pub enum ExistingWorkflows {
     Unscheduled,
 }
 
-/// The settings that every project needs.
+/// The settings that decide whether a forge has jobs for a project.
 #[derive(Debug, Clone)]
-pub struct RequiredSettings {
+pub struct BasicSettings {
     /// The service that runs the CI jobs.
     pub forge: Forge,
     /// The source repository.
@@ -71,23 +72,14 @@ pub struct RequiredSettings {
     pub package: FlakePackage,
     /// The outputs of the flake. Without them, the jobs build `package`, or run the build command.
     pub flake_outputs: Option<FlakeOutputs>,
-}
-
-/// The optional settings of a project.
-#[derive(Debug, Clone, Default)]
-pub struct OptionalProjectSettings {
+    /// The source of the workflows and actions. If `None`, the project gets copies.
+    pub workflow_source: Option<WorkflowSource>,
     /// The public key of the jobs, if they do not use keyless signing.
     pub key: Option<PublicKey>,
     /// The container image that the jobs of GitLab run in.
     pub job_image: Option<Reference>,
     /// The build command, for a project without a flake.
     pub build: Option<String>,
-    /// The image that `latest` names, if it is from before the project used quorate.
-    pub adopt: Option<Digest>,
-    /// Whether the project has the file [`TRUSTED_ROOT_PATH`](crate::TRUSTED_ROOT_PATH).
-    pub trusted_root: bool,
-    /// Whether the project has the file [`SIGNING_CONFIG_PATH`](crate::SIGNING_CONFIG_PATH).
-    pub signing_config: bool,
 }
 
 /// Why no workflow can be generated for a project.
@@ -113,41 +105,30 @@ pub enum ProjectError {
     /// The container image for the GitLab jobs is missing.
     #[error("the jobs of GitLab need a container image to run in")]
     NoJobImage,
-    /// No longer returned: image names with one path part are supported.
-    #[error("`{0}` has nothing between the host and the last part of its name")]
-    Namespace(String),
     /// The logins of this registry expire too soon to be stored as CI secrets.
     #[error("logins of `{0}` end after 12 hours, so they cannot be secrets of CI jobs")]
     ShortLogin(String),
 }
 
 impl ProjectSettings {
-    /// Validates the settings of a project.
+    /// Checks that the forge has jobs for these settings. All other settings get their defaults.
     ///
     /// # Errors
     /// See [`ProjectError`].
-    pub fn new(
-        forge: Forge,
-        repository: ForgeRepository,
-        image: Repository,
-        systems: Vec<NixSystem>,
-        package: FlakePackage,
-        workflow_source: WorkflowSource,
-        extras: OptionalProjectSettings,
-    ) -> Result<Self, ProjectError> {
-        Self::from_required_settings(
-            RequiredSettings { forge, home: repository, image, systems, package, flake_outputs: None },
-            Some(workflow_source),
-            extras,
-        )
-    }
+    pub fn new(basics: BasicSettings) -> Result<Self, ProjectError> {
+        let BasicSettings {
+            forge,
+            home,
+            image,
+            systems,
+            package,
+            flake_outputs,
+            workflow_source,
+            key,
+            job_image,
+            build,
+        } = basics;
 
-    /// Like [`Self::new`]. Without `pieces`, the project gets copies of the workflows and actions.
-    pub fn from_required_settings(
-        RequiredSettings { forge, home, image, systems, package, flake_outputs }: RequiredSettings,
-        pieces: Option<WorkflowSource>,
-        extras: OptionalProjectSettings,
-    ) -> Result<Self, ProjectError> {
         if forge == Forge::GitHub {
             if home.host() != "github.com" {
                 return Err(ProjectError::OwnGitHub(home.host().to_owned()));
@@ -155,14 +136,16 @@ impl ProjectSettings {
             // BuildKit emulates other systems.
             let lacks_runner = |system: &&NixSystem| {
                 let host = flake_outputs.as_ref().map_or(**system, |outputs| outputs.find_host(**system));
-                extras.build.is_none() && !GITHUB_SYSTEMS.contains(&host.as_str())
+                build.is_none() && !GITHUB_SYSTEMS.contains(&host.as_str())
             };
             if let Some(system) = systems.iter().find(lacks_runner) {
                 return Err(ProjectError::Runner(system.platform().to_string()));
             }
         }
 
-        if let Some(pieces) = pieces.as_ref().filter(|pieces| !forge.can_use_workflows(&home, pieces)) {
+        if let Some(pieces) =
+            workflow_source.as_ref().filter(|pieces| !forge.can_use_workflows(&home, pieces))
+        {
             let home = home.host().to_owned();
             let pieces = pieces.repository().host().to_owned();
             return Err(ProjectError::Elsewhere { home, pieces });
@@ -174,34 +157,37 @@ impl ProjectSettings {
             return Err(ProjectError::ShortLogin(image.host().to_owned()));
         }
 
-        if extras.key.is_none() && !forge.supports_keyless_signing(&home) {
+        if key.is_none() && !forge.supports_keyless_signing(&home) {
             return Err(ProjectError::NoKey(home.host().to_owned()));
         }
-        if extras.job_image.is_none() && forge == Forge::GitLab {
+        if job_image.is_none() && forge == Forge::GitLab {
             return Err(ProjectError::NoJobImage);
         }
 
-        let tags = GitTagFormat::default();
         Ok(Self {
             forge,
             repository: home,
             image,
             systems,
             package,
-            workflow_source: pieces,
+            workflow_source,
             program_source: None,
-            extras,
-            git_tags: tags,
+            key,
+            job_image,
+            build,
+            has_trusted_root: false,
+            has_signing_config: false,
+            git_tags: GitTagFormat::default(),
             branch: None,
             flake_outputs,
-            workflow_path: forge.release_workflow_path(),
+            workflow_path: forge.release_workflow_path().to_owned(),
             image_tag_prefix: String::new(),
             transparency: None,
             variant: None,
             latest_tag: "latest".to_owned(),
             description: None,
             existing_workflows: ExistingWorkflows::default(),
-            adopts_previous: false,
+            adopted_image: None,
         })
     }
 
@@ -246,12 +232,12 @@ impl ProjectSettings {
         refs.join(" and ")
     }
 
-    pub fn with_workflow_path(self, workflow_path: &'static str) -> Self {
+    pub fn with_workflow_path(self, workflow_path: String) -> Self {
         Self { workflow_path, ..self }
     }
 
-    pub fn workflow_path(&self) -> &'static str {
-        self.workflow_path
+    pub fn workflow_path(&self) -> &str {
+        &self.workflow_path
     }
 
     pub fn flake_outputs(&self) -> Option<&FlakeOutputs> {
@@ -288,7 +274,7 @@ impl ProjectSettings {
 
     /// Whether the votes go into the public log, although the owner has not chosen it.
     pub fn uses_public_log_by_default(&self) -> bool {
-        self.transparency.is_none() && !self.extras.signing_config
+        self.transparency.is_none() && !self.has_signing_config
     }
 
     /// Sets the text before the version in the tags of the image. It is ignored if it is not the start of a tag.
@@ -333,26 +319,18 @@ impl ProjectSettings {
         Self { existing_workflows, ..self }
     }
 
-    pub fn with_previous_adopted(self, adopts_previous: bool) -> Self {
-        Self { adopts_previous, ..self }
+    pub fn with_adopted_image(self, adopted_image: Option<AdoptedImage>) -> Self {
+        Self { adopted_image, ..self }
     }
 
-    /// The value of `--adopt` in the jobs.
+    /// The value of `--adopt` in the jobs, if `latest` is from before the project used quorate.
     pub fn adopted_image(&self) -> Option<AdoptedImage> {
-        if self.adopts_previous {
-            Some(AdoptedImage::Previous)
-        } else {
-            self.extras.adopt.map(AdoptedImage::Digest)
-        }
-    }
-
-    pub(crate) fn has_older_workflows(&self) -> bool {
-        self.existing_workflows == ExistingWorkflows::Older
+        self.adopted_image
     }
 
     /// Whether the workflow has the steps for versions whose last vote is late. The builds of a branch have no version.
     pub fn has_scheduled_job(&self) -> bool {
-        self.releases_git_tags() && !self.has_older_workflows()
+        self.releases_git_tags()
     }
 
     /// Whether the workflow has these steps, but no schedule starts them. With one builder, no vote can be late.
@@ -374,14 +352,22 @@ impl ProjectSettings {
         }
     }
 
+    pub fn with_trusted_root(self, has_trusted_root: bool) -> Self {
+        Self { has_trusted_root, ..self }
+    }
+
+    pub fn with_signing_config(self, has_signing_config: bool) -> Self {
+        Self { has_signing_config, ..self }
+    }
+
     /// Whether the jobs use the file [`TRUSTED_ROOT_PATH`](crate::TRUSTED_ROOT_PATH).
     pub fn has_trusted_root(&self) -> bool {
-        self.extras.trusted_root
+        self.has_trusted_root
     }
 
     /// Whether the jobs use the file [`SIGNING_CONFIG_PATH`](crate::SIGNING_CONFIG_PATH).
     pub fn has_signing_config(&self) -> bool {
-        self.extras.signing_config
+        self.has_signing_config
     }
 
     /// Sets the source that GitLab jobs compile if they can neither find nor download `quorate`.
@@ -406,7 +392,7 @@ impl ProjectSettings {
 
     /// Whether the jobs sign with a key.
     pub fn has_key(&self) -> bool {
-        self.extras.key.is_some()
+        self.key.is_some()
     }
 
     /// The form of the git tags that start a release.
@@ -422,7 +408,7 @@ impl ProjectSettings {
     /// Whether the build command runs a container tool, but does not write the image to `$RESULT`. Scripts are not
     /// inspected.
     pub fn build_lacks_result(&self) -> bool {
-        self.extras.build.as_deref().is_some_and(|build| {
+        self.build.as_deref().is_some_and(|build| {
             let runs_tool =
                 build.split_whitespace().any(|word| ["docker", "podman", "buildah"].contains(&word));
             runs_tool && !build.to_ascii_lowercase().contains("result")
@@ -452,7 +438,7 @@ impl ProjectSettings {
 
     /// The build command, or `None` for a flake.
     pub fn build_command(&self) -> Option<&str> {
-        self.extras.build.as_deref()
+        self.build.as_deref()
     }
 
     /// Whether the project has copies of the workflows and actions.

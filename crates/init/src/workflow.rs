@@ -30,7 +30,7 @@ pub(super) fn generate_release_workflow(project: &ProjectSettings) -> String {
 /// The secrets that the jobs need, with descriptions. The registries of GitHub and GitLab accept the job's
 /// own login.
 pub fn list_required_secrets(project: &ProjectSettings) -> Vec<(CiSecret, &'static str)> {
-    let key = project.extras.key.as_ref().map(|_| match project.forge {
+    let key = project.key.as_ref().map(|_| match project.forge {
         Forge::GitLab => "BUILDER_KEY (the private key after `base64 -w0`; masked, protected, with the environment scope `quorate`)",
         _ => "BUILDER_KEY (the private key)",
     });
@@ -98,30 +98,28 @@ fn format_build_condition(project: &ProjectSettings, inputs: &str) -> String {
 
 /// The values that all templates use.
 fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
-    let extras = &project.extras;
     // Only `v*` needs no quotes.
     let quote = |pattern: String| if pattern == "v*" { pattern } else { quote_yaml(&pattern) };
     let patterns: Vec<String> = project.git_tags.workflow_patterns().into_iter().map(quote).collect();
     let trigger = patterns.join("\n      - ");
     let publishes_name = project.uses_public_log_by_default() && !project.has_key();
-    let has_variables =
-        extras.trusted_root || extras.signing_config || project.transparency.is_some() || publishes_name;
+    let has_variables = project.has_trusted_root
+        || project.has_signing_config
+        || project.transparency.is_some()
+        || publishes_name;
     let commit_prefix = project.commit_prefix();
 
-    let mut values = TemplateValues::default();
-    if !project.has_older_workflows() {
-        values = values.with_quoted("description", project.description.as_deref());
-    }
     let has_steps = project.has_scheduled_job();
     let allows_pending = has_steps && project.existing_workflows == ExistingWorkflows::AllowsPending;
 
-    values
+    TemplateValues::default()
+        .with_quoted("description", project.description.as_deref())
         .with_condition("has_late_votes", has_steps)
         .with_condition("has_schedule", has_steps && !project.lacks_schedule())
         .with_condition("lacks_schedule", project.lacks_schedule())
         .with_condition("allows_pending", allows_pending)
         .with_condition("fails_pending", has_steps && !allows_pending)
-        .with_condition("has_no_versions", !has_steps && !project.has_older_workflows())
+        .with_condition("has_no_versions", !has_steps)
         .with_plain("latest_tag", &project.latest_tag)
         .with_plain("commit_prefix", &commit_prefix)
         .with_quoted("variant_prefix", project.variant.is_some().then_some(commit_prefix.as_str()))
@@ -146,8 +144,8 @@ fn collect_common_values(project: &ProjectSettings) -> TemplateValues {
         .with_quoted("builder", project.forge.builder_name())
         .with_quoted("adopt", project.adopted_image().map(|image| image.to_string()).as_deref())
         .with_condition("has_key", project.has_key())
-        .with_condition("has_trusted_root", extras.trusted_root)
-        .with_condition("has_signing_config", extras.signing_config)
+        .with_condition("has_trusted_root", project.has_trusted_root)
+        .with_condition("has_signing_config", project.has_signing_config)
         .with_quoted("transparency", project.transparency.map(TransparencyLevel::as_str))
         .with_condition("publishes_name", publishes_name)
         .with_condition("has_variables", has_variables)
@@ -172,8 +170,7 @@ fn generate_github_workflow(project: &ProjectSettings) -> String {
     };
 
     // docker/metadata-action takes the description from there too.
-    let description = (project.description.is_none() && !project.has_older_workflows())
-        .then_some("${{ github.event.repository.description }}");
+    let description = project.description.is_none().then_some("${{ github.event.repository.description }}");
 
     let values = match project.release_event_types() {
         Some(types) => collect_common_values(project).with_plain("release_types", &types.join(", ")),
@@ -234,8 +231,7 @@ fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
         let values = TemplateValues::default()
             .with_plain("system", system.as_str())
             .with_plain("host", project.host_system(*system))
-            // Earlier versions of the component only take an attribute.
-            .with_quoted("output", installable.trim_start_matches(".#"));
+            .with_quoted("output", installable.as_str());
         Some(values)
     };
     let packages: Vec<_> = project.systems.iter().filter_map(to_matrix_entry).collect();
@@ -248,7 +244,7 @@ fn generate_gitlab_pipeline(project: &ProjectSettings) -> String {
         .with_plain("include_kind", include_kind)
         .with_plain("component", &component)
         .with_plain("systems", &systems.join(", "))
-        .with_quoted("job_image", project.extras.job_image.as_ref().map(ToString::to_string).as_deref())
+        .with_quoted("job_image", project.job_image.as_ref().map(ToString::to_string).as_deref())
         .with_quoted("source", source.as_deref())
         .with_quoted("repository", project.image.to_string().as_str())
         .fill_template(GITLAB_TEMPLATE, &packages)

@@ -329,7 +329,7 @@ impl InitArgs {
 
         // Existing files are an error before the other questions.
         let new_files = match &request.earlier {
-            Some(earlier) => vec![earlier.new_workflow_path],
+            Some(earlier) => vec![earlier.new_workflow_path.as_str()],
             None => vec![POLICY_PATH, forge.release_workflow_path()],
         };
         match require_files_absent(&detected.checkout.top, &new_files) {

@@ -92,13 +92,13 @@ impl InitArgs {
             )
         };
         let mut files = [copies.replaced, copies.added].concat();
-        files.sort_by_key(|file| file.path);
+        files.sort_by(|one, other| one.path.cmp(&other.path));
         Ok(self.report_part(top, files, advice).await)
     }
 
     async fn report_part(&self, top: PathBuf, files: Vec<GeneratedFile>, advice: String) -> CommandOutput {
         let mut notes = vec![advice];
-        let paths: Vec<&str> = files.iter().map(|file| file.path).collect();
+        let paths: Vec<&str> = files.iter().map(|file| file.path.as_str()).collect();
         let ignored = git::list_ignored_paths(&top, &paths).await;
         if self.dry_run {
             notes.push("nothing was written".to_owned());

@@ -44,6 +44,6 @@ impl InitSettings {
                  use `--build FILE`"
             )));
         };
-        Ok(GeneratedFile { path: BUILD_SCRIPT, text: build.render_script(&self.git_tags) })
+        Ok(GeneratedFile { path: BUILD_SCRIPT.to_owned(), text: build.render_script(&self.git_tags) })
     }
 }

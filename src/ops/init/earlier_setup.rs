@@ -73,8 +73,8 @@ pub(crate) struct EarlierSetup {
     /// The target of another image in the same repository.
     sibling_target: Option<String>,
     pub(super) key: Option<PublicKey>,
-    pub(crate) new_workflow_path: &'static str,
-    pub(super) new_script_path: &'static str,
+    pub(crate) new_workflow_path: String,
+    pub(super) new_script_path: String,
 }
 
 impl EarlierSetup {
@@ -109,37 +109,16 @@ impl EarlierSetup {
 
         let image_name = FlakePackage::from_image_name(image).with_variant(variant);
         let workflow_path = forge.release_workflow_path();
-        let earlier = Self {
+        Ok(Self {
             policy_text: read_checkout_file(top, POLICY_PATH)
                 .map_err(|why| Error::invalid_request(format!("cannot extend `{POLICY_PATH}`: {why}")))?,
             workflow: read_checkout_file(top, workflow_path).unwrap_or_default(),
             quorum: quorums.max().unwrap_or(1),
             sibling_target: sibling.and_then(|rule| rule.targets.first().cloned()),
             key: builder.unrevoked_keys().last().cloned(),
-            // The paths are leaked, because the released type of a generated file has a static path.
-            new_workflow_path: workflow_path.replace(".yml", &format!("-{}.yml", image_name.as_str())).leak(),
-            new_script_path: format!("{BUILD_SCRIPT}-of-{}", image_name.as_str()).leak(),
-        };
-
-        if variant.is_some()
-            && earlier.classify_workflow() == ExistingWorkflows::Older
-            && matches!(forge, Forge::GitHub | Forge::GitLab)
-        {
-            return Err(Error::invalid_request(format!(
-                "a variant needs the jobs of quorate 0.4.0, and `{workflow_path}` is older"
-            ))
-            .hint(
-                "update the commit or the copies that it uses, and add the input `allow-pending: false` \
-                 next to `policy`",
-            ));
-        }
-        Ok(earlier)
-    }
-
-    pub(super) fn adopts_previous(&self) -> bool {
-        let lines = self.workflow.lines().filter_map(|line| line.split_once(':'));
-        let mut values = lines.filter(|(key, _)| matches!(key.trim(), "adopt" | "QUORATE_ADOPT"));
-        values.any(|(_, value)| value.contains("previous"))
+            new_workflow_path: workflow_path.replace(".yml", &format!("-{}.yml", image_name.as_str())),
+            new_script_path: format!("{BUILD_SCRIPT}-of-{}", image_name.as_str()),
+        })
     }
 
     pub(super) fn classify_workflow(&self) -> ExistingWorkflows {
@@ -147,8 +126,6 @@ impl EarlierSetup {
 
         if has_line("allow-pending: true") || self.workflow.contains("late-votes is-pending") {
             ExistingWorkflows::AllowsPending
-        } else if !self.workflow.contains("allow-pending") && !self.workflow.contains("late-votes") {
-            ExistingWorkflows::Older
         } else if has_line("schedule:") {
             ExistingWorkflows::Scheduled
         } else {
@@ -193,14 +170,7 @@ impl EarlierSetup {
             .map_err(|error| {
                 Error::invalid_request(format!("cannot add the image to `{POLICY_PATH}`")).caused_by(error)
             })?;
-        Ok(GeneratedFile { path: POLICY_PATH, text })
-    }
-
-    /// Removes the input that workflows of an older version would refuse.
-    pub(super) fn adapt_workflow(&self, workflow: &mut GeneratedFile) {
-        if !self.workflow.contains("tag-with-ref") {
-            workflow.text = workflow.text.replace("      tag-with-ref: true\n", "");
-        }
+        Ok(GeneratedFile { path: POLICY_PATH.to_owned(), text })
     }
 
     /// The fields in which the new rule differs from an earlier rule for its repository. A field of a tag rule is `tag.NAME`.

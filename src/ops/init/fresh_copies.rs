@@ -19,7 +19,7 @@ pub(crate) struct FreshCopies {
 /// The forges for which a checkout has copies. Gitea has the same copies as Forgejo.
 pub(crate) fn list_forges_with_copies(top: &Path) -> Vec<Forge> {
     let has_copies = |forge: &Forge| {
-        ci_file_copies(*forge, None).iter().any(|file| read_old_copy(top, file.path).is_some())
+        ci_file_copies(*forge, None).iter().any(|file| read_old_copy(top, &file.path).is_some())
     };
     [Forge::GitHub, Forge::GitLab, Forge::Forgejo].into_iter().filter(has_copies).collect()
 }
@@ -34,13 +34,13 @@ impl FreshCopies {
 
         let mut copies = Self { replaced: Vec::new(), added: Vec::new() };
         for file in forges.iter().flat_map(|forge| ci_file_copies(*forge, archives.as_deref())) {
-            match read_old_copy(top, file.path) {
+            match read_old_copy(top, &file.path) {
                 Some(old) if downloads_program(&old) && !downloads_program(&file.text) => {
-                    return Err(lost_download_error(file.path));
+                    return Err(lost_download_error(&file.path));
                 }
                 Some(_) => copies.replaced.push(file),
                 None => {
-                    check_can_create(top, Path::new(file.path)).map_err(|error| {
+                    check_can_create(top, Path::new(&file.path)).map_err(|error| {
                         error.hint("nothing was written. `init` only replaces its own copies, and follows no link: move it away")
                     })?;
                     copies.added.push(file);

@@ -41,11 +41,11 @@ pub(crate) fn check_can_create(checkout_root: &Path, path: &Path) -> Result<(), 
 /// When a file exists or cannot be written. Then no file is left.
 pub(crate) fn create_all_or_none(checkout_root: &Path, new_files: &[GeneratedFile]) -> Result<(), Error> {
     for file in new_files {
-        check_can_create(checkout_root, Path::new(file.path))?;
+        check_can_create(checkout_root, Path::new(&file.path))?;
     }
 
     for (written_count, file) in new_files.iter().enumerate() {
-        let destination = checkout_root.join(file.path);
+        let destination = checkout_root.join(&file.path);
         let folder_created = destination
             .parent()
             .filter(|folder| !folder.as_os_str().is_empty())
@@ -57,7 +57,7 @@ pub(crate) fn create_all_or_none(checkout_root: &Path, new_files: &[GeneratedFil
             // it.
             let incomplete_count = usize::from(error.kind() != AlreadyExists);
             for written in new_files.iter().take(written_count + incomplete_count) {
-                let _ = fs::remove_file(checkout_root.join(written.path));
+                let _ = fs::remove_file(checkout_root.join(&written.path));
             }
             return Err(unwritable_error(&destination, error));
         }

@@ -104,13 +104,13 @@ pub(crate) fn ci_file_copies(forge: Forge, archives: Option<&str>) -> Vec<Genera
     };
 
     let archives = format!("released_archives='{}'", archives.unwrap_or_default());
-    let copy = |&(path, text): &(&'static str, &str)| {
+    let copy = |&(path, text): &(&str, &str)| {
         let text = text
             .replace(".github/actions/", folder)
             .replace("released_archives=''", &archives)
             // A project does not have the source of quorate.
             .replace("SOURCE: ${{ github.action_path }}/../../..", "SOURCE: \"\"");
-        GeneratedFile { path, text }
+        GeneratedFile { path: path.to_owned(), text }
     };
     files.iter().map(copy).collect()
 }

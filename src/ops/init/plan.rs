@@ -4,16 +4,17 @@ use std::path::Path;
 
 use quorate_clients::registry::Registry;
 use quorate_init::{
-    BuildChoice, BuildMethod, FlakePackage, Forge, GeneratedFile, LatestTagState, OptionalProjectSettings,
-    POLICY_PATH, ProjectSettings, RequiredSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, have_same_name,
-    list_flake_builds,
+    BasicSettings, BuildChoice, BuildMethod, FlakePackage, Forge, GeneratedFile, LatestTagState, POLICY_PATH,
+    ProjectSettings, SIGNING_CONFIG_PATH, TRUSTED_ROOT_PATH, have_same_name, list_flake_builds,
 };
 use quorate_rebuild::committed_files::list_tracked_links;
 use quorate_report::init::{DerivedSettingRow, ForgeChanges, InitAdvice, InitCommand, InitReport, InitRun};
 use quorate_system::ci::git;
 use quorate_system::files;
 use quorate_types::error::Error;
+use quorate_types::oci::Digest;
 use quorate_verify::policy::Policy;
+use quorate_verify::policy::plan::adoption::AdoptedImage;
 
 use super::builder_key::CiBuilderKey;
 use super::detect::DetectedProject;
@@ -73,29 +74,26 @@ impl InitPlan {
     ) -> Result<Self, Error> {
         let new_key = request.prepare_new_key(forge, &detected)?;
         let project = build_project(request, forge, &detected, &settings, new_key.as_ref(), origin)?;
-        // The jobs of a further image use the program of the first image, which may be too old for `previous`.
-        let knows_previous = request.earlier.as_ref().is_none_or(EarlierSetup::adopts_previous);
-        let adopts_previous = match (registry, settings.latest) {
-            (Some(registry), LatestTagState::PointsTo(latest)) if knows_previous => {
-                Box::pin(is_previous_release(registry, &project, latest)).await == Some(true)
+        let adopted_image = match settings.latest {
+            LatestTagState::PointsTo(latest) => {
+                Some(Box::pin(name_adopted_image(registry, &project, latest)).await)
             }
-            _ => false,
+            _ => None,
         };
-        let project = project.with_previous_adopted(adopts_previous);
+        let project = project.with_adopted_image(adopted_image);
 
         let top = &detected.checkout.top;
-        let [mut policy, mut workflow] = plan_project_files(&project)?;
+        let [mut policy, workflow] = plan_project_files(&project)?;
         let mut further_steps = Vec::new();
         if let Some(earlier) = &request.earlier {
             policy = earlier.extend_policy(top, &project)?;
-            earlier.adapt_workflow(&mut workflow);
             further_steps = earlier.list_steps(&project);
         }
 
         let mut own_files = vec![policy, workflow];
         if let BuildMethod::Dockerfile(build) = &settings.build.value {
             own_files.push(GeneratedFile {
-                path: request.script_path(),
+                path: request.script_path().to_owned(),
                 text: build.render_script(project.git_tags()),
             });
         }
@@ -107,7 +105,7 @@ impl InitPlan {
 
         let extends_policy = request.earlier.is_some();
         copies.retain(|file| {
-            if extends_policy { files::is_absent(&top.join(file.path)) } else { !is_in_checkout(top, file) }
+            if extends_policy { files::is_absent(&top.join(&file.path)) } else { !is_in_checkout(top, file) }
         });
 
         if forge == Forge::GitHub && project.has_workflow_copies() {
@@ -123,7 +121,7 @@ impl InitPlan {
 
         let other_builds =
             if extends_policy { Vec::new() } else { list_other_builds(&detected, &settings, &project) };
-        let paths: Vec<&str> = own_files.iter().chain(&copies).map(|file| file.path).collect();
+        let paths: Vec<&str> = own_files.iter().chain(&copies).map(|file| file.path.as_str()).collect();
         let ignored_files = git::list_ignored_paths(top, &paths).await;
 
         Ok(Self {
@@ -153,7 +151,7 @@ impl InitPlan {
             self.list_files().into_iter().partition(|file| self.extends_policy && file.path == POLICY_PATH);
         create_all_or_none(top, &new)?;
         for GeneratedFile { path, text } in changed {
-            files::write_file(&top.join(path), text.as_bytes()).map_err(|error| {
+            files::write_file(&top.join(&path), text.as_bytes()).map_err(|error| {
                 Error::invalid_request(format!("cannot write `{path}`"))
                     .caused_by(error)
                     .hint("remove the new files, and run `init` again")
@@ -216,6 +214,20 @@ impl InitPlan {
     }
 }
 
+/// The value of `--adopt` for the image that `latest` points to. Without a registry, that is its digest.
+async fn name_adopted_image(
+    registry: Option<&Registry>,
+    project: &ProjectSettings,
+    latest: Digest,
+) -> AdoptedImage {
+    match registry {
+        Some(registry) if is_previous_release(registry, project, latest).await == Some(true) => {
+            AdoptedImage::Previous
+        }
+        _ => AdoptedImage::Digest(latest),
+    }
+}
+
 fn build_project(
     request: &InitRequest,
     forge: Forge,
@@ -241,27 +253,29 @@ fn build_project(
     let uses_file = |path| {
         sigstore.has_file(path) || request.earlier.as_ref().is_some_and(|earlier| earlier.uses_file(path))
     };
-    let extras = OptionalProjectSettings {
-        build: settings.build.value.command(request.script_path()),
-        adopt: if let LatestTagState::PointsTo(digest) = settings.latest { Some(digest) } else { None },
-        trusted_root: uses_file(TRUSTED_ROOT_PATH),
-        signing_config: uses_file(SIGNING_CONFIG_PATH),
+    let basics = BasicSettings {
+        forge,
+        home: home.clone(),
+        image,
+        systems,
+        package,
+        flake_outputs,
+        workflow_source: request.workflow_source.clone().or_else(|| origin.workflows.clone()),
         key: new_key.map(|key| &key.public).or(request.public_key.as_ref()).cloned(),
         job_image: request.job_image.clone(),
+        build: settings.build.value.command(request.script_path()),
     };
-
-    let pieces = request.workflow_source.clone().or_else(|| origin.workflows.clone());
-    let required = RequiredSettings { forge, home: home.clone(), image, systems, package, flake_outputs };
-    let project = ProjectSettings::from_required_settings(required, pieces, extras)
-        .map_err(|why| settings.explain_refusal(why))?;
+    let project = ProjectSettings::new(basics).map_err(|why| settings.explain_refusal(why))?;
 
     let workflow_path =
-        request.earlier.as_ref().map_or(forge.release_workflow_path(), |earlier| earlier.new_workflow_path);
+        request.earlier.as_ref().map_or(forge.release_workflow_path(), |earlier| &earlier.new_workflow_path);
     Ok(project
         .with_git_tags(settings.git_tags.clone())
         .with_program_source(origin.source.clone())
         .with_branch(settings.branch.value.clone())
-        .with_workflow_path(workflow_path)
+        .with_workflow_path(workflow_path.to_owned())
+        .with_trusted_root(uses_file(TRUSTED_ROOT_PATH))
+        .with_signing_config(uses_file(SIGNING_CONFIG_PATH))
         .with_variant(request.variant.clone(), settings.latest_tag.clone())
         .with_description(settings.description.clone())
         .with_existing_workflows(
@@ -330,7 +344,7 @@ pub(crate) fn require_files_absent(top: &Path, paths: &[&str]) -> Result<(), Err
 }
 
 fn is_in_checkout(top: &Path, file: &GeneratedFile) -> bool {
-    files::read_file(&top.join(file.path)).is_ok_and(|bytes| bytes == file.text.as_bytes())
+    files::read_file(&top.join(&file.path)).is_ok_and(|bytes| bytes == file.text.as_bytes())
 }
 
 /// GitHub's runner takes the copied actions from an archive of the repository.

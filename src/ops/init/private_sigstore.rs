@@ -74,9 +74,9 @@ impl PrivateSigstore {
             None => true,
         };
 
-        let mut files = vec![GeneratedFile { path: TRUSTED_ROOT_PATH, text: root }];
+        let mut files = vec![GeneratedFile { path: TRUSTED_ROOT_PATH.to_owned(), text: root }];
         if let Some(text) = services {
-            files.push(GeneratedFile { path: SIGNING_CONFIG_PATH, text });
+            files.push(GeneratedFile { path: SIGNING_CONFIG_PATH.to_owned(), text });
         }
 
         Ok(Some(Self { files, has_authority }))

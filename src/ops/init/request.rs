@@ -218,8 +218,8 @@ impl InitRequest {
     }
 
     /// The path of a new build script.
-    pub(super) fn script_path(&self) -> &'static str {
-        self.earlier.as_ref().map_or(BUILD_SCRIPT, |earlier| earlier.new_script_path)
+    pub(super) fn script_path(&self) -> &str {
+        self.earlier.as_ref().map_or(BUILD_SCRIPT, |earlier| &earlier.new_script_path)
     }
 
     /// Without a log, the jobs sign with a key: a certificate would still publish the name of the repository.

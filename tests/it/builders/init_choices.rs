@@ -190,21 +190,14 @@ fn a_variant_has_a_plain_name() {
 }
 
 #[test]
-fn a_further_image_uses_no_input_that_older_workflows_lack() {
+fn a_further_image_has_the_same_jobs_next_to_a_flake() {
     let checkout = project_with(&[("Dockerfile", EMPTY)]);
-    checkout.run(&["init", "--pieces", PIECES]).exits(0);
-    let older = checkout.read(GITHUB_WORKFLOW).replace("allow-pending", "# a").replace("late-votes", "# b");
-    checkout.write(GITHUB_WORKFLOW, &older);
+    checkout.run(&["init", "--pieces", PIECES, "--package", "app-image"]).exits(0);
+    assert!(!checkout.read(GITHUB_WORKFLOW).contains("tag-with-ref"));
 
-    checkout
-        .run(&["init", "--build", "make", "--variant", "cuda"])
-        .exits(2)
-        .fails_with("needs the jobs of quorate 0.4.0");
     checkout.run(&["init", "--build", "make", "--image", "ghcr.io/acme/api"]).exits(0);
     let workflow = checkout.read(".github/workflows/release-images-api.yml");
-    for later in ["allow-pending", "late-votes", "schedule", "      description: '"] {
-        assert!(!workflow.contains(later), "{later}: {workflow}");
-    }
+    assert!(workflow.contains("      tag-with-ref: true\n"), "{workflow}");
 }
 
 #[test]

@@ -155,7 +155,7 @@ fn packages_with_an_architecture_go_to_their_systems() {
         ),
         (
             "gitlab.com",
-            "aarch64-linux, QUORATE_JOB_HOST: x86_64-linux, QUORATE_JOB_OUTPUT: 'packages.x86_64-linux.image-aarch64'",
+            "aarch64-linux, QUORATE_JOB_HOST: x86_64-linux, QUORATE_JOB_OUTPUT: '.#packages.x86_64-linux.image-aarch64'",
         ),
         ("codeberg.org", "'.#packages.x86_64-linux.image-aarch64'\n              system: aarch64-linux"),
     ] {

@@ -91,7 +91,7 @@ impl InitRun<'_> {
         command.set(option, value);
 
         let to_word = |file: &GeneratedFile| {
-            quote_for_shell(&self.checkout_root.join(shorten_copy_path(file.path)).display().to_string())
+            quote_for_shell(&self.checkout_root.join(shorten_copy_path(&file.path)).display().to_string())
         };
         let mut paths: Vec<String> = self.written_files.iter().map(to_word).collect();
         paths.dedup();

@@ -57,7 +57,7 @@ json_types! {
 pub fn render_init_json(top: &Path, files: &[GeneratedFile], is_written: bool) -> Value {
     let files = files
         .iter()
-        .map(|file| FileJson { file: top.join(file.path).display().to_string(), text: &file.text });
+        .map(|file| FileJson { file: top.join(&file.path).display().to_string(), text: &file.text });
     let outcome = if is_written { "written" } else { "planned" };
     to_json_document(MEDIA_TYPE, InitJson { outcome, files: files.collect() })
 }
@@ -91,7 +91,7 @@ impl RenderReport for InitReport {
             return String::new();
         }
 
-        let mut paths: Vec<&str> = self.files.iter().map(|file| shorten_copy_path(file.path)).collect();
+        let mut paths: Vec<&str> = self.files.iter().map(|file| shorten_copy_path(&file.path)).collect();
         paths.dedup();
         paths
             .iter()
