@@ -29,7 +29,7 @@ const RULES_WITH_V: &str = r#"tag = [
 /// A name, the tag rules of the project, and the test.
 type Scenario = (&'static str, &'static str, fn(&mut PublishedProject));
 
-const SCENARIOS: [Scenario; 16] = [
+const SCENARIOS: [Scenario; 15] = [
     ("only_approved_releases_reach_the_public_tags", VERSION_RULES, play_eleven_steps),
     ("an_idle_run_is_cheap", VERSION_RULES, count_idle_requests),
     ("a_company_copies_a_project_with_old_versions", VERSION_RULES, copy_foreign_project),
