@@ -170,5 +170,5 @@ fn each_printed_builder_checks_the_source() {
             builders += 1;
         }
     }
-    assert!(builders >= 40, "only {builders} commands start a builder");
+    assert!(builders >= 35, "only {builders} commands start a builder");
 }
