@@ -1000,7 +1000,8 @@ fn build_program_once(act: &Path) {
     // A build has left a program named `quorate` on the machine. The job must not use it.
     let left = checkout.path("left");
     fs::create_dir(&left).unwrap();
-    fs::write(left.join("quorate"), "#!/bin/sh\necho planted\n").unwrap();
+    let planted = concat!("#!/bin/sh\necho quorate ", env!("CARGO_PKG_VERSION"), " planted\n");
+    fs::write(left.join("quorate"), planted).unwrap();
     fs::set_permissions(left.join("quorate"), fs::Permissions::from_mode(0o755)).unwrap();
     checkout.left = Some(left);
     let found = "/quorate/bin/quorate\n";
