@@ -120,11 +120,9 @@ impl PodSelectionArgs {
             KubernetesLogin::from_kubeconfig_or_pod(self.kubeconfig.as_deref(), self.context.as_deref())
                 .await
                 .map_err(|error| {
-                    let hint = error.hint_text().unwrap_or("check the kubeconfig");
-                    let hint = format!(
-                        "to check manifests, name their files, or `-` for a pipe. To check a cluster: {hint}"
-                    );
-                    error.hint(hint)
+                    error.or_hint("check the kubeconfig").add_hint(
+                        "to check manifests instead of a cluster, name their files, or `-` for a pipe",
+                    )
                 })?;
 
         ClusterPods::list(login, &NamespaceFilter { selected, left_out }).await
@@ -655,13 +653,12 @@ fn to_audit_error(
     let message = format!("{count} of {} images did not pass", audit.images.len());
 
     if let AdmissionDecision::Undecided(kind) = worst.answer {
+        let error = Error::new(kind, message)
+            .hint("the output has the error of each image; the other results are valid");
         let remedy = audit.judged.iter().find_map(|(image, result)| {
-            Some(format!(". For `{image}`: {}", result.as_ref().err()?.hint_text()?))
+            Some(format!("for `{image}`: {}", result.as_ref().err()?.hint_text()?))
         });
-        return Some(Error::new(kind, message).hint(format!(
-            "the output has the error of each image; the other results are valid{}",
-            remedy.unwrap_or_default()
-        )));
+        return Some(remedy.into_iter().fold(error, Error::add_hint));
     }
 
     let mut steps = Vec::new();

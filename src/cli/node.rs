@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use jiff::SignedDuration;
-use quorate_admission::admit::{AdmissionGuard, ImageDecision};
+use quorate_admission::admit::{AdmissionGuard, decide_without_votes, to_failed_decision};
 use quorate_admission::containerd::{self, ContainerdHostProbe};
 use quorate_admission::policies::{
     ClusterFile, ClusterPolicies, PolicySettings, ProjectReader, check_local_roots, hash_policies,
@@ -18,6 +18,7 @@ use quorate_clients::credentials::Credentials;
 use quorate_clients::registry::Registry;
 use quorate_clients::sigstore::trust::TrustedRootLocation;
 use quorate_cluster::containerd::ContainerdConfig;
+use quorate_cluster::review::ImageDecision;
 use quorate_cluster::{AdmissionDecision, EnforcementMode, ImageCoverage, ImagePull, find_image_coverage};
 use quorate_report::node::{NodeCheckReport, NodeVerifyReport, is_pull_allowed};
 use quorate_system::{clock, files};
@@ -313,8 +314,8 @@ impl NodeVerifyArgs {
         // The usual next step for an invalid request blames the image, but a setting or folder of the node can cause it.
         let invalid = judged.as_ref().err().filter(|error| error.kind() == ErrorKind::Request);
         let next_step = invalid.and_then(Error::hint_text).map(str::to_owned);
-        let ImageDecision { decision: answer, reason, uses_kept_votes } =
-            judged.unwrap_or_else(|error| ImageDecision::from_error(&error));
+        let ImageDecision { answer, reason, uses_kept_votes } =
+            judged.unwrap_or_else(|error| to_failed_decision(&error));
         // If the name in the Pod has a digest, the argument has two, which `verify` does not accept.
         let next_step =
             next_step.or_else(|| answer.hint_text(&self.parse_pulled_image().ok()?.to_full_name()));
@@ -355,8 +356,7 @@ impl NodeVerifyArgs {
         };
 
         // A new node has no trusted root, and needs its exempt images even while Sigstore is down.
-        if let Some(answer) =
-            ImageDecision::without_votes(&settings.policy, settings.cluster.as_ref(), &pulled.image)
+        if let Some(answer) = decide_without_votes(&settings.policy, settings.cluster.as_ref(), &pulled.image)
         {
             return Ok(answer);
         }

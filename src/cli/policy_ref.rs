@@ -61,7 +61,9 @@ impl PolicyRefArg {
         refuse_policy_url(path, &session.typed)?;
         let Some(selected) = self.select_commit(session).await? else { return session.read_policy(path) };
 
-        Box::pin(selected.read_and_announce_policy(path, session)).await
+        let policy = Box::pin(selected.read_and_announce_policy(path, session)).await?;
+        session.print_policy_warnings(&policy);
+        Ok(policy)
     }
 
     /// Reads the policy with its files, and prints nothing. `None` without these options.

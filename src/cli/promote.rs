@@ -12,7 +12,7 @@ use clap::builder::{BoolishValueParser, NonEmptyStringValueParser};
 use quorate_clients::registry::Access;
 use quorate_clients::registry::tag_writer::CandidateTag;
 use quorate_report::printed_command::KEY_PLACEHOLDER;
-use quorate_report::promote::{self as report, PromoteReport, PromotionOutcome, complete_adopt_hint};
+use quorate_report::promote::{self as report, PromoteReport, PromotionOutcome};
 use quorate_system::ci::git;
 use quorate_system::interrupt::Interrupt;
 use quorate_terminal::Printer;
@@ -280,15 +280,26 @@ impl PromoteArgs {
         let warnings = report.list_warnings();
         let mut output =
             to_command_output(report, &policy).with_warnings(branch_warning).with_warnings(warnings);
-        // This run has not planned the moves that the option allows, so it only advises a preview (invariant 36).
-        let promotion = session.typed.without_switch("--dry-run").without_option("--adopt");
-        let with_adopt = |digests: &str| promotion.with_options(&["--adopt", digests, "--dry-run"]);
-        output.error = output.error.map(|error| complete_adopt_hint(error, with_adopt));
+        output.error = output.error.map(|error| complete_missing_option(error, session));
         if let Some(error) = output.error.take_if(|_| is_platform_image) {
             output.error = Some(missing_index.advise_on_platform_tag(error, session).await);
         }
         Ok(Some(output))
     }
+}
+
+/// Advises a whole command instead of an option such as `--adopt`. The git tag of a failed job fixes its workflow, so that
+/// job cannot get the option.
+fn complete_missing_option(error: Error, session: &CommandSession) -> Error {
+    let advise = |name, value: &str| {
+        // This run has not planned the moves that the option allows, so it only advises a preview (invariant 36).
+        let promotion = session.typed.without_switch("--dry-run").without_option(name);
+        let command = promotion.with_options(&[name, value, "--dry-run"])?;
+        Some(format!(
+            "run this in a checkout of the default branch, and then again without `--dry-run`:\n{command}"
+        ))
+    };
+    error.map_hints(|hint| hint.replace_missing_option(advise))
 }
 
 fn to_command_output(report: PromoteReport, policy: &Policy) -> CommandOutput {

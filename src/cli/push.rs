@@ -308,6 +308,10 @@ fn to_push_error(pushed: &PushedImage) -> Option<Error> {
         format!("the image could not be pushed to {} of {} repositories", failed.len(), pushed.targets.len());
     let error = Error::new(first.kind(), message);
     let causes = first.to_string_with_causes();
-    let hint = first.hint_text().unwrap_or("run the same command again: it continues with the missing parts");
-    Some(error.caused_by(causes).hint(hint))
+    Some(
+        error
+            .caused_by(causes)
+            .add_hints_of(first)
+            .or_hint("run the same command again: it continues with the missing parts"),
+    )
 }

@@ -12,13 +12,12 @@ use quorate_system::ci::default_branch::{find_later_policy_of_upstream, find_unp
 use quorate_system::ci::named_commit::{NamedCommit, format_commit_date, to_git_error};
 use quorate_system::ci::remote_branch::{FetchedCommit, RemoteBranch};
 use quorate_system::files;
+use quorate_system::messages::Messages;
 use quorate_types::error::Error;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::Policy;
 use tokio::sync::OnceCell;
-
-use super::session::CommandSession;
 
 /// The commit of `--policy-ref` or `--fetch-policy`.
 pub(super) struct SelectedCommit {
@@ -70,23 +69,22 @@ impl SelectedCommit {
     pub(super) async fn read_and_announce_policy(
         &self,
         path: &Path,
-        session: &CommandSession,
+        messages: &impl Messages,
     ) -> Result<Policy, Error> {
         let name = &self.name;
-        for warning in Box::pin(self.list_later_branches(path, session)).await {
-            session.warn(&warning);
+        for warning in Box::pin(self.list_later_branches(path, messages)).await {
+            messages.warn(&warning);
         }
 
         let PolicyWithFiles { policy, text, .. } = read_committed_policy(self.files(), path).await?;
         if Box::pin(has_uncommitted_policy(&self.checkout, path, &text)).await {
-            session.warn(&to_printable_line(&format!(
+            messages.warn(&to_printable_line(&format!(
                 "`{}` has changes that are not committed. They do not apply until `{name}` has them",
                 path.display()
             )));
         }
 
-        self.announce(&format!("the policy `{}`", path.display()), session).await?;
-        session.print_policy_warnings(&policy);
+        self.announce(&format!("the policy `{}`", path.display()), messages).await?;
         Ok(policy)
     }
 
@@ -95,25 +93,25 @@ impl SelectedCommit {
         &self,
         folder: &Path,
         policies: &[PathBuf],
-        session: &CommandSession,
+        messages: &impl Messages,
     ) -> Result<(), Error> {
         let mut warnings = BTreeSet::new();
         for path in policies {
-            warnings.extend(Box::pin(self.list_later_branches(path, session)).await);
+            warnings.extend(Box::pin(self.list_later_branches(path, messages)).await);
         }
         for warning in warnings {
-            session.warn(&warning);
+            messages.warn(&warning);
         }
-        self.announce(&format!("the policies in `{}`", folder.display()), session).await
+        self.announce(&format!("the policies in `{}`", folder.display()), messages).await
     }
 
-    async fn announce(&self, files: &str, session: &CommandSession) -> Result<(), Error> {
+    async fn announce(&self, files: &str, messages: &impl Messages) -> Result<(), Error> {
         let date = match &self.fetched {
             Some(fetched) => format_commit_date(fetched.committer_time),
             None => self.named.read_date().await?,
         };
         let branch = if self.named.git_ref.is_some() { format!("`{}`, ", self.name) } else { String::new() };
-        session.print_note(&to_printable_line(&format!(
+        messages.note(&to_printable_line(&format!(
             "using {files} of {branch}commit {:.12} from {date}",
             self.hash().as_str()
         )));
@@ -121,7 +119,7 @@ impl SelectedCommit {
     }
 
     /// A warning for each branch that may have a later policy.
-    async fn list_later_branches(&self, path: &Path, session: &CommandSession) -> Vec<String> {
+    async fn list_later_branches(&self, path: &Path, messages: &impl Messages) -> Vec<String> {
         let mut warnings = Vec::new();
         let name = &self.name;
         let upstream = match &self.fetched {
@@ -144,7 +142,7 @@ impl SelectedCommit {
                 "`{}` has changes to the policy that `{name}` lacks, so they do not apply. Push them, and run the command again",
                 local.short_name
             ))),
-            Err(why) => session.print_note(&to_printable_line(&format!("`{name}` is not compared with its local branch: {why}"))),
+            Err(why) => messages.note(&to_printable_line(&format!("`{name}` is not compared with its local branch: {why}"))),
         }
         warnings
     }
@@ -153,16 +151,16 @@ impl SelectedCommit {
     pub(super) async fn read_root(
         &self,
         path: &Path,
-        session: &CommandSession,
+        messages: &impl Messages,
     ) -> Result<Option<Vec<u8>>, Error> {
-        let read = || Box::pin(self.read_and_announce_root(path, session));
+        let read = || Box::pin(self.read_and_announce_root(path, messages));
         self.root.get_or_try_init(read).await.cloned()
     }
 
     async fn read_and_announce_root(
         &self,
         path: &Path,
-        session: &CommandSession,
+        messages: &impl Messages,
     ) -> Result<Option<Vec<u8>>, Error> {
         let Some(root) = read_committed_root(&self.checkout, self.files(), path).await? else {
             return Ok(None);
@@ -170,7 +168,7 @@ impl SelectedCommit {
 
         // A link to a pipe would block the read.
         if path.is_file() && !files::read_file(path).is_ok_and(|on_disk| on_disk == root) {
-            session.print_note(&to_printable_line(&format!(
+            messages.note(&to_printable_line(&format!(
                 "using `{}` of commit {:.12}, like the policy. The file on the disk differs",
                 path.display(),
                 self.hash().as_str()

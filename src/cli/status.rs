@@ -353,6 +353,9 @@ fn find_failed_read(report: &StatusReport, reads_all: bool) -> Option<Error> {
     let failure =
         report.read_errors().chain(cut_short.filter_map(|status| status.pull_limit.as_ref())).next()?;
 
-    let hint = failure.hint_text().unwrap_or("run the same command again");
-    Some(Error::undecided("the status is incomplete").caused_by(failure.clone()).hint(hint))
+    Some(
+        Error::undecided("the status is incomplete")
+            .wrap(failure.clone())
+            .or_hint("run the same command again"),
+    )
 }

@@ -236,12 +236,9 @@ async fn advise_on_unreleased_tag(
 
 fn add_environment_hint(refusal: Error, policy: &Policy, image: &Reference) -> Error {
     let TagOrDigest::Tag(tag) = &image.target else { return refusal };
-    match (refusal.hint_text(), advise_on_lower_environment(policy, &image.repository, tag)) {
-        (Some(hint), Some(advice)) => {
-            let hint = format!("{hint}. {advice}");
-            refusal.hint(hint)
-        }
-        _ => refusal,
+    match advise_on_lower_environment(policy, &image.repository, tag) {
+        Some(advice) => refusal.add_hint(advice),
+        None => refusal,
     }
 }
 
@@ -269,7 +266,6 @@ fn most_severe_error(results: &[report::ImageVerifyResult]) -> Option<Error> {
     match report::find_most_severe_result(results)? {
         (image, Ok(verified)) => {
             let error = verified.to_refusal_error()?;
-            let hint = error.hint_text().unwrap_or_default().to_owned();
 
             let refused = results.iter().filter(|(_, result)| {
                 result.as_ref().is_ok_and(|verified| verified.verdict.approval().is_none())
@@ -281,7 +277,7 @@ fn most_severe_error(results: &[report::ImageVerifyResult]) -> Option<Error> {
                 format!("; also refused: {}", others.join(", "))
             };
 
-            Some(Error::refusal(format!("{image}: {error}{also}")).hint(hint))
+            Some(Error::refusal(format!("{image}: {error}{also}")).add_hints_of(&error))
         }
         (_, Err(error)) => Some(error.clone()),
     }

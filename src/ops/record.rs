@@ -114,8 +114,9 @@ fn unrecorded_promotion_error(error: Error) -> Error {
         return error;
     }
 
-    let hint = error.hint_text().unwrap_or("fix this error, then promote again").to_owned();
-    Error::undecided("the promotion could not be recorded, so no tag was moved").caused_by(error).hint(hint)
+    Error::undecided("the promotion could not be recorded, so no tag was moved")
+        .wrap(error)
+        .or_hint("fix this error, then promote again")
 }
 
 /// Refuses to sign a record as a builder.

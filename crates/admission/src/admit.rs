@@ -14,7 +14,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use quorate_clients::registry::Registry;
 use quorate_cluster::namespaces::{ModeSet, NamespaceMode};
-use quorate_cluster::review::DecidedImage;
+use quorate_cluster::review::{DecidedImage, ImageDecision};
 use quorate_cluster::{
     AdmissionDecision, ByProject, ClusterSettings, ImagePull, ImageUse, RepositoryAdmission, Workload,
 };
@@ -30,7 +30,7 @@ use quorate_verify::policy::ContractRule;
 use quorate_verify::policy::Policy;
 
 use super::cluster_rules::ClusterRules;
-use super::log_cache::ClusterLogSource;
+use super::log_source::ClusterLogSource;
 use super::requester::{Caller, Requester};
 use super::rules::{AdmissionRules, digest_in};
 use super::used_images::UsedImages;
@@ -39,40 +39,32 @@ use super::vote_cache::{
 };
 use super::vote_folder::VoteFolder;
 
-/// The answer for one image.
-pub struct ImageDecision {
-    pub decision: AdmissionDecision,
-    /// The reason for the answer, in one line. For an approval by kept votes, it is the failure of the registry.
-    pub reason: String,
-    /// Whether the registry cannot be read, so that kept votes decided.
-    pub uses_kept_votes: bool,
+/// The answer for an image that could not be judged.
+pub fn to_failed_decision(error: &Error) -> ImageDecision {
+    let (decision, reason) = answer_from_error(error);
+    ImageDecision { answer: decision, reason, uses_kept_votes: false }
 }
 
-impl ImageDecision {
-    /// The answer for an image that could not be judged.
-    pub fn from_error(error: &Error) -> Self {
-        let (decision, reason) = answer_from_error(error);
-        Self { decision, reason, uses_kept_votes: false }
-    }
+/// The answer for an image that is exempt, or has no rule.
+pub fn decide_without_votes(
+    policy: &Policy,
+    cluster: Option<&ClusterSettings>,
+    image: &Reference,
+) -> Option<ImageDecision> {
+    let admission = RepositoryAdmission { policy, cluster, repository: &image.repository, now: clock::now() };
+    let (decision, reason) = admission.decide_without_votes(digest_in(image))?;
+    Some(new_decision(decision, reason, None))
+}
 
-    /// The answer for an image that is exempt, or has no rule.
-    pub fn without_votes(
-        policy: &Policy,
-        cluster: Option<&ClusterSettings>,
-        image: &Reference,
-    ) -> Option<Self> {
-        let admission =
-            RepositoryAdmission { policy, cluster, repository: &image.repository, now: clock::now() };
-        let (decision, reason) = admission.decide_without_votes(digest_in(image))?;
-        Some(Self::new(decision, reason, None))
+fn new_decision(
+    decision: AdmissionDecision,
+    mut reason: String,
+    access_failure: Option<&Error>,
+) -> ImageDecision {
+    if let (AdmissionDecision::Met(_), Some(failure)) = (decision, access_failure) {
+        reason = failure.to_string_with_causes();
     }
-
-    fn new(decision: AdmissionDecision, mut reason: String, access_failure: Option<&Error>) -> Self {
-        if let (AdmissionDecision::Met(_), Some(failure)) = (decision, access_failure) {
-            reason = failure.to_string_with_causes();
-        }
-        Self { decision, reason, uses_kept_votes: access_failure.is_some() }
-    }
+    ImageDecision { answer: decision, reason, uses_kept_votes: access_failure.is_some() }
 }
 
 /// The answers for the images of one object.
@@ -155,25 +147,20 @@ impl AdmissionGuard {
     ) -> WorkloadDecisions<'a> {
         let rules = self.cluster_rules();
 
-        let decide_use = async |one: &'a ImageUse| match &one.image {
+        let decide_use = async |image_use: &ImageUse| match &image_use.image {
             Ok(image) => {
-                let requested_name = &ImageName::new(image.clone(), &one.written);
+                let requested_name = &ImageName::new(image.clone(), &image_use.written);
                 let request = ImageAdmissionRequest { image, requested_name, requester };
-                let ImageDecision { decision, reason, uses_kept_votes } =
-                    self.decide_image(rules.generation_for(&image.repository), request).await;
-                DecidedImage { one, answer: decision, why: reason, late: uses_kept_votes }
+                self.decide_image(rules.generation_for(&image.repository), request).await
             }
-            Err(error) => DecidedImage {
-                one,
-                answer: AdmissionDecision::Undecided(ErrorKind::Request),
-                why: error.to_string(),
-                late: false,
-            },
+            Err(error) => {
+                new_decision(AdmissionDecision::Undecided(ErrorKind::Request), error.to_string(), None)
+            }
         };
 
         let decide_in_time = async |image_use: &'a ImageUse| {
-            let decided = decide_use(image_use).await;
-            let is_undecided = decided.answer == AdmissionDecision::Undecided(ErrorKind::Undecided);
+            let decided = DecidedImage { image_use, decision: decide_use(image_use).await };
+            let is_undecided = decided.decision.answer == AdmissionDecision::Undecided(ErrorKind::Undecided);
             (decided, (is_undecided && requester.has_timed_out()).then_some(image_use.written.as_str()))
         };
 
@@ -217,7 +204,7 @@ impl AdmissionGuard {
 
         let request = ImageAdmissionRequest { image, requested_name, requester };
         let answer = self.decide_image(&self.generation_for(&image.repository), request).await;
-        self.record_start(requested_name, answer.decision, answer.uses_kept_votes, ModeSet::default()).await;
+        self.record_start(requested_name, answer.answer, answer.uses_kept_votes, ModeSet::default()).await;
         answer
     }
 
@@ -225,10 +212,11 @@ impl AdmissionGuard {
     pub(super) async fn record_pod_start(&self, decisions: &[DecidedImage<'_>], namespace: &str) {
         let rules = self.cluster_rules();
         let mode = NamespaceMode::from(rules.common().enforcement_mode(namespace));
-        for DecidedImage { one: image_use, answer, late, .. } in decisions {
+        for DecidedImage { image_use, decision } in decisions {
+            let ImageDecision { answer, uses_kept_votes, .. } = decision;
             if let Ok(image) = &image_use.image {
                 let name = ImageName::new(image.clone(), &image_use.written);
-                self.record_start(&name, *answer, *late, mode.into()).await;
+                self.record_start(&name, *answer, *uses_kept_votes, mode.into()).await;
 
                 if let (AdmissionDecision::Exempt(Some(digest)), Some(tag)) = (answer, name.resolved_tag()) {
                     self.votes.keep_tag_after_read(
@@ -274,18 +262,18 @@ impl AdmissionGuard {
         let admission = generation.rules.admission_for(&image.repository);
         if let Some((decision, reason)) = admission.decide_without_votes(generation.find_known_digest(image))
         {
-            return ImageDecision::new(decision, reason, None);
+            return new_decision(decision, reason, None);
         }
 
         let answer = match self.votes.find_recent_approval(generation, requested_name, requester.namespace) {
             // A node has resolved the tag itself, perhaps to another digest.
             Some((digest, outage)) if digest_in(image).is_none_or(|pulled| pulled == digest) => {
-                ImageDecision::new(AdmissionDecision::Met(digest), String::new(), outage.as_deref())
+                new_decision(AdmissionDecision::Met(digest), String::new(), outage.as_deref())
             }
             _ => self.fetch_and_decide(generation, request).await,
         };
 
-        if answer.decision.is_allowed() {
+        if answer.answer.is_allowed() {
             self.used_images.record_use(requested_name, ModeSet::default());
         }
         answer
@@ -302,7 +290,7 @@ impl AdmissionGuard {
         if digest_in(image).is_some()
             && let Err(error) = generation.rules.check_can_verify(&image.repository)
         {
-            return ImageDecision::from_error(&error);
+            return to_failed_decision(&error);
         }
 
         // A version in the tag selects the votes that must be found, also if a node has resolved the tag.
@@ -312,14 +300,14 @@ impl AdmissionGuard {
             Ok(ReadOutcome::Votes(votes)) => self.decide_by_votes(generation, request, &votes).await,
             Ok(ReadOutcome::Exempt(digest)) => {
                 let AdmissionRules { policy, cluster, .. } = &*generation.rules;
-                ImageDecision::without_votes(policy, cluster.as_ref(), &image.repository.at_digest(digest))
+                decide_without_votes(policy, cluster.as_ref(), &image.repository.at_digest(digest))
                     .unwrap_or_else(|| {
                         let message =
                             "the exemption of its digest has just ended; the next request may succeed";
-                        ImageDecision::from_error(&Error::undecided(message))
+                        to_failed_decision(&Error::undecided(message))
                     })
             }
-            Err(error) => ImageDecision::from_error(&error),
+            Err(error) => to_failed_decision(&error),
         }
     }
 
@@ -361,7 +349,7 @@ impl AdmissionGuard {
         if votes.access_failure.is_none() {
             self.keep_new_tag(rules, name, &votes.image, decision).await;
         }
-        ImageDecision::new(decision, reason, votes.access_failure.as_deref())
+        new_decision(decision, reason, votes.access_failure.as_deref())
     }
 
     /// Keeps the registry's digest for a tag with which no Pod has started, such as the tag of an idle `CronJob`.

@@ -11,7 +11,7 @@ mod cluster_rules;
 pub mod containerd;
 pub mod install;
 mod kept_proofs;
-mod log_cache;
+mod log_source;
 pub mod metrics;
 mod namespace_share;
 pub mod policies;
@@ -211,7 +211,8 @@ impl AdmissionWebhook {
     ) {
         self.metrics.count_review(path, kind, most_severe_label(decisions), duration);
 
-        let from_kept_votes: u64 = decisions.iter().map(|decided| u64::from(decided.late)).sum();
+        let from_kept_votes: u64 =
+            decisions.iter().map(|decided| u64::from(decided.decision.uses_kept_votes)).sum();
         self.metrics.kept_votes.decisions.inc_by(from_kept_votes);
     }
 
@@ -248,8 +249,8 @@ fn read_option_file(path: &Path) -> Result<Vec<u8>, Error> {
 
 /// The name of the most severe answer.
 fn most_severe_label(decisions: &[DecidedImage<'_>]) -> &'static str {
-    let most_severe = decisions.iter().max_by_key(|decided| decided.answer.severity());
-    most_severe.map_or("met", |decided| decided.answer.as_str())
+    let most_severe = decisions.iter().max_by_key(|decided| decided.decision.answer.severity());
+    most_severe.map_or("met", |decided| decided.decision.answer.as_str())
 }
 
 /// The time available for a response. The caller's limit is in the query (`timeout=10s`), or is

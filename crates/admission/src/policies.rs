@@ -110,12 +110,7 @@ pub fn hash_policies(policies: &ClusterPolicies) -> PolicyDigests {
 }
 
 fn wrap_error(message: String, cause: Error) -> Error {
-    let error = Error::new(cause.kind(), message);
-    match cause.hint_text() {
-        Some(hint) => error.hint(hint),
-        None => error,
-    }
-    .caused_by(cause)
+    Error::new(cause.kind(), message).wrap(cause)
 }
 
 /// The trusted roots from TUF repositories. Each repository is read once, and its failure only concerns its policies.

@@ -163,7 +163,7 @@ impl AdmissionWebhook {
 
         // `/validate` cannot tell these digests from digests that the author of a Pod has written.
         let is_enforced = rules.common().enforcement_mode(&request.namespace) == EnforcementMode::Enforce;
-        if !is_enforced || decisions.iter().all(|decided| decided.answer.is_allowed()) {
+        if !is_enforced || decisions.iter().all(|decided| decided.decision.answer.is_allowed()) {
             self.record_pod_start(request, &decisions).await;
         }
 
@@ -195,7 +195,9 @@ impl AdmissionWebhook {
             self.guard.decide_images(workload, requester).await;
 
         let mut effect = request.effect.clone();
-        for decided in decisions.iter_mut().filter(|decided| unread_images.contains(&*decided.one.written)) {
+        for decided in
+            decisions.iter_mut().filter(|decided| unread_images.contains(&*decided.image_use.written))
+        {
             effect.leave_check_to_pods(decided, |image_use| self.guard.has_known_refusal(image_use));
         }
 
@@ -216,8 +218,8 @@ impl AdmissionWebhook {
 
         let images = decisions.iter().map(|decided| {
             let mut image =
-                json!({ "image": decided.one.written, "answer": decided.answer.as_str(), "detail": decided.why });
-            if let Some(project) = rules.find_project_of(decided.one) {
+                json!({ "image": decided.image_use.written, "answer": decided.decision.answer.as_str(), "detail": decided.decision.reason });
+            if let Some(project) = rules.find_project_of(decided.image_use) {
                 image["project"] = project.into();
             }
             image

@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer};
 use serde_json::{Value, json};
 
 use crate::json_shape::JsonShape;
-use crate::review::DecidedImage;
+use crate::review::{DecidedImage, ImageDecision};
 use crate::{AdmissionDecision, ImageUse, Workload};
 
 /// The kinds of a request and a response.
@@ -84,12 +84,12 @@ impl ProviderRequest {
     /// item.
     pub fn to_response_json(&self, decisions: &[DecidedImage<'_>]) -> Value {
         let is_undecided = |decided: &&DecidedImage<'_>| {
-            matches!(decided.answer, AdmissionDecision::Undecided(ErrorKind::Undecided))
+            matches!(decided.decision.answer, AdmissionDecision::Undecided(ErrorKind::Undecided))
         };
         let undecided = decisions
             .iter()
             .filter(is_undecided)
-            .map(|decided| format!("{}: {}", decided.one.written, describe_error(decided)));
+            .map(|decided| format!("{}: {}", decided.image_use.written, describe_error(decided)));
         let undecided: Vec<String> = undecided.collect();
 
         let response = if undecided.is_empty() {
@@ -103,10 +103,10 @@ impl ProviderRequest {
 
 /// The item of a `ProviderResponse` for one image.
 fn to_item(decided: &DecidedImage<'_>) -> Value {
-    let key = &decided.one.written;
-    match decided.answer {
+    let key = &decided.image_use.written;
+    match decided.decision.answer {
         AdmissionDecision::Met(digest) | AdmissionDecision::Exempt(Some(digest))
-            if decided.one.is_named_by_tag() =>
+            if decided.image_use.is_named_by_tag() =>
         {
             json!({ "key": key, "value": format!("{key}@{digest}") })
         }
@@ -118,9 +118,10 @@ fn to_item(decided: &DecidedImage<'_>) -> Value {
 }
 
 /// Why an image may not run, with the next step.
-fn describe_error(DecidedImage { one, answer, why, .. }: &DecidedImage<'_>) -> String {
-    let next = answer.hint_text(&one.written).map(|next| format!("; next: {next}")).unwrap_or_default();
-    truncate_explanation(to_printable_line(&format!("{why}{next}")))
+fn describe_error(DecidedImage { image_use, decision }: &DecidedImage<'_>) -> String {
+    let ImageDecision { answer, reason, .. } = decision;
+    let next = answer.hint_text(&image_use.written).map(|next| format!("; next: {next}")).unwrap_or_default();
+    truncate_explanation(to_printable_line(&format!("{reason}{next}")))
 }
 
 #[cfg(test)]
@@ -148,9 +149,8 @@ mod tests {
             AdmissionDecision::Refused(digest),
         ];
         let answered = parsed.images.uses.iter().zip(answers);
-        let answered: Vec<_> = answered
-            .map(|(one, answer)| DecidedImage { one, answer, why: "because\nof".to_owned(), late: false })
-            .collect();
+        let answered: Vec<_> =
+            answered.map(|(image_use, answer)| DecidedImage::new(image_use, answer, "because\nof")).collect();
         let response = parsed.to_response_json(&answered);
         assert_eq!(
             (&response["kind"], &response["response"]["idempotent"]),
@@ -173,7 +173,7 @@ mod tests {
             let answers = [AdmissionDecision::Met(digest), AdmissionDecision::Undecided(kind)];
             let answered = parsed.images.uses.iter().zip(answers);
             let answered: Vec<_> = answered
-                .map(|(one, answer)| DecidedImage { one, answer, why: "not read".to_owned(), late: false })
+                .map(|(image_use, answer)| DecidedImage::new(image_use, answer, "not read"))
                 .collect();
             parsed.to_response_json(&answered)["response"].clone()
         };

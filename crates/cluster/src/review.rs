@@ -10,7 +10,7 @@ use serde::de::DeserializeSeed as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::Value;
 
-pub use self::response::{AdmissionResponse, DecidedImage};
+pub use self::response::{AdmissionResponse, DecidedImage, ImageDecision};
 use crate::document::DocumentNode;
 use crate::json_shape::JsonShape::{self, Fields, Text};
 use crate::object::parse_workload;
@@ -445,12 +445,7 @@ mod tests {
             Some("auto" | "redis") => AdmissionDecision::Uncovered,
             _ => AdmissionDecision::Undecided(ErrorKind::Request),
         };
-        let all = workload.uses.iter().map(|one| DecidedImage {
-            one,
-            answer: answer(&one.written),
-            why: "why".to_owned(),
-            late: false,
-        });
+        let all = workload.uses.iter().map(|one| DecidedImage::new(one, answer(&one.written), "why"));
         let all: Vec<_> = all.collect();
         let response = AdmissionResponse::for_validation(EnforcementMode::Enforce, &effect, digest, &all);
         (response.refused, response.warnings.len())
@@ -596,9 +591,7 @@ mod tests {
         ];
         let answered = |count: usize| -> Vec<DecidedImage<'_>> {
             let pairs = workload.uses.iter().zip(answers).take(count);
-            pairs
-                .map(|(one, answer)| DecidedImage { one, answer, why: "because\nof".to_owned(), late: false })
-                .collect()
+            pairs.map(|(one, answer)| DecidedImage::new(one, answer, "because\nof")).collect()
         };
         let validate = |mode, effect: &AdmissionEffect, count| {
             AdmissionResponse::for_validation(mode, effect, digest, &answered(count))
@@ -636,14 +629,7 @@ mod tests {
                 .is_none()
         );
         // An exemption for one digest does not cover the tag, which can move.
-        let exempt = |digest| {
-            [DecidedImage {
-                one: &workload.uses[0],
-                answer: AdmissionDecision::Exempt(digest),
-                why: String::new(),
-                late: false,
-            }]
-        };
+        let exempt = |digest| [DecidedImage::new(&workload.uses[0], AdmissionDecision::Exempt(digest), "")];
         let refused = |digest| {
             AdmissionResponse::for_validation(
                 EnforcementMode::Enforce,
@@ -669,7 +655,7 @@ mod tests {
         let workload = parse_workload("Pod", &object).unwrap();
         let warn = |mode, effect: &AdmissionEffect, answers: &[AdmissionDecision], why: &str| {
             let one = &workload.uses[0];
-            let decide = |&answer| DecidedImage { one, answer, why: why.to_owned(), late: false };
+            let decide = |&answer| DecidedImage::new(one, answer, why);
             let decisions: Vec<_> = answers.iter().map(decide).collect();
             AdmissionResponse::for_validation(mode, effect, digest, &decisions).warnings
         };
@@ -703,11 +689,7 @@ mod tests {
         let workload =
             parse_workload("Pod", &serde_json::from_value::<DocumentNode>(object).unwrap()).unwrap();
         let answer = AdmissionDecision::Undecided(ErrorKind::Undecided);
-        let all: Vec<_> = workload
-            .uses
-            .iter()
-            .map(|one| DecidedImage { one, answer, why: String::new(), late: false })
-            .collect();
+        let all: Vec<_> = workload.uses.iter().map(|one| DecidedImage::new(one, answer, "")).collect();
         let warnings =
             AdmissionResponse::for_validation(EnforcementMode::Warn, POD_EFFECT, Digest::of(b""), &all)
                 .warnings;

@@ -541,11 +541,8 @@ impl<'a> JudgingContext<'a> {
             }
             // GHCR denies anonymous reads of an absent repository (bytecodealliance/wasm-pkg-tools#40).
             Err(error) if is_denied(&error) => {
-                let login = error.hint_text().unwrap_or_default();
-                let hint = format!(
-                    "`{repository}` is private, or its builder has not voted yet; to read a private repository: {login}"
-                );
-                Err(error.hint(hint))
+                let situation = format!("`{repository}` is private, or its builder has not voted yet");
+                Err(error.clone().hint(situation).add_hints_of(&error))
             }
             collected => collected,
         }

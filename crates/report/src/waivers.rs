@@ -36,12 +36,11 @@ pub fn add_waivers_to_hint(error: Error, verdict: &Verdict, now: Timestamp) -> E
         return error;
     }
 
-    let hint = error.hint_text().unwrap_or_default().to_owned();
     let advice = remind_of_changed_policy(
-        "Waive only a statement that is a mistake. Write your own `reason`, and set\n\
+        "waive only a statement that is a mistake. Write your own `reason`, and set\n\
          `until` to a date when the release is out of service",
     );
-    error.hint(format!("{hint}\n{advice}:{waivers}"))
+    error.add_hint(format!("{advice}:{waivers}"))
 }
 
 /// The statements of a builder that block the release. Of conflicting votes, the result of the other builders stays.

@@ -179,7 +179,7 @@ impl Printer {
         }
     }
 
-    /// Prints an error, its causes and the hint.
+    /// Prints an error, its causes and its hints.
     pub fn print_error(&self, error: &Error) {
         let label =
             TextStyle { color: self.color_stderr }.apply(AnsiColor::Red.on_default().bold(), "error:");
@@ -189,8 +189,12 @@ impl Printer {
         for cause in error.causes() {
             let _ = write!(text, "\n  caused by: {}", wrap_after("  caused by: ", &cause));
         }
-        if let Some(hint) = error.hint_text() {
-            let _ = write!(text, "\n\nhint: {}", wrap_after("hint: ", hint));
+        let hints = error.hints();
+        if !hints.is_empty() {
+            text.push('\n');
+        }
+        for hint in hints {
+            let _ = write!(text, "\nhint: {}", wrap_after("hint: ", &hint.to_string()));
         }
 
         write_stderr(&self.neutralize_in_ci(&text));

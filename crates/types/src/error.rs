@@ -4,6 +4,7 @@ use std::error::Error as StdError;
 use std::fmt;
 use std::sync::Arc;
 
+use crate::hint::Hint;
 use crate::printed_command::{PrintedCommand, UserOptions};
 use crate::reason::ErrorCode;
 use crate::url_login::remove_logins_from_text;
@@ -13,18 +14,18 @@ const TOO_MANY_OPEN_FILES: &str = "(os error 24)";
 const OPEN_FILES_HINT: &str = "raise the limit of open files, for example with `ulimit -n 10240`. A container has \
     `--ulimit nofile=10240`, and a systemd unit has `LimitNOFILE=10240`";
 
-/// An error with its causes and a hint. A refusal is an error too, next to its report.
+/// An error with its causes and hints. A refusal is an error too, next to its report.
 ///
-/// Its message, hint and [causes](Self::causes) have no login of a URL, so each format can print them.
+/// Its message, hints and [causes](Self::causes) have no login of a URL, so each format can print them.
 #[derive(Debug, Clone)]
 pub struct Error {
     kind: ErrorKind,
     message: String,
     /// Clones share the cause, so it keeps its type.
     source: Option<Arc<dyn StdError + Send + Sync>>,
-    hint: Option<String>,
-    /// The command in the hint, until it has the options of the user.
-    command: Option<Box<PrintedCommand>>,
+    hints: Vec<Hint>,
+    /// The text of `hints`, which [`Self::hint_text`] lends.
+    joined_hints: String,
     condition: Option<ErrorCondition>,
     code: Option<ErrorCode>,
     is_awaitable: bool,
@@ -57,8 +58,8 @@ impl Error {
             kind,
             message: remove_logins_from_text(&message.into()),
             source: None,
-            hint: None,
-            command: None,
+            hints: Vec::new(),
+            joined_hints: String::new(),
             condition: None,
             code: None,
             is_awaitable: false,
@@ -104,33 +105,67 @@ impl Error {
         self
     }
 
-    /// Adds a hint: what to do next.
+    /// Sets the hint: what to do next. It replaces earlier hints.
     #[must_use]
-    pub fn hint(mut self, hint: impl Into<String>) -> Self {
-        self.hint = Some(remove_logins_from_text(&hint.into()));
-        self
+    pub fn hint(self, hint: impl Into<String>) -> Self {
+        self.with_hints(vec![hint.into().into()])
     }
 
-    /// Adds a hint that ends with a command.
+    /// Sets a hint that ends with a command.
     #[doc(hidden)]
     #[must_use]
     pub fn hint_with_command(self, start: &str, command: PrintedCommand) -> Self {
-        let error = self.hint(format!("{start}{command}"));
-        Self { command: Some(Box::new(command)), ..error }
+        self.with_hints(vec![Hint::with_command(start, command)])
     }
 
-    /// Gives the command in the hint the options of the user. Callers may have added lines around it.
+    /// Adds a hint after the earlier ones.
     #[doc(hidden)]
     #[must_use]
-    pub fn with_user_options(mut self, options: &UserOptions) -> Self {
-        if let (Some(command), Some(hint)) = (self.command.take(), &self.hint)
-            && let Some((before, after)) = hint.rsplit_once(&command.to_string())
-            && (after.is_empty() || after.starts_with('\n'))
-        {
-            let hint = format!("{before}{}{after}", options.format(*command));
-            return self.hint(hint);
-        }
-        self
+    pub fn add_hint(mut self, hint: impl Into<Hint>) -> Self {
+        let mut hints = std::mem::take(&mut self.hints);
+        hints.push(hint.into());
+        self.with_hints(hints)
+    }
+
+    /// Sets a hint if there is none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn or_hint(self, hint: &str) -> Self {
+        if self.hints.is_empty() { self.hint(hint) } else { self }
+    }
+
+    /// Adds the hints of another error.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn add_hints_of(self, other: &Self) -> Self {
+        other.hints().into_iter().fold(self, Self::add_hint)
+    }
+
+    /// Adds a cause, and its hints.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn wrap(self, cause: Self) -> Self {
+        self.add_hints_of(&cause).caused_by(cause)
+    }
+
+    /// Changes each hint.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn map_hints(mut self, change: impl FnMut(Hint) -> Hint) -> Self {
+        let hints = std::mem::take(&mut self.hints).into_iter().map(change).collect();
+        self.with_hints(hints)
+    }
+
+    /// Gives the commands in the hints the options of the user.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_user_options(self, options: &UserOptions) -> Self {
+        self.map_hints(|hint| hint.with_user_options(options))
+    }
+
+    fn with_hints(self, hints: Vec<Hint>) -> Self {
+        let joined_hints = hints.iter().map(Hint::to_string).collect::<Vec<_>>().join("\n");
+        Self { hints, joined_hints, ..self }
     }
 
     /// Adds the code by which scripts recognise this error.
@@ -182,13 +217,30 @@ impl Error {
         self.kind
     }
 
-    /// The hint: what to do next.
+    /// The hints: what to do next. Each begins a new line.
     pub fn hint_text(&self) -> Option<&str> {
-        // Each step can run out of open files, and its own hint would then blame a file or the network.
-        if self.kind != ErrorKind::No && self.to_string_with_causes().contains(TOO_MANY_OPEN_FILES) {
+        if self.is_out_of_open_files() {
             return Some(OPEN_FILES_HINT);
         }
-        self.hint.as_deref()
+        Some(self.joined_hints.as_str()).filter(|text| !text.is_empty())
+    }
+
+    /// Each hint, beginning with the hint of the step that failed.
+    #[doc(hidden)]
+    pub fn hints(&self) -> Vec<Hint> {
+        if self.is_out_of_open_files() { vec![OPEN_FILES_HINT.into()] } else { self.hints.clone() }
+    }
+
+    /// Each step can run out of open files, and its own hint would then blame a file or the network.
+    fn is_out_of_open_files(&self) -> bool {
+        self.kind != ErrorKind::No && self.to_string_with_causes().contains(TOO_MANY_OPEN_FILES)
+    }
+
+    /// The message, its causes and its hints as one text, for a warning.
+    #[doc(hidden)]
+    pub fn to_string_with_hints(&self) -> String {
+        let hints = self.hints().into_iter().map(|hint| hint.to_string());
+        [self.to_string_with_causes()].into_iter().chain(hints).collect::<Vec<_>>().join("; ")
     }
 
     /// The message and its causes as one text.
@@ -245,6 +297,36 @@ mod tests {
         );
         assert_eq!(clone.to_string(), error.to_string());
         assert_eq!(clone.causes(), ["middle", "inner"]);
+    }
+
+    #[test]
+    fn each_layer_adds_its_hint_and_each_command_gets_the_options() {
+        let inner =
+            Error::undecided("inner").hint_with_command("run ", PrintedCommand::new("verify", "app:1"));
+        let outer = Error::undecided("outer").wrap(inner).or_hint("unused").add_hint("or wait");
+        assert_eq!(outer.hint_text(), Some("run quorate verify app:1\nor wait"));
+
+        let option = crate::printed_command::CommandOption { name: "--policy", value: Some("p".to_owned()) };
+        let completed = outer.with_user_options(&UserOptions::new(vec![option], |_, _| true));
+        assert_eq!(completed.hint_text(), Some("run quorate verify app:1 --policy p\nor wait"));
+        assert_eq!(
+            completed.to_string_with_hints(),
+            "outer: inner; run quorate verify app:1 --policy p; or wait"
+        );
+        assert_eq!(completed.hint("only this").hints(), ["only this".into()]);
+    }
+
+    #[test]
+    fn text_that_looks_like_a_missing_option_is_not_replaced() {
+        let typed = Hint::with_missing_option("if so, ", "--adopt", "a".to_owned());
+        let error = Error::refusal("refused").add_hint(typed.to_string()).add_hint(typed);
+
+        let advise = |name, value: &str| Some(format!("run it with {name}={value}"));
+        let replaced = error.map_hints(|hint| hint.replace_missing_option(advise));
+        assert_eq!(
+            replaced.hint_text(),
+            Some("if so, add this option:\n--adopt a\nif so, run it with --adopt=a")
+        );
     }
 
     #[test]

@@ -11,6 +11,7 @@ pub mod error;
 pub mod fields;
 pub mod git_address;
 pub mod glob;
+pub mod hint;
 pub mod limits;
 pub mod nix;
 pub mod oci;

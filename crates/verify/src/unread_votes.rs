@@ -21,21 +21,21 @@ impl UnreadVotes {
     /// The error of a run that needs these votes.
     pub fn into_error(self) -> Error {
         let Self { repository, failure, is_out_of_time } = self;
-        let mut hint = failure.hint_text().unwrap_or("run the same command again").to_owned();
-        if !failure.is_outage() {
-            hint.push_str(
-                "; if the repository is closed for good, remove it from `names`, and get new votes for the release: \
-                 first with `quorate attest`, then also with `rebuild`, whose `--since` must include the release",
-            );
-        } else if is_out_of_time {
-            OUT_OF_TIME_HINT.clone_into(&mut hint);
-        }
+        let is_outage = failure.is_outage();
+        let message =
+            format!("the votes in `{repository}`, which the policy lists in `names`, cannot be read");
+        let error = Error::undecided(message).wrap(failure).or_hint("run the same command again");
 
-        Error::undecided(format!(
-            "the votes in `{repository}`, which the policy lists in `names`, cannot be read"
-        ))
-        .caused_by(failure)
-        .hint(hint)
+        if !is_outage {
+            error.add_hint(
+                "if the repository is closed for good, remove it from `names`, and get new votes for the release: \
+                 first with `quorate attest`, then also with `rebuild`, whose `--since` must include the release",
+            )
+        } else if is_out_of_time {
+            error.hint(OUT_OF_TIME_HINT)
+        } else {
+            error
+        }
     }
 
     /// The error of a run that has read the repository only in its `mirror`, and needs the votes at the origin.

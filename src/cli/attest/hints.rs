@@ -56,8 +56,7 @@ impl AttestArgs {
             return error;
         }
 
-        let advice = error.hint_text().map(|hint| format!("{hint}\n")).unwrap_or_default();
-        error.hint(format!("{advice}With the missing options, and your own file names:\n{commands}"))
+        error.add_hint(format!("with the missing options, and your own file names:\n{commands}"))
     }
 
     /// Whether `--key` cannot sign, or belongs to no builder. A command with this key would fail again.

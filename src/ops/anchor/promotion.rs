@@ -232,10 +232,9 @@ async fn require_counted_by_contracts(
 /// The warning of a dry run for an error that would stop the real run.
 #[cfg(feature = "anchor-evm")]
 fn describe_planned_stop(error: &Error) -> String {
-    let next_step = error.hint_text().map(|hint| format!("; {hint}")).unwrap_or_default();
-    let cause = error.to_string_with_causes();
+    let cause = error.to_string_with_hints();
     quorate_types::text::to_printable_line(&format!(
-        "without `--dry-run`, this promotion would stop: {cause}{next_step}"
+        "without `--dry-run`, this promotion would stop: {cause}"
     ))
 }
 

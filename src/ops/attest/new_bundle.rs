@@ -150,9 +150,8 @@ fn verify_new_bundle(
 /// Adds the place of a signed vote to the hint of an error, if the vote was stored.
 fn add_pending_vote_hint(error: Error, pending: &PendingBundleFile) -> Error {
     let Some(path) = pending.path() else { return error };
-    let next = error.hint_text().map(|next| format!("{next}; ")).unwrap_or_default();
-    error.hint(format!(
-        "{next}the same command completes the signed vote, which is stored in `{}`",
+    error.add_hint(format!(
+        "the same command completes the signed vote, which is stored in `{}`",
         path.display()
     ))
 }

@@ -191,8 +191,7 @@ fn leave_out_failed_platforms(
     for (build, result) in request.builds.iter().zip(&compared) {
         let Err(error) = result else { continue };
         let platform = build.system.platform();
-        let hint = error.hint_text().map(|hint| format!("; {hint}")).unwrap_or_default();
-        messages.warn(&format!("{platform} is left out: {}{hint}", error.to_string_with_causes()));
+        messages.warn(&format!("{platform} is left out: {}", error.to_string_with_hints()));
     }
     compared.retain(Result::is_ok);
     compared

@@ -257,8 +257,8 @@ impl<'a> VoteInputs<'a> {
         }
 
         problems.extend(origin_error.map(ToString::to_string));
-        hints.extend(origin_error.and_then(Error::hint_text));
-        Err(Error::invalid_request(problems.join("; ")).hint(hints.join("; ")))
+        let error = hints.into_iter().fold(Error::invalid_request(problems.join("; ")), Error::add_hint);
+        Err(origin_error.into_iter().fold(error, Error::add_hints_of))
     }
 
     /// The git ref of the vote. `found` is the value of `--ref`, or else the ref of the CI job or of the checkout.

@@ -330,11 +330,11 @@ impl PromotionRun<'_> {
         // The votes for the position do not show this: they leave out unreadable repositories, and an image without an index.
         let is_without_votes =
             self.step_context().is_without_votes(repository, image).await.map_err(|error| {
-                let hint = error.hint_text().unwrap_or("run the same command again").to_owned();
                 Error::undecided(format!("no tag moved: it is not known whether `{previous}` has votes"))
-                    .caused_by(error)
-                    .hint(format!(
-                        "{hint}. If `{}` may leave that image in any case, add:\n--adopt {}",
+                    .wrap(error)
+                    .or_hint("run the same command again")
+                    .add_hint(format!(
+                        "if `{}` may leave that image in any case, add:\n--adopt {}",
                         current.tag, image.digest
                     ))
             })?;

@@ -99,8 +99,7 @@ impl RebuildRun<'_> {
     /// Other errors of a comparison are not shown: an image JSON can name any file of this machine as a layer.
     fn report_folder_fault(&self, error: &Error) {
         if files::is_folder_fault(error) {
-            let hint = error.hint_text().unwrap_or_default();
-            self.messages.progress(&format!("{}; {hint}", error.to_string_with_causes()));
+            self.messages.progress(&error.to_string_with_hints());
         }
     }
 

@@ -250,11 +250,8 @@ impl RebuildRun<'_> {
             return error;
         }
 
-        let next = error.hint_text().map(|next| format!("{next}; ")).unwrap_or_default();
-        error.hint(format!(
-            "{next}without write access to the project's registry, store the votes in a repository of your own with \
-             `--votes-to REPOSITORY`"
-        ))
+        error.add_hint("without write access to the project's registry, store the votes in a repository of your own with \
+             `--votes-to REPOSITORY`")
     }
 }
 

@@ -298,7 +298,7 @@ impl ImageRefresher {
         }
         if image.is_none() {
             let answer = self.guard.decide_refreshed_image(generation, name, current.clone()).await;
-            image = answer.decision.is_allowed().then(|| current.clone());
+            image = answer.answer.is_allowed().then(|| current.clone());
         }
 
         // A Pod may have started meanwhile.

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use quorate_cluster::AdmissionDecision;
+use quorate_cluster::review::ImageDecision;
 use quorate_system::clock;
 use quorate_system::sync::lock;
 use quorate_types::error::Error;
@@ -12,7 +13,6 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::text::to_printable_line;
 
 use super::ImageRefresher;
-use crate::admit::ImageDecision;
 use crate::used_images::{Judgement, RefusedName};
 use crate::vote_cache::{CachedImage, RulesGeneration};
 
@@ -95,7 +95,7 @@ impl ImageRefresher {
             is_single_platform: image.candidate.is_single(),
         };
         let digest = image.candidate.digest();
-        let ImageDecision { decision, reason, .. } =
+        let ImageDecision { answer: decision, reason, .. } =
             self.guard.decide_refreshed_image(generation, requested_name, image).await;
 
         self.guard.used_images.update(name, |used| {

@@ -21,7 +21,7 @@ use quorate_verify::policy::{
 use quorate_verify::tlog::InclusionProof;
 use tokio::sync::watch;
 
-use crate::log_cache::ReleaseLogCache;
+use super::log_cache::ReleaseLogCache;
 use crate::rules::{AdmissionRules, digest_in};
 use crate::shared_read::SharedRead;
 use crate::vote_folder::hash_reference;

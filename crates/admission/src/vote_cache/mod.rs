@@ -16,6 +16,7 @@ mod fetch;
 mod first_import;
 mod follow_up_queue;
 mod kept;
+mod log_cache;
 mod memory;
 mod outage_rule;
 mod read_turns;
@@ -36,6 +37,7 @@ use quorate_types::oci::image_name::ImageName;
 use quorate_types::oci::{Digest, Reference, Repository};
 
 use self::first_import::FirstImport;
+pub(super) use self::log_cache::LogCacheLimits;
 use self::memory::CacheFreshness;
 pub(super) use self::memory::{CachedImage, ReadCompleteness, ReadOutcome, RulesGeneration};
 pub(super) use self::outage_rule::NameKind;

@@ -2,6 +2,7 @@
 
 use std::error::Error as StdError;
 use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use oci_client::errors::OciErrorCode;
@@ -11,7 +12,6 @@ use quorate_types::reason::RegistryCode;
 use quorate_types::text::is_hidden_char;
 use reqwest::StatusCode;
 
-use super::transport::error_document::find_error_codes;
 use crate::http::proxy::UsedProxy;
 use crate::http::retry::{self, RetryAdvice};
 use crate::http::tls::{
@@ -42,9 +42,6 @@ const BLOCKED_IMAGE_HINT: &str = "the registry blocks this image. Keep candidate
 const STATED_CAUSE_HINT: &str =
     "remove the cause that the registry states, or contact the operator of the registry";
 
-/// Separates the two addresses in the `url` of a [`RequestLine`]. No URL contains a space.
-const REDIRECTED_TO: &str = ", redirected to ";
-
 /// A long message of a server loses its middle. Its start has the code, and its end often has the cause.
 const KEPT_START_CHARS: usize = 300;
 const KEPT_END_CHARS: usize = 200;
@@ -54,28 +51,23 @@ const KEPT_END_CHARS: usize = 200;
 pub struct RequestLine {
     /// The HTTP method.
     pub method: Box<str>,
-    /// The URL without user, password, query and fragment. After a redirect to another server, `, redirected to ` and the
-    /// origin of that server follow.
+    /// The URL without user, password, query and fragment.
     pub url: Box<str>,
     /// The registry's host as it is written in references.
     pub host: Box<str>,
+    /// The scheme, host and port of the other server to which the request was redirected.
+    pub redirect_origin: Option<Box<str>>,
 }
 
 impl RequestLine {
-    /// Adds the target of a redirect. The fields of this released struct are fixed, so its URL carries the target.
+    /// Adds the target of a redirect.
     pub(super) fn redirected_to(self, origin: Option<&str>) -> Self {
-        let Some(origin) = origin else { return self };
-        Self { url: format!("{}{REDIRECTED_TO}{origin}", self.url).into(), ..self }
-    }
-
-    /// The scheme, host and port of the other server to which the request was redirected.
-    pub(super) fn redirect_origin(&self) -> Option<&str> {
-        self.url.rsplit_once(REDIRECTED_TO).map(|(_, origin)| origin)
+        Self { redirect_origin: origin.map(Box::from).or(self.redirect_origin), ..self }
     }
 
     /// The address of the last server that got the request.
     fn last_url(&self) -> &str {
-        self.redirect_origin().unwrap_or(&self.url)
+        self.redirect_origin.as_deref().unwrap_or(&self.url)
     }
 
     /// The host and port of the last server: the registry, its token service or its storage.
@@ -84,7 +76,7 @@ impl RequestLine {
     }
 
     fn describe_server(&self) -> &'static str {
-        if self.redirect_origin().is_some() { "that host" } else { "the registry" }
+        if self.redirect_origin.is_some() { "that host" } else { "the registry" }
     }
 
     /// Whether the request sends the content of a blob.
@@ -95,7 +87,8 @@ impl RequestLine {
 
 impl fmt::Display for RequestLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.method, self.url)
+        write!(f, "{} {}", self.method, self.url)?;
+        self.redirect_origin.iter().try_for_each(|origin| write!(f, ", redirected to {origin}"))
     }
 }
 
@@ -106,13 +99,15 @@ pub struct ErrorResponse {
     /// The HTTP status.
     pub status: u16,
     /// The code and message.
-    pub text: String,
+    pub text: Box<str>,
+    /// The error codes, also those that a proxy quotes in its own message. A code cannot be cloned.
+    pub(super) codes: Arc<Vec<OciErrorCode>>,
 }
 
 impl ErrorResponse {
-    /// The error codes of the response. The fields of this released struct are fixed, so its text carries the codes.
-    pub(super) fn codes(&self) -> impl Iterator<Item = OciErrorCode> {
-        find_error_codes(&self.text)
+    /// A response that `quorate` describes in its own words.
+    pub(super) fn without_codes(status: u16, text: impl Into<Box<str>>) -> Self {
+        Self { status, text: text.into(), codes: Arc::default() }
     }
 
     /// Whether the message means that the tag is immutable. The specification has no code for this case.
@@ -124,7 +119,7 @@ impl ErrorResponse {
     /// - Nexus does not allow updating assets (<https://github.com/GoogleContainerTools/jib/issues/3057>).
     pub(super) fn is_immutable_tag(&self) -> bool {
         let text = self.text.to_ascii_lowercase();
-        self.codes().any(|code| code == OciErrorCode::TagInvalid)
+        self.codes.contains(&OciErrorCode::TagInvalid)
             || ["immutab", "overwrit", "does not allow updating"].iter().any(|word| text.contains(word))
     }
 
@@ -500,7 +495,7 @@ impl RegistryError {
             | Self::Refused { request_line, reply }
             | Self::Server { request_line, reply, .. }
             | Self::NoRegistry { request_line, reply, .. }
-                if request_line.last_url().starts_with("http://") && reply.codes().next().is_none() =>
+                if request_line.last_url().starts_with("http://") && reply.codes.is_empty() =>
             {
                 request_line.last_url()
             }
@@ -527,7 +522,7 @@ impl RegistryError {
             _ => return None,
         };
 
-        request_line.redirect_origin()?;
+        request_line.redirect_origin.as_ref()?;
         Some(format!(
             "allow `{}` in your firewall or proxy; if it is allowed, {last_step}",
             request_line.last_host()

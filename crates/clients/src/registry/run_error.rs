@@ -31,7 +31,7 @@ pub fn is_registry_limit_error(error: &Error) -> bool {
 
 /// Whether a registry denied access. Its storage host gets no login, so it does not count.
 pub fn is_denied(error: &Error) -> bool {
-    matches!(error.find_cause(), Some(RegistryError::Denied { request_line, .. }) if request_line.redirect_origin().is_none())
+    matches!(error.find_cause(), Some(RegistryError::Denied { request_line, .. }) if request_line.redirect_origin.is_none())
 }
 
 /// Whether a read was left out to keep pulls for a release.

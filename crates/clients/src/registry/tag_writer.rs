@@ -297,7 +297,8 @@ pub struct ChangedTag {
     pub current: Option<Digest>,
 }
 
-/// Moves a tag to an image that has passed every check of the policy.
+/// Moves a tag to an image that has passed every check of the policy. It writes exactly the bytes that were approved. An
+/// interrupt stops retries.
 pub async fn write_release_tag(
     registry: &Registry,
     ReleaseTagWrite { release, approval, image, tag, before }: ReleaseTagWrite<'_>,
@@ -309,19 +310,6 @@ pub async fn write_release_tag(
             approval.digest()
         )));
     }
-    write_approved_tag(registry, approval, tag, before, image, interrupt).await
-}
-
-/// Moves `tag` from `before` to the approved image. It writes exactly the bytes that were approved. An
-/// interrupt stops retries.
-pub(crate) async fn write_approved_tag(
-    registry: &Registry,
-    approval: &Approval,
-    tag: &Tag,
-    before: Option<Digest>,
-    image: &ImageUnderCheck,
-    interrupt: &Interrupt,
-) -> Result<(), Error> {
     if approval.permitted_tag_kind(tag).is_none() || image.digest() != approval.digest() {
         return Err(Error::invalid_request(format!(
             "the approval of {} is not for `{tag}`",
@@ -344,16 +332,12 @@ pub(crate) async fn write_approved_tag(
 impl TagRollback {
     /// Records the image that the tag names now. Call this before the tag is moved to the approved image.
     pub fn for_approval(approval: &Approval, tag: &Tag, previous: Arc<RawManifest>) -> Self {
-        Self::without_approval(approval.repository(), tag, previous, approval.digest())
-    }
-
-    pub(crate) fn without_approval(
-        repository: &Repository,
-        tag: &Tag,
-        previous: Arc<RawManifest>,
-        written: Digest,
-    ) -> Self {
-        Self { repository: repository.clone(), tag: tag.clone(), previous, written }
+        Self {
+            repository: approval.repository().clone(),
+            tag: tag.clone(),
+            previous,
+            written: approval.digest(),
+        }
     }
 
     /// The tag.

@@ -454,11 +454,9 @@ pub fn check_initial_tuf_root(url: &str, root: &[u8]) -> Result<(), Error> {
 
 /// Adds the hint for a failed TUF repository. It keeps the hint of the request, such as the option for an unknown issuer.
 fn advise_other_sources(error: Error, setting: TrustedRootSetting) -> Error {
-    let request_hint = error.find_cause().and_then(Error::hint_text);
-    let other_sources =
-        format!("`--offline` uses the cache until it expires; {}", setting.advise_root_file());
-    let hint = request_hint.into_iter().chain([other_sources.as_str()]).collect::<Vec<_>>().join("\n");
-    error.hint(hint)
+    let request_error = error.find_cause::<Error>().cloned();
+    let error = request_error.iter().fold(error, Error::add_hints_of);
+    error.add_hint(format!("`--offline` uses the cache until it expires; {}", setting.advise_root_file()))
 }
 
 /// A run does not fail if it cannot write the cache, so the errors of `--offline` name the folder.

@@ -19,17 +19,35 @@ pub(super) const MAX_WARNINGS: usize = 12;
 pub(super) const PODS_WILL_BE_REFUSED: &str =
     "; its Pods will be refused, unless another webhook replaces the image";
 
-/// The decision about one image of an object.
+/// The decision about one image.
 #[derive(Debug)]
-pub struct DecidedImage<'a> {
-    /// The image.
-    pub one: &'a ImageUse,
+pub struct ImageDecision {
     /// Whether the image may run.
     pub answer: AdmissionDecision,
-    /// The reason, in one line.
-    pub why: String,
-    /// Whether the decision used cached votes because the registry cannot be read. For an approval, `why` has the cause.
-    pub late: bool,
+    /// The reason, in one line. For an approval by kept votes, it is the failure of the registry.
+    pub reason: String,
+    /// Whether the registry cannot be read, so that kept votes decided.
+    pub uses_kept_votes: bool,
+}
+
+/// An image of an object, with its decision.
+#[derive(Debug)]
+pub struct DecidedImage<'a> {
+    /// The image, and its place in the object.
+    pub image_use: &'a ImageUse,
+    /// The decision.
+    pub decision: ImageDecision,
+}
+
+#[cfg(test)]
+impl<'a> DecidedImage<'a> {
+    /// A decision by current votes.
+    pub(crate) fn new(image_use: &'a ImageUse, answer: AdmissionDecision, reason: &str) -> Self {
+        Self {
+            image_use,
+            decision: ImageDecision { answer, reason: reason.to_owned(), uses_kept_votes: false },
+        }
+    }
 }
 
 /// The response to an admission request.
@@ -61,8 +79,8 @@ impl AdmissionResponse {
         let problems: Vec<String> =
             decisions.iter().filter_map(|decided| describe_problem(decided, effect)).collect();
 
-        let most_severe = decisions.iter().max_by_key(|decided| decided.answer.severity());
-        let answer = most_severe.map_or("met", |decided| decided.answer.as_str()).to_owned();
+        let most_severe = decisions.iter().max_by_key(|decided| decided.decision.answer.severity());
+        let answer = most_severe.map_or("met", |decided| decided.decision.answer.as_str()).to_owned();
         let mut annotations = vec![("answer", answer), ("policy", policy_digest.to_string())];
         if !problems.is_empty() {
             annotations.push(("detail", truncate_explanation(problems.join("; "))));
@@ -105,7 +123,9 @@ impl AdmissionResponse {
     /// The response of the mutating webhook, which pins the images of a Pod to the checked digests.
     pub fn for_mutation(decisions: &[DecidedImage<'_>]) -> Self {
         // The validating webhook only sees the digest, whose votes may still be fresh.
-        let from_kept_tags = decisions.iter().filter(|decided| decided.late && decided.answer.is_allowed());
+        let from_kept_tags = decisions
+            .iter()
+            .filter(|decided| decided.decision.uses_kept_votes && decided.decision.answer.is_allowed());
         let warnings = limit_warnings(&from_kept_tags.flat_map(describe_outage).collect::<Vec<_>>());
         Self { patches: decisions.iter().filter_map(to_patch).collect(), warnings, ..Self::default() }
     }
@@ -138,11 +158,11 @@ impl AdmissionResponse {
 
 /// The JSON pointer and the pinned name of an image, if its tag needs the checked digest.
 fn to_patch(decided: &DecidedImage<'_>) -> Option<(String, String)> {
-    match decided.answer {
+    match decided.decision.answer {
         AdmissionDecision::Met(digest) | AdmissionDecision::Exempt(Some(digest))
-            if decided.one.is_named_by_tag() =>
+            if decided.image_use.is_named_by_tag() =>
         {
-            Some((decided.one.json_pointer(), format!("{}@{digest}", decided.one.written)))
+            Some((decided.image_use.json_pointer(), format!("{}@{digest}", decided.image_use.written)))
         }
         _ => None,
     }
@@ -159,7 +179,10 @@ fn list_warnings(
     for decided in decisions {
         let Some(problem) = describe_problem(decided, effect) else { continue };
 
-        if mode == EnforcementMode::Enforce && !effect.is_for_pod() && decided.answer.is_lasting_refusal() {
+        if mode == EnforcementMode::Enforce
+            && !effect.is_for_pod()
+            && decided.decision.answer.is_lasting_refusal()
+        {
             let problem = truncate_warning(&problem, MAX_WARNING_CHARS - PODS_WILL_BE_REFUSED.len());
             refusals.push(problem + PODS_WILL_BE_REFUSED);
         } else {
@@ -167,14 +190,18 @@ fn list_warnings(
         }
     }
 
-    others.extend(decisions.iter().filter(|decided| decided.late).flat_map(describe_outage));
+    others.extend(
+        decisions.iter().filter(|decided| decided.decision.uses_kept_votes).flat_map(describe_outage),
+    );
     limit_warnings(&[refusals, others].concat())
 }
 
 /// The warnings for a decision by kept votes. A digest would leave no room for the cause, so it has its own warning.
-fn describe_outage(DecidedImage { one: image_use, answer, why, .. }: &DecidedImage<'_>) -> Vec<String> {
+fn describe_outage(DecidedImage { image_use, decision }: &DecidedImage<'_>) -> Vec<String> {
+    let ImageDecision { answer, reason, .. } = decision;
     let name = image_use.written.split('@').next().unwrap_or_default();
-    let cause = if matches!(answer, AdmissionDecision::Met(_)) { why } else { "its registry cannot be read" };
+    let cause =
+        if matches!(answer, AdmissionDecision::Met(_)) { reason } else { "its registry cannot be read" };
     let mut warnings = vec![to_printable_line(&format!("{name}: cached votes were used: {cause}"))];
 
     if let AdmissionDecision::Met(digest) | AdmissionDecision::Exempt(Some(digest)) = answer
@@ -192,17 +219,19 @@ fn describe_refusal(effect: &AdmissionEffect, decisions: &[DecidedImage<'_>]) ->
     let refused = decisions.iter().filter(|decided| effect.is_refused_for(decided));
     let (refused, lines): (Vec<_>, Vec<_>) =
         refused.filter_map(|decided| Some((decided, describe_problem(decided, effect)?))).unzip();
-    let most_severe = refused.into_iter().max_by_key(|decided| decided.answer.severity())?;
+    let most_severe = refused.into_iter().max_by_key(|decided| decided.decision.answer.severity())?;
 
     // An approved image still has its tag if the mutating webhook ran out of time.
-    let hint = most_severe.answer.hint_text(&most_severe.one.written);
+    let hint = most_severe.decision.answer.hint_text(&most_severe.image_use.written);
     let hint = hint.as_deref().unwrap_or("try again, or name the digest");
     let message = truncate_explanation(format!("{}\nnext: {hint}", lines.join("\n")));
 
     // The images of the next Pods are a forecast, so the user needs a way past a wrong one.
-    let lacks_rule = most_severe.answer == AdmissionDecision::Uncovered;
+    let lacks_rule = most_severe.decision.answer == AdmissionDecision::Uncovered;
     if matches!(effect, AdmissionEffect::ReplacesPods(_))
-        && (lacks_rule || most_severe.one.is_placeholder() || effect.is_image_of_webhook(most_severe.one))
+        && (lacks_rule
+            || most_severe.image_use.is_placeholder()
+            || effect.is_image_of_webhook(most_severe.image_use))
     {
         return Some(format!(
             "{message}\nif another webhook or a controller gives the new Pods an approved image, annotate the workload with \
@@ -214,9 +243,10 @@ fn describe_refusal(effect: &AdmissionEffect, decisions: &[DecidedImage<'_>]) ->
 
 /// Why an image may not run, in one line.
 fn describe_problem(
-    DecidedImage { one: image_use, answer, why, .. }: &DecidedImage<'_>,
+    DecidedImage { image_use, decision }: &DecidedImage<'_>,
     effect: &AdmissionEffect,
 ) -> Option<String> {
+    let ImageDecision { answer, reason, .. } = decision;
     let is_pod = *effect == AdmissionEffect::StartsContainers;
     let name = if image_use.written.is_empty() {
         format!("container {}", image_use.name)
@@ -235,7 +265,7 @@ fn describe_problem(
             "only this digest is exempt, and its tag can move: name the digest"
         }
         AdmissionDecision::Met(_) | AdmissionDecision::Exempt(_) => return None,
-        _ => why,
+        _ => reason,
     };
 
     Some(to_printable_line(&format!("{name}: {reason}")))
@@ -268,15 +298,17 @@ impl AdmissionEffect {
         has_known_refusal: impl FnOnce(&ImageUse) -> bool,
     ) {
         if let Self::CreatesPods { tolerated_images } = self
-            && !has_known_refusal(unread.one)
+            && !has_known_refusal(unread.image_use)
         {
-            tolerated_images.insert(unread.one.written.clone());
-            "its votes were not read in time; each Pod will be checked".clone_into(&mut unread.why);
+            tolerated_images.insert(unread.image_use.written.clone());
+            "its votes were not read in time; each Pod will be checked"
+                .clone_into(&mut unread.decision.reason);
         }
     }
 
     /// Whether the mode `enforce` refuses the object because of an image that may not run.
-    fn is_refused_for(&self, DecidedImage { one: image_use, answer, .. }: &DecidedImage<'_>) -> bool {
+    fn is_refused_for(&self, DecidedImage { image_use, decision }: &DecidedImage<'_>) -> bool {
+        let answer = &decision.answer;
         // Another webhook may replace such an image in the Pod, as Istio does with `auto`.
         let may_be_replaced =
             *answer == AdmissionDecision::Uncovered || (image_use.image.is_err() && !image_use.is_image_id());

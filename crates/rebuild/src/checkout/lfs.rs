@@ -30,11 +30,8 @@ impl CheckoutCompletion<'_> {
         let Some(first) = tracked.first() else { return Ok(()) };
 
         let description = format!("the LFS file `{}{first}`", tree.prefix);
-        require_program("git-lfs", "git-lfs").map_err(|missing| {
-            Error::invalid_request(format!("cannot fetch {description}"))
-                .hint(missing.hint_text().unwrap_or_default())
-                .caused_by(missing)
-        })?;
+        require_program("git-lfs", "git-lfs")
+            .map_err(|missing| Error::invalid_request(format!("cannot fetch {description}")).wrap(missing))?;
 
         let repository = run_for_text(git().args(["rev-parse", "--absolute-git-dir"])).await?;
         let repository = Path::new(repository.trim_end_matches('\n'));

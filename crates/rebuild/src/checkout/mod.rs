@@ -37,11 +37,11 @@ impl MissingSubmodules {
     /// The error for a `problem` of a build, if a missing submodule may have caused it.
     pub fn explain(&self, problem: &str) -> Option<Error> {
         let cause = self.0.first()?;
-        let hint = cause.hint_text().unwrap_or("let this builder fetch the submodule");
         Some(
             Error::undecided(format!("{problem}, and the checkout lacks a submodule"))
                 .caused_by(cause.to_string_with_causes())
-                .hint(hint),
+                .add_hints_of(cause)
+                .or_hint("let this builder fetch the submodule"),
         )
     }
 }

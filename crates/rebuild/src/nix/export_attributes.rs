@@ -64,7 +64,5 @@ pub(crate) fn export_attributes_error() -> Error {
 
 /// Extends the hint of a failed build.
 pub(super) fn add_upgrade_hint(error: Error) -> Error {
-    let earlier = error.hint_text().map(|hint| format!("{hint}; ")).unwrap_or_default();
-    error
-        .hint(format!("{earlier}if a file of the commit is missing or changed, upgrade Nix, because {CAUSE}"))
+    error.add_hint(format!("if a file of the commit is missing or changed, upgrade Nix, because {CAUSE}"))
 }

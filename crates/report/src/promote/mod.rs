@@ -25,7 +25,7 @@ pub use self::json::render_promote_json;
 use self::json::{to_record_json, to_tag_state_json};
 pub use self::notes::RELEASE_LINE_RULES_HINT;
 pub use self::render::{render_promote_html, render_promote_markdown, render_promote_text};
-pub use self::unapproved_image::{UnapprovedImage, complete_adopt_hint};
+pub use self::unapproved_image::UnapprovedImage;
 use crate::anchor::LoggedReleaseReport;
 use crate::attachments::AttachmentResult;
 use crate::attest::AttachedBundleReport;

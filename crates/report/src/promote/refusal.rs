@@ -55,7 +55,7 @@ fn to_tag_refusal_error(report: &PromoteReport) -> Option<Error> {
         (Reason::TagImmutable, _) if report.is_frozen_release_line(tag) => {
             error.hint_policy_change(RELEASE_LINE_RULES_HINT)
         }
-        (Reason::TagUnverified, Some(_)) => error.hint(report.advise_on_unapproved_images()),
+        (Reason::TagUnverified, Some(_)) => error.add_hint(report.advise_on_unapproved_images()),
         (Reason::TagImmutable, _) => {
             error.hint(build_metadata_hint(report).unwrap_or_else(|| reason.hint().to_owned()))
         }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_types::error::Error;
+use quorate_types::hint::Hint;
 use quorate_types::oci::{Digest, Tag};
 use quorate_types::policy_change::remind_of_changed_policy;
 use quorate_types::reason::Reason;
@@ -20,9 +20,6 @@ use crate::verdict::describe_refusal;
 
 /// The repair for a release whose verdict only shows that votes are missing.
 const VOTE_AGAIN: &str = "have the missing builders vote for it";
-/// Precedes the digests at the end of a hint.
-const ADD_ADOPT_OPTION: &str = "add this option:\n--adopt ";
-
 /// An unapproved image under a tag.
 #[derive(Debug, Clone)]
 pub struct UnapprovedImage {
@@ -159,7 +156,7 @@ impl PromoteReport {
     }
 
     /// The next step if tags cannot leave unapproved images.
-    pub fn advise_on_unapproved_images(&self) -> String {
+    pub(super) fn advise_on_unapproved_images(&self) -> Hint {
         let blocked = self.tags.iter().filter(|tag| tag.is_blocked_by_unapproved_image());
         let images: Vec<(AdoptAdvice, &UnapprovedImage)> = blocked
             .filter_map(|tag| Some((self.advise_adoption(tag), tag.unapproved_before.as_ref()?)))
@@ -176,13 +173,9 @@ impl PromoteReport {
         let repair = repair.map(|repair| {
             format!("if the tag names an earlier release, {}. Otherwise, ", remind_of_changed_policy(repair))
         });
-        // On its own line, the option fits a terminal.
-        format!(
+        self.advise_adopt_option(format!(
             "{}check the image that the tag names. If an old workflow has just pushed it, as for a backport, copy the new \
-             workflow to that branch. If the tag may leave the image, {ADD_ADOPT_OPTION}{}",
-            repair.unwrap_or_default(),
-            self.format_adopt_value()
-        )
+             workflow to that branch. If the tag may leave the image, ", repair.unwrap_or_default()))
     }
 
     /// How to get the release under a tag approved, or out of the way.
@@ -204,7 +197,7 @@ impl PromoteReport {
         remind_of_changed_policy(&advice)
     }
 
-    fn advise_on_newer_release(&self, name: &str, image: &UnapprovedImage, adoption: AdoptAdvice) -> String {
+    fn advise_on_newer_release(&self, name: &str, image: &UnapprovedImage, adoption: AdoptAdvice) -> Hint {
         let mut advice = self.advise_on_approval(name, image);
 
         let free_tags: Vec<&TagReport> = self.tags.iter().filter(|tag| tag.refusal.is_none()).collect();
@@ -218,36 +211,19 @@ impl PromoteReport {
         }
 
         if adoption == AdoptAdvice::Never {
-            return advice;
+            return advice.into();
         }
-        format!(
-            "{advice}{separator}If {name} is no release, and the tag was moved by hand, {ADD_ADOPT_OPTION}{}",
-            self.format_adopt_value()
-        )
+        self.advise_adopt_option(format!(
+            "{advice}{separator}If {name} is no release, and the tag was moved by hand, "
+        ))
     }
 
-    /// The value of `--adopt` that lets all tags move. It includes the images that this run already adopts.
-    fn format_adopt_value(&self) -> String {
+    /// Advises the `--adopt` that lets all tags move. It includes the images that this run already adopts.
+    fn advise_adopt_option(&self, start: String) -> Hint {
         let unapproved =
             self.tags.iter().filter(|tag| tag.is_adoption() || tag.is_blocked_by_unapproved_image());
         let digests: BTreeSet<String> = unapproved.filter_map(|tag| Some(tag.before?.to_string())).collect();
-        Vec::from_iter(digests).join(",")
-    }
-}
-
-/// Replaces the option `--adopt` at the end of a hint by the whole command, which `format_command` makes from its value.
-/// The git tag of a failed job fixes its workflow, so that job cannot get the option.
-pub fn complete_adopt_hint(error: Error, format_command: impl Fn(&str) -> Option<String>) -> Error {
-    let completed = error.hint_text().and_then(|hint| {
-        let (advice, digests) = hint.rsplit_once(ADD_ADOPT_OPTION)?;
-        let command = format_command(digests)?;
-        Some(format!(
-            "{advice}run this in a checkout of the default branch, and then again without `--dry-run`:\n{command}"
-        ))
-    });
-    match completed {
-        Some(hint) => error.hint(hint),
-        None => error,
+        Hint::with_missing_option(start, "--adopt", Vec::from_iter(digests).join(","))
     }
 }
 

@@ -294,7 +294,7 @@ impl PublicCheck {
 
 /// Gives an error its cause, and the hint of that cause.
 fn wrap_error(error: Error, cause: &Error) -> Error {
-    error.caused_by(cause.clone()).hint(cause.hint_text().unwrap_or("run the same command again"))
+    error.wrap(cause.clone()).or_hint("run the same command again")
 }
 
 /// The word for JSON, and the cause for people.

@@ -56,7 +56,7 @@ impl RequestedQuorum<'_> {
             let hint = match purpose {
                 VerdictPurpose::Promote(_) | VerdictPurpose::Leave(_) => LOWER_QUORUM_HINT.to_owned(),
                 VerdictPurpose::Verify | VerdictPurpose::VerifyPinned(_) => {
-                    format!("the option can raise the quorum, never lower it. {}", advise_own_policy(name))
+                    format!("the option can raise the quorum, never lower it; {}", advise_own_policy(name))
                 }
             };
             return Err(Error::invalid_request(format!(
@@ -83,7 +83,7 @@ pub fn advise_on_lower_environment(policy: &Policy, repository: &Repository, tag
 
 fn advise_own_policy(environment: &str) -> String {
     format!(
-        "To check for `{environment}`, use a copy of the policy with `verify = \"{environment}\"` in its `[[image]]`, and \
+        "to check for `{environment}`, use a copy of the policy with `verify = \"{environment}\"` in its `[[image]]`, and \
          give that copy to no other environment"
     )
 }

@@ -23,7 +23,7 @@ pub(super) async fn start_pod(
     let decisions =
         guard.decide_images(&pod, Requester::new(Caller::ApiServer, "shop", time_limit)).await.decisions;
     guard.record_pod_start(&decisions, "shop").await;
-    decisions[0].answer
+    decisions[0].decision.answer
 }
 
 async fn start_pods(guard: &Arc<AdmissionGuard>, images: &[String]) -> Vec<AdmissionDecision> {

@@ -224,7 +224,7 @@ impl SimulatedCluster {
         if starts_pod {
             guard.record_pod_start(&decisions, "shop").await;
         }
-        decisions[0].answer
+        decisions[0].decision.answer
     }
 
     /// One replica pins the tag, and the other one validates the Pod.

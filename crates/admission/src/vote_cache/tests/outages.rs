@@ -166,7 +166,12 @@ fn one_repository_that_hangs_takes_its_registry_down_only_once() {
     let [broken, healthy] =
         ["r.test/broken:1", "r.test/healthy:1"].map(|name| name.parse::<ImageName>().unwrap());
     let cause = Arc::new(Error::from(RegistryError::Timeout {
-        request_line: RequestLine { method: "GET".into(), url: "".into(), host: "r.test".into() },
+        request_line: RequestLine {
+            method: "GET".into(),
+            url: "".into(),
+            host: "r.test".into(),
+            redirect_origin: None,
+        },
         whole_run: false,
     }));
     let list_outages = |last_answer| {

@@ -19,7 +19,7 @@ pub(in crate::registry) enum RemovalFailure {
 impl RemovalFailure {
     /// The registry has confirmed a deletion, and has done something else.
     pub(super) fn after_success(effect: &str) -> Self {
-        Self::Impossible(ErrorResponse { status: 202, text: effect.to_owned() })
+        Self::Impossible(ErrorResponse::without_codes(202, effect))
     }
 
     pub(super) fn into_reply(self) -> Result<ErrorResponse, RegistryError> {
@@ -52,10 +52,10 @@ impl Registry {
     pub(super) async fn delete_and_confirm(&self, reference: &Reference) -> Result<(), RemovalFailure> {
         let status = self.send_deletion(reference).await?;
         if self.has_manifest(reference).await? {
-            return Err(RemovalFailure::Impossible(ErrorResponse {
+            return Err(RemovalFailure::Impossible(ErrorResponse::without_codes(
                 status,
-                text: "it ignores deletions".to_owned(),
-            }));
+                "it ignores deletions".to_owned(),
+            )));
         }
         Ok(())
     }

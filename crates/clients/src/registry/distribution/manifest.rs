@@ -363,7 +363,7 @@ pub(super) fn parse_digest_header(
 /// refuses an equal manifest, and the specification has no code for that.
 fn may_refuse_duplicate(error: &RegistryError) -> bool {
     match error {
-        RegistryError::Refused { reply, .. } => !reply.codes().any(|code| means_unknown_object(&code)),
+        RegistryError::Refused { reply, .. } => !reply.codes.iter().any(means_unknown_object),
         RegistryError::Denied { reply, .. } => reply.is_immutable_tag(),
         _ => false,
     }
@@ -376,5 +376,5 @@ pub(in crate::registry) fn is_unknown_blob(error: &RegistryError) -> bool {
     use OciErrorCode::{BlobUnknown, ManifestBlobUnknown, ManifestUnknown};
 
     let RegistryError::Refused { reply, .. } = error else { return false };
-    reply.codes().any(|code| matches!(code, BlobUnknown | ManifestBlobUnknown | ManifestUnknown))
+    reply.codes.iter().any(|code| matches!(code, BlobUnknown | ManifestBlobUnknown | ManifestUnknown))
 }

@@ -176,7 +176,12 @@ impl Registry {
 
 pub(in crate::registry) fn other_writer_error(repository: &Repository, tag: &Tag) -> RegistryError {
     let url = format!("{repository}:{tag}");
-    let request_line = RequestLine { method: "GET".into(), url: url.into(), host: repository.host().into() };
+    let request_line = RequestLine {
+        method: "GET".into(),
+        url: url.into(),
+        host: repository.host().into(),
+        redirect_origin: None,
+    };
     let problem = "the tag names an unexpected manifest; another client writes it too".to_owned();
     RegistryError::Malformed { request_line, problem }
 }

@@ -129,7 +129,7 @@ impl Registry {
                 // Another replica may not know the session that the registry has just begun
                 // (<https://github.com/deis/registry/issues/84>).
                 Err(RegistryError::Refused { request_line, reply })
-                    if reply.codes().any(|code| code == OciErrorCode::BlobUploadUnknown) =>
+                    if reply.codes.contains(&OciErrorCode::BlobUploadUnknown) =>
                 {
                     RegistryError::Refused { request_line, reply }
                 }

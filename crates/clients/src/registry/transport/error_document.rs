@@ -5,6 +5,8 @@ use serde_json::Value;
 
 /// The most errors of one document that a message shows.
 const MAX_SHOWN_ERRORS: usize = 3;
+/// The most codes that are taken from one message.
+const MAX_KEPT_CODES: usize = 32;
 
 /// The codes in a body. Empty if the body is no error document.
 pub(super) fn parse_error_codes(body: &[u8]) -> Vec<OciErrorCode> {
@@ -19,10 +21,13 @@ pub(super) fn describe_error_document(body: &[u8]) -> Option<String> {
     Some(errors.join("; "))
 }
 
-/// The codes in a line of [`describe_error_document`], also those that a proxy quotes in its own message.
-pub(in crate::registry) fn find_error_codes(description: &str) -> impl Iterator<Item = OciErrorCode> {
-    let words = description.split(|character: char| !character.is_ascii_uppercase() && character != '_');
-    words.filter(|word| word.len() > 1).filter_map(|word| serde_json::from_value(word.into()).ok())
+/// The codes in the message of a server. A proxy quotes them in its own message, which need not be JSON.
+pub(super) fn find_error_codes(message: &str) -> impl Iterator<Item = OciErrorCode> {
+    let words = message.split(|character: char| !character.is_ascii_uppercase() && character != '_');
+    words
+        .filter(|word| word.len() > 1)
+        .filter_map(|word| serde_json::from_value(word.into()).ok())
+        .take(MAX_KEPT_CODES)
 }
 
 /// Whether a code means that the registry does not know a repository, a manifest, a blob or an upload.

@@ -273,8 +273,8 @@ fn combine_failures(
         }
     };
 
-    let hint = error.find_cause().and_then(Error::hint_text).unwrap_or("try again later").to_owned();
-    Some(error.hint(hint))
+    let cause = error.find_cause::<Error>().cloned();
+    Some(cause.iter().fold(error, Error::add_hints_of).or_hint("try again later"))
 }
 
 /// Callers judge an error by its cause, so an outage of one registry must not hide a denial, or bad or blocked content.

@@ -125,7 +125,7 @@ impl Registry {
         reference: &Reference,
         attempts: u32,
     ) -> Result<RegistryError, RegistryError> {
-        let reply = ErrorResponse { status: 404, text: "the new manifest is not visible yet".to_owned() };
+        let reply = ErrorResponse::without_codes(404, "the new manifest is not visible yet");
         Ok(RegistryError::Server {
             request_line: self.describe_manifest_request(reference)?,
             reply,

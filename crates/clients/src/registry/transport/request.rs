@@ -168,6 +168,7 @@ impl RegistryHost {
 
 fn to_request_line(host: &RegistryHost, method: &Method, url: &Url) -> RequestLine {
     RequestLine {
+        redirect_origin: None,
         method: method.as_str().into(),
         url: format!("{}{}", format_origin(url), url.path()).into(),
         host: host.name.as_str().into(),

@@ -16,7 +16,7 @@ use reqwest::{Method, RequestBuilder, StatusCode, Version};
 use url::Url;
 
 use super::absence::{judge_presence, needs_confirmation};
-use super::error_document::describe_error_document;
+use super::error_document::{describe_error_document, find_error_codes};
 use super::host::{Access, RegistryHost};
 use super::payload::RequestPayload;
 use super::request::{
@@ -548,7 +548,9 @@ pub(super) fn parse_error_response(host: &RegistryHost, response: &RegistryRespo
         None if response.is_html() => String::new(),
         None => String::from_utf8_lossy(&response.body).into_owned(),
     };
-    ErrorResponse { status: response.status.as_u16(), text: sanitize_server_text(&host.redact_secrets(text)) }
+    let text = host.redact_secrets(text);
+    let codes = Arc::new(find_error_codes(&text).collect());
+    ErrorResponse { status: response.status.as_u16(), text: sanitize_server_text(&text).into(), codes }
 }
 
 /// The error for an unexpected status.

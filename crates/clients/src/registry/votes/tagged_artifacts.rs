@@ -92,7 +92,8 @@ impl Registry {
         repository: &Repository,
         image: &Manifest,
     ) -> Result<(), RegistryError> {
-        self.replace_tag(repository, &artifact_tag(image.digest(), "subject")?, image).await
+        let tag = artifact_tag(image.digest(), "subject")?;
+        self.replace_tag(repository, AttachmentTag::new(&tag)?, image).await
     }
 
     /// The current manifest of a tag, without checks of its type.
@@ -131,17 +132,6 @@ impl Registry {
         }
     }
 
-    pub(crate) async fn push_under_any_tag(
-        &self,
-        repository: &Repository,
-        tag: &Tag,
-        manifest: &Manifest,
-        parts: Vec<Vec<u8>>,
-    ) -> Result<(), RegistryError> {
-        self.push_parts(repository, parts).await?;
-        self.replace_tag(repository, tag, manifest).await
-    }
-
     /// Attaches an artifact to an image, whatever its tag points to, and reads it back.
     pub(crate) async fn replace_artifact(
         &self,
@@ -151,7 +141,8 @@ impl Registry {
         manifest: &Manifest,
     ) -> Result<Tag, RegistryError> {
         let tag = artifact_tag(image, suffix)?;
-        self.push_under_any_tag(repository, &tag, manifest, list_inline_parts(manifest)).await?;
+        self.push_parts(repository, list_inline_parts(manifest)).await?;
+        self.replace_tag(repository, AttachmentTag::new(&tag)?, manifest).await?;
         self.read_artifact_back(repository, &tag, manifest).await?;
         Ok(tag)
     }
@@ -168,9 +159,10 @@ impl Registry {
     async fn replace_tag(
         &self,
         repository: &Repository,
-        tag: &Tag,
+        tag: AttachmentTag<'_>,
         manifest: &Manifest,
     ) -> Result<(), RegistryError> {
+        let tag = tag.tag();
         let write = TagPutRequest {
             repository,
             tag,

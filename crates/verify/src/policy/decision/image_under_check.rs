@@ -55,15 +55,18 @@ pub(crate) struct PlatformImage {
     pub config_digest: Digest,
 }
 
-const BUILDKIT_ATTESTATION_NOTE: &str = ": an attestation of BuildKit, which `quorate assemble` leaves out";
-
 /// Explains the platform that BuildKit gives to its attestations.
 pub(super) fn buildkit_attestation_note(platform: &Platform) -> &'static str {
-    if platform.to_string() == "unknown/unknown" { BUILDKIT_ATTESTATION_NOTE } else { "" }
+    if is_buildkit_attestation(platform) {
+        ": an attestation of BuildKit, which `quorate assemble` leaves out"
+    } else {
+        ""
+    }
 }
 
-pub(in crate::policy) fn is_for_buildkit_attestation(refusal: &Refusal) -> bool {
-    refusal.detail.contains(BUILDKIT_ATTESTATION_NOTE)
+/// Whether this is the platform that BuildKit gives to its attestations.
+pub(in crate::policy) fn is_buildkit_attestation(platform: &Platform) -> bool {
+    platform.to_string() == "unknown/unknown"
 }
 
 fn refuse_with<T>(reason: Reason, detail: impl Into<String>) -> Result<T, Refusal> {

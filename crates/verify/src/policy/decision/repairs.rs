@@ -6,7 +6,7 @@ use quorate_types::oci::Platform;
 use quorate_types::reason::Reason;
 use serde_json::Value;
 
-use super::image_under_check::{PlatformImage, is_for_buildkit_attestation};
+use super::image_under_check::{PlatformImage, is_buildkit_attestation};
 use super::vote::VoteGroup;
 use crate::policy::model::ImageRule;
 use crate::policy::{DecisionInput, Verdict, VerdictOutcome, Waiver};
@@ -77,7 +77,7 @@ impl RepairFinder<'_> {
 
     fn keep_dropped_platforms(&self) -> Option<PolicyRepair> {
         self.sequence_with_quorum(Reason::PlatformExtra)?;
-        if self.verdict.refusals.iter().any(is_for_buildkit_attestation) {
+        if self.images.keys().any(is_buildkit_attestation) {
             return None;
         }
         let ImageRule { required, optional, since, .. } = self.rule;

@@ -6,7 +6,7 @@ use quorate_types::oci::Tag;
 use quorate_types::reason::Reason;
 
 use crate::attestation::{BuildPredicate, CommitHash};
-use crate::policy::decision::image_under_check::{ImageUnderCheck, is_for_buildkit_attestation};
+use crate::policy::decision::image_under_check::{ImageUnderCheck, is_buildkit_attestation};
 use crate::policy::decision::ownership::{IndexOwnership, list_builder_statements};
 use crate::policy::decision::release_votes::ReleaseVotes;
 use crate::policy::decision::verdict::{Verdict, VerdictOutcome};
@@ -148,7 +148,9 @@ pub fn suggest_repair(verdict: &Verdict) -> Option<&'static str> {
                 "waive the vote for the withdrawn commit if it is false, or else withdraw this image too",
             );
         }
-        VerdictOutcome::Refused if verdict.refusals.iter().any(is_for_buildkit_attestation) => {
+        VerdictOutcome::Refused
+            if verdict.platforms.iter().any(|row| is_buildkit_attestation(&row.platform)) =>
+        {
             return Some(
                 "use the index of `quorate assemble`, which leaves out the attestations of BuildKit",
             );

@@ -1,35 +1,20 @@
 //! The release logs that a cluster reads. The last log that was read serves while its registry cannot be read.
 
-#[cfg(feature = "anchor-evm")]
-use std::collections::BTreeSet;
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use quorate_clients::registry::Registry;
-#[cfg(feature = "anchor-evm")]
-use quorate_judge::contract_check::{ContractAnswer, query_contract};
-use quorate_judge::log_check::{ReleaseLogProblem, ReleaseLogSource, fetch_release_log};
+use quorate_judge::log_check::{ReleaseLogProblem, fetch_release_log};
 use quorate_system::clock;
 use quorate_system::sync::lock;
 use quorate_types::error::Error;
-use quorate_types::oci::{Reference, Tag};
-#[cfg(feature = "anchor-evm")]
-use quorate_verify::policy::ContractRule;
-#[cfg(feature = "anchor-evm")]
-use quorate_verify::policy::Policy;
-use quorate_verify::policy::{ReleaseLogRule, Verdict};
+use quorate_verify::policy::ReleaseLogRule;
 use quorate_verify::release_log::ReleaseLog;
-use quorate_verify::tlog::InclusionProof;
 
-use super::requester::Requester;
-use super::shared_read::SharedRead;
-use super::vote_cache::{READ_TIMEOUT, RulesGeneration, VoteCache, is_access_failure};
+use super::registry_state::is_access_failure;
+use crate::shared_read::SharedRead;
 
-/// After this, a request waits until the log is read again.
-const LOG_MAX_AGE: Duration = Duration::from_secs(60);
-/// If the log lacks a release, a request waits for a new read after this: the release may be new.
-const LOG_MAX_AGE_IF_MISSING: Duration = Duration::from_secs(5);
 /// After an outage of its registry, the last log is used for this long without a read.
 const LOG_RETRY_AFTER: Duration = Duration::from_secs(30);
 
@@ -42,12 +27,12 @@ struct CachedLog {
 }
 
 /// How old a log may be, and how long a request waits for it.
-struct LogCacheLimits {
-    max_age: Duration,
-    max_age_in_outage: Duration,
-    timeout: Duration,
+pub(crate) struct LogCacheLimits {
+    pub(crate) max_age: Duration,
+    pub(crate) max_age_in_outage: Duration,
+    pub(crate) timeout: Duration,
     /// A request waits beyond `timeout`, until the read has taken this long.
-    down_after: Duration,
+    pub(crate) down_after: Duration,
 }
 
 /// The logs that one project has read, by their verifier keys. Another project may list the same key with other witnesses.
@@ -55,8 +40,8 @@ struct LogCacheLimits {
 pub(crate) struct ReleaseLogCache(Mutex<HashMap<String, Arc<Mutex<CachedLog>>>>);
 
 impl ReleaseLogCache {
-    /// The log of an anchor. An old copy is used only after an access failure: bad content may hide a release.
-    async fn get_or_fetch(
+    /// The log of a rule. An old copy is used only after an access failure: bad content may hide a release.
+    pub(crate) async fn get_or_fetch(
         &self,
         registry: Registry,
         log_rule: &ReleaseLogRule,
@@ -129,87 +114,6 @@ fn start_log_read(
     })
 }
 
-/// Data for the release log check of a request from a cluster.
-pub(super) struct ClusterLogSource<'a> {
-    pub(super) votes: &'a Arc<VoteCache>,
-    /// Contracts that have counted the votes on an image.
-    #[cfg(feature = "anchor-evm")]
-    pub(super) counted_by_contract: &'a Mutex<BTreeSet<(ContractRule, Reference)>>,
-    pub(super) generation: &'a Arc<RulesGeneration>,
-    pub(super) requester: Requester<'a>,
-    /// While the registry of the image cannot be read: the log proofs that were kept.
-    pub(super) kept_proofs: Option<&'a Vec<InclusionProof>>,
-}
-
-impl ReleaseLogSource for ClusterLogSource<'_> {
-    async fn fetch_log(
-        &self,
-        log_rule: &ReleaseLogRule,
-        lacks_release: bool,
-    ) -> Result<Arc<ReleaseLog>, ReleaseLogProblem> {
-        if self.kept_proofs.is_some() {
-            let key = log_rule.key();
-            let why =
-                format!("the registry cannot be read, and no kept proof shows what the log `{key}` has");
-            return Err(ReleaseLogProblem::Unavailable(
-                Error::outage(why).hint("try again when the registry answers"),
-            ));
-        }
-
-        let registry = self.votes.client(self.generation, READ_TIMEOUT);
-        let limits = LogCacheLimits {
-            max_age: if lacks_release { LOG_MAX_AGE_IF_MISSING } else { LOG_MAX_AGE },
-            max_age_in_outage: self.generation.rules.stale_period(),
-            // Afterwards there is time to read the proofs that are attached to the image.
-            timeout: self.requester.time_left() / 2,
-            down_after: self.requester.caller.down_after(false),
-        };
-        self.generation.logs.get_or_fetch(registry, log_rule, limits).await
-    }
-
-    async fn fetch_proofs(&self, image: &Reference) -> Result<Vec<InclusionProof>, Error> {
-        if let Some(kept) = self.kept_proofs {
-            return Ok(kept.clone());
-        }
-
-        let found =
-            self.votes.get_or_fetch_votes(self.generation, &image.clone().into(), self.requester).await;
-        Ok(found.map(|found| found.image.proofs.clone()).unwrap_or_default())
-    }
-
-    async fn judge_previous_release(&self, image: &Reference, tag: &Tag) -> Result<Option<Verdict>, Error> {
-        match self.votes.get_or_fetch_votes(self.generation, &image.clone().into(), self.requester).await {
-            Ok(found) => Ok(Some(found.image.judge_as_leaving(&self.generation.rules, tag))),
-            Err(error) if error.is_not_found() => Ok(None),
-            Err(error) => Err(Error::clone(&error)),
-        }
-    }
-
-    #[cfg(feature = "anchor-evm")]
-    async fn ask_contract(
-        &self,
-        policy: &Policy,
-        contract: &ContractRule,
-        verdict: &Verdict,
-    ) -> Result<ContractAnswer, Error> {
-        let cache_key = (contract.clone(), verdict.repository.at_digest(verdict.digest));
-        if lock(self.counted_by_contract).contains(&cache_key) {
-            return Ok(ContractAnswer::Counted);
-        }
-
-        // A shorter request ends first, so that its time limit does not make the contract unreachable.
-        let time_limit = self.requester.time_left().max(self.requester.caller.down_after(false));
-        let registry = self.votes.client(self.generation, time_limit);
-        let answer = query_contract(&registry, policy, contract, verdict).await?;
-
-        if matches!(answer, ContractAnswer::Counted) {
-            // A contract never removes a release.
-            lock(self.counted_by_contract).insert(cache_key);
-        }
-        Ok(answer)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use base64::Engine as _;
@@ -220,6 +124,7 @@ mod tests {
     use quorate_verify::policy::Policy;
 
     use super::*;
+    use crate::vote_cache::READ_TIMEOUT;
 
     /// A verifier key (C2SP signed-note) of this name.
     fn verifier_key(name: &str, kind: u8) -> String {
