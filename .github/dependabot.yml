@@ -9,13 +9,11 @@ updates:
     # The delay gives registries time to remove a malicious release.
     cooldown:
       default-days: 7
-    # Released functions name types of dependencies, so a maintainer must decide on each incompatible version.
-    versioning-strategy: lockfile-only
     groups:
       crates:
         patterns: ["*"]
     ignore:
-      # These are pinned (EXTENDING.md). `.ci/newest-sigstore` looks for corrections in later versions.
+      # These are pinned (ARCHITECTURE.md). `.ci/newest-sigstore` looks for corrections in later versions.
       - dependency-name: sigstore-*
       # A new version of a compressor may change the digests of images.
       - dependency-name: zlib-rs

@@ -79,7 +79,7 @@ impl HelpPage {
         Self { rare_options, ..self }
     }
 
-    /// Hides options that have no effect on the command. They are accepted, because released versions had them.
+    /// Hides options that have no effect on the command. It accepts them, because they are global, or in a shared struct.
     pub(super) const fn hide_options(self, hidden_options: &'static [&'static [&'static str]]) -> Self {
         Self { hidden_options, ..self }
     }

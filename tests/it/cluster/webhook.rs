@@ -664,7 +664,6 @@ fn the_sources_of_votes_and_trust_reach_the_webhook_and_both_jobs() {
     };
     let objects = print("https://tuf.example/", &[]).exits(0).stdout;
     let objects = serde_json::from_str::<Value>(&objects).unwrap()["items"].take();
-    // The image may have an older program, so it gets the released name of `--votes-from`.
     let passed = r#""--tuf-url","https://tuf.example/","--tuf-root","/etc/quorate/tuf_root.json","--votes-from","ghcr.io/acme/votes""#;
     assert_eq!(objects.to_string().matches(passed).count(), 3, "{objects:#}");
     let files = &object_of_kind(objects.as_array().unwrap(), "ConfigMap")["data"];

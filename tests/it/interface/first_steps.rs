@@ -127,7 +127,7 @@ fn assemble_with_sources_follows_the_policy_of_the_folder() {
     assert_eq!(env.tag_digest("1.4.2"), None);
     assemble("git-v1.4.2", &["1.4.2-amd64", "1.4.2-arm64"]).exits(0);
 
-    // As in released versions, named sources can get a new version tag.
+    // Named sources can get a new version tag.
     assemble("1.4.2", &[]).exits(2).notes("git-v1.4.2");
     assemble("1.4.2", &["1.4.2-amd64", "1.4.2-arm64"]).exits(0).notes("without a quorum");
     let created = env.tag_digest("1.4.2").unwrap();

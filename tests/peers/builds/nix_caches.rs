@@ -94,19 +94,12 @@ impl Machine {
         (fs::read_to_string(self.path("source/result")).unwrap(), combined_output(&output))
     }
 
-    /// Whether an Attic cache has the image. It runs the command that the changelog advises for this check.
+    /// Whether an Attic cache has the image.
     fn is_kept(&self, attic: &str) -> bool {
-        let page = fs::read_to_string(Path::new(ROOT).join("CHANGELOG-earlier.md")).unwrap();
-        let line =
-            page.split('`').find(|code| code.starts_with("nix ") && code.contains("path-info")).unwrap();
-        let programs = [self.nix.parent().unwrap().to_owned()];
-        let path = std::env::var_os("PATH").unwrap();
-        let programs =
-            std::env::join_paths(programs.into_iter().chain(std::env::split_paths(&path))).unwrap();
-        let mut bash = clean_command("bash");
-        bash.args(["-c", line]).envs(nix_variables(&self.path("nix"))).env("PATH", programs);
-        bash.env("CACHE_URL", format!("file://{attic}/ci")).env("RUNNER_TEMP", self.path("source"));
-        bash.output().unwrap().status.success()
+        let mut nix = clean_command(&self.nix);
+        nix.args(["--extra-experimental-features", "nix-command", "path-info", "--store"]);
+        nix.arg(format!("file://{attic}/ci")).arg(fs::canonicalize(self.path("source/result")).unwrap());
+        nix.envs(nix_variables(&self.path("nix"))).output().unwrap().status.success()
     }
 }
 

@@ -30,10 +30,7 @@ const BENCHMARKS: &str = "benches/results.md";
 const OTHER_PAGES: &[&str] = &[
     "ARCHITECTURE.md",
     "CHANGELOG.md",
-    "CHANGELOG-earlier.md",
-    "COMPATIBILITY.md",
     "CONTRIBUTING.md",
-    "EXTENDING.md",
     "RELEASING.md",
     "INVARIANTS.md",
     "SECURITY.md",
