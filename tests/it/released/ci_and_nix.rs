@@ -1,7 +1,7 @@
 //! The interface for CI jobs and for flakes. The files are read as text, by their indentation.
 //!
 //! - Actions, workflows and the GitLab component have inputs, secrets and outputs.
-//! - The flake has options, outputs and functions.
+//! - The flake has options, outputs and recipes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -142,10 +142,6 @@ pub(crate) fn nix_facts() -> Facts {
         add_facts(&mut facts, format!("nix/flake-module.nix {what}"), [""; 0]);
     }
     let lib = read("nix/lib.nix");
-    let (_, functions) = lib.split_once("\nrec {\n").unwrap();
-    for (path, _) in parse_outline(functions, " =").iter().filter(|(path, _)| path.len() == 1) {
-        add_facts(&mut facts, format!("nix/lib.nix function {}", path[0]), [""; 0]);
-    }
     for recipe in lib.split('"').filter(|text| text.starts_with("image-")) {
         add_facts(&mut facts, format!("nix/lib.nix recipe {}", recipe.split(' ').next().unwrap()), [""; 0]);
     }
