@@ -6,47 +6,12 @@ use std::rc::Rc;
 use serde::Deserialize;
 use serde::de::{self, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
+use crate::object_fields::{Field, is_kept_in_files};
+
 /// The most objects in one text, and the most image references, including repetitions.
 pub(super) const MAX_OBJECTS_OR_IMAGES: usize = 300_000;
 /// The error with which the JSON parser stops in a list that [`has_too_many_objects`].
 pub(super) const TOO_MANY_OBJECTS: &str = "a list with too many objects";
-
-/// The keys that are parsed. Skipping all other keys saves memory for large lists of Pods.
-const PARSED_KEYS: [&str; 33] = [
-    "apiVersion",
-    "containers",
-    "containerStatuses",
-    "controller",
-    "deletionTimestamp",
-    "effect",
-    "ephemeralContainers",
-    "ephemeralContainerStatuses",
-    "generateName",
-    "hostNetwork",
-    "image",
-    "imageID",
-    "initContainers",
-    "initContainerStatuses",
-    "items",
-    "jobTemplate",
-    "key",
-    "kind",
-    "labels",
-    "metadata",
-    "name",
-    "namespace",
-    "operator",
-    "ownerReferences",
-    "pod-template-hash",
-    "reference",
-    "resourceVersion",
-    "spec",
-    "status",
-    "template",
-    "tolerations",
-    "uid",
-    "volumes",
-];
 
 /// A part of a document.
 #[derive(Debug, Clone, Default)]
@@ -91,24 +56,20 @@ pub enum KubernetesObjectError {
 pub(super) type MapEntries = Vec<(String, Rc<DocumentNode>)>;
 
 impl DocumentNode {
-    /// The value of `key`, or nothing.
+    /// The value of `key`, if this is a map that contains it. For Kubernetes objects, use [`Field`].
+    pub(super) fn find(&self, key: &str) -> Option<&Self> {
+        let Self::Map(entries) = self else { return None };
+        entries.iter().find(|(known, _)| known == key).map(|(_, node)| &**node)
+    }
+
+    /// Like [`Self::find`], with null for an absent key.
     pub(super) fn get(&self, key: &str) -> &Self {
-        match self {
-            Self::Map(entries) => {
-                entries.iter().find(|(known, _)| known == key).map_or(&Self::Null, |(_, node)| node)
-            }
-            _ => &Self::Null,
-        }
+        self.find(key).unwrap_or(&Self::Null)
     }
 
-    /// Whether the map contains `key`, even with the value `null`.
-    pub(super) fn has_key(&self, key: &str) -> bool {
-        matches!(self, Self::Map(entries) if contains_key(entries, key))
-    }
-
-    /// The value below a path of keys, or nothing.
-    pub(super) fn get_path(&self, path: &[&str]) -> &Self {
-        path.iter().fold(self, |node, key| node.get(key))
+    /// Whether this is a map with the key `kind`, even with the value `null`.
+    pub(super) fn has_kind(&self) -> bool {
+        Field::of_object(self).has_key("kind")
     }
 
     pub(super) fn as_text(&self) -> Option<&str> {
@@ -126,15 +87,10 @@ impl DocumentNode {
     }
 }
 
-/// Whether the value of `key` is read.
-pub(super) fn is_parsed_key(key: &str) -> bool {
-    PARSED_KEYS.contains(&key)
-}
-
 /// Whether a list that is still being read has just exceeded the limit. A long list of other data has no limit.
 pub(super) fn has_too_many_objects(list: &[Rc<DocumentNode>]) -> bool {
     list.len() > MAX_OBJECTS_OR_IMAGES
-        && list.last().is_some_and(|last| last.has_key("kind") || last.has_key("spec"))
+        && list.last().is_some_and(|last| last.has_kind() || Field::of_object(&**last).has_key("spec"))
 }
 
 pub(super) fn contains_key(entries: &MapEntries, key: &str) -> bool {
@@ -190,7 +146,7 @@ impl<'de> Deserialize<'de> for DocumentNode {
             fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<DocumentNode, A::Error> {
                 let mut entries = Vec::new();
                 while let Some(key) = members.next_key::<String>()? {
-                    if is_parsed_key(&key) {
+                    if is_kept_in_files(&key) {
                         if contains_key(&entries, &key) {
                             return Err(de::Error::custom("a key that appears twice"));
                         }

@@ -21,6 +21,34 @@ pub(crate) enum JsonShape {
     Labels(usize),
     /// Any value, as one string. Values with equal strings are equal.
     Text,
+    /// A field of Kubernetes objects that is read here, but not in files.
+    OnlyWebhook(&'static JsonShape),
+    /// A field of Kubernetes objects that is read in files, but skipped here.
+    OnlyFiles,
+}
+
+impl JsonShape {
+    /// The shape of a field, if this shape names it.
+    pub(crate) fn find_field(self, key: &str) -> Option<Self> {
+        match self {
+            Self::Fields(fields) => fields.iter().find(|(name, _)| *name == key).map(|(_, shape)| *shape),
+            _ => None,
+        }
+    }
+
+    /// The shape in which the webhook reads a field. `None` if it skips the field.
+    pub(crate) fn for_webhook(self) -> Option<Self> {
+        match self {
+            Self::OnlyWebhook(shape) => Some(*shape),
+            Self::OnlyFiles => None,
+            _ => Some(self),
+        }
+    }
+
+    /// The shape of a field in a file. `None` if the field is skipped there.
+    pub(crate) fn for_files(self) -> Option<Self> {
+        (!matches!(self, Self::OnlyWebhook(_))).then_some(self)
+    }
 }
 
 impl<'de> DeserializeSeed<'de> for JsonShape {
@@ -85,9 +113,8 @@ impl<'de> Visitor<'de> for JsonShape {
         let mut object = Map::new();
         while let Some(key) = members.next_key::<String>()? {
             let shape = match self {
-                Self::Fields(fields) => fields.iter().find(|(name, _)| *name == key).map(|(_, shape)| *shape),
                 Self::Labels(max_labels) => (object.len() < max_labels).then_some(Self::Scalar),
-                _ => None,
+                _ => self.find_field(&key).and_then(Self::for_webhook),
             };
             let Some(shape) = shape else {
                 members.next_value::<IgnoredAny>()?;

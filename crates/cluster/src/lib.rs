@@ -13,7 +13,7 @@
 //!         admission, answer      the decision about an image
 //!         pin                    writes approved digests into manifests
 //!         review                 requests of the API server, and responses
-//!         object_fields          the fields that the webhook reads of an object, with json_shape
+//!         object_fields          the table of the fields that are read of an object, with json_shape
 //!         pod_forecast           the images that other webhooks put into the Pods of a template
 //!         provider               requests of Gatekeeper, and responses
 //!         kept                   cached votes, for registry outages

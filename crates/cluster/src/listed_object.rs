@@ -35,9 +35,12 @@ pub const WORKLOAD_RESOURCES: [WorkloadResource; 8] = [
 ];
 /// The kinds whose objects are the revisions of their controller.
 const REVISION_KINDS: [&str; 3] = ["ReplicaSet", "ControllerRevision", "Job"];
-/// The places of the Pod spec in a workload.
-const TEMPLATE_POINTERS: [&str; 3] =
-    ["/spec/template/spec", "/spec/jobTemplate/spec/template/spec", "/data/spec/template/spec"];
+/// The paths of the Pod spec in a workload.
+const TEMPLATE_PATHS: [&[&str]; 3] = [
+    &["spec", "template", "spec"],
+    &["spec", "jobTemplate", "spec", "template", "spec"],
+    &["data", "spec", "template", "spec"],
+];
 
 impl WorkloadResource {
     /// The path of the resource's API, such as `apis/apps/v1`.
@@ -77,37 +80,38 @@ pub struct ListedObject {
 impl<'de> Deserialize<'de> for ListedObject {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let fields = ObjectFields::deserialize(deserializer)?;
-        let object = &fields.0;
-        let metadata = &object["metadata"];
-        let annotations = &metadata["annotations"];
+        let object = fields.root();
+        let metadata = object.get("metadata");
+        let annotations = metadata.get("annotations");
+        let status = object.get("status");
 
-        let template = TEMPLATE_POINTERS.into_iter().find_map(|pointer| object.pointer(pointer));
-        let template_as_pod = template.map(|spec| json!({ "metadata": metadata, "spec": spec }));
-        let pod = DocumentNode::deserialize(template_as_pod.as_ref().unwrap_or(object));
+        let template = TEMPLATE_PATHS.into_iter().find_map(|path| object.get_path(path).value);
+        let template_as_pod = template.map(|spec| json!({ "metadata": metadata.json(), "spec": spec }));
+        let pod = DocumentNode::deserialize(template_as_pod.as_ref().unwrap_or(object.json()));
         let workload = parse_workload("Pod", &pod.map_err(serde::de::Error::custom)?).unwrap_or_default();
 
-        let mut owners = metadata["ownerReferences"].as_array().into_iter().flatten();
-        let controller =
-            owners.find(|owner| owner["controller"] == true).and_then(|owner| owner["uid"].as_str());
-        let revision = annotations["deployment.kubernetes.io/revision"].as_str();
-        let revision = revision.and_then(|number| number.parse().ok()).or(object["revision"].as_u64());
-        let created_at = metadata["creationTimestamp"].as_str().and_then(|time| time.parse().ok());
+        let mut owners = metadata.get("ownerReferences").entries();
+        let controller = owners.find(|owner| owner.get("controller").json() == true);
+        let revision = annotations.get("deployment.kubernetes.io/revision").as_text();
+        let revision = revision.and_then(|number| number.parse().ok()).or(object.get("revision").json().as_u64());
+        let created_at = metadata.get("creationTimestamp").as_text().and_then(|time| time.parse().ok());
 
-        let mut conditions = object["status"]["conditions"].as_array().into_iter().flatten();
-        let is_finished = conditions
-            .any(|one| (one["type"] == "Complete" || one["type"] == "Failed") && one["status"] == "True");
-        let is_static = annotations["kubernetes.io/config.mirror"].is_string();
+        let is_finished = status.get("conditions").entries().any(|condition| {
+            matches!(condition.get("type").as_text(), Some("Complete" | "Failed"))
+                && condition.get("status").json() == "True"
+        });
+        let is_static = annotations.get("kubernetes.io/config.mirror").json().is_string();
 
         Ok(Self {
             api_version: "v1",
-            uid: metadata["uid"].as_str().unwrap_or_default().to_owned(),
+            uid: metadata.get("uid").as_text().unwrap_or_default().to_owned(),
             workload,
             created_at: created_at.unwrap_or(Timestamp::UNIX_EPOCH),
-            controller: controller.map(str::to_owned),
+            controller: controller.and_then(|owner| owner.get("uid").as_text()).map(str::to_owned),
             revision_number: revision.unwrap_or_default(),
-            is_running: object["status"]["phase"] == "Running",
-            has_no_successor: is_finished || is_static || !metadata["deletionTimestamp"].is_null(),
-            refuses_only_pods: annotations[REFUSE_ONLY_PODS_ANNOTATION] == "true",
+            is_running: status.get("phase").json() == "Running",
+            has_no_successor: is_finished || is_static || !metadata.get("deletionTimestamp").json().is_null(),
+            refuses_only_pods: annotations.get(REFUSE_ONLY_PODS_ANNOTATION).json() == "true",
             has_too_many_images: fields.has_too_many_images(),
         })
     }

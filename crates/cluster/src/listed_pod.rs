@@ -6,6 +6,7 @@ use serde::{Deserialize, Deserializer};
 use crate::document::DocumentNode;
 use crate::event::{EventReason, EventTarget, WarningEvent};
 use crate::object::parse_workload;
+use crate::object_fields::Field;
 use crate::{AdmissionDecision, ImageUse, Workload};
 
 /// An item of a `PodList`.
@@ -20,7 +21,7 @@ pub struct ListedPod {
 impl<'de> Deserialize<'de> for ListedPod {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let pod = DocumentNode::deserialize(deserializer)?;
-        let uid = pod.get_path(&["metadata", "uid"]).as_text().map(str::to_owned);
+        let uid = Field::of_object(&pod).get_path(&["metadata", "uid"]).as_text().map(str::to_owned);
         let found = uid.zip(parse_workload("Pod", &pod)).map(|(uid, workload)| Self { uid, workload });
         found.ok_or_else(|| serde::de::Error::custom("an item is not a Pod with a `uid`"))
     }

@@ -10,7 +10,11 @@ pub use crate::document::KubernetesObjectError;
 use crate::document::{DocumentError, DocumentNode, MAX_OBJECTS_OR_IMAGES, TOO_MANY_OBJECTS};
 use crate::json_with_comments::{JsonAndComments, find_comment_in_json, split_json_and_comments};
 use crate::name::{ImageNameError, expand_image_name};
+use crate::object_fields::Field;
 use crate::yaml_reader::visit_yaml_documents;
+
+/// An object or one of its fields.
+type ObjectField<'a> = Field<'a, DocumentNode>;
 
 /// The API groups of the built-in workloads.
 const WORKLOAD_GROUPS: [&str; 4] = ["", "apps", "batch", "extensions"];
@@ -235,7 +239,7 @@ pub fn may_have_kind(text: &str) -> bool {
     let JsonAndComments { json, comments } = split_json_and_comments(text);
     let settings =
         serde_json::from_str::<DocumentNode>(&json).ok().filter(|node| matches!(node, DocumentNode::Map(_)));
-    settings.is_none_or(|settings| settings.has_key("kind") || may_spell_kind(&comments))
+    settings.is_none_or(|settings| settings.has_kind() || may_spell_kind(&comments))
 }
 
 /// Whether a text may contain the key `kind`, in any spelling and at any depth.
@@ -250,8 +254,8 @@ fn may_spell_kind(text: &str) -> bool {
         || (text.contains('!') && (text.contains("binary") || text.contains('%')))
 }
 
-fn object_kind(object: &DocumentNode) -> Option<&str> {
-    object.get("kind").as_text().filter(|kind| !kind.is_empty())
+pub(super) fn object_kind(object: &DocumentNode) -> Option<&str> {
+    Field::of_object(object).get("kind").as_text().filter(|kind| !kind.is_empty())
 }
 
 #[derive(Default)]
@@ -285,11 +289,12 @@ impl WorkloadCollector {
     /// Adds an object and its `items`. Items without a kind inherit it from the list.
     fn add_object(
         &mut self,
-        object: &DocumentNode,
+        node: &DocumentNode,
         inherited_kind: Option<&str>,
     ) -> Result<(), KubernetesObjectError> {
         self.object_count += 1;
-        let kind = object_kind(object)
+        let object = Field::of_object(node);
+        let kind = object_kind(node)
             .or(inherited_kind)
             .ok_or(KubernetesObjectError::NoKind(self.document_number))?;
 
@@ -297,13 +302,13 @@ impl WorkloadCollector {
         if object.has_key("items") {
             let item_kind =
                 Some(kind.strip_suffix("List").unwrap_or(kind)).filter(|item_kind| !item_kind.is_empty());
-            let items = object.get("items").as_list().unwrap_or_default();
+            let items = object.get("items").value.and_then(DocumentNode::as_list).unwrap_or_default();
             items.iter().try_for_each(|item| self.add_object(item, item_kind))?;
         } else if kind != "List" {
             self.objects.count += 1;
         }
 
-        let workload = parse_workload(kind, object);
+        let workload = parse_workload(kind, node);
         let is_unchecked = workload.is_none() || has_images_outside_containers(object);
         if let Some(mut workload) = workload {
             // Most workloads have one image, and a list begins with room for four.
@@ -324,13 +329,13 @@ impl WorkloadCollector {
 }
 
 /// The group of an object's `apiVersion`. Empty for the core group.
-fn api_group(object: &DocumentNode) -> &str {
+fn api_group(object: ObjectField<'_>) -> &str {
     let version = object.get("apiVersion").as_text().unwrap_or_default();
     version.split_once('/').map_or("", |(group, _)| group)
 }
 
 /// Whether the object has an API group of Kubernetes itself.
-fn has_built_in_api_group(object: &DocumentNode) -> bool {
+fn has_built_in_api_group(object: ObjectField<'_>) -> bool {
     let group = api_group(object);
     WORKLOAD_GROUPS.contains(&group)
         || matches!(group, "autoscaling" | "policy")
@@ -340,24 +345,25 @@ fn has_built_in_api_group(object: &DocumentNode) -> bool {
 }
 
 /// Whether the operator of a custom resource runs images in addition to the images in its lists of containers.
-fn has_images_outside_containers(object: &DocumentNode) -> bool {
-    let lacks_image = |container: &Rc<DocumentNode>| {
+fn has_images_outside_containers(object: ObjectField<'_>) -> bool {
+    let lacks_image = |container: ObjectField<'_>| {
         container.get("image").as_text().is_none_or(|image| image.trim().is_empty())
     };
-    let mut lists =
-        POD_SPEC_PATHS.into_iter().filter_map(|path| object.get_path(path).get("containers").as_list());
-    object.get("spec").has_key("image") || lists.any(|list| list.is_empty() || list.iter().any(lacks_image))
+    let lists = POD_SPEC_PATHS.into_iter().map(|path| object.get_path(path).get("containers"));
+    let mut lists = lists.filter(|list| list.is_list());
+    object.get("spec").has_key("image") || lists.any(|list| list.entries().next().is_none() || list.entries().any(lacks_image))
 }
 
 /// The object as a workload, if it is a Pod or has a Pod template.
 pub(super) fn parse_workload(kind: &str, object: &DocumentNode) -> Option<Workload> {
+    let object = Field::of_object(object);
     let built_in_path = built_in_pod_spec_path(kind, object);
-    let has_containers = |path: &&[&str]| object.get_path(path).get("containers").as_list().is_some();
+    let has_containers = |path: &&[&str]| object.get_path(path).get("containers").is_list();
     let pod_spec_path = built_in_path.or_else(|| POD_SPEC_PATHS.into_iter().find(has_containers))?;
     let pod = object.get_path(pod_spec_path);
     let metadata = object.get("metadata");
 
-    let status = if kind == "Pod" { object.get("status") } else { &DocumentNode::Null };
+    let status = (kind == "Pod").then(|| object.get("status"));
     let mut uses: Vec<ImageUse> =
         ImageRole::ALL.into_iter().flat_map(|role| list_image_uses(role, pod, status)).collect();
     if !has_cluster_metadata(metadata) {
@@ -375,7 +381,7 @@ pub(super) fn parse_workload(kind: &str, object: &DocumentNode) -> Option<Worklo
     }
     if uses.is_empty() {
         // A partial object, such as a kustomize patch.
-        uses.push(ImageUse::from_node(ImageRole::Container, 0, "", &DocumentNode::Null));
+        uses.push(ImageUse::from_node(ImageRole::Container, 0, "", None));
     }
 
     let text = |key: &str| metadata.get(key).as_text().map(str::to_owned);
@@ -392,7 +398,7 @@ pub(super) fn parse_workload(kind: &str, object: &DocumentNode) -> Option<Worklo
 }
 
 /// The path of the Pod spec, if the object is a built-in workload.
-fn built_in_pod_spec_path(kind: &str, object: &DocumentNode) -> Option<&'static [&'static str]> {
+fn built_in_pod_spec_path(kind: &str, object: ObjectField<'_>) -> Option<&'static [&'static str]> {
     if !WORKLOAD_GROUPS.contains(&api_group(object)) {
         return None;
     }
@@ -410,7 +416,7 @@ fn built_in_pod_spec_path(kind: &str, object: &DocumentNode) -> Option<&'static 
 
 /// Whether a cluster may have printed an object. That is no proof: `kubectl apply` also creates an object whose author
 /// has invented these fields.
-fn has_cluster_metadata(metadata: &DocumentNode) -> bool {
+fn has_cluster_metadata(metadata: ObjectField<'_>) -> bool {
     let uid = metadata.get("uid").as_text().unwrap_or_default();
     let version = metadata.get("resourceVersion").as_text().unwrap_or_default();
     let is_number = version.bytes().all(|byte| byte.is_ascii_digit());
@@ -418,13 +424,12 @@ fn has_cluster_metadata(metadata: &DocumentNode) -> bool {
 }
 
 /// Whether a Pod uses the host network and tolerates nodes that are not ready.
-fn runs_before_node_is_ready(pod: &DocumentNode) -> bool {
-    let tolerations = pod.get("tolerations").as_list().unwrap_or_default();
+fn runs_before_node_is_ready(pod: ObjectField<'_>) -> bool {
     pod.get("hostNetwork").as_text() == Some("true")
-        && tolerations.iter().any(|toleration| tolerates_not_ready(toleration))
+        && pod.get("tolerations").entries().any(tolerates_not_ready)
 }
 
-fn tolerates_not_ready(toleration: &DocumentNode) -> bool {
+fn tolerates_not_ready(toleration: ObjectField<'_>) -> bool {
     let field = |key: &str| toleration.get(key).as_text().unwrap_or_default();
     let matches_taint = match field("key") {
         "" => field("operator") == "Exists",
@@ -434,9 +439,9 @@ fn tolerates_not_ready(toleration: &DocumentNode) -> bool {
 }
 
 /// The controller of a Pod. For the `ReplicaSet` of a Deployment, returns the Deployment.
-fn find_controller(metadata: &DocumentNode) -> Option<(String, String)> {
-    let owners = metadata.get("ownerReferences").as_list()?;
-    let owner = owners.iter().find(|owner| owner.get("controller").as_text() == Some("true"))?;
+fn find_controller(metadata: ObjectField<'_>) -> Option<(String, String)> {
+    let mut owners = metadata.get("ownerReferences").entries();
+    let owner = owners.find(|owner| owner.get("controller").as_text() == Some("true"))?;
     let kind = owner.get("kind").as_text()?;
     let name = owner.get("name").as_text()?;
 
@@ -449,25 +454,25 @@ fn find_controller(metadata: &DocumentNode) -> Option<(String, String)> {
 }
 
 /// The images that a Pod uses in one role.
-fn list_image_uses(role: ImageRole, pod: &DocumentNode, status: &DocumentNode) -> Vec<ImageUse> {
+fn list_image_uses(role: ImageRole, pod: ObjectField<'_>, status: Option<ObjectField<'_>>) -> Vec<ImageUse> {
     let (key, statuses) = role.spec_and_status_keys();
-    let entries = pod.get(key).as_list().unwrap_or_default().iter().enumerate();
+    let entries = pod.get(key).entries().enumerate();
 
     if role == ImageRole::Volume {
-        let images = entries.filter(|(_, volume)| matches!(volume.get("image"), DocumentNode::Map(_)));
-        let to_image_use = |(number, volume): (usize, &Rc<DocumentNode>)| {
-            ImageUse::from_node(role, number, name_field(volume), volume.get_path(&["image", "reference"]))
+        let images = entries.filter(|(_, volume)| matches!(volume.get("image").value, Some(DocumentNode::Map(_))));
+        let to_image_use = |(number, volume): (usize, ObjectField<'_>)| {
+            ImageUse::from_node(role, number, name_field(volume), volume.get_path(&["image", "reference"]).value)
         };
         return images.map(to_image_use).collect();
     }
 
-    let statuses = status.get(statuses).as_list().unwrap_or_default().iter();
+    let statuses = status.into_iter().flat_map(|status| status.get(statuses).entries());
     let ids =
         statuses.filter_map(|status| Some((name_field(status), (status.get("imageID").as_text()?, status))));
-    let ids: HashMap<&str, (&str, &Rc<DocumentNode>)> = ids.filter(|(_, (id, _))| !id.is_empty()).collect();
+    let ids: HashMap<&str, (&str, ObjectField<'_>)> = ids.filter(|(_, (id, _))| !id.is_empty()).collect();
 
-    let to_image_use = |(number, container): (usize, &Rc<DocumentNode>)| {
-        let image_use = ImageUse::from_node(role, number, name_field(container), container.get("image"));
+    let to_image_use = |(number, container): (usize, ObjectField<'_>)| {
+        let image_use = ImageUse::from_node(role, number, name_field(container), container.get("image").value);
         let Some((id, status)) = ids.get(&*image_use.name) else { return image_use };
         // The spec can name another image than the status.
         let can_start = !image_use.is_named_by_tag()
@@ -477,7 +482,7 @@ fn list_image_uses(role: ImageRole, pod: &DocumentNode, status: &DocumentNode) -
     entries.map(to_image_use).collect()
 }
 
-fn name_field(node: &DocumentNode) -> &str {
+fn name_field(node: ObjectField<'_>) -> &str {
     node.get("name").as_text().unwrap_or_default()
 }
 
@@ -537,9 +542,9 @@ impl ImageUse {
         }
     }
 
-    fn from_node(role: ImageRole, index: usize, name: &str, image: &DocumentNode) -> Self {
+    fn from_node(role: ImageRole, index: usize, name: &str, image: Option<&DocumentNode>) -> Self {
         let (written, at) = match image {
-            DocumentNode::Scalar(text) => (text.text.clone(), text.span.clone()),
+            Some(DocumentNode::Scalar(text)) => (text.text.clone(), text.span.clone()),
             _ => (String::new(), None),
         };
         Self { role, name: name.to_owned(), number: index, at, ..Self::from_image_name(written) }

@@ -10,10 +10,18 @@ use serde_json::Value;
 use crate::document::DocumentNode;
 use crate::name::expand_image_name;
 use crate::object::parse_workload;
+use crate::object_fields::Field;
 use crate::{ImageCoverage, ImageRole, ImageUse, Workload};
 
-/// The repository of a container in the previous template, its repository in a Pod, and the container of that Pod.
-type ComparedContainer<'p> = (Repository, &'p Repository, &'p ImageUse);
+/// A container of the previous template, and what other webhooks have made of it in a running Pod.
+struct ComparedContainer<'p> {
+    /// The repository in the previous template.
+    in_template: Repository,
+    /// The repository in the Pod.
+    in_pod: &'p Repository,
+    /// The container of the Pod.
+    running: &'p ImageUse,
+}
 
 /// An update of a template that replaces the Pods of a workload.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,10 +37,10 @@ pub struct PodReplacement {
 }
 
 impl PodReplacement {
-    pub(crate) fn new(old_object: &Value, old_uses: impl Iterator<Item = ImageUse>) -> Self {
+    pub(crate) fn new(old_object: Field<'_, Value>, old_uses: impl Iterator<Item = ImageUse>) -> Self {
         Self {
             old_images: old_uses.map(|old| ((old.role, old.name), old.written)).collect(),
-            selector: format_label_selector(&old_object["spec"]["selector"]),
+            selector: format_label_selector(old_object.get_path(&["spec", "selector"])),
             is_rolled_out: is_rolled_out(old_object),
             images_of_webhooks: BTreeSet::new(),
         }
@@ -83,7 +91,8 @@ impl PodReplacement {
 
     fn compare<'p>(&self, running: &'p ImageUse) -> Option<ComparedContainer<'p>> {
         let old = expand_image_name(self.find_old_image(running)?).ok()?;
-        Some((old.repository, &running.image.as_ref().ok()?.repository, running))
+        let in_pod = &running.image.as_ref().ok()?.repository;
+        Some(ComparedContainer { in_template: old.repository, in_pod, running })
     }
 
     fn set_image_of_webhook(&mut self, image_use: &mut ImageUse, written: String) {
@@ -93,6 +102,17 @@ impl PodReplacement {
     }
 
     /// The name that an image of the template gets in a Pod. `None` if it keeps its name.
+    ///
+    /// Suppose that the previous template had `ghcr.io/acme/app:1`, and its Pod runs `corp.example/gh/acme/app:1`. The first
+    /// matching row applies:
+    ///
+    /// | the new template has | example | the next Pod gets |
+    /// |---|---|---|
+    /// | the same image in the same container, after a complete rollout | `ghcr.io/acme/app:1` | the running image |
+    /// | the same repository | `ghcr.io/acme/app:2` | `corp.example/gh/acme/app:2` |
+    /// | another repository with a rule or an exemption | `ghcr.io/acme/db:2` | the image of the template |
+    /// | another repository with the replaced prefix, here `ghcr.io/` | `ghcr.io/x/y:2` | `corp.example/gh/x/y:2` |
+    /// | any other repository | `quay.io/z:1` | the image of the template |
     fn find_rewritten_name<'a>(
         &self,
         image_use: &ImageUse,
@@ -101,28 +121,30 @@ impl PodReplacement {
         coverage: &impl Fn(&Repository) -> ImageCoverage<'a>,
     ) -> Option<String> {
         let repository = &image_use.image.as_ref().ok()?.repository;
-        let containers = || containers.iter().map(|(old, new, running)| (old, *new, *running));
 
         // The webhook may also have set the tag, as Istio does for `auto`. During a rollout, the tag can be an earlier one.
-        let same_image = containers().find(|(.., running)| {
+        let same_image = containers.iter().find(|ComparedContainer { running, .. }| {
             running.name == image_use.name && self.find_old_image(running) == Some(&image_use.written)
         });
-        if let Some((old, new, running)) = same_image.filter(|_| self.is_rolled_out) {
+        if let Some(ComparedContainer { in_template, in_pod, running }) = same_image.filter(|_| self.is_rolled_out) {
             let is_tag = image_use.is_named_by_tag();
             let written = if is_tag { remove_added_digest(running, coverage) } else { &running.written };
-            return (old != new).then(|| written.to_owned());
+            return (in_template != *in_pod).then(|| written.to_owned());
         }
 
-        let rewritten = match containers().find(|(old, ..)| *old == repository) {
-            Some((_, new, _)) => new.clone(),
+        let rewritten = match containers.iter().find(|container| container.in_template == *repository) {
+            Some(container) => container.in_pod.clone(),
             None if has_rule => return None,
-            None => containers().find_map(|(old, new, _)| rewrite_like(repository, old, new))?,
+            None => containers.iter().find_map(|container| rewrite_like(repository, &container.in_template, container.in_pod))?,
         };
         (rewritten != *repository).then(|| format!("{rewritten}{}", find_tag_and_digest(&image_use.written)))
     }
 }
 
 /// Changes the beginning of `repository` as a webhook has changed `old` into `new`.
+///
+/// `ghcr.io/acme/app` and `corp.example/gh/acme/app` both end with `acme/app`. So the webhook replaces the prefix `ghcr.io/`
+/// by `corp.example/gh/`.
 fn rewrite_like(repository: &Repository, old: &Repository, new: &Repository) -> Option<Repository> {
     if old == new {
         return None;
@@ -165,9 +187,11 @@ fn remove_added_digest<'p, 'a>(
 fn find_newest_pod(template: &Workload, pods: &[Value]) -> Option<Workload> {
     let owner = Some((template.kind.clone(), template.name.clone()));
     let own_pods =
-        pods.iter().filter(|pod| pod["metadata"]["deletionTimestamp"].is_null()).filter_map(|pod| {
+        pods.iter().filter_map(|pod| {
+            let metadata = Field::of_object(pod).get("metadata");
+            let is_deleted = !metadata.get("deletionTimestamp").json().is_null();
             let workload = parse_workload("Pod", &DocumentNode::deserialize(pod).ok()?)?;
-            (workload.maker == owner).then(|| (pod["metadata"]["creationTimestamp"].as_str(), workload))
+            (!is_deleted && workload.maker == owner).then(|| (metadata.get("creationTimestamp").as_text(), workload))
         });
 
     // The API server writes all times in UTC, so their text sorts them.
@@ -175,9 +199,9 @@ fn find_newest_pod(template: &Workload, pods: &[Value]) -> Option<Workload> {
 }
 
 /// Whether all Pods of a Deployment, `StatefulSet` or `DaemonSet` have its template. Counts of zero are omitted.
-fn is_rolled_out(object: &Value) -> bool {
-    let count = |field: &str| object["status"][field].as_u64().unwrap_or_default();
-    let generation = object["metadata"]["generation"].as_u64().unwrap_or_default();
+fn is_rolled_out(object: Field<'_, Value>) -> bool {
+    let count = |field: &str| object.get_path(&["status", field]).json().as_u64().unwrap_or_default();
+    let generation = object.get_path(&["metadata", "generation"]).json().as_u64().unwrap_or_default();
 
     count("observedGeneration") >= generation
         && count("updatedReplicas") >= count("replicas")
@@ -185,16 +209,16 @@ fn is_rolled_out(object: &Value) -> bool {
 }
 
 /// A `LabelSelector` as text, such as `app=web,tier in (a,b)`.
-fn format_label_selector(selector: &Value) -> String {
-    let labels = selector["matchLabels"].as_object().into_iter().flatten();
+fn format_label_selector(selector: Field<'_, Value>) -> String {
+    let labels = selector.get("matchLabels").json().as_object().into_iter().flatten();
     let labels = labels.filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
 
     let expressions =
-        selector["matchExpressions"].as_array().into_iter().flatten().filter_map(|expression| {
-            let key = expression["key"].as_str()?;
-            let values = expression["values"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        selector.get("matchExpressions").entries().filter_map(|expression| {
+            let key = expression.get("key").as_text()?;
+            let values = expression.get("values").entries().filter_map(Field::as_text);
             let values = values.collect::<Vec<_>>().join(",");
-            Some(match expression["operator"].as_str()? {
+            Some(match expression.get("operator").as_text()? {
                 "In" => format!("{key} in ({values})"),
                 "NotIn" => format!("{key} notin ({values})"),
                 "DoesNotExist" => format!("!{key}"),
@@ -238,7 +262,7 @@ mod tests {
         };
 
         let mut template = parse(new);
-        PodReplacement::new(&object(old), parse(old).uses.into_iter()).forecast_images(
+        PodReplacement::new(Field::of_object(&object(old)), parse(old).uses.into_iter()).forecast_images(
             &mut template,
             pods,
             &coverage,
@@ -309,6 +333,8 @@ mod tests {
         let expression = |operator| json!({ "key": "k", "operator": operator, "values": ["a", "b"] });
         let expressions = ["In", "NotIn", "Exists", "DoesNotExist"].map(expression);
         let selector = json!({ "matchLabels": { "app": "web" }, "matchExpressions": expressions });
-        assert_eq!(format_label_selector(&selector), "app=web,k in (a,b),k notin (a,b),k,!k");
+        let object = json!({ "spec": { "selector": selector } });
+        let selector = Field::of_object(&object).get_path(&["spec", "selector"]);
+        assert_eq!(format_label_selector(selector), "app=web,k in (a,b),k notin (a,b),k,!k");
     }
 }

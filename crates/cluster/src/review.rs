@@ -13,8 +13,8 @@ use serde_json::Value;
 pub use self::response::{AdmissionResponse, DecidedImage, ImageDecision};
 use crate::document::DocumentNode;
 use crate::json_shape::JsonShape::{self, Fields, Text};
-use crate::object::parse_workload;
-use crate::object_fields::{ObjectFields, REFUSE_ONLY_PODS_ANNOTATION};
+use crate::object::{object_kind, parse_workload};
+use crate::object_fields::{Field, ObjectFields, REFUSE_ONLY_PODS_ANNOTATION};
 use crate::pod_forecast::PodReplacement;
 use crate::{ImageCoverage, ImageUse, Workload};
 
@@ -249,16 +249,16 @@ fn list_unpinned_images(subject: &RequestSubject, old: Option<&Workload>) -> Vec
 
 /// The effect of a request. `review` is its whole text.
 fn determine_effect(request: &RawAdmissionRequest, old: Option<&Workload>, review: &[u8]) -> AdmissionEffect {
-    let object = &request.object.0;
-    let kind = object["kind"].as_str().unwrap_or_default();
+    let object = request.object.root();
+    let kind = object.get("kind").as_text().unwrap_or_default();
     if kind == "Pod" {
         let node = request.user_info.username.strip_prefix("system:node:");
         let is_mirror = node.is_some_and(|node| is_mirror_pod(object, node));
         return if is_mirror { AdmissionEffect::MirrorsStaticPod } else { AdmissionEffect::StartsContainers };
     }
 
-    if object["spec"]["replicas"] == 0
-        || object["metadata"]["annotations"][REFUSE_ONLY_PODS_ANNOTATION] == "true"
+    if object.get_path(&["spec", "replicas"]).json() == 0
+        || object.get_path(&["metadata", "annotations", REFUSE_ONLY_PODS_ANNOTATION]).json() == "true"
     {
         return AdmissionEffect::Harmless;
     }
@@ -266,20 +266,20 @@ fn determine_effect(request: &RawAdmissionRequest, old: Option<&Workload>, revie
     let old_uses = old.into_iter().flat_map(|old| old.uses.iter().cloned());
     let may_replace_pods = request.operation == "UPDATE" && !KINDS_THAT_KEEP_PODS.contains(&kind);
     if may_replace_pods && !is_unchanged::<WholeTemplate>(review) {
-        return AdmissionEffect::ReplacesPods(PodReplacement::new(&request.old_object.0, old_uses));
+        return AdmissionEffect::ReplacesPods(PodReplacement::new(request.old_object.root(), old_uses));
     }
     AdmissionEffect::CreatesPods { tolerated_images: old_uses.map(|old| old.written).collect() }
 }
 
 /// Whether a Pod only shows a static Pod of `node` in the API. No kubelet starts a Pod with this annotation.
-fn is_mirror_pod(pod: &Value, node: &str) -> bool {
-    pod.pointer("/metadata/annotations/kubernetes.io~1config.mirror").is_some_and(Value::is_string)
-        && pod.pointer("/spec/nodeName").is_some_and(|name| name == node)
+fn is_mirror_pod(pod: Field<'_, Value>, node: &str) -> bool {
+    pod.get_path(&["metadata", "annotations", "kubernetes.io/config.mirror"]).json().is_string()
+        && pod.get_path(&["spec", "nodeName"]).json() == node
 }
 
 fn workload_from_object(object: &ObjectFields) -> Result<Option<Workload>, serde_json::Error> {
     let object = DocumentNode::deserialize(&object.0)?;
-    Ok(parse_workload(object.get("kind").as_text().unwrap_or_default(), &object))
+    Ok(parse_workload(object_kind(&object).unwrap_or_default(), &object))
 }
 
 /// An object that is being deleted is no exception: the kubelet can restart the sidecars of a terminating Pod.

@@ -12,11 +12,12 @@ use quorate_types::limits::{MAX_KUBECONFIG_NODES, MAX_YAML_KEYS};
 
 use crate::document::{
     DocumentError, DocumentNode, KubernetesObjectError, MapEntries, ScalarNode, contains_key,
-    has_too_many_objects, is_parsed_key,
+    has_too_many_objects,
 };
 use crate::kubectl_syntax::{
     blank_separator_comments, can_word_hide_text, continues_word_with_colon, find_rest_of_tag,
 };
+use crate::object_fields::is_kept_in_files;
 
 /// The deepest nesting that is read.
 const MAX_DEPTH: usize = 100;
@@ -34,7 +35,7 @@ pub(super) fn visit_yaml_documents(
     text: &str,
     visit: impl FnMut(Rc<DocumentNode>) -> Result<(), KubernetesObjectError>,
 ) -> Result<(), KubernetesObjectError> {
-    visit_yaml_with_keys(&blank_separator_comments(text), is_parsed_key, usize::MAX, visit)
+    visit_yaml_with_keys(&blank_separator_comments(text), is_kept_in_files, usize::MAX, visit)
 }
 
 /// The documents of a kubeconfig, with the values of all keys.
@@ -464,9 +465,8 @@ impl YamlDocumentReader<'_> {
 
     /// Ends a document. Only objects of Kubernetes have to be without doubt.
     fn end_document(&mut self, document: Rc<DocumentNode>) -> Result<(), DocumentError> {
-        let is_object = |node: &DocumentNode| node.has_key("kind");
-        let is_for_kubernetes = is_object(&document)
-            || document.as_list().is_some_and(|items| items.iter().any(|node| is_object(node)));
+        let is_for_kubernetes = document.has_kind()
+            || document.as_list().is_some_and(|items| items.iter().any(|node| node.has_kind()));
         if let Some(doubt) = self.ambiguity.take()
             && is_for_kubernetes
         {
@@ -522,7 +522,7 @@ mod tests {
         let text =
             format!("next: &next {{image: other}}\nkind: Pod\nspec:\n  containers:\n  - {container}\n");
         let documents = parse_yaml_documents(&text).map_err(|error| error.to_string())?;
-        let containers = documents[0].get_path(&["spec", "containers"]);
+        let containers = documents[0].get("spec").get("containers");
         let images =
             containers.as_list().unwrap().iter().map(|one| one.get("image").as_text().unwrap_or_default());
         Ok(images.map(str::to_owned).collect())
