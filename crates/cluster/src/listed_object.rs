@@ -93,7 +93,8 @@ impl<'de> Deserialize<'de> for ListedObject {
         let mut owners = metadata.get("ownerReferences").entries();
         let controller = owners.find(|owner| owner.get("controller").json() == true);
         let revision = annotations.get("deployment.kubernetes.io/revision").as_text();
-        let revision = revision.and_then(|number| number.parse().ok()).or(object.get("revision").json().as_u64());
+        let revision =
+            revision.and_then(|number| number.parse().ok()).or(object.get("revision").json().as_u64());
         let created_at = metadata.get("creationTimestamp").as_text().and_then(|time| time.parse().ok());
 
         let is_finished = status.get("conditions").entries().any(|condition| {

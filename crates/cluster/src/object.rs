@@ -351,7 +351,8 @@ fn has_images_outside_containers(object: ObjectField<'_>) -> bool {
     };
     let lists = POD_SPEC_PATHS.into_iter().map(|path| object.get_path(path).get("containers"));
     let mut lists = lists.filter(|list| list.is_list());
-    object.get("spec").has_key("image") || lists.any(|list| list.entries().next().is_none() || list.entries().any(lacks_image))
+    object.get("spec").has_key("image")
+        || lists.any(|list| list.entries().next().is_none() || list.entries().any(lacks_image))
 }
 
 /// The object as a workload, if it is a Pod or has a Pod template.
@@ -459,9 +460,15 @@ fn list_image_uses(role: ImageRole, pod: ObjectField<'_>, status: Option<ObjectF
     let entries = pod.get(key).entries().enumerate();
 
     if role == ImageRole::Volume {
-        let images = entries.filter(|(_, volume)| matches!(volume.get("image").value, Some(DocumentNode::Map(_))));
+        let images =
+            entries.filter(|(_, volume)| matches!(volume.get("image").value, Some(DocumentNode::Map(_))));
         let to_image_use = |(number, volume): (usize, ObjectField<'_>)| {
-            ImageUse::from_node(role, number, name_field(volume), volume.get_path(&["image", "reference"]).value)
+            ImageUse::from_node(
+                role,
+                number,
+                name_field(volume),
+                volume.get_path(&["image", "reference"]).value,
+            )
         };
         return images.map(to_image_use).collect();
     }
@@ -472,7 +479,8 @@ fn list_image_uses(role: ImageRole, pod: ObjectField<'_>, status: Option<ObjectF
     let ids: HashMap<&str, (&str, ObjectField<'_>)> = ids.filter(|(_, (id, _))| !id.is_empty()).collect();
 
     let to_image_use = |(number, container): (usize, ObjectField<'_>)| {
-        let image_use = ImageUse::from_node(role, number, name_field(container), container.get("image").value);
+        let image_use =
+            ImageUse::from_node(role, number, name_field(container), container.get("image").value);
         let Some((id, status)) = ids.get(&*image_use.name) else { return image_use };
         // The spec can name another image than the status.
         let can_start = !image_use.is_named_by_tag()

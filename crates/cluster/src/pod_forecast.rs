@@ -126,7 +126,9 @@ impl PodReplacement {
         let same_image = containers.iter().find(|ComparedContainer { running, .. }| {
             running.name == image_use.name && self.find_old_image(running) == Some(&image_use.written)
         });
-        if let Some(ComparedContainer { in_template, in_pod, running }) = same_image.filter(|_| self.is_rolled_out) {
+        if let Some(ComparedContainer { in_template, in_pod, running }) =
+            same_image.filter(|_| self.is_rolled_out)
+        {
             let is_tag = image_use.is_named_by_tag();
             let written = if is_tag { remove_added_digest(running, coverage) } else { &running.written };
             return (in_template != *in_pod).then(|| written.to_owned());
@@ -135,7 +137,9 @@ impl PodReplacement {
         let rewritten = match containers.iter().find(|container| container.in_template == *repository) {
             Some(container) => container.in_pod.clone(),
             None if has_rule => return None,
-            None => containers.iter().find_map(|container| rewrite_like(repository, &container.in_template, container.in_pod))?,
+            None => containers
+                .iter()
+                .find_map(|container| rewrite_like(repository, &container.in_template, container.in_pod))?,
         };
         (rewritten != *repository).then(|| format!("{rewritten}{}", find_tag_and_digest(&image_use.written)))
     }
@@ -186,13 +190,13 @@ fn remove_added_digest<'p, 'a>(
 
 fn find_newest_pod(template: &Workload, pods: &[Value]) -> Option<Workload> {
     let owner = Some((template.kind.clone(), template.name.clone()));
-    let own_pods =
-        pods.iter().filter_map(|pod| {
-            let metadata = Field::of_object(pod).get("metadata");
-            let is_deleted = !metadata.get("deletionTimestamp").json().is_null();
-            let workload = parse_workload("Pod", &DocumentNode::deserialize(pod).ok()?)?;
-            (!is_deleted && workload.maker == owner).then(|| (metadata.get("creationTimestamp").as_text(), workload))
-        });
+    let own_pods = pods.iter().filter_map(|pod| {
+        let metadata = Field::of_object(pod).get("metadata");
+        let is_deleted = !metadata.get("deletionTimestamp").json().is_null();
+        let workload = parse_workload("Pod", &DocumentNode::deserialize(pod).ok()?)?;
+        (!is_deleted && workload.maker == owner)
+            .then(|| (metadata.get("creationTimestamp").as_text(), workload))
+    });
 
     // The API server writes all times in UTC, so their text sorts them.
     own_pods.max_by_key(|(created, _)| *created).map(|(_, workload)| workload)
@@ -213,18 +217,17 @@ fn format_label_selector(selector: Field<'_, Value>) -> String {
     let labels = selector.get("matchLabels").json().as_object().into_iter().flatten();
     let labels = labels.filter_map(|(key, value)| Some(format!("{key}={}", value.as_str()?)));
 
-    let expressions =
-        selector.get("matchExpressions").entries().filter_map(|expression| {
-            let key = expression.get("key").as_text()?;
-            let values = expression.get("values").entries().filter_map(Field::as_text);
-            let values = values.collect::<Vec<_>>().join(",");
-            Some(match expression.get("operator").as_text()? {
-                "In" => format!("{key} in ({values})"),
-                "NotIn" => format!("{key} notin ({values})"),
-                "DoesNotExist" => format!("!{key}"),
-                _ => key.to_owned(),
-            })
-        });
+    let expressions = selector.get("matchExpressions").entries().filter_map(|expression| {
+        let key = expression.get("key").as_text()?;
+        let values = expression.get("values").entries().filter_map(Field::as_text);
+        let values = values.collect::<Vec<_>>().join(",");
+        Some(match expression.get("operator").as_text()? {
+            "In" => format!("{key} in ({values})"),
+            "NotIn" => format!("{key} notin ({values})"),
+            "DoesNotExist" => format!("!{key}"),
+            _ => key.to_owned(),
+        })
+    });
 
     labels.chain(expressions).collect::<Vec<_>>().join(",")
 }

@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use quorate_types::oci::{Reference, Repository};
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Digest, Reference, Repository};
 use quorate_types::text::to_printable_line;
+use quorate_verify::attestation::CommitHash;
 use quorate_verify::release_log::{ReleaseLogEntry, ReleaseRecord};
 use serde_json::Value;
 
@@ -195,7 +197,7 @@ json_types! {
     }
     struct ReleaseLogJson {
         log: String,
-        place: String,
+        place: Reference,
         seen: Option<String>,
         /// Whether the signatures of the witnesses are too old to decide which release a tag must name.
         stale: bool,
@@ -208,20 +210,20 @@ json_types! {
     struct ReleaseJson {
         index: usize,
         /// The Merkle root of the release's record.
-        root: String as Digest,
+        root: Digest,
         /// The repository of the release, if the policy has it.
-        repository: Option<String>,
-        image: String as Digest,
-        commit: String as Commit,
+        repository: Option<Repository>,
+        image: Digest,
+        commit: CommitHash,
         sequence: u64,
         target: Option<String>,
         r#ref: Option<String>,
         systems: BTreeMap<String, SystemJson>,
     }
     struct SystemJson {
-        manifest: String as Digest,
-        config_digest: String as Digest,
-        nar_hash: String as NarHash,
+        manifest: Digest,
+        config_digest: Digest,
+        nar_hash: NarHash,
     }
 }
 
@@ -244,7 +246,7 @@ fn to_release_log_json(status: &ReleaseLogStatus) -> ReleaseLogJson {
 
     ReleaseLogJson {
         log: status.log.clone(),
-        place: status.place.to_string(),
+        place: status.place.clone(),
         seen: to_optional_string(status.seen),
         stale: status.is_stale,
         witnesses: witnesses.collect(),
@@ -257,17 +259,17 @@ fn to_release_json(
     (index, (release, repository)): (usize, &(ReleaseRecord, Option<Repository>)),
 ) -> ReleaseJson {
     let images = release.images().values().map(|image| SystemJson {
-        manifest: image.manifest.to_string(),
-        config_digest: image.config.to_string(),
-        nar_hash: image.nar_hash.to_string(),
+        manifest: image.manifest,
+        config_digest: image.config,
+        nar_hash: image.nar_hash,
     });
 
     ReleaseJson {
         index,
-        root: release.merkle_root().to_string(),
-        repository: to_optional_string(repository.as_ref()),
-        image: release.index_digest().to_string(),
-        commit: release.commit().to_string(),
+        root: release.merkle_root(),
+        repository: repository.clone(),
+        image: release.index_digest(),
+        commit: release.commit().clone(),
         sequence: release.sequence(),
         target: to_optional_string(release.target()),
         r#ref: to_optional_string(release.git_ref()),

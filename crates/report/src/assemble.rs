@@ -146,13 +146,14 @@ json_types! {
         tags: Vec<String>,
         annotations: BTreeMap<String, String> as Annotations,
         manifests: Vec<ChildJson>,
-        left_out: Vec<String> as Digest,
+        left_out: Vec<Digest>,
         attachments: Vec<AttachmentJson> as Attachments and AddedLater,
         /// The warnings about this index and its tags. Their wording can change.
         warnings: Vec<String> as AddedLater,
     }
     struct ChildJson {
-        platform: String as Platform,
+        #[cfg_attr(test, schemars(with = "Platform"))]
+        platform: String,
         #[serde(flatten)]
         descriptor: DescriptorJson,
         annotations: BTreeMap<String, String> as Annotations,
@@ -189,7 +190,7 @@ pub fn render_assemble_json(report: &AssembleOutcome) -> Value {
         tags: to_strings(&assembled.tags),
         annotations: assembled.index.annotations.clone(),
         manifests: manifests.collect(),
-        left_out: to_strings(&assembled.left_out),
+        left_out: assembled.left_out.clone(),
         attachments: assembled.attachments.iter().map(AttachmentJson::from).collect(),
         warnings: assembled.list_warnings(),
     };

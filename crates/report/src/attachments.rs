@@ -220,9 +220,9 @@ pub(crate) fn describe_skipped_attachments(results: &[AttachmentResult]) -> Opti
 json_types! {
     pub(crate) struct AttachmentJson {
         /// The manifest or index that the attachment belongs to, if it is known.
-        subject: Option<String> as Digest,
+        subject: Option<Digest>,
         /// Null if the attachments of the subject could not be listed completely.
-        digest: Option<String> as Digest,
+        digest: Option<Digest>,
         /// The tag under which cosign stores the attachment. A referrer has none.
         tag: Option<String>,
         artifact_type: Option<String>,
@@ -243,8 +243,8 @@ impl From<&AttachmentResult> for AttachmentJson {
             AttachmentAction::Skipped(obstacle) => ("skipped", Some(obstacle)),
         };
         Self {
-            subject: to_optional_string(name.subject),
-            digest: to_optional_string(name.digest),
+            subject: name.subject,
+            digest: name.digest,
             tag: to_optional_string(name.tag.as_ref()),
             artifact_type: name.artifact_type.clone(),
             predicate_types: name.predicate_types.clone(),

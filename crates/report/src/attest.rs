@@ -5,7 +5,8 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use quorate_types::error::Error;
-use quorate_types::oci::{Digest, NixSystem};
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Digest, NixSystem, Platform};
 use quorate_types::reason::BuildMismatchCode;
 use quorate_types::text::to_printable_line;
 use quorate_verify::attestation::{Attestation, CommitHash, Signer, Statement, StatementClaim};
@@ -80,7 +81,6 @@ pub struct SignedVoteReport {
 #[cfg_attr(test, derive(schemars::JsonSchema), schemars(rename = "Attached"))]
 pub struct AttachedBundleReport {
     /// The manifest that carries the bundle.
-    #[cfg_attr(test, schemars(with = "String", transform = super::json::forms::FieldForm::Digest))]
     pub manifest: Digest,
     /// `referrers`, or the tag of the vote.
     pub place: String,
@@ -276,43 +276,43 @@ json_types! {
             outcome: &'static str as Words(&["attested", "already"]),
             name: String,
             predicate_type: &'static str,
-            manifest: String as Digest,
-            system: &'static str as System,
+            manifest: Digest,
+            system: NixSystem,
             builder: &'a str,
             /// The fingerprint of the key, or the identity in the certificate.
             signer: SignerJson,
-            commit: String as Commit,
+            commit: CommitHash,
             sequence: u64,
-            nar_hash: String as NarHash,
-            config_digest: String as Digest,
-            statement: String as Digest,
-            message: String as Digest,
-            bundle: String as Digest,
+            nar_hash: NarHash,
+            config_digest: Digest,
+            statement: Digest,
+            message: Digest,
+            bundle: Digest,
             log_index: Option<u64>,
             time: Option<String>,
             attached: Option<&'a AttachedBundleReport>,
         },
         Differs {
             outcome: &'static str as Word("differs"),
-            manifest: String as Digest,
+            manifest: Digest,
             reason: &'static str as Reason,
             detail: &'a str,
-            system: &'static str as System and AddedLater,
-            platform: String as Platform and AddedLater,
+            system: NixSystem as AddedLater,
+            platform: Platform as AddedLater,
             /// As in `compare`: `one` is the pushed image, and `other` the built image. Null if that was not compared.
             comparison: Option<ComparedJson<'a>> as AddedLater,
         },
         Unfinished {
             error: ErrorJson,
             /// The SHA-256 of the statement, which a log may have.
-            statement: String as Digest and AddedLater,
+            statement: Digest as AddedLater,
             /// The SHA-256 of the signed bytes. `monitor --signature-list` reads both digests.
-            message: String as Digest and AddedLater,
+            message: Digest as AddedLater,
         },
     }
     #[serde(untagged)]
     pub(crate) enum SignerJson {
-        Key { key: String as Digest },
+        Key { key: Digest },
         Certificate { issuer: String, san: String },
     }
 }
@@ -362,23 +362,23 @@ fn to_attest_outcome_json(report: &AttestOutcome) -> AttestOutcomeJson<'_> {
                 outcome,
                 name: attested.statement.name.to_string(),
                 predicate_type: attested.statement.predicate_type(),
-                manifest: attested.statement.manifest_digest().to_string(),
-                system: build.system.as_str(),
+                manifest: attested.statement.manifest_digest(),
+                system: build.system,
                 builder: &build.builder,
                 signer: match &attested.signer {
-                    Signer::Key(key) => SignerJson::Key { key: key.fingerprint().to_string() },
+                    Signer::Key(key) => SignerJson::Key { key: key.fingerprint() },
                     Signer::Certificate(identity) => SignerJson::Certificate {
                         issuer: identity.issuer.clone(),
                         san: identity.san.as_str().to_owned(),
                     },
                 },
-                commit: build.commit.to_string(),
+                commit: build.commit.clone(),
                 sequence: build.sequence,
-                nar_hash: build.content.nar_hash.to_string(),
-                config_digest: build.content.config_digest.to_string(),
-                statement: attested.payload.to_string(),
-                message: attested.message.to_string(),
-                bundle: attested.bundle.to_string(),
+                nar_hash: build.content.nar_hash,
+                config_digest: build.content.config_digest,
+                statement: attested.payload,
+                message: attested.message,
+                bundle: attested.bundle,
                 log_index: attested.log_index,
                 time: to_optional_string(attested.time),
                 attached: attested.attached.as_ref(),
@@ -386,19 +386,15 @@ fn to_attest_outcome_json(report: &AttestOutcome) -> AttestOutcomeJson<'_> {
         }
         AttestOutcome::Differs(mismatch) => AttestOutcomeJson::Differs {
             outcome,
-            manifest: mismatch.manifest.to_string(),
+            manifest: mismatch.manifest,
             reason: mismatch.reason,
             detail: &mismatch.detail,
-            system: mismatch.system.as_str(),
-            platform: mismatch.system.platform().to_string(),
+            system: mismatch.system,
+            platform: mismatch.system.platform(),
             comparison: mismatch.comparison.as_ref().map(to_compared_json),
         },
         AttestOutcome::Unfinished(UnfinishedVote { payload, message, error }) => {
-            AttestOutcomeJson::Unfinished {
-                error: error.into(),
-                statement: payload.to_string(),
-                message: message.to_string(),
-            }
+            AttestOutcomeJson::Unfinished { error: error.into(), statement: *payload, message: *message }
         }
     }
 }

@@ -454,7 +454,7 @@ json_types! {
         /// The image that runs, as the node reports it.
         running: Option<String>,
         answer: &'static str as Answer,
-        digest: Option<String> as Digest,
+        digest: Option<Digest>,
         /// The reason for the answer, in one line.
         detail: &'a str,
         notes: &'a [String],
@@ -493,7 +493,7 @@ pub fn render_audit_json(audit: &AuditResult) -> Value {
         }),
         answer: image.answer.as_str(),
         digest: match image.answer {
-            AdmissionDecision::Met(digest) | AdmissionDecision::Refused(digest) => Some(digest.to_string()),
+            AdmissionDecision::Met(digest) | AdmissionDecision::Refused(digest) => Some(digest),
             _ => None,
         },
         detail: &image.why,

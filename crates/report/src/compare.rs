@@ -1,6 +1,7 @@
 //! The result of `compare`.
 
 use quorate_diagnosis::difference::DifferenceCauseCode;
+use quorate_types::oci::Digest;
 use serde_json::Value;
 
 use crate::causes::{CauseJson, list_causes};
@@ -53,7 +54,7 @@ json_types! {
         differences: Vec<ChangeJson<'a>>,
         causes: Vec<CauseJson> as AddedLater,
     }
-    struct PairJson { one: String as Digest, other: String as Digest }
+    struct PairJson { one: Digest, other: Digest }
     struct ChangeJson<'a> {
         cause: &'static str as Codes(quorate_types::reason::DifferenceCauseCode::TOPICS),
         at: &'a str,
@@ -81,7 +82,7 @@ pub(crate) fn to_compared_json(split: &PlatformDifferences) -> ComparedJson<'_> 
         platform: split.platform.to_string(),
         same: has_same_content(split),
         cause: (!split.differences.is_empty()).then(|| split.most_severe_cause().code()),
-        config_digest: PairJson { one: split.ours.to_string(), other: split.theirs.to_string() },
+        config_digest: PairJson { one: split.ours, other: split.theirs },
         differences: differences.collect(),
         causes: list_causes(&split.causes),
     }

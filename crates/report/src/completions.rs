@@ -6,13 +6,8 @@ use crate::json::{json_types, to_json_document};
 use crate::render::RenderReport;
 
 json_types! {
-    pub(crate) struct CompletionsJson<'a> { shell: &'a str, script: &'a str }
-}
-
-/// The completions for a shell.
-pub struct CompletionScript {
-    pub shell: String,
-    pub script: String,
+    // The completions for a shell.
+    pub struct CompletionScript { pub shell: String, pub script: String }
 }
 
 impl RenderReport for CompletionScript {
@@ -21,7 +16,6 @@ impl RenderReport for CompletionScript {
     }
 
     fn render_json(&self) -> Value {
-        let Self { shell, script } = self;
-        to_json_document("application/vnd.quorate.completions.v1+json", CompletionsJson { shell, script })
+        to_json_document("application/vnd.quorate.completions.v1+json", self)
     }
 }

@@ -4,11 +4,12 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use quorate_image::attachment::{PREDICATE_TYPE_ANNOTATION, find_attested_image};
-use quorate_types::oci::annotation;
+use quorate_types::nix::NarHash;
 use quorate_types::oci::{Descriptor, Digest, Repository};
+use quorate_types::oci::{NixSystem, Platform, annotation};
 use quorate_types::reason::Reason;
 use quorate_types::text::to_printable_line;
-use quorate_verify::attestation::{Statement, StatementClaim};
+use quorate_verify::attestation::{CommitHash, Statement, StatementClaim};
 use serde_json::Value;
 
 use crate::json::{DescriptorJson, ImageJson, json_types, to_json_document, to_optional_string};
@@ -57,7 +58,6 @@ pub struct ManifestNode {
 pub struct ImageSummary {
     /// The digest of the configuration.
     #[serde(rename = "configDigest")]
-    #[cfg_attr(test, schemars(with = "String", transform = super::json::forms::FieldForm::Digest))]
     pub config: Digest,
     /// The platform that the configuration states.
     pub platform: String,
@@ -238,7 +238,7 @@ json_types! {
     struct ManifestNodeJson<'a> {
         #[serde(flatten)]
         descriptor: DescriptorJson,
-        platform: Option<String> as Platform,
+        platform: Option<Platform>,
         problem: Option<&'a str>,
         image: Option<&'a ImageSummary>,
         evidence: Vec<InspectedBundleJson<'a>>,
@@ -256,7 +256,7 @@ json_types! {
     }
     #[serde(rename = "Seen")]
     struct InspectedBundleJson<'a> {
-        bundle: String as Digest,
+        bundle: Digest,
         standing: &'static str as Words(&["unverified", "proven", "rejected"]),
         builder: Option<&'a String>,
         time: Option<String>,
@@ -264,20 +264,20 @@ json_types! {
         detail: Option<&'a String>,
         statement: Option<StatementJson<'a>>,
         /// The SHA-256 of the signed statement, which a waiver names.
-        statement_digest: Option<String> as Digest and AddedLater,
+        statement_digest: Option<Digest> as AddedLater,
     }
     struct StatementJson<'a> {
         name: String,
         predicate_type: &'static str,
-        system: &'static str as System,
+        system: NixSystem,
         builder: &'a str,
-        commit: &'a str as Commit,
+        commit: &'a CommitHash,
         sequence: u64,
         source_uri: Option<&'a str>,
         r#ref: Option<&'a str> as AddedLater,
         target: Option<&'a str>,
-        nar_hash: String as NarHash,
-        config_digest: String as Digest,
+        nar_hash: NarHash,
+        config_digest: Digest,
     }
 }
 
@@ -297,7 +297,7 @@ fn to_manifest_node_json(node: &ManifestNode) -> ManifestNodeJson<'_> {
 
     ManifestNodeJson {
         descriptor: (&node.descriptor).into(),
-        platform: to_optional_string(node.descriptor.platform.as_ref()),
+        platform: node.descriptor.platform.clone(),
         problem: node.problem.as_deref(),
         image: node.image.as_ref(),
         evidence: node.evidence.iter().map(to_inspected_bundle_json).collect(),
@@ -320,26 +320,26 @@ fn to_inspected_bundle_json(inspected: &InspectedBundle) -> InspectedBundleJson<
     let statement = inspected.statement.as_ref().map(|statement| StatementJson {
         name: statement.name.to_string(),
         predicate_type: statement.predicate_type(),
-        system: statement.build.system.as_str(),
+        system: statement.build.system,
         builder: &statement.build.builder,
-        commit: statement.build.commit.as_str(),
+        commit: &statement.build.commit,
         sequence: statement.build.sequence,
         source_uri: statement.build.source_uri.as_deref(),
         r#ref: statement.build.git_ref.as_deref(),
         target: statement.build.target.as_deref(),
-        nar_hash: statement.build.content.nar_hash.to_string(),
-        config_digest: statement.build.content.config_digest.to_string(),
+        nar_hash: statement.build.content.nar_hash,
+        config_digest: statement.build.content.config_digest,
     });
 
     InspectedBundleJson {
-        bundle: inspected.bundle.to_string(),
+        bundle: inspected.bundle,
         standing,
         builder,
         time,
         reason,
         detail,
         statement,
-        statement_digest: to_optional_string(inspected.statement_digest),
+        statement_digest: inspected.statement_digest,
     }
 }
 

@@ -16,7 +16,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 /// Derives JSON with camelCase names for each type. In tests it also derives the schema, from which `schemas/` is
-/// generated. Doc comments become descriptions, and `digest: String as Digest` narrows a field to a `forms::FieldForm`.
+/// generated. Doc comments become descriptions, and `size: u64 as Minimum(1)` narrows a field to a `forms::FieldForm`.
 macro_rules! json_types {
     () => {};
     (
@@ -106,11 +106,11 @@ json_types! {
         detail: String,
         hint: &'static str,
     }
-    pub(crate) struct ImageJson { repository: String, digest: String as Digest }
-    pub(crate) struct DescriptorJson { media_type: String, digest: String as Digest, size: u64 }
+    pub(crate) struct ImageJson { repository: String, digest: Digest }
+    pub(crate) struct DescriptorJson { media_type: String, digest: Digest, size: u64 }
     /// A policy or a cluster file.
     #[serde(rename = "FileDigest")]
-    pub(crate) struct FileDigestJson { digest: String as Digest }
+    pub(crate) struct FileDigestJson { digest: Digest }
     pub(crate) struct NoteJson { pub code: &'static str as Reason, pub detail: String }
 }
 
@@ -147,7 +147,7 @@ impl<T> UndecidedJson<T> {
 
 impl ImageJson {
     pub(crate) fn new(repository: &impl ToString, digest: Digest) -> Self {
-        Self { repository: repository.to_string(), digest: digest.to_string() }
+        Self { repository: repository.to_string(), digest }
     }
 }
 
@@ -170,13 +170,13 @@ impl From<&AssemblyRefusal> for RefusedJson {
 
 impl From<&Descriptor> for DescriptorJson {
     fn from(Descriptor { media_type, digest, size, .. }: &Descriptor) -> Self {
-        Self { media_type: media_type.clone(), digest: digest.to_string(), size: *size }
+        Self { media_type: media_type.clone(), digest: *digest, size: *size }
     }
 }
 
 impl From<Digest> for FileDigestJson {
     fn from(digest: Digest) -> Self {
-        Self { digest: digest.to_string() }
+        Self { digest }
     }
 }
 

@@ -1,5 +1,6 @@
 //! The results of `key` and `anchor key`.
 
+use quorate_types::oci::Digest;
 use quorate_verify::attestation::PublicKey;
 use serde_json::Value;
 
@@ -11,7 +12,7 @@ json_types! {
     pub(crate) struct KeyJson<'a> {
         private_key: Option<&'a str>,
         public_key: String,
-        fingerprint: String as Digest,
+        fingerprint: Digest,
         /// With `anchor key`: the verifier key of the log, `NAME+ID+KEY` (C2SP signed-note).
         #[serde(skip_serializing_if = "Option::is_none")]
         log_key: Option<&'a str>,
@@ -45,7 +46,7 @@ impl RenderReport for KeyReport {
         };
 
         let public_key = key.to_pem();
-        let fingerprint = key.fingerprint().to_string();
+        let fingerprint = key.fingerprint();
         to_json_document(
             "application/vnd.quorate.key.v1+json",
             KeyJson { private_key, public_key, fingerprint, log_key },

@@ -351,7 +351,7 @@ json_types! {
     }
     #[serde(untagged)]
     #[serde(rename = "Signed")]
-    enum SignedDigestJson { Message { message: String as Digest }, Statement { statement: String as Digest } }
+    enum SignedDigestJson { Message { message: Digest }, Statement { statement: Digest } }
     struct TotalsJson { found: usize, waiting: usize, accounted: usize, unread: usize, entries: u64, left_out: u64 }
 
     pub(crate) struct MonitorEndedJson { outcome: &'static str as Word("ended") }
@@ -408,8 +408,8 @@ fn to_signature_json<'a>(
         log: &open.log,
         index: open.index,
         signed: match open.signed {
-            SignedDigest::Message(digest) => SignedDigestJson::Message { message: digest.to_string() },
-            SignedDigest::Statement(digest) => SignedDigestJson::Statement { statement: digest.to_string() },
+            SignedDigest::Message(digest) => SignedDigestJson::Message { message: digest },
+            SignedDigest::Statement(digest) => SignedDigestJson::Statement { statement: digest },
         },
         since: open.since.to_string(),
         image: to_optional_string(open.image.as_ref()),

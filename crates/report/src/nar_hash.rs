@@ -8,7 +8,7 @@ use crate::render::RenderReport;
 use crate::style::TextStyle;
 
 json_types! {
-    pub(crate) struct NarHashJson<'a> { path: &'a str, nar_hash: String as NarHash, base32: String }
+    pub(crate) struct NarHashJson<'a> { path: &'a str, nar_hash: NarHash, base32: String }
 }
 
 /// A path and its hash.
@@ -24,7 +24,7 @@ impl RenderReport for NarHashReport {
 
     fn render_json(&self) -> Value {
         let Self { path, hash } = self;
-        let body = NarHashJson { path, nar_hash: hash.to_string(), base32: hash.to_base32() };
+        let body = NarHashJson { path, nar_hash: *hash, base32: hash.to_base32() };
         to_json_document("application/vnd.quorate.nar-hash.v1+json", body)
     }
 }

@@ -6,7 +6,7 @@ use quorate_types::oci::{Digest, Tag};
 use quorate_verify::policy::Verdict;
 use serde_json::Value;
 
-use crate::json::{FileDigestJson, ImageJson, json_types, to_json_document, to_optional_string};
+use crate::json::{FileDigestJson, ImageJson, json_types, to_json_document};
 use crate::render::RenderReport;
 use crate::style::{ReportHeadline, ResultTone, TextStyle};
 use crate::text::render_verdict_text;
@@ -21,19 +21,6 @@ pub struct PackReport {
     pub verdict: Verdict,
     /// The offline bundle, if the image is approved.
     pub packed: Option<OfflineBundleSummary>,
-}
-
-/// An offline bundle.
-#[derive(Debug)]
-pub struct OfflineBundleSummary {
-    /// The digest.
-    pub digest: Digest,
-    /// The size in bytes.
-    pub size: usize,
-    /// The number of signed bundles.
-    pub bundles: usize,
-    /// The tag under which the offline bundle is attached.
-    pub tag: Option<Tag>,
 }
 
 /// The offline bundle as text, or the verdict of a refused image.
@@ -51,14 +38,24 @@ pub fn render_pack_text(report: &PackReport, style: TextStyle) -> String {
 }
 
 json_types! {
-    pub(crate) struct PackJson {
+    pub(crate) struct PackJson<'a> {
         outcome: &'static str as Words(&["packed", "refused"]),
         verdict: &'static str as Verdict,
         image: ImageJson,
         policy: FileDigestJson,
-        pack: Option<PackedJson>,
+        pack: Option<&'a OfflineBundleSummary>,
     }
-    struct PackedJson { digest: String as Digest, size: usize, bundles: usize, tag: Option<String> }
+    #[derive(Debug)]
+    #[serde(rename = "Packed")]
+    pub struct OfflineBundleSummary {
+        pub digest: Digest,
+        // In bytes.
+        pub size: usize,
+        // The number of signed bundles.
+        pub bundles: usize,
+        // The tag under which the offline bundle is attached.
+        pub tag: Option<Tag>,
+    }
 }
 
 /// The JSON document of `pack`.
@@ -69,12 +66,7 @@ pub fn render_pack_json(report: &PackReport) -> Value {
         verdict: verdict.outcome.as_str(),
         image: ImageJson::new(&verdict.repository, verdict.digest),
         policy: verdict.policy.into(),
-        pack: packed.as_ref().map(|packed| PackedJson {
-            digest: packed.digest.to_string(),
-            size: packed.size,
-            bundles: packed.bundles,
-            tag: to_optional_string(packed.tag.as_ref()),
-        }),
+        pack: packed.as_ref(),
     };
     to_json_document(MEDIA_TYPE, body)
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use quorate_image::release::AssemblyRefusal;
 use quorate_types::error::Error;
-use quorate_types::oci::{Descriptor, ImageConfig, Manifest, NixSystem, Repository, Tag};
+use quorate_types::oci::{Descriptor, Digest, ImageConfig, Manifest, NixSystem, Repository, Tag};
 use quorate_types::text::to_printable_line;
 use serde_json::Value;
 
@@ -124,12 +124,12 @@ json_types! {
         outcome: &'static str as Words(&["dry-run", "pushed", "failed"]),
         image: FirstTargetJson,
         descriptor: PushedDescriptorJson,
-        system: Option<&'static str> as System,
-        config_digest: String as Digest,
+        system: Option<NixSystem>,
+        config_digest: Digest,
         layers: Vec<DescriptorJson>,
         targets: Vec<TargetJson>,
     }
-    struct FirstTargetJson { repository: Option<String>, digest: String as Digest }
+    struct FirstTargetJson { repository: Option<String>, digest: Digest }
     struct TargetJson { repository: String, tags: Vec<String>, error: Option<TargetErrorJson> }
     struct TargetErrorJson { message: String, causes: Vec<String> }
     #[serde(rename = "Pushed")]
@@ -173,11 +173,11 @@ pub fn render_push_json(report: &PushOutcome) -> Value {
         outcome,
         image: FirstTargetJson {
             repository: pushed.targets.first().map(|target| target.repository.to_string()),
-            digest: pushed.manifest.digest().to_string(),
+            digest: pushed.manifest.digest(),
         },
         descriptor: to_pushed_descriptor_json(pushed),
-        system: pushed.system.map(|system| system.as_str()),
-        config_digest: pushed.config.digest.to_string(),
+        system: pushed.system,
+        config_digest: pushed.config.digest,
         layers: pushed.manifest.layers.iter().map(Into::into).collect(),
         targets: targets.collect(),
     };

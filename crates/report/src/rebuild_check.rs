@@ -40,8 +40,8 @@ json_types! {
     pub(crate) struct CheckJson<'a> {
         /// Whether both builds gave the same image. Warnings do not change it.
         same: bool,
-        commit: &'a str as Commit,
-        platform: String as Platform,
+        commit: &'a CommitHash,
+        platform: Platform,
         causes: Vec<CauseJson>,
         /// The inputs that will change without a commit.
         warnings: Vec<DriftJson<'a>>,
@@ -129,8 +129,8 @@ impl RenderReport for CheckReport {
 
         let body = CheckJson {
             same: self.is_same,
-            commit: self.commit.as_str(),
-            platform: self.platform.to_string(),
+            commit: &self.commit,
+            platform: self.platform.clone(),
             causes: list_causes(&self.causes),
             warnings: warnings.collect(),
             files: to_strings(self.images.iter().map(|image| image.display())),

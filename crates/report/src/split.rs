@@ -139,7 +139,7 @@ pub(crate) fn describe_differences(split: &PlatformDifferences, [one, other]: [&
 
 json_types! {
     pub struct SplitJson<'a> {
-        platform: String as Platform,
+        platform: Platform,
         builders: &'a [String],
         cause: &'static str as Reason,
         detail: &'static str,
@@ -147,7 +147,7 @@ json_types! {
         differences: Vec<DifferenceJson<'a>>,
         causes: Vec<CauseJson> as AddedLater,
     }
-    struct SidesJson { ours: String as Digest, theirs: String as Digest }
+    struct SidesJson { ours: Digest, theirs: Digest }
     struct DifferenceJson<'a> { cause: &'static str as Reason, at: &'a str, ours: &'a str, theirs: &'a str }
 }
 
@@ -161,11 +161,11 @@ pub fn to_split_json(split: &PlatformDifferences) -> SplitJson<'_> {
     });
 
     SplitJson {
-        platform: split.platform.to_string(),
+        platform: split.platform.clone(),
         builders: &split.builders,
         cause: split.most_severe_cause().code(),
         detail: split.most_severe_cause().text(),
-        config_digest: SidesJson { ours: split.ours.to_string(), theirs: split.theirs.to_string() },
+        config_digest: SidesJson { ours: split.ours, theirs: split.theirs },
         differences: differences.collect(),
         causes: list_causes(&split.causes),
     }

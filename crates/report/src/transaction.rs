@@ -7,11 +7,12 @@ use crate::render::RenderReport;
 use crate::style::TextStyle;
 
 json_types! {
-    pub(crate) struct TransactionJson<'a> {
-        calls: &'a [CallJson],
+    // Transactions for a contract. The text has one line for each.
+    pub struct TransactionReport {
+        pub calls: Vec<CallJson>,
         /// The address of the contract that the transactions create.
         #[serde(skip_serializing_if = "Option::is_none")]
-        address: Option<&'a str> as Pattern("^0x[0-9a-f]{40}$"),
+        pub address: Option<String> as Pattern("^0x[0-9a-f]{40}$"),
     }
     /// A transaction, in hexadecimal. Without `chain`, it is valid on every chain.
     pub struct CallJson {
@@ -22,13 +23,6 @@ json_types! {
     }
 }
 
-/// Transactions for a contract. The text has one line for each.
-pub struct TransactionReport {
-    pub calls: Vec<CallJson>,
-    /// The address of the contract that the transactions create.
-    pub address: Option<String>,
-}
-
 impl RenderReport for TransactionReport {
     fn render_text(&self, _: TextStyle) -> String {
         let lines: Vec<String> = self.calls.iter().map(|call| format!("{} {}", call.to, call.data)).collect();
@@ -36,7 +30,6 @@ impl RenderReport for TransactionReport {
     }
 
     fn render_json(&self) -> Value {
-        let body = TransactionJson { calls: &self.calls, address: self.address.as_deref() };
-        to_json_document("application/vnd.quorate.transaction.v1+json", body)
+        to_json_document("application/vnd.quorate.transaction.v1+json", self)
     }
 }

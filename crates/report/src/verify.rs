@@ -1,8 +1,10 @@
 //! The report of `verify`, and its JSON documents. `promote` and `audit` print parts of them.
 
 use quorate_types::error::Error;
-use quorate_types::oci::Tag;
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Digest, NixSystem, Platform, Tag};
 use quorate_types::reason::Reason;
+use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::{BuilderCell, PlatformRow, Verdict};
 use serde_json::Value;
 
@@ -69,37 +71,37 @@ json_types! {
     }
     struct OtherDissentJson<'a> {
         version: Option<String>,
-        commit: &'a str as Commit,
-        platform: String as Platform,
+        commit: &'a CommitHash,
+        platform: Platform,
         builder: &'a str,
         reason: &'static str as Reason,
-        statements: Vec<String> as Digest,
+        statements: Vec<Digest>,
     }
     struct RefusalJson<'a> { reason: &'static str as Reason, detail: &'a str }
     struct GroupJson<'a> {
         name: String,
-        commit: &'a str as Commit,
+        commit: &'a CommitHash,
         sequence: u64,
         source: Option<&'a str>,
         target: Option<&'a str>,
     }
     struct WaivedJson<'a> {
-        statement: String as Digest,
+        statement: Digest,
         builder: &'a str,
-        manifest: String as Digest,
+        manifest: Digest,
         detail: &'a str,
     }
     struct IgnoredJson<'a> {
-        bundle: String as Digest,
-        manifest: Option<String> as Digest,
+        bundle: Digest,
+        manifest: Option<Digest>,
         reason: &'static str as Reason,
         detail: &'a str,
     }
     #[serde(rename = "Row")]
     struct PlatformVotesJson<'a> {
-        platform: String as Platform,
-        system: Option<&'static str> as System,
-        digest: Option<String> as Digest,
+        platform: Platform,
+        system: Option<NixSystem>,
+        digest: Option<Digest>,
         have: usize,
         need: usize,
         cells: Vec<BuilderVoteJson<'a>>,
@@ -111,15 +113,15 @@ json_types! {
         status: &'static str as Words(&["counted", "missing", "rejected", "waived", "dissent", "equivocation"]),
         reason: Option<&'static str> as Reason,
         detail: Option<&'a str>,
-        statements: Vec<String> as Digest,
+        statements: Vec<Digest>,
         said: Vec<ContentJson>,
-        nar_hash: Option<String> as NarHash,
-        config_digest: Option<String> as Digest,
+        nar_hash: Option<NarHash>,
+        config_digest: Option<Digest>,
     }
     struct ContentJson {
-        statement: String as Digest,
-        nar_hash: String as NarHash,
-        config_digest: String as Digest,
+        statement: Digest,
+        nar_hash: NarHash,
+        config_digest: Digest,
     }
 }
 
@@ -173,31 +175,31 @@ pub(crate) fn to_verdict_json(verdict: &Verdict) -> VerdictJson<'_> {
         verdict.refusals.iter().map(|one| RefusalJson { reason: one.reason.code(), detail: &one.detail });
     let group = verdict.group.as_ref().map(|group| GroupJson {
         name: group.name.to_string(),
-        commit: group.commit.as_str(),
+        commit: &group.commit,
         sequence: group.sequence,
         source: group.source.as_deref(),
         target: group.target.as_deref(),
     });
 
     let waived = verdict.waived.iter().map(|waived| WaivedJson {
-        statement: waived.statement.to_string(),
+        statement: waived.statement,
         builder: &waived.builder,
-        manifest: waived.manifest.to_string(),
+        manifest: waived.manifest,
         detail: &waived.detail,
     });
     let ignored = verdict.ignored.iter().map(|ignored| IgnoredJson {
-        bundle: ignored.bundle.to_string(),
-        manifest: to_optional_string(ignored.manifest),
+        bundle: ignored.bundle,
+        manifest: ignored.manifest,
         reason: ignored.reason.code(),
         detail: &ignored.detail,
     });
     let other_dissents = verdict.other_dissents.iter().map(|dissent| OtherDissentJson {
         version: to_optional_string(dissent.version.as_ref()),
-        commit: dissent.commit.as_str(),
-        platform: dissent.platform.to_string(),
+        commit: &dissent.commit,
+        platform: dissent.platform.clone(),
         builder: &dissent.builder,
         reason: dissent.reason.code(),
-        statements: to_strings(&dissent.statements),
+        statements: dissent.statements.clone(),
     });
 
     VerdictJson {
@@ -217,9 +219,9 @@ pub(crate) fn to_verdict_json(verdict: &Verdict) -> VerdictJson<'_> {
 
 fn to_platform_votes_json(row: &PlatformRow) -> PlatformVotesJson<'_> {
     PlatformVotesJson {
-        platform: row.platform.to_string(),
-        system: row.system.map(|system| system.as_str()),
-        digest: to_optional_string(row.digest),
+        platform: row.platform.clone(),
+        system: row.system,
+        digest: row.digest,
         have: row.have,
         need: row.need,
         cells: row.cells.iter().map(to_builder_vote_json).collect(),
@@ -229,9 +231,9 @@ fn to_platform_votes_json(row: &PlatformRow) -> PlatformVotesJson<'_> {
 fn to_builder_vote_json(cell: &BuilderCell) -> BuilderVoteJson<'_> {
     let said = cell.statements.iter().filter_map(|(statement, content)| {
         content.map(|content| ContentJson {
-            statement: statement.to_string(),
-            nar_hash: content.nar_hash.to_string(),
-            config_digest: content.config_digest.to_string(),
+            statement: *statement,
+            nar_hash: content.nar_hash,
+            config_digest: content.config_digest,
         })
     });
 
@@ -241,10 +243,10 @@ fn to_builder_vote_json(cell: &BuilderCell) -> BuilderVoteJson<'_> {
         status: cell.status.as_str(),
         reason: cell.reason.map(Reason::code),
         detail: cell.detail.as_deref(),
-        statements: to_strings(cell.statements.keys()),
+        statements: cell.statements.keys().copied().collect(),
         said: said.collect(),
-        nar_hash: cell.content.map(|content| content.nar_hash.to_string()),
-        config_digest: cell.content.map(|content| content.config_digest.to_string()),
+        nar_hash: cell.content.map(|content| content.nar_hash),
+        config_digest: cell.content.map(|content| content.config_digest),
     }
 }
 

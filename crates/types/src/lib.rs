@@ -12,6 +12,7 @@ pub mod fields;
 pub mod git_address;
 pub mod glob;
 pub mod hint;
+pub mod json_text;
 pub mod limits;
 pub mod nix;
 pub mod oci;

@@ -1,5 +1,8 @@
 //! The list of all JSON documents that commands print, for the generated schemas.
 
+use quorate_types::nix::NarHash;
+use quorate_types::oci::{Digest, NixSystem, Platform};
+use quorate_verify::attestation::CommitHash;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::{
@@ -33,6 +36,11 @@ const ERROR_SCHEMA: GenerateSchema = schema_with_media_type::<UndecidedJson<NoEx
 
 /// The types that `common.v1.json` defines, with the types of their fields.
 pub(super) const COMMON_TYPES: &[GenerateSchema] = &[
+    SchemaGenerator::subschema_for::<Digest>,
+    SchemaGenerator::subschema_for::<NarHash>,
+    SchemaGenerator::subschema_for::<CommitHash>,
+    SchemaGenerator::subschema_for::<Platform>,
+    SchemaGenerator::subschema_for::<NixSystem>,
     SchemaGenerator::subschema_for::<ErrorJson>,
     SchemaGenerator::subschema_for::<ImageJson>,
     SchemaGenerator::subschema_for::<DescriptorJson>,
@@ -91,7 +99,7 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         name: "completions",
         title: "quorate completions",
         description: "The completions for a shell.",
-        variants: &[schema_with_media_type::<completions::CompletionsJson>],
+        variants: &[schema_with_media_type::<completions::CompletionScript>],
     },
     DocumentSchema {
         name: "error",
@@ -237,7 +245,7 @@ pub(super) const DOCUMENT_SCHEMAS: &[DocumentSchema] = &[
         name: "transaction",
         title: "quorate anchor transaction, quorate anchor contract",
         description: "Transactions to send to a chain.",
-        variants: &[schema_with_media_type::<transaction::TransactionJson>],
+        variants: &[schema_with_media_type::<transaction::TransactionReport>],
     },
     DocumentSchema {
         name: "verify",

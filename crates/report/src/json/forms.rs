@@ -14,11 +14,6 @@ pub(super) const ADDED_LATER_MARKER: &str = "x-added-later";
 
 /// The form of a field. For a list or a map, it is the form of the values. An `Option` can still be null.
 pub(crate) enum FieldForm<'a> {
-    Digest,
-    NarHash,
-    Commit,
-    Platform,
-    System,
     /// Any reason code.
     Reason,
     /// One of these reason codes.
@@ -63,11 +58,6 @@ impl Transform for FieldForm<'_> {
 impl FieldForm<'_> {
     fn apply(&self, field: &mut Value) {
         match *self {
-            Self::Digest => replace_value_schema(field, refer_to_common("digest")),
-            Self::NarHash => replace_value_schema(field, refer_to_common("narHash")),
-            Self::Commit => replace_value_schema(field, refer_to_common("commit")),
-            Self::Platform => replace_value_schema(field, refer_to_common("platform")),
-            Self::System => replace_value_schema(field, refer_to_common("system")),
             Self::Reason => replace_value_schema(field, refer_to_common("reason")),
             Self::Codes(topics) => {
                 let codes: Vec<&str> =
@@ -106,19 +96,6 @@ impl FieldForm<'_> {
 /// The definitions in [`COMMON_SCHEMA_FILE`] that no Rust type gives.
 pub(super) fn define_common_forms() -> Value {
     json!({
-        "digest": { "type": "string", "pattern": "^sha256:[0-9a-f]{64}$" },
-        "narHash": {
-            "description": "Subresource integrity, as Nix writes it.",
-            "type": "string",
-            "pattern": "^sha256-[A-Za-z0-9+/]{43}=$",
-        },
-        "commit": { "type": "string", "pattern": "^([0-9a-f]{40}|[0-9a-f]{64})$" },
-        "platform": {
-            "description": "os/architecture, or os/architecture/variant.",
-            "type": "string",
-            "pattern": "^[^/]+/[^/]+(/[^/]+)?$",
-        },
-        "system": { "description": "A Nix system.", "type": "string", "pattern": "^[a-z0-9_]+-[a-z0-9]+$" },
         "reason": {
             "description": "A stable reason code, which `quorate explain CODE` explains. New codes may come without a \
                             new version.",

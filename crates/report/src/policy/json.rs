@@ -6,6 +6,7 @@ use std::num::NonZeroU32;
 use jiff::Timestamp;
 use quorate_cluster::ClusterSettings;
 use quorate_types::glob::Glob;
+use quorate_types::oci::{Digest, Platform};
 use quorate_verify::attestation::{AcceptedSigner, TransparencyRequirement, WitnessQuorum};
 use quorate_verify::policy::advice::count_active_operators;
 use quorate_verify::policy::{
@@ -37,8 +38,8 @@ json_types! {
         sources: Vec<String> as AddedLater,
         /// The flake attributes that a build may have. If the list is empty, all are allowed.
         targets: Vec<String> as AddedLater,
-        platforms: Vec<String> as Platform,
-        optional: Vec<String> as Platform,
+        platforms: Vec<Platform>,
+        optional: Vec<Platform>,
         /// The optional platforms that are required from this sequence on.
         since: BTreeMap<String, u64>,
         /// Whether an image without an index is accepted.
@@ -72,12 +73,12 @@ json_types! {
         refs: Vec<String>,
         versions: Option<String>,
     }
-    struct WithdrawnJson<'a> { configs: Vec<String> as Digest, commit: Option<String>, reason: &'a str }
+    struct WithdrawnJson<'a> { configs: Vec<Digest>, commit: Option<String>, reason: &'a str }
     struct BuilderJson<'a> {
         name: &'a str,
         operator: &'a str,
         trust: &'a str,
-        keys: Vec<String> as Digest,
+        keys: Vec<Digest>,
         certificates: Vec<IdentityJson<'a>>,
     }
     struct IdentityJson<'a> { issuer: &'a str, san: &'a str }
@@ -104,12 +105,12 @@ json_types! {
         /// The names of the witnesses.
         known: Vec<String>,
     }
-    pub struct ClusterJson<'a> { digest: String as Digest, exempt: Vec<ExemptionJson<'a>>, weak: Vec<NoteJson> }
+    pub struct ClusterJson<'a> { digest: Digest, exempt: Vec<ExemptionJson<'a>>, weak: Vec<NoteJson> }
     struct ExemptionJson<'a> {
         repository: String,
         reason: &'a str,
         until: Option<String>,
-        digest: Option<String> as Digest,
+        digest: Option<Digest>,
     }
 }
 
@@ -150,7 +151,7 @@ fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule, now: Timestamp) 
         versions: to_optional_string(tag.build_filter.versions.as_ref()),
     });
     let withdrawn = rule.withdrawn.iter().map(|one| WithdrawnJson {
-        configs: to_strings(&one.configs),
+        configs: one.configs.iter().copied().collect(),
         commit: to_optional_string(one.commit.as_ref()),
         reason: &one.reason,
     });
@@ -159,8 +160,8 @@ fn to_image_rule_json<'a>(policy: &Policy, rule: &'a ImageRule, now: Timestamp) 
         repository: rule.repository(),
         sources: to_strings(&rule.sources),
         targets: to_strings(&rule.targets),
-        platforms: to_strings(rule.required.keys()),
-        optional: to_strings(rule.optional.keys()),
+        platforms: rule.required.keys().cloned().collect(),
+        optional: rule.optional.keys().cloned().collect(),
         since: rule.since.iter().map(|(platform, sequence)| (platform.to_string(), *sequence)).collect(),
         single: rule.single,
         required_fields: rule.required_fields.iter().map(|field| field.as_str()).collect(),
@@ -182,7 +183,7 @@ fn to_builder_json(builder: &Builder) -> BuilderJson<'_> {
     let mut certificates = Vec::new();
     for credential in &builder.credentials {
         match &credential.may_sign {
-            AcceptedSigner::Key(key) => keys.push(key.fingerprint().to_string()),
+            AcceptedSigner::Key(key) => keys.push(key.fingerprint()),
             AcceptedSigner::Certificate(matcher) => {
                 certificates.push(IdentityJson { issuer: &matcher.issuer, san: matcher.san.glob().as_str() });
             }
@@ -220,9 +221,9 @@ pub fn to_cluster_json<'a>(cluster: &'a ClusterSettings, spots: &[WeakSpot]) -> 
         repository: exemption.repository_pattern(),
         reason: &exemption.reason,
         until: to_optional_string(exemption.until),
-        digest: to_optional_string(exemption.digest),
+        digest: exemption.digest,
     });
 
     let weak = spots.iter().map(Into::into).collect();
-    ClusterJson { digest: cluster.digest().to_string(), exempt: exempt.collect(), weak }
+    ClusterJson { digest: cluster.digest(), exempt: exempt.collect(), weak }
 }

@@ -6,7 +6,7 @@ use quorate_types::oci::{Digest, Platform, Repository, Tag};
 use quorate_types::text::to_printable_line;
 use serde_json::Value;
 
-use crate::json::{ImageJson, json_types, to_json_document, to_strings};
+use crate::json::{ImageJson, json_types, to_json_document};
 use crate::render::RenderReport;
 use crate::style::TextStyle;
 
@@ -37,7 +37,7 @@ impl RenderReport for WithdrawReport {
     }
 
     fn render_json(&self) -> Value {
-        let configs = to_strings(self.configs.iter().map(|(_, config)| config));
+        let configs = self.configs.iter().map(|(_, config)| *config).collect();
         let body = WithdrawJson {
             image: ImageJson::new(&self.repository, self.digest),
             configs,
@@ -48,5 +48,5 @@ impl RenderReport for WithdrawReport {
 }
 
 json_types! {
-    pub(crate) struct WithdrawJson<'a> { image: ImageJson, configs: Vec<String> as Digest, reason: &'a str }
+    pub(crate) struct WithdrawJson<'a> { image: ImageJson, configs: Vec<Digest>, reason: &'a str }
 }

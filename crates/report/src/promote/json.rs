@@ -1,5 +1,6 @@
 //! The result of `promote` as JSON.
 
+use quorate_types::oci::Digest;
 use quorate_verify::policy::Approval;
 use quorate_verify::unread_votes::is_pending;
 use serde_json::Value;
@@ -36,13 +37,13 @@ json_types! {
         state: TagStateJson<'a>,
         /// In a dry run, the image on which the real run would leave the tag. Otherwise it equals `after`. If `action` is
         /// `skipped`, it can be a newer release than the promoted one.
-        after_real_run: Option<String> as Digest and AddedLater,
+        after_real_run: Option<Digest> as AddedLater,
     }
     // The journal stores these fields.
     pub(super) struct TagStateJson<'a> {
         tag: &'a str,
-        before: Option<String> as Digest,
-        after: Option<String> as Digest,
+        before: Option<Digest>,
+        after: Option<Digest>,
         action: &'static str
             as Words(&["created", "moved", "unchanged", "refused", "skipped", "restored", "elsewhere", "unknown"]),
         allowed: Option<&'static str>,
@@ -62,12 +63,12 @@ json_types! {
     #[serde(tag = "action", rename_all_fields = "camelCase")]
     pub(super) enum RecordJson<'a> {
         Planned,
-        Already { bundle: String as Digest, time: Option<String> as DateTime },
+        Already { bundle: Digest, time: Option<String> as DateTime },
         Attached {
-            bundle: String as Digest,
+            bundle: Digest,
             time: Option<String> as DateTime,
             log_index: Option<u64>,
-            manifest: String as Digest,
+            manifest: Digest,
             place: &'a str,
         },
     }
@@ -112,15 +113,15 @@ pub fn render_promote_json(report: &PromoteReport) -> Value {
 }
 
 pub(crate) fn to_tag_json(report: &TagReport) -> TagJson<'_> {
-    TagJson { state: to_tag_state_json(report), after_real_run: to_optional_string(report.after_real_run) }
+    TagJson { state: to_tag_state_json(report), after_real_run: report.after_real_run }
 }
 
 pub(super) fn to_tag_state_json(report: &TagReport) -> TagStateJson<'_> {
     let (reason, detail) = report.refusal.as_ref().map(|(reason, detail)| (reason.code(), detail)).unzip();
     TagStateJson {
         tag: report.tag.as_str(),
-        before: to_optional_string(report.before),
-        after: to_optional_string(report.after),
+        before: report.before,
+        after: report.after,
         action: report.action.as_str(),
         allowed: report.allowed,
         reason,
@@ -132,13 +133,13 @@ pub(super) fn to_record_json(record: &PromotionRecordOutcome) -> RecordJson<'_> 
     match record {
         PromotionRecordOutcome::Planned => RecordJson::Planned,
         PromotionRecordOutcome::Already { bundle, time } => {
-            RecordJson::Already { bundle: bundle.to_string(), time: to_optional_string(*time) }
+            RecordJson::Already { bundle: *bundle, time: to_optional_string(*time) }
         }
         PromotionRecordOutcome::Attached { bundle, time, log_index, attached } => RecordJson::Attached {
-            bundle: bundle.to_string(),
+            bundle: *bundle,
             time: to_optional_string(*time),
             log_index: *log_index,
-            manifest: attached.manifest.to_string(),
+            manifest: attached.manifest,
             place: &attached.place,
         },
     }

@@ -1,8 +1,9 @@
 //! The JSON document of `publish`.
 
 use quorate_types::error::ErrorKind;
-use quorate_types::oci::Tag;
+use quorate_types::oci::{Digest, Tag};
 use quorate_types::reason::Reason;
+use quorate_verify::attestation::CommitHash;
 use serde_json::Value;
 
 use super::render::list_remedies;
@@ -55,8 +56,8 @@ json_types! {
         verdict: Option<&'static str> as Verdict,
         /// Why the image or one of its tags is refused.
         reason: Option<&'static str> as Reason,
-        digest: Option<String> as Digest,
-        commit: Option<&'a str> as Commit,
+        digest: Option<Digest>,
+        commit: Option<&'a CommitHash>,
         /// The tags of the promotion, as in the document of `promote`.
         tags: Vec<TagJson<'a>>,
         error: Option<ErrorJson>,
@@ -167,8 +168,8 @@ fn to_offer_json(offer: &OfferReport) -> OfferJson<'_> {
             .and_then(|verdict| RefusalSummary::of(verdict)?.reason)
             .or_else(of_tag)
             .map(Reason::code),
-        digest: to_optional_string(offer.digest()),
-        commit: verdict.and_then(|verdict| verdict.group.as_ref()).map(|group| group.commit.as_str()),
+        digest: offer.digest(),
+        commit: verdict.and_then(|verdict| verdict.group.as_ref()).map(|group| &group.commit),
         tags: tags.iter().map(to_tag_json).collect(),
         error: offer.error().map(Into::into),
         remedy: remedy.map(to_remedy_json),

@@ -1,6 +1,6 @@
 //! The JSON document of `status`.
 
-use quorate_types::oci::Tag;
+use quorate_types::oci::{Digest, Platform, Tag};
 use quorate_types::reason::Reason;
 use quorate_verify::attestation::CommitHash;
 use quorate_verify::policy::plan::scheduled_job::{FailureCause, JobStep, SkipCause};
@@ -56,9 +56,9 @@ json_types! {
         detail: Option<String>,
         /// If the release is not approved, its version, commit and sequence may rest on a single statement.
         version: Option<String>,
-        commit: Option<&'a str> as Commit,
+        commit: Option<&'a CommitHash>,
         sequence: Option<u64>,
-        digest: Option<String> as Digest,
+        digest: Option<Digest>,
         tags: Vec<&'a str>,
         /// The release tags among `tags` that `verify` refuses.
         unapproved_tags: Vec<&'a str>,
@@ -105,14 +105,14 @@ json_types! {
     }
 
     struct VoteCountJson<'a> {
-        platform: String as Platform,
+        platform: Platform,
         have: usize,
         need: usize,
         /// The builders without a counted vote that can still vote.
         missing: Vec<&'a str>,
     }
 
-    struct EndedDisputeJson<'a> { builder: &'a str, platform: String as Platform }
+    struct EndedDisputeJson<'a> { builder: &'a str, platform: Platform }
 
     struct ApprovalChangeJson<'a> {
         approval: &'static str as Words(&["lost", "gained"]),
@@ -125,7 +125,7 @@ json_types! {
         complete: bool,
         /// The manifests of the index, its images, their votes and other attachments, and the release logs. Votes and logs
         /// can be in other repositories.
-        digests: Vec<String> as Digest,
+        digests: Vec<Digest>,
         /// The tags of these manifests. Many registries delete a manifest together with one of its tags.
         tags: Vec<String>,
     }
@@ -166,9 +166,9 @@ fn to_release_json(row: &ReleaseRow) -> ReleaseStatusJson<'_> {
         reason: row.refusal.as_ref().and_then(|refusal| refusal.reason).map(Reason::code),
         detail: row.detail(),
         version: to_optional_string(row.version.as_ref()),
-        commit: row.commit.as_ref().map(CommitHash::as_str),
+        commit: row.commit.as_ref(),
         sequence: row.sequence,
-        digest: to_optional_string(row.digest),
+        digest: row.digest,
         tags: row.tags.iter().map(|tag| tag.name.as_str()).collect(),
         unapproved_tags: unapproved_tags.map(|tag| tag.name.as_str()).collect(),
         votes: row.votes.iter().map(to_vote_count_json).collect(),
@@ -177,9 +177,13 @@ fn to_release_json(row: &ReleaseRow) -> ReleaseStatusJson<'_> {
         waiver_ends: to_optional_string(row.ending_waiver.as_ref().map(|waiver| waiver.until)),
         change: row.change.as_ref().map(to_change_json),
         ended_disputes: (row.ended_disputes.iter())
-            .map(|ended| EndedDisputeJson { builder: &ended.builder, platform: ended.platform.to_string() })
+            .map(|ended| EndedDisputeJson { builder: &ended.builder, platform: ended.platform.clone() })
             .collect(),
-        keep: KeepListJson { complete: *is_complete, digests: to_strings(digests), tags: to_strings(tags) },
+        keep: KeepListJson {
+            complete: *is_complete,
+            digests: digests.iter().copied().collect(),
+            tags: to_strings(tags),
+        },
     }
 }
 
@@ -227,7 +231,7 @@ fn to_vote_count_json(row: &PlatformRow) -> VoteCountJson<'_> {
     });
 
     VoteCountJson {
-        platform: row.platform.to_string(),
+        platform: row.platform.clone(),
         have: row.have,
         need: row.need,
         missing: missing.map(|cell| cell.builder.as_str()).collect(),

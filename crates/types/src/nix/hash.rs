@@ -6,7 +6,7 @@ use std::str::FromStr;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer};
 
 use super::base32;
 
@@ -83,11 +83,10 @@ impl fmt::LowerHex for NarHash {
     }
 }
 
-impl Serialize for NarHash {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
+crate::json_text!(NarHash as "NarHash" {
+    "description": "Subresource integrity, as Nix writes it.",
+    "pattern": "^sha256-[A-Za-z0-9+/]{43}=$",
+});
 
 impl<'de> Deserialize<'de> for NarHash {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {

@@ -267,6 +267,8 @@ impl Ord for NixSystem {
     }
 }
 
+crate::json_text!(NixSystem as "System" { "description": "A Nix system.", "pattern": "^[a-z0-9_]+-[a-z0-9]+$" });
+
 impl fmt::Display for NixSystem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.0.system)
@@ -277,6 +279,11 @@ impl fmt::Debug for NixSystem {
         f.write_str(self.0.system)
     }
 }
+
+crate::json_text!(Platform as "Platform" {
+    "description": "os/architecture, or os/architecture/variant.",
+    "pattern": "^[^/]+/[^/]+(/[^/]+)?$",
+});
 
 impl fmt::Display for Platform {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -293,6 +293,10 @@ impl FromStr for Reference {
     }
 }
 
+crate::json_text!(Repository);
+crate::json_text!(Tag);
+crate::json_text!(Reference);
+
 impl fmt::Display for Repository {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.host, self.path)

@@ -7,7 +7,7 @@ use quorate_types::nix::NarHash;
 use quorate_types::oci::json::JsonShape;
 use quorate_types::oci::{Digest, NixSystem};
 use quorate_types::text::is_hidden_char;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use super::remove_url_logins;
 use super::url_login::warn_about_query;
@@ -173,11 +173,7 @@ impl fmt::Display for CommitHash {
     }
 }
 
-impl Serialize for CommitHash {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
+quorate_types::json_text!(CommitHash as "Commit" { "pattern": "^([0-9a-f]{40}|[0-9a-f]{64})$" });
 
 impl<'de> Deserialize<'de> for CommitHash {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
